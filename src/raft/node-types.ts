@@ -21,7 +21,10 @@ export interface RaftNodeOptions {
   /** Length of a tick; 50 unless given. */
   readonly tickMs?: number
   readonly config?: Partial<RaftConfig>
-  /** Entries kept below a snapshot for lagging followers. Defaults to 10,000, or 0 without followers. */
+  /**
+   * Entries kept below a snapshot for lagging followers. By default those since the previous snapshot, at least 1,000
+   * and at most 10,000. None without followers.
+   */
   readonly keptEntries?: number
   /** See `setContacts`. */
   readonly contacts?: readonly NodeId[]

@@ -303,7 +303,8 @@ export class RaftNode {
     assert(index <= this.#appliedIndex, 'a snapshot is of what was delivered')
     try {
       const isFollowed = !this.#isOnlyVoter || this.#core.followers.size > 1
-      await this.#storage.saveSnapshot(index, data, this.#keptEntries ?? (isFollowed ? 10_000 : 0))
+      const forFollowers = Math.min(Math.max(index - this.#storage.log.snapshot.index, 1000), 10_000)
+      await this.#storage.saveSnapshot(index, data, this.#keptEntries ?? (isFollowed ? forFollowers : 0))
     } catch (error) {
       this.#fault(error)
       throw error

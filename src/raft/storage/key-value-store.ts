@@ -14,6 +14,8 @@ export interface KeyValueStore {
    * `sync` resolves, it and all earlier ones are durable.
    */
   batch(operations: readonly KeyValueOperation[], options: { readonly sync: boolean }): Promise<void>
+  /** Frees the disk space of deleted keys. Batches go on meanwhile, iterators end. Never rejects. */
+  reclaim?(): Promise<void>
   close(): Promise<void>
 }
 

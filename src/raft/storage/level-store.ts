@@ -6,6 +6,11 @@ import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts'
 /** How much an iterator fetches at once: with Level's 16 KiB, most of the time of a start goes into asking for more. */
 const highWaterMarkBytes = 1 << 20
 
+/** Level's types leave out what browsers lack. */
+interface Compactable {
+  compactRange(from: Uint8Array, to: Uint8Array): Promise<void>
+}
+
 /**
  * LevelDB in `directory`, made when it is missing. Throws `RaftStorageError` when it can't be opened, being in use for
  * instance.
@@ -22,35 +27,63 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
     cacheSize: 1 << 20,
     writeBufferSize: 4 << 20,
   })
-  try {
-    await level.open()
-  } catch (error) {
-    const cause = (error as { cause?: unknown }).cause ?? error
-    const full = fullDiskError(cause, 'open', directory)
-    const reason =
-      full === undefined
-        ? `Cannot open the Raft log in ${directory}`
-        : `The disk is full: no room to open the Raft log in ${directory}`
-    throw new RaftStorageError(`${reason}: ${messageOf(cause)}`, { cause: full ?? error })
+  const open = async (): Promise<void> => {
+    try {
+      await level.open()
+    } catch (error) {
+      const cause = (error as { cause?: unknown }).cause ?? error
+      throw fullDiskError(cause, 'open', directory) ?? cause
+    }
   }
-  /** Level's writes run on separate threads and can reorder, so each batch waits for the previous one. */
+  await open().catch((cause: unknown) => {
+    const reason = isDiskFull(cause) ? 'The disk is full: no room to open' : 'Cannot open'
+    const detail = messageOf(isDiskFull(cause) ? (cause as Error).cause : cause)
+    throw new RaftStorageError(`${reason} the Raft log in ${directory}: ${detail}`, { cause })
+  })
+  /** Level's calls run on separate threads and can reorder, so each waits for the previous one. */
   let last: Promise<unknown> = Promise.resolve()
+  let isClosed = false
+  let needsOpening = false
+  const inTurn = <T>(work: () => Promise<T>): Promise<T> => {
+    const run = async (): Promise<T> => {
+      if (needsOpening && !isClosed) await open()
+      needsOpening = false
+      return await work()
+    }
+    const result = last.then(run, run)
+    last = result
+    return result
+  }
   return {
-    get: (key) => level.get(key),
+    get: (key) => inTurn(() => level.get(key)),
     iterate: (from, end) => level.iterator({ gte: from, lt: end, highWaterMarkBytes }),
-    batch: (operations, { sync }) => {
-      const write = async () => {
+    batch: (operations) =>
+      inTurn(async () => {
         try {
-          await level.batch(operations.map(toLevel), { sync })
+          // Always synced: LevelDB leaves a full write-ahead log unsynced, so a later sync may not cover this batch.
+          await level.batch(operations.map(toLevel), { sync: true })
         } catch (error) {
           throw fullDiskError(error, 'write', directory) ?? error
         }
+      }),
+    reclaim: async () => {
+      try {
+        await (level as unknown as Compactable).compactRange(Uint8Array.of(0), Uint8Array.of(255))
+        // Each compaction adds to LevelDB's MANIFEST and LOG, which only an opening starts afresh.
+        await inTurn(async () => {
+          if (isClosed) return
+          needsOpening = true
+          await level.close()
+        })
+        await inTurn(async () => undefined)
+      } catch {
+        // The next batch meets the same failure, and its caller knows how to wait for disk space.
       }
-      const written = last.then(write, write)
-      last = written
-      return written
     },
-    close: () => level.close(),
+    close: async () => {
+      isClosed = true
+      await inTurn(() => level.close())
+    },
   }
 }
 

@@ -89,6 +89,7 @@ function withScheduledSyncs(store: KeyValueStore, scheduleSync: ScheduleSync): K
       const write = () => store.batch(operations, options)
       return options.sync ? scheduleSync(write) : write()
     },
+    reclaim: async () => await store.reclaim?.(),
     close: () => store.close(),
   }
 }

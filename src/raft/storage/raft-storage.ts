@@ -350,6 +350,7 @@ export class RaftStorage {
       this.#chunkCount = manifest.chunkCount
     })
     await this.#compact((index - keptEntries) as LogIndex)
+    await this.#store.reclaim?.()
   }
 
   /** Deletes the entries below `index`. The one at `index` stays, since its term must remain known. */

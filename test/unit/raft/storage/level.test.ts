@@ -1,5 +1,6 @@
 import { execFile } from 'node:child_process'
-import { cpSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -64,6 +65,27 @@ describe('openDurableStorage()', () => {
     const storage = await open('plain')
     expect(contentOf(storage)).toEqual(content)
     await storage.close()
+  })
+
+  test('stays the same size from snapshot to snapshot, and loses no entry written meanwhile', async () => {
+    const storage = await open('steady')
+    const log = join(directory, 'steady/log')
+    const sizes = []
+    let index = 0
+    const append = () => storage.persist(ready({ entries: [entry(++index, 1)], hardState: hardState(1, 2, index) }))
+    for (let round = 0; round < 20; round++) {
+      await append()
+      const saved = storage.saveSnapshot(storage.log.lastIndex, randomBytes(20_000), 5)
+      for (let count = 0; count < 8; count++) await append()
+      await saved
+      sizes.push(readdirSync(log).reduce((sum, name) => sum + statSync(join(log, name)).size, 0))
+    }
+    const { lastIndex, snapshot } = storage.log
+    await storage.close()
+    expect(sizes.at(-1)).toBeLessThan(30_000)
+    const again = await open('steady')
+    onTestFinished(() => again.close())
+    expect([again.log.lastIndex, again.log.snapshot.index]).toEqual([lastIndex, snapshot.index])
   })
 
   test('says so when the folder is in use', async () => {
