@@ -14,12 +14,16 @@ const allowedGrowth = 1.1
 /** Compares the medians of the first and the last 20 minutes. Empty if those overlap. */
 export function driftOf(samples: readonly Sample[]): Drift[] {
   if (samples.length < 2 * windowMinutes) return []
-  return Object.keys(samples[0]!).map((figure) => {
-    const values = samples.map((sample) => sample[figure]!)
-    const first = quantile(values.slice(0, windowMinutes), 0.5)
-    const last = quantile(values.slice(-windowMinutes), 0.5)
+  const atEnd = mediansOf(samples.slice(-windowMinutes))
+  return Object.entries(mediansOf(samples.slice(0, windowMinutes))).map(([figure, first]) => {
+    const last = atEnd[figure]!
     return { figure, first, last, hasGrown: !(last <= first * allowedGrowth) }
   })
+}
+
+export function mediansOf(samples: readonly Sample[]): Sample {
+  const valuesOf = (figure: string) => samples.map((sample) => sample[figure]!)
+  return Object.fromEntries(Object.keys(samples[0]!).map((figure) => [figure, quantile(valuesOf(figure), 0.5)]))
 }
 
 export function quantile(values: readonly number[], share: number): number {

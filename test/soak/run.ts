@@ -6,13 +6,12 @@ import { TopicChurn } from '../jepsen/clients/topic-churn.ts'
 import { FaultyCluster, nodeIds } from '../jepsen/cluster.ts'
 import { inflict, randomFrom } from '../jepsen/nemesis.ts'
 import { until } from '../support/condition.ts'
-import { quantile, type Sample } from './drift.ts'
+import { mediansOf, quantile, type Sample } from './drift.ts'
 import { batchBytes, NumberedStream } from './numbered-stream.ts'
 
 const topic = 'orders'
 const partitionCount = 6
 const minuteMs = 60_000
-const calibrationMs = 4000
 const minCalmMs = 5000
 /** Ten, so that each window of 20 minutes has the same ones. Node 1 is never restarted, which would hide a leak. */
 const faults = [
@@ -86,6 +85,7 @@ export async function runSoak({ minutes, seed, onMinute }: SoakOptions): Promise
   }
   try {
     await untilWell('the start')
+    const calibrationMs = Math.min(20_000, 2000 * minutes)
     await pause(calibrationMs) // warms up the compilers
     const batchesPerMs = Math.max(1, (await latenciesDuring(calibrationMs)).length) / calibrationMs
     for (const stream of streams) stream.intervalMs = Math.min(1000, (2 * partitionCount) / batchesPerMs)
@@ -96,8 +96,11 @@ export async function runSoak({ minutes, seed, onMinute }: SoakOptions): Promise
       const fault = faults[minute % faults.length]!
       await inflictOn(cluster, fault, random)
       await untilWell(fault)
-      const latencies = await latenciesDuring(Math.max(minCalmMs, endMs - performance.now()))
-      const usage = await Promise.all(nodeIds.map((id) => usageOf(cluster, id)))
+      const calmMs = Math.max(minCalmMs, endMs - performance.now())
+      const [latencies, ...usage] = await Promise.all([
+        latenciesDuring(calmMs),
+        ...nodeIds.map((id) => medianUsageOf(cluster, id, calmMs)),
+      ])
       const sample = Object.assign(
         { 'p50 ms': quantile(latencies, 0.5), 'p99 ms': quantile(latencies, 0.99) },
         ...usage,
@@ -126,6 +129,16 @@ async function inflictOn(cluster: FaultyCluster, fault: string, random: () => nu
   await (how === 'kill' ? cluster.kill(Number(id)) : cluster.stop(Number(id)))
   await pause(random() * 5000)
   await cluster.launch(Number(id)).whenServing()
+}
+
+/** One look would depend on the last garbage collection and the last snapshot. */
+async function medianUsageOf(cluster: FaultyCluster, id: number, durationMs: number): Promise<Sample> {
+  const looks: Sample[] = []
+  for (const endMs = performance.now() + durationMs - 1000; looks.length === 0 || performance.now() < endMs; ) {
+    looks.push(await usageOf(cluster, id))
+    await pause(1000)
+  }
+  return mediansOf(looks)
 }
 
 async function usageOf(cluster: FaultyCluster, id: number): Promise<Sample> {
