@@ -147,13 +147,21 @@ export class Connection implements ConnectionFacts {
     return this.#conversation?.maxRequestBytes?.() !== undefined
   }
 
+  get isTrusted(): boolean {
+    return this.#host.responses.isTrusted(this.#responses)
+  }
+
+  get blocksNewClients(): boolean {
+    return this.isWriting && this.#host.responses.blocksNewClients(this.#responses)
+  }
+
   lendResponseBytes(maxBytes: number): ResponseLoan {
     return this.#host.responses.lend(this.#responses, maxBytes)
   }
 
   waitForResponseMemory(): Promise<void> | undefined {
     const { responses } = this.#host
-    if (this.signal.aborted || responses.admit(this.#responses)) return undefined
+    if (this.signal.aborted || responses.admit(this.#responses, this.#waiting !== undefined)) return undefined
     return new Promise((resolve) => responses.wait(this.#responses, resolve))
   }
 
@@ -360,7 +368,7 @@ export class Connection implements ConnectionFacts {
     if (this.#awaitsWrite) return false
     if (isBrief) return turns.mayBegin(this, true)
     if (responses.isWaiting(this.#responses) || !turns.mayBegin(this, false)) return false
-    this.#isAdmitted = responses.admit(this.#responses)
+    this.#isAdmitted = responses.admit(this.#responses, this.#hasMoreThan(frame))
     if (!this.#isAdmitted) responses.wait(this.#responses, () => this.#onAdmitted())
     return this.#isAdmitted
   }

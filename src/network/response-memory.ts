@@ -9,8 +9,8 @@
  *   trusted   limit / 4   connections that have read many responses quickly
  *   reserve   limit / 4   connections that are not known to be slow
  *
- * A request that has to wait never gets one of the last two. So a backlog of peers that do not read leaves them to the
- * others.
+ * Half of the reserve is only for requests that have just come and have no other request behind them, as a consumer
+ * sends them. So a backlog of peers that do not read leaves room for a new client.
  */
 import type { Timers } from '../platform/index.ts'
 import { MemoryBudget } from './memory-budget.ts'
@@ -26,6 +26,7 @@ const maxEqualShares = 4
 const trustedExchanges = 16
 /** A peer that takes longer than this to read a response counts as slow. */
 const slowWriteMs = 1000
+const keptReservePart = 0.5
 /** Admitted requests may take their memory only later in the turn. */
 const maxAdmittedPerTurn = 8
 
@@ -84,9 +85,21 @@ export class ResponseMemory {
     return { heldBytes: 0, pool: this.#main, exchanges: 0, isSlow: false, isBacklogged: false }
   }
 
-  /** True if a large response may be made now. Otherwise the caller calls `wait`. */
-  admit(account: ResponseAccount): boolean {
-    const pool = this.#poolFor(account)
+  isTrusted(account: ResponseAccount): boolean {
+    return account.exchanges >= trustedExchanges
+  }
+
+  /** True if it holds a part of the reserve, and none is left for new clients. */
+  blocksNewClients(account: ResponseAccount): boolean {
+    return account.pool === this.#reserve && !this.#hasReserve(0)
+  }
+
+  /**
+   * True if a large response may be made now. Otherwise the caller calls `wait`. `isPipelined`: the peer has sent
+   * another request already.
+   */
+  admit(account: ResponseAccount, isPipelined: boolean): boolean {
+    const pool = this.#poolFor(account, isPipelined)
     if (pool !== undefined) this.#move(account, pool)
     return pool !== undefined
   }
@@ -141,12 +154,20 @@ export class ResponseMemory {
     this.#planAdmission()
   }
 
-  #poolFor(account: ResponseAccount): MemoryBudget | undefined {
+  #poolFor(account: ResponseAccount, isPipelined: boolean): MemoryBudget | undefined {
     if (!this.isShort) return this.#main
-    if (account.exchanges >= trustedExchanges && !this.#trusted.isAbove) return this.#trusted
+    if (this.isTrusted(account) && !this.#trusted.isAbove) return this.#trusted
     if (account.isSlow || account.isBacklogged) return undefined
+    return this.#hasReserve(isPipelined ? keptReservePart : 0) ? this.#reserve : undefined
+  }
+
+  #hasReserve(keptPart: number): boolean {
     // Bytes above the main pool's limit count against the reserve.
-    return this.#reserve.freeBytes + Math.min(0, this.#main.freeBytes) > 0 ? this.#reserve : undefined
+    return this.#reserve.freeBytes + Math.min(0, this.#main.freeBytes) > this.#reserve.limitBytes * keptPart
+  }
+
+  get #hasRoomForWaiting(): boolean {
+    return !this.#main.isAbove || this.#hasReserve(keptReservePart)
   }
 
   #move(account: ResponseAccount, pool: MemoryBudget): void {
@@ -158,7 +179,7 @@ export class ResponseMemory {
   }
 
   #planAdmission(): void {
-    if (this.#waiting.size === 0 || this.#main.isAbove || this.#isAdmissionPlanned) return
+    if (this.#waiting.size === 0 || !this.#hasRoomForWaiting || this.#isAdmissionPlanned) return
     this.#isAdmissionPlanned = true
     this.#options.timers.defer(() => {
       this.#admitWaiting()
@@ -169,15 +190,16 @@ export class ResponseMemory {
 
   /**
    * Takes the oldest and the newest in turn: nobody starves, and a new client does not wait for a whole backlog of dead
-   * ones.
+   * ones. The reserve goes to the newest only.
    */
   #admitWaiting(): void {
     const accounts = [...this.#waiting.keys()]
-    for (let i = 0; i < maxAdmittedPerTurn && !this.#main.isAbove; i++) {
-      const account = this.#isNewestNext ? accounts.pop() : accounts.shift()
+    for (let i = 0; i < maxAdmittedPerTurn && this.#hasRoomForWaiting; i++) {
+      const isMain = !this.#main.isAbove
+      const account = this.#isNewestNext || !isMain ? accounts.pop() : accounts.shift()
       if (account === undefined) return
-      this.#isNewestNext = !this.#isNewestNext
-      this.#move(account, this.#main)
+      if (isMain) this.#isNewestNext = !this.#isNewestNext
+      this.#move(account, isMain ? this.#main : this.#reserve)
       this.stopWaiting(account)
       if (!this.#options.hasTime()) return
     }

@@ -10,6 +10,10 @@ const checkIntervalMs = 1000
  * process.
  */
 const stallChecks = 10
+/** The same for a peer that holds the last memory for new clients. */
+const urgentStallChecks = 3
+/** Each close lets a waiting request take its memory. Hundreds at once would hold up all other clients. */
+const closingSteps = 100
 /** Less than this is no progress. Otherwise one byte now and then would hold memory forever. */
 const minProgressBytes = 1024
 const reportIntervalMs = 60_000
@@ -32,6 +36,9 @@ export class ShortageWatch {
   #suspects = new Map<Connection, { readonly transferredBytes: number; checks: number }>()
   readonly #reportedMs = { requests: Number.NEGATIVE_INFINITY, responses: Number.NEGATIVE_INFINITY }
   #timer: Timer | undefined
+  /** Found stalled, and not closed yet. */
+  readonly #closing: Connection[] = []
+  #closingTimer: Timer | undefined
   #isStopped = false
 
   constructor(options: ShortageWatchOptions) {
@@ -53,6 +60,7 @@ export class ShortageWatch {
   stop(): void {
     this.#isStopped = true
     this.#timer?.cancel()
+    this.#closingTimer?.cancel()
   }
 
   #report(pool: 'requests' | 'responses'): void {
@@ -76,15 +84,24 @@ export class ShortageWatch {
       const known = before.get(connection)
       const isStill = known !== undefined && transferredBytes - known.transferredBytes < minProgressBytes
       const suspect = isStill ? known : { transferredBytes, checks: 0 }
-      if (++suspect.checks < stallChecks) this.#suspects.set(connection, suspect)
+      const maxChecks = connection.blocksNewClients ? urgentStallChecks : stallChecks
+      if (++suspect.checks < maxChecks) this.#suspects.set(connection, suspect)
       else if (stalled.has(reason)) stalled.get(reason)!.push(connection)
       else stalled.set(reason, [connection])
     }
     for (const [reason, connections] of stalled) {
       const fields = { peer: connections[0]!.peer, connections: connections.length, reason }
       this.#options.log.warn(fields, 'connection closed: stalled')
-      for (const connection of connections) connection.destroy()
+      for (const connection of connections) this.#closing.push(connection)
     }
+    this.#closeSome(Math.ceil(this.#closing.length / closingSteps))
+  }
+
+  #closeSome(count: number): void {
+    this.#closingTimer?.cancel()
+    for (const connection of this.#closing.splice(0, count)) connection.destroy()
+    if (this.#closing.length === 0) return
+    this.#closingTimer = this.#options.platform.timers.set(checkIntervalMs / closingSteps, () => this.#closeSome(count))
   }
 
   /** The reason to close it if it stalls. Undefined if it holds no memory that is short, or waits for the broker. */

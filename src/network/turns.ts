@@ -15,6 +15,8 @@ const maxBriefAtOnce = 16
 export interface Waiting {
   /** True until the connection has logged in, if it has to. */
   readonly awaitsLogin?: boolean
+  /** True if the peer has read many responses quickly. */
+  readonly isTrusted?: boolean
   /** Does as much work as the limits allow. */
   advance(): void
 }
@@ -26,7 +28,8 @@ export interface Waiting {
  * Connections proceed at once for the first `stretchMs` of a turn. After that, or while others wait, they queue. A
  * queued connection gets one request, or a few brief ones, at a time. The queue for brief answers alternates with the
  * other, so acknowledgements and heartbeats don't wait behind large reads. Connections that have not logged in get a
- * third queue, so nobody else waits behind a flood of logins.
+ * third queue, so nobody else waits behind a flood of logins. Trusted connections get a fourth for their reads, so
+ * followers and running consumers don't wait behind a crowd of new ones.
  */
 export class Turns {
   readonly #clock: Pick<Clock, 'monotonic'>
@@ -34,7 +37,8 @@ export class Turns {
   readonly #brief = new Deque<Waiting>()
   readonly #other = new Deque<Waiting>()
   readonly #logins = new Deque<Waiting>()
-  readonly #lines = [this.#brief, this.#other, this.#logins]
+  readonly #trusted = new Deque<Waiting>()
+  readonly #lines = [this.#brief, this.#trusted, this.#other, this.#logins]
   /** The connections in any queue. */
   readonly #standing = new Set<Waiting>()
   /** When this turn's time is over; undefined until something is done in it. */
@@ -72,7 +76,8 @@ export class Turns {
   #stand(waiting: Waiting, isBrief: boolean): void {
     if (this.#standing.has(waiting)) return
     this.#standing.add(waiting)
-    const ordinary = isBrief ? this.#brief : this.#other
+    const forReads = waiting.isTrusted ? this.#trusted : this.#other
+    const ordinary = isBrief ? this.#brief : forReads
     const line = waiting.awaitsLogin ? this.#logins : ordinary
     line.pushBack(waiting)
     this.#serve()

@@ -154,7 +154,7 @@ describe('requests', () => {
     send(before, half, { bytesPerTick: 1 })
     await tick(8)
     expect(closed([...before, ...after])).toBe(0)
-    await tick(35)
+    await tick(39)
     expect(closed(before)).toBeGreaterThan(100)
     expect([answered(healthy), closed(healthy)]).toEqual([1, 0])
   })
@@ -226,6 +226,42 @@ describe('responses', () => {
     send(sockets, fetch, { closesAfter: true })
     await tick()
     expect([answered(sockets), closed(sockets)]).toEqual([0, 10])
+  })
+
+  test('a new consumer is answered at once beside clients that send request after request and never read', async () => {
+    const { connect, send, tick } = await setUp()
+    send(notReading(connect(1000)), Buffer.concat([fetch, fetch, fetch]))
+    await tick()
+    const consumer = connect(1)
+    send(consumer, fetch)
+    await tick()
+    expect(answered(consumer)).toBe(1)
+  })
+
+  test('a new consumer waits at most 4 s beside consumers that have all stopped reading at once', async () => {
+    const { connect, send, tick } = await setUp()
+    send(notReading(connect(1000)), fetch)
+    await tick()
+    const first = connect(1)
+    send(first, fetch)
+    await tick(4)
+    expect(answered(first)).toBe(1)
+    for (let second = 0; second < 30; second++) {
+      const later = connect(1)
+      send(later, fetch)
+      await tick()
+      expect(answered(later)).toBe(1)
+    }
+  })
+
+  test('stalled connections are closed a few at a time', async () => {
+    const { connect, send, tick, time } = await setUp()
+    const sockets = notReading(connect(200))
+    send(sockets, Buffer.concat([fetch, fetch]))
+    while (closed(sockets) === 0) await tick()
+    expect(closed(sockets)).toBeLessThan(5)
+    time.advance(1000)
+    expect(closed(sockets)).toBeGreaterThan(50)
   })
 
   test('a client that never reads is closed as idle, also without a shortage', async () => {
