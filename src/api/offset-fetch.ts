@@ -123,11 +123,13 @@ function groupAnswer(
   const { groupId } = asked
   if (!fetched.ok) return { groupId, topics: [], errorCode: errorCodeOf(fetched.reason) }
   const { apiVersion, services } = context
-  const found = topicAnswers(asked.topics, fetched, context).flatMap(({ topic, partitions }) => {
-    const topicId = apiVersion < 10 ? zeroUuid : services.coordination.image.topics.byName(topic)?.topicId
-    // Committed offsets may belong to deleted topics, which have no id to report.
-    return topicId === undefined ? [] : [{ name: topic, topicId, partitions }]
-  })
+  const found = topicAnswers(asked.topics, fetched, context)
+    .map(({ topic, partitions }) => {
+      const topicId = apiVersion < 10 ? zeroUuid : services.coordination.image.topics.byName(topic)?.topicId
+      // Committed offsets may belong to deleted topics, which have no id to report.
+      return topicId === undefined ? undefined : { name: topic, topicId, partitions }
+    })
+    .filter((each) => each !== undefined)
   const unknown = (asked.topics ?? [])
     .filter(({ topic }) => topic === undefined)
     .map(({ topicId, partitions }) => ({
@@ -143,8 +145,8 @@ function topicAnswers(
   fetched: Extract<FetchedGroup, { ok: true }>,
   { permissions }: RequestContext,
 ) {
-  return fetched.topics.flatMap(({ topic, partitions }) => {
-    if (named === null && !permissions.has('describe', 'topic', topic)) return []
+  const visible = fetched.topics.filter(({ topic }) => named !== null || permissions.has('describe', 'topic', topic))
+  return visible.map(({ topic, partitions }) => {
     if (permissions.authorize('describe', 'topic', topic)) return { topic, partitions: partitions.map(offsetAnswer) }
     return {
       topic,

@@ -1,9 +1,9 @@
 import { RookeryError } from '../base/index.ts'
-import { apis, ErrorCode } from '../protocol/index.ts'
+import { apis } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
-import type { CommittedOffset, GroupListing } from './groups.ts'
-import { latest, placeName, probeOffsets } from './offsets.ts'
+import { existing, type GroupListing } from './groups.ts'
+import { latest, type Place, placeName, probeOffsets } from './offsets.ts'
 
 interface LocatedGroup extends GroupListing {
   readonly coordinatorId: number
@@ -39,55 +39,93 @@ export async function surveyGroups(cluster: Cluster): Promise<{ groups: LocatedG
   return { groups: [...groups.values()].sort((left, right) => (left.groupId < right.groupId ? -1 : 1)), problems }
 }
 
-/** The lag of many groups, with few requests. Needs brokers of Kafka 3.0 or later (KIP-709). */
+/**
+ * The lag of many groups, in their order and with few requests. Needs brokers of Kafka 3.0 or later (KIP-709).
+ *
+ * The ends are asked for last, so that no lag is understated.
+ */
 export async function groupLags(cluster: Cluster, groups: readonly LocatedGroup[]): Promise<GroupLag[]> {
-  const committed = await committedByGroup(cluster, groups)
-  const places = [...new Map([...committed.values()].flat().map((each) => [placeName(each), each])).values()]
-  const { topics } = await cluster.refresh([...new Set(places.map(({ topic }) => topic))])
-  const existing = new Set(topics.filter(({ errorCode }) => errorCode === ErrorCode.NONE).map(({ name }) => name))
-  const ends = await probeOffsets(
-    cluster,
-    places.filter(({ topic }) => existing.has(topic)),
-    latest,
-  )
-  return groups.map(({ groupId, state, protocolType, coordinatorId }) => {
-    const offsets = committed.get(groupId) ?? []
-    let lag = offsets.length === 0 ? null : 0
-    for (const offset of offsets) {
-      const end = ends.get(placeName(offset))
-      lag = lag === null || typeof end !== 'number' ? null : lag + Math.max(0, end - offset.committedOffset)
-    }
-    return {
+  const commits = new Commits()
+  const rows = groups.map(
+    ({ groupId, state, protocolType, coordinatorId }): Row => ({
       groupId,
       state,
       protocolType,
       coordinatorId,
-      topics: [...new Set(offsets.map(({ topic }) => topic))].sort(),
-      lag,
-    }
-  })
+      topics: [],
+      lag: null,
+    }),
+  )
+  const byCoordinator = Map.groupBy(rows, (row) => row.coordinatorId)
+  await Promise.all([...byCoordinator].map(([id, own]) => fetchCommits(cluster, id, own, commits)))
+  const ends = await probeOffsets(cluster, await existing(cluster, commits.partitions), latest)
+  for (const partition of commits.partitions) {
+    const end = ends.get(placeName(partition))
+    partition.rows.forEach((row, index) => {
+      row.lag =
+        row.lag === null || typeof end !== 'number' ? null : row.lag + Math.max(0, end - partition.offsets[index]!)
+    })
+  }
+  return rows
 }
 
-async function committedByGroup(
+/** A `GroupLag` while it is summed up. */
+interface Row extends LocatedGroup {
+  topics: readonly string[]
+  lag: number | null
+}
+
+async function fetchCommits(
   cluster: Cluster,
-  groups: readonly LocatedGroup[],
-): Promise<Map<string, CommittedOffset[]>> {
-  const committed = new Map<string, CommittedOffset[]>()
-  for (const [coordinatorId, own] of Map.groupBy(groups, (group) => group.coordinatorId)) {
-    const connection = await cluster.broker(coordinatorId)
-    for (let start = 0; start < own.length; start += groupsPerRequest) {
-      const asked = own.slice(start, start + groupsPerRequest).map(({ groupId }) => ({ groupId, topics: null }))
-      const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups: asked })
-      for (const { groupId, topics } of answer.groups) {
-        const offsets: CommittedOffset[] = []
-        for (const { name: topic, partitions } of topics) {
-          for (const { partitionIndex: partition, committedOffset } of partitions) {
-            if (committedOffset >= 0) offsets.push({ topic, partition, committedOffset })
-          }
+  coordinatorId: number,
+  rows: readonly Row[],
+  commits: Commits,
+): Promise<void> {
+  const connection = await cluster.broker(coordinatorId)
+  for (let start = 0; start < rows.length; start += groupsPerRequest) {
+    const asked = rows.slice(start, start + groupsPerRequest)
+    const groups = asked.map(({ groupId }) => ({ groupId, topics: null }))
+    const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups })
+    const byId = new Map(asked.map((row) => [row.groupId, row]))
+    for (const { groupId, topics } of answer.groups) {
+      const row = byId.get(groupId)
+      if (row === undefined) continue
+      row.topics = topics.map(({ name }) => name).sort()
+      for (const { name, partitions } of topics) {
+        for (const { partitionIndex, committedOffset } of partitions) {
+          if (committedOffset < 0) continue
+          row.lag = 0
+          commits.add(name, partitionIndex, row, committedOffset)
         }
-        committed.set(groupId, offsets)
       }
     }
   }
-  return committed
+}
+
+/** The groups that read a partition, and at the same index the offset of each. */
+interface PartitionCommits extends Place {
+  readonly rows: Row[]
+  readonly offsets: number[]
+}
+
+/** Committed offsets by partition. An object and a name for each offset would cost more than fetching it. */
+class Commits {
+  readonly partitions: PartitionCommits[] = []
+  readonly #byTopic = new Map<string, PartitionCommits[]>()
+
+  add(topic: string, partition: number, row: Row, offset: number): void {
+    let byNumber = this.#byTopic.get(topic)
+    if (byNumber === undefined) {
+      byNumber = []
+      this.#byTopic.set(topic, byNumber)
+    }
+    let commits = byNumber[partition]
+    if (commits === undefined) {
+      commits = { topic, partition, rows: [], offsets: [] }
+      byNumber[partition] = commits
+      this.partitions.push(commits)
+    }
+    commits.rows.push(row)
+    commits.offsets.push(offset)
+  }
 }

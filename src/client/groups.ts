@@ -149,9 +149,10 @@ async function groupOffsets(
 }
 
 /** Filters out the partitions of deleted topics. */
-async function existing(cluster: Cluster, places: readonly Place[]): Promise<readonly Place[]> {
+export async function existing(cluster: Cluster, places: readonly Place[]): Promise<readonly Place[]> {
   if (places.length === 0) return places
-  const counts = new Map((await cluster.allTopics()).map(({ name, partitions }) => [name, partitions.length]))
+  const { topics } = await cluster.refresh([...new Set(places.map(({ topic }) => topic))])
+  const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
   return places.filter(({ topic, partition }) => partition < (counts.get(topic) ?? 0))
 }
 

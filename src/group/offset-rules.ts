@@ -134,18 +134,26 @@ export class OffsetRules {
   fetch(request: OffsetFetchRequest, ticket: Ticket<OffsetFetchResponse>, now: Now): Effects {
     const { groupId, topics, requireStable } = request
     const group = this.#groups.get(groupId)
-    const asked =
-      topics ??
-      [...(group?.offsets.byTopic ?? [])].map(([topic, partitions]) => ({ topic, partitions: [...partitions.keys()] }))
-    const answered = asked.map(({ topic, partitions }) => ({
+    const answerOf = (
+      topic: string,
+      partition: number,
+      committed = group?.offsets.get(topic, partition),
+    ): FetchedOffset =>
+      requireStable === true && group?.pendingOffsets.has(topic, partition) === true
+        ? { partition, ...nothingCommitted, isUnstable: true }
+        : fetched(partition, committed)
+    const answered = (topics ?? []).map(({ topic, partitions }) => ({
       topic,
-      partitions: partitions.map(
-        (partition): FetchedOffset =>
-          requireStable === true && group?.pendingOffsets.has(topic, partition) === true
-            ? { partition, ...nothingCommitted, isUnstable: true }
-            : fetched(partition, group?.offsets.get(topic, partition)),
-      ),
+      partitions: partitions.map((partition) => answerOf(topic, partition)),
     }))
+    if (topics === null && group !== undefined) {
+      // Monitoring asks this for every group, so the maps are walked once and not copied.
+      for (const [topic, offsets] of group.offsets.byTopic) {
+        const partitions: FetchedOffset[] = []
+        for (const [partition, committed] of offsets) partitions.push(answerOf(topic, partition, committed))
+        answered.push({ topic, partitions })
+      }
+    }
     return new Effects(now).answer(ticket, { ok: true, groupId, topics: answered })
   }
 
