@@ -2,8 +2,8 @@ import type { HealthCheck, NodeView } from '../node/index.ts'
 import { type Reply, type Route, type RouteRequest, textReply } from './route.ts'
 
 export function healthRoutes(node: NodeView): Record<string, Route> {
-  const answer = async (check: HealthCheck, { headers }: RouteRequest): Promise<Reply> => {
-    const report = await node.health(check)
+  const answer = async (check: HealthCheck, { headers, isAdmitted }: RouteRequest): Promise<Reply> => {
+    const report = await node.health(check, { hidesNames: !isAdmitted })
     const status = report.ok ? 200 : 503
     if (headers.accept?.includes('application/json') === true) {
       return { status, contentType: 'application/json', body: `${JSON.stringify(report)}\n` }

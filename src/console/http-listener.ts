@@ -81,14 +81,15 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     const { headers, socket } = incoming
     const { path, knowsSecret } = guard.unwrap(url.pathname)
     const method = incoming.method === 'HEAD' ? 'GET' : (incoming.method ?? '')
-    const request = { method, path, query: url.searchParams, headers, body: incoming, signal }
     const route = routes.get(path)
     if (route === undefined && !/^\/(?:$|api\/|assets\/)/.test(path)) {
       return textReply(404, `Not found: try /, ${[...routes.keys()].join(', ')}`)
     }
     const visitor = { headers, address: socket.remoteAddress ?? '', knowsSecret }
-    const refusal = healthPaths.has(path) ? undefined : guard.refusal(route ? 'metrics' : 'console', visitor)
-    if (refusal !== undefined) return refusal
+    const refusal = guard.refusal(route ? 'metrics' : 'console', visitor)
+    const isAdmitted = refusal === undefined
+    if (!isAdmitted && !healthPaths.has(path)) return refusal
+    const request = { method, path, query: url.searchParams, headers, body: incoming, isAdmitted, signal }
     if (route !== undefined) return method === 'GET' ? await route(request) : wrongMethod(method, 'GET, HEAD')
     consoleRoutes ??= import('./console-routes.ts').then(
       ({ ConsoleRoutes }) => new ConsoleRoutes(node, platform, logger),

@@ -15,7 +15,8 @@ export interface BrokerAccess {
   readonly security: ClientSecurity
 }
 
-/** Whether any Kafka client needs TLS, a login or a permission. */
-export function restrictsClients({ listeners, values }: ParsedConfig): boolean {
-  return listeners.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT') || values.authorizerClassName !== ''
+/** Whether any Kafka client needs TLS, a login or a permission. The clients of a controller-only node are other nodes. */
+export function restrictsClients({ roles, listeners, controllerListeners, values }: ParsedConfig): boolean {
+  const served = roles.broker ? listeners : controllerListeners
+  return served.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT') || values.authorizerClassName !== ''
 }

@@ -27,8 +27,13 @@ interface Findings {
   readonly warnings: readonly string[]
 }
 
+export interface HealthOptions {
+  /** Counts partitions instead of naming them. */
+  readonly hidesNames?: boolean
+}
+
 /** A node at the moment of a check. */
-export interface HealthSubject {
+export interface HealthSubject extends HealthOptions {
   readonly config: ParsedConfig
   readonly state: NodeState
   readonly recovery: RecoveryProgress
@@ -102,15 +107,16 @@ function partitionFindings(node: HealthSubject, image: MetadataImage): Findings 
   }
   return {
     problems: [
-      ...listed('Replicas on this node are not in sync', behind),
-      ...listed('Without this node, partitions would fall below min.insync.replicas', needed),
+      ...listed('Replicas on this node are not in sync', behind, node),
+      ...listed('Without this node, partitions would fall below min.insync.replicas', needed, node),
     ],
-    warnings: listed('Partitions with no replica to spare refuse writes while this node is down', withoutSpare),
+    warnings: listed('Partitions with no replica to spare refuse writes while this node is down', withoutSpare, node),
   }
 }
 
-function listed(finding: string, partitions: readonly string[]): string[] {
+function listed(finding: string, partitions: readonly string[], { hidesNames }: HealthOptions): string[] {
   if (partitions.length === 0) return []
+  if (hidesNames) return [`${finding}: ${partitions.length} ${partitions.length === 1 ? 'partition' : 'partitions'}`]
   const more = partitions.length - maxNamedPartitions
   return [`${finding}: ${partitions.slice(0, maxNamedPartitions).join(', ')}${more > 0 ? ` and ${more} more` : ''}`]
 }

@@ -10,7 +10,7 @@ import type { ReplicaManager } from '../replication/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { BrokerAccess } from './broker-access.ts'
 import type { FirstUser } from './first-users.ts'
-import type { HealthCheck, HealthReport } from './health.ts'
+import type { HealthCheck, HealthOptions, HealthReport } from './health.ts'
 import type { PeerServices } from './node-peers.ts'
 
 export interface NodeOptions {
@@ -87,7 +87,7 @@ export interface NodeView {
   readonly restrictsClients: boolean
   /** Undefined until the node serves clients. */
   readonly brokerAccess: BrokerAccess | undefined
-  health(check: HealthCheck): Promise<HealthReport>
+  health(check: HealthCheck, options?: HealthOptions): Promise<HealthReport>
 }
 
 /** A node that serves. */

@@ -33,7 +33,14 @@ import { createDeclaredSecurity } from './declared-security.ts'
 import { DirectoryAssignments } from './directory-assignments.ts'
 import { maybeUpgradeFeatures } from './feature-upgrades.ts'
 import { createFirstUsers } from './first-users.ts'
-import { checkHealth, type HealthCheck, type HealthReport, type Membership, type NodeState } from './health.ts'
+import {
+  checkHealth,
+  type HealthCheck,
+  type HealthOptions,
+  type HealthReport,
+  type Membership,
+  type NodeState,
+} from './health.ts'
 import { interBrokerSecurity } from './inter-broker-security.ts'
 import { askForIsrs } from './isr-answers.ts'
 import { ListenerCertificates } from './listener-certificates.ts'
@@ -185,8 +192,9 @@ class Node implements RunningNode {
     return this.#serving
   }
 
-  health(check: HealthCheck): Promise<HealthReport> {
+  health(check: HealthCheck, options?: HealthOptions): Promise<HealthReport> {
     return checkHealth(check, {
+      ...options,
       config: this.#config,
       state: this.#stopping === undefined && this.#fault === undefined ? this.#reached : 'stopping',
       recovery: recoveryProgress(this.metrics),
