@@ -262,7 +262,8 @@ function consoleOnDemand(node: NodeView, { random }: Platform, logger: Logger) {
   return {
     open: async (): Promise<string> => {
       if (isClosed) throw new ConfigError([{ key: undefined, message: 'console: the broker is stopped' }])
-      const { httpHost: host, httpPort, httpPassword } = node.config.values
+      const { httpHost: host, httpPort, httpPassword, httpConsole } = node.config.values
+      if (httpConsole === 'off') throw new ConfigError([{ key: undefined, message: 'console: http.console is off' }])
       const needsSecret = !httpPassword && (node.restrictsClients || host !== 'localhost')
       const secret = needsSecret ? random.bytes(16).toString('hex') : undefined
       const port = Math.max(httpPort ?? 0, 0)
@@ -342,6 +343,8 @@ export interface Cluster extends AsyncDisposable {
   /** Cuts all links of a node to others: clients still reach it. */
   isolate(id: number): void
   healLinks(): void
+  /** Opens the web console and returns its address. It works while any broker runs, and closes with the cluster. */
+  console(): Promise<string>
   /** Ends all nodes at once; nothing of them is left. Harmless when called again. */
   stop(): Promise<void>
 }
@@ -355,7 +358,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     process.emitWarning("startCluster needs real timers: fake timers stop gRPC between Rookery's nodes")
   const { nodes = 3, brokers, controllers = 0, topics = [], config = {}, storage = 'memory', logger } = options
   const counts = { brokerCount: brokers ?? nodes, controllerCount: controllers }
-  const { clusterNodeConfig, LocalCluster } = await import('./node/cluster/index.ts')
+  const { clusterNodeConfig, clusterView, LocalCluster } = await import('./node/cluster/index.ts')
   const security = options.security && (await planSecurity(options.security, config, { isCluster: true }))
   const settings = { ...counts, config: security?.config ?? config, security }
   checkProtocol(clusterNodeConfig(settings, 1, '/memory', 0), security) // refused before anything is made
@@ -372,9 +375,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   }
   const others = (id: number) => cluster.nodes.filter((each) => each.id !== node(id).id)
   const { clusterId } = cluster.newestNode()
+  const real = createRealPlatform()
+  const web = consoleOnDemand(clusterView(cluster), real, loggerOf(logger, real))
   let stopping: Promise<void> | undefined
   const stop = () => {
-    stopping ??= cluster.end()
+    stopping ??= Promise.all([web.close(), cluster.end()]).then(() => undefined)
     return stopping
   }
   return {
@@ -401,6 +406,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
       for (const other of others(id)) cluster.cutLink(id, other.id)
     },
     healLinks: () => cluster.healLinks(),
+    console: web.open,
     stop,
     [Symbol.asyncDispose]: stop,
   }

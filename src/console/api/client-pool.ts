@@ -12,8 +12,8 @@ const maxIdleMs = 30_000
 export class ClientPool {
   readonly #node: NodeView
   readonly #platform: Platform
-  /** Each with the timer that closes it. */
-  readonly #idle = new Map<Cluster, Timer>()
+  /** Each with the timer that closes it, and the broker that it asks first. */
+  readonly #idle = new Map<Cluster, { readonly timer: Timer; readonly home: string }>()
 
   constructor(node: NodeView, platform: Platform) {
     this.#node = node
@@ -25,7 +25,8 @@ export class ClientPool {
     signal: AbortSignal,
     isolation: ClusterOptions['isolation'],
   ): Promise<T> {
-    const cluster = await this.#take(isolation)
+    const home = addressText(this.#access.address)
+    const cluster = await this.#take(home, isolation)
     const { timers } = this.#platform
     const late = new AbortController()
     const timer = timers.set(workTimeoutMs, () =>
@@ -34,11 +35,7 @@ export class ClientPool {
     try {
       const result = await unlessAborted(unlessAborted(work(cluster), signal), late.signal)
       if (this.#idle.size >= maxIdleClients) cluster.close()
-      else
-        this.#idle.set(
-          cluster,
-          timers.set(maxIdleMs, () => this.#remove(cluster).close()),
-        )
+      else this.#idle.set(cluster, { home, timer: timers.set(maxIdleMs, () => this.#remove(cluster).close()) })
       return result
     } catch (error) {
       cluster.close()
@@ -53,34 +50,41 @@ export class ClientPool {
     for (const cluster of this.#idle.keys()) this.#remove(cluster).close()
   }
 
-  async #take(isolation: ClusterOptions['isolation']): Promise<Cluster> {
-    const { brokerAccess: access, config } = this.#node
+  /** Looked up at each use: the console of `startCluster` moves from broker to broker. */
+  get #access(): NonNullable<NodeView['brokerAccess']> {
+    const { brokerAccess, config } = this.#node
     if (!config.roles.broker) throw unreachable('This node is only a controller: open the console of a broker')
-    if (access === undefined) throw unreachable('This node does not serve clients yet')
+    if (brokerAccess === undefined) throw unreachable('This node does not serve clients now')
+    return brokerAccess
+  }
+
+  async #take(home: string, isolation: ClusterOptions['isolation']): Promise<Cluster> {
     const level = isolation === 'read_committed' ? 1 : 0
-    const idle = [...this.#idle.keys()].find(({ isolationLevel }) => isolationLevel === level)
-    idle?.forgetTopics()
-    if (idle !== undefined) return this.#remove(idle)
-    const own = addressText(access.address)
-    const inMemory: Network = {
-      listen: (...args) => this.#platform.network.listen(...args),
-      connect: async () => access.connect(),
+    for (const [cluster, idle] of this.#idle) {
+      if (idle.home !== home || cluster.isolationLevel !== level) continue
+      cluster.forgetTopics()
+      return this.#remove(cluster)
     }
     return await Cluster.connect({
       platform: this.#platform,
-      bootstrapServers: own,
+      bootstrapServers: home,
       timeoutMs: requestTimeoutMs,
       clientId: 'rookery-console',
-      overridesFor: (address) =>
-        addressText(address) === own
-          ? { platform: { ...this.#platform, network: inMemory } }
-          : { security: access.security },
+      overridesFor: (address) => {
+        const access = this.#access
+        if (addressText(address) !== addressText(access.address)) return { security: access.security }
+        const network: Network = {
+          listen: (...args) => this.#platform.network.listen(...args),
+          connect: async () => access.connect(),
+        }
+        return { platform: { ...this.#platform, network } }
+      },
       isolation,
     })
   }
 
   #remove(cluster: Cluster): Cluster {
-    this.#idle.get(cluster)?.cancel()
+    this.#idle.get(cluster)?.timer.cancel()
     this.#idle.delete(cluster)
     return cluster
   }

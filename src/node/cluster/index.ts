@@ -16,4 +16,6 @@
  *
  * The nodes use real gRPC, because they detect a dead peer by broken and refused connections.
  */
+
+export { clusterView } from './cluster-view.ts'
 export { clusterNodeConfig, LocalCluster } from './local-cluster.ts'

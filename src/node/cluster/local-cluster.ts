@@ -119,6 +119,11 @@ export class LocalCluster {
     this.#removeFolder = removeFolder
   }
 
+  /** Whether any broker runs and is not paused. */
+  get isServing(): boolean {
+    return this.#servingBrokers().length > 0
+  }
+
   runs(id: number): boolean {
     return this.nodes.some((node) => node.id === id && node.running !== undefined)
   }
