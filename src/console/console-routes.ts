@@ -56,11 +56,15 @@ export class ConsoleRoutes {
     if (this.#runningCalls >= maxRunningCalls) return textReply(503, 'The console is busy: try again in a moment')
     this.#runningCalls++
     try {
-      const result = await call(Input.parse(await readText(body)), {
+      const input = Input.parse(await readText(body))
+      const start = performance.eventLoopUtilization()
+      const result = await call(input, {
         ...this.#context,
         withClient: (work, isolation) => this.#pool.lend(work, signal, isolation),
       })
-      return { status: 200, contentType: 'application/json', body: JSON.stringify(result) }
+      // The page paces itself by this. Unlike the time that it sees, this leaves out the network and waits for other nodes.
+      const timing = { 'server-timing': `busy;dur=${performance.eventLoopUtilization(start).active.toFixed(1)}` }
+      return { status: 200, contentType: 'application/json', body: JSON.stringify(result), headers: timing }
     } finally {
       this.#runningCalls--
     }

@@ -3,12 +3,21 @@ import type { Answers } from '../api/calls.ts'
 
 export type { Answers }
 
+const minPauseMs = 3000
+const maxPauseMs = 30_000
+/** Half a percent of the node's time. Cold caches and garbage collection about double that. */
+const pausePerBusyMs = 200
+
 /** Throws an error whose message can be shown. */
 export async function call<Name extends keyof Answers>(
   name: Name,
   input: object,
   signal: AbortSignal | null = null,
 ): Promise<Answers[Name]> {
+  return await (await post(name, input, signal)).json()
+}
+
+async function post(name: keyof Answers, input: object, signal: AbortSignal | null): Promise<Response> {
   // A relative address would inherit `user:password@` from the page's, and fetch refuses that.
   const response = await fetch(`${location.origin}${location.pathname}api/${name}`, {
     method: 'POST',
@@ -18,7 +27,7 @@ export async function call<Name extends keyof Answers>(
   }).catch(() => undefined)
   if (response === undefined) throw new Error('This node does not answer')
   if (!response.ok) throw new Error((await response.text()).trim())
-  return await response.json()
+  return response
 }
 
 /** Waits for `ms`, and then until the tab is visible. A hidden tab costs the broker nothing. */
@@ -35,7 +44,7 @@ export interface Polled<T> {
   refresh(): void
 }
 
-/** Repeats a call every 3 s. A slow call is repeated less often, so that it takes about 1 % of the broker's time. */
+/** Repeats a call every 3 s. A call that keeps the node busy is repeated less often. */
 export function usePolled<Name extends keyof Answers>(name: Name, input: object = {}): Polled<Answers[Name]> {
   const [state, setState] = useState<Omit<Polled<Answers[Name]>, 'refresh'>>({})
   const [round, setRound] = useState(0)
@@ -43,18 +52,20 @@ export function usePolled<Name extends keyof Answers>(name: Name, input: object 
   useEffect(() => {
     const left = new AbortController()
     const poll = async () => {
-      // The fastest answer shows what the call costs. Slower ones mostly wait for a broker that is down.
-      let fastestMs = 200
-      for (let isFirst = true; !left.signal.aborted; isFirst = false) {
-        const startMs = performance.now()
+      // The cheapest answer shows what the call costs. The others include the node's other work.
+      let pauseMs = maxPauseMs
+      for (let answers = 0; !left.signal.aborted; ) {
         try {
-          const data = await call(name, JSON.parse(inputText), left.signal)
+          const response = await post(name, JSON.parse(inputText), left.signal)
+          const busyMs = Number(/busy;dur=([\d.]+)/.exec(response.headers.get('server-timing') ?? '')?.[1] ?? 0)
+          pauseMs = Math.min(pauseMs, Math.max(minPauseMs, busyMs * pausePerBusyMs))
+          answers++
+          const data = await response.json()
           if (!left.signal.aborted) setState({ data })
         } catch (error) {
           if (!left.signal.aborted) setState(({ data }) => ({ data, error: (error as Error).message }))
         }
-        fastestMs = Math.min(fastestMs, performance.now() - startMs)
-        await pause(isFirst ? 3000 : Math.max(3000, fastestMs * 100))
+        await pause(answers < 2 ? minPauseMs : pauseMs) // the first answer includes warming up
       }
     }
     void poll()
