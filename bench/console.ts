@@ -66,6 +66,12 @@ export async function webConsole({ directory, seconds, runs, results }: ConsoleO
   await report('slowest /livez during a search', 'ms', () =>
     slowestProbe(url, callConsole(url, 'messages', { topic, text: 'absent' })),
   )
+  await report('slowest /livez during 10 searches', 'ms', () =>
+    slowestProbe(
+      url,
+      Promise.all(Array.from({ length: 10 }, () => callConsole(url, 'messages', { topic, text: 'absent' }))),
+    ),
+  )
 
   const cpuPercent = async () => {
     const before = await cpuSeconds(broker.program.pid)

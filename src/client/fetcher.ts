@@ -35,7 +35,8 @@ export interface FetcherHandlers {
 }
 
 interface Slicing {
-  unpack(batch: BatchView): Promise<Buffer>
+  /** Undefined leaves the batch out. */
+  unpack(batch: BatchView, place: Place): Promise<Buffer | undefined>
   /** Awaited after each slice. */
   pause(): Promise<void>
 }
@@ -219,7 +220,8 @@ async function* slicesOf(
   for (const { batch, isVisible } of batchesOf(bytes, place, aborted)) {
     const records: FetchedRecord[] = []
     let size = 0
-    for (const record of isVisible ? readRecords(batch, await unpack(batch)) : []) {
+    const unpacked = isVisible ? await unpack(batch, place) : undefined
+    for (const record of unpacked === undefined ? [] : readRecords(batch, unpacked)) {
       records.push(located(record, place, batch))
       size += (record.key?.length ?? 0) + (record.value?.length ?? 0)
       if (records.length < sliceRecords && size < sliceBytes) continue

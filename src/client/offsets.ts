@@ -40,6 +40,7 @@ export async function probeOffsets(
   cluster: Cluster,
   places: readonly Place[],
   timestamp: bigint,
+  isolationLevel = cluster.isolationLevel,
 ): Promise<ReadonlyMap<string, OffsetAnswer>> {
   const { clock } = cluster.platform
   const startMs = clock.monotonic()
@@ -57,7 +58,8 @@ export async function probeOffsets(
         else if (!(error instanceof UnknownTopicError)) throw error
       }
     }
-    for (const [name, answer] of await askLeaders(cluster, byLeader, timestamp)) answers.set(name, answer)
+    for (const [name, answer] of await askLeaders(cluster, byLeader, timestamp, isolationLevel))
+      answers.set(name, answer)
     left = left.filter((place) => mayHeal(answers.get(placeName(place))))
     if (left.length === 0 || clock.monotonic() - startMs > probeMs) break
     await sleep(100)
@@ -86,6 +88,7 @@ async function askLeaders(
   cluster: Cluster,
   byLeader: ReadonlyMap<number, readonly Place[]>,
   timestamp: bigint,
+  isolationLevel = cluster.isolationLevel,
 ): Promise<ReadonlyMap<string, OffsetAnswer>> {
   const answers = new Map<string, OffsetAnswer>()
   await Promise.all(
@@ -98,7 +101,7 @@ async function askLeaders(
         const connection = await cluster.broker(leaderId)
         const answer = await connection.call(apis.ListOffsets, {
           replicaId: -1,
-          isolationLevel: cluster.isolationLevel,
+          isolationLevel,
           topics,
         })
         for (const topic of answer.topics) {

@@ -1,18 +1,13 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { gzipSync } from 'node:zlib'
-import { Kafka, logLevel } from 'kafkajs'
+import { CompressionTypes, Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { Cluster } from '../../src/client/index.ts'
 import { readableRanges } from '../../src/console/api/ranges.ts'
 import { search } from '../../src/console/api/search.ts'
-import { openConsole } from '../../src/console/index.ts'
-import { planSecurity } from '../../src/embedding/index.ts'
-import { type Broker, startBroker } from '../../src/index.ts'
-import { LocalCluster } from '../../src/node/cluster/index.ts'
-import { parseTopicList } from '../../src/node/index.ts'
+import { type Broker, startBroker, startCluster } from '../../src/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
-import { silentLogger } from '../../src/telemetry/index.ts'
 import { callConsole, commit, write } from '../support/console.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { RookeryProcess } from '../support/rookery-process.ts'
@@ -25,7 +20,9 @@ let broker: Broker
 let url: string
 
 beforeAll(async () => {
-  broker = await startBroker({ topics: [{ name: 'numbers', partitions: 3 }, 'tail', 'aborted', 'large'] })
+  broker = await startBroker({
+    topics: [{ name: 'numbers', partitions: 3 }, 'tail', 'aborted', 'large', 'heavy', 'packed'],
+  })
   url = await broker.console()
   const records = numbers.map((n) => ({
     partition: n % 3,
@@ -83,7 +80,36 @@ describe('messages', () => {
         matches: ({ key }) => `${key}` === 'k1',
       })
     expect((await run(60_000)).records.map(({ value }) => Number(value))).toEqual([801, 701, 601, 501, 401])
-    expect(await run(0)).toEqual({ records: [], rest: ranges.map((range) => ({ ...range, endOffset: 295 })) })
+    expect(await run(0)).toMatchObject({ records: [], rest: ranges.map((range) => ({ ...range, endOffset: 295 })) })
+  })
+
+  test.each([true, false])('a search of large records takes small steps (newest first: %s)', async (isNewestFirst) => {
+    const platform = createRealPlatform()
+    const cluster = await Cluster.connect({ platform, bootstrapServers: broker.bootstrapServers, timeoutMs: 60_000 })
+    onTestFinished(() => cluster.close())
+    await write(broker, 'heavy', Array(20).fill({ value: 'x'.repeat(900_000) }))
+    const { ranges } = await readableRanges(cluster, ['heavy'])
+    let readCount = 0
+    const options = { isNewestFirst, limit: 50, matches: () => ++readCount > 0 }
+    const first = await search(cluster, platform, { ...options, ranges, budgetMs: 0 })
+    expect(readCount).toBeLessThan(12)
+    expect(first.records).not.toEqual([])
+    const second = await search(cluster, platform, { ...options, ranges: first.rest, budgetMs: 60_000 })
+    const offsets = [...first.records, ...second.records].map(({ offset }) => offset)
+    expect(isNewestFirst ? offsets.reverse() : offsets).toEqual(numbers.slice(0, ranges[0]!.endOffset))
+  })
+
+  test('a batch that is too large to unpack is named, and does not hide the others', async () => {
+    const producer = new Kafka({ brokers: [broker.bootstrapServers], logLevel: logLevel.NOTHING }).producer()
+    await producer.connect()
+    onTestFinished(() => producer.disconnect())
+    for (const value of ['before', Buffer.alloc(33 * 2 ** 20), 'after']) {
+      await producer.send({ topic: 'packed', compression: CompressionTypes.GZIP, messages: [{ value }] })
+    }
+    expect(await callConsole(url, 'messages', { topic: 'packed' })).toMatchObject({
+      records: [{ value: 'after' }, { value: 'before' }],
+      oversized: { partition: 0, offset: 1 },
+    })
   })
 
   test('a tail returns the newest records of a burst and counts the rest', async () => {
@@ -98,7 +124,7 @@ describe('messages', () => {
     expect([records.length, records[0]?.value, left]).toEqual([200, '899', 700])
   })
 
-  test('aborted records are shown only on request', async () => {
+  test('an open transaction is reported, and aborted records are shown only on request', async () => {
     const producer = new Kafka({ brokers: [broker.bootstrapServers], logLevel: logLevel.NOTHING }).producer({
       transactionalId: 'console',
     })
@@ -106,10 +132,11 @@ describe('messages', () => {
     onTestFinished(() => producer.disconnect())
     const transaction = await producer.transaction()
     await transaction.send({ topic: 'aborted', messages: [{ value: 'no' }] })
+    expect(await callConsole(url, 'messages', { topic: 'aborted' })).toMatchObject({ records: [], unstable: 1 })
     await transaction.abort()
     await expect
       .poll(() => callConsole(url, 'messages', { topic: 'aborted' }), patiently)
-      .toMatchObject({ records: [], searched: 2 })
+      .toMatchObject({ records: [], searched: 2, unstable: 0 })
     expect((await callConsole(url, 'messages', { topic: 'aborted', uncommitted: true })).records).toMatchObject([
       { value: 'no' },
     ])
@@ -149,6 +176,8 @@ test.each([
   ['produce', { topic: 'large', value: 'x'.repeat(2e6) }, 'max.message.bytes'],
   ['produce', { topic: 'large', value: 'x'.repeat(5e6) }, '400 The request has'],
   ['createTopic', { topic: '<b>' }, 'INVALID_TOPIC_EXCEPTION'],
+  ['createTopic', { topic: 'vast', partitions: 2 ** 31 - 1 }, '409 '],
+  ['produce', { topic: 'large', partition: 7 }, '400 Partition 7: large has'],
   ['group', { group: 'nobody' }, 'There is no group nobody'],
 ] as const)('%s explains bad input (%#)', async (name, input, message) => {
   await expect(callConsole(url, name, input)).rejects.toThrow(message)
@@ -200,6 +229,19 @@ test('a password guards all but health, is never shown, and does not lift read-o
   }
 })
 
+test('with a password, the health checks name topics only to those who send it', async () => {
+  await using own = await startBroker({ topics: ['merger'], config: { 'http.password': 'sesame' } })
+  const ask = async (headers = {}) => (await fetch(`${await own.console()}readyz?rolling`, { headers })).text()
+  expect(await ask({ authorization: 'Bearer sesame' })).toContain('is down: merger-0')
+  expect(await ask()).toContain('is down: 1 partition')
+  expect(await ask({ accept: 'application/json' })).not.toContain('merger')
+})
+
+test('console() explains http.console=off', async () => {
+  await using own = await startBroker({ config: { 'http.console': 'off' } })
+  await expect(own.console()).rejects.toThrow('http.console is off')
+})
+
 test('the console of a secured broker needs the secret in its address, and then sees everything', async () => {
   await using own = await startBroker({
     topics: ['t'],
@@ -226,30 +268,13 @@ test("the console's client id gives a Kafka client no rights", async () => {
   expect(await callConsole(await own.console(), 'topicCounts')).toEqual([['t', 0]])
 })
 
-test('the console logs in to the other brokers of a secured cluster', async () => {
-  const security = await planSecurity(
-    { tls: 'self-signed', users: { app: 'sesame' }, allow: [] },
-    {},
-    { isCluster: true },
-  )
-  const cluster = await LocalCluster.start({
-    brokerCount: 3,
-    controllerCount: 0,
-    config: security.config,
-    security,
-    topics: parseTopicList('t:3', 'the test'),
-    storage: 'memory',
-    logger: () => silentLogger,
+test("a cluster's console logs in to the other brokers, and outlives the node that it uses", async () => {
+  await using cluster = await startCluster({
+    topics: [{ name: 't', partitions: 3 }],
+    security: { tls: 'self-signed', users: { app: 'sesame' }, allow: [] },
   })
-  onTestFinished(() => cluster.end())
-  const { consoleUrl, close } = await openConsole({
-    node: cluster.newestNode(),
-    host: 'localhost',
-    port: 0,
-    logger: silentLogger,
-    secret: 's',
-  })
-  onTestFinished(close)
+  const consoleUrl = await cluster.console()
+  await expect(callConsole(new URL('/', consoleUrl).href, 'topics')).rejects.toThrow('403')
   for (const partition of [0, 1, 2]) {
     await callConsole(consoleUrl, 'produce', { topic: 't', partition })
     expect(JSON.stringify(await callConsole(consoleUrl, 'settings', { broker: partition + 1 }))).not.toMatch(
@@ -257,6 +282,12 @@ test('the console logs in to the other brokers of a secured cluster', async () =
     )
   }
   expect(await callConsole(consoleUrl, 'topicCounts')).toEqual([['t', 3]])
+  await cluster.node((await callConsole(consoleUrl, 'status')).nodeId).stop()
+  await expect.poll(() => callConsole(consoleUrl, 'topicCounts'), patiently).toEqual([['t', 3]])
+  await Promise.all(cluster.nodes.map((node) => node.kill()))
+  expect((await callConsole(consoleUrl, 'status')).problems).toContain('No broker of the cluster runs')
+  await cluster.stop()
+  await expect(fetch(consoleUrl)).rejects.toThrow('fetch failed')
 })
 
 test('health checks pass while calls hang, and the console closes with its broker', async () => {

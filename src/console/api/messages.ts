@@ -2,6 +2,7 @@ import { UsageError } from '../../base/index.ts'
 import {
   type Cluster,
   type FetchedRecord,
+  missingText,
   Producer,
   parseFroms,
   placesAllowed,
@@ -12,7 +13,7 @@ import {
   startingOffsetsEach,
 } from '../../client/index.ts'
 import type { CallContext } from './call.ts'
-import { readGently } from './gentle-reader.ts'
+import { readGently, recordBytes } from './gentle-reader.ts'
 import type { Input } from './input.ts'
 import { readableRanges, sizeOf } from './ranges.ts'
 import { type SearchResult, search } from './search.ts'
@@ -26,6 +27,8 @@ interface Messages extends SearchResult {
   /** Counts of offsets. */
   readonly searched: number
   readonly left: number
+  /** Offsets at the ends that an open transaction holds back. */
+  readonly unstable: number
   /** Passed back as `after`, it selects the records that were written since. */
   readonly ends: readonly Range[]
   /** Partitions that were left out. */
@@ -36,7 +39,7 @@ interface Messages extends SearchResult {
 export function messages(input: Input, { withClient, platform }: CallContext): Promise<Messages> {
   const only = input.has('partition') ? input.number('partition') : undefined
   const work = async (cluster: Cluster): Promise<Messages> => {
-    const { ranges: whole, unreadable } = await readableRanges(cluster, [input.text('topic')], only)
+    const { ranges: whole, unreadable, unstable } = await readableRanges(cluster, [input.text('topic')], only)
     const ranges = await narrowed(cluster, whole, input)
     const found = await search(cluster, platform, {
       ranges,
@@ -49,6 +52,7 @@ export function messages(input: Input, { withClient, platform }: CallContext): P
       ...found,
       searched: sizeOf(ranges) - left,
       left,
+      unstable,
       ends: whole,
       unreadable: unreadable.map(({ partition }) => partition),
     }
@@ -123,20 +127,14 @@ export function message(input: Input, { withClient, platform }: CallContext): Pr
   return withClient(async (cluster) => {
     const { ranges } = await readableRanges(cluster, [input.text('topic')], partition)
     let found: FetchedRecord | undefined
-    await readGently(
-      cluster,
-      platform,
-      overlap(ranges, [{ partition, nextOffset: offset, endOffset: offset + 1 }]),
-      ([record]) => {
+    await readGently(cluster, platform, overlap(ranges, [{ partition, nextOffset: offset, endOffset: offset + 1 }]), {
+      take: ([record]) => {
         found = record
-        return false
       },
-    )
+      mayGoOn: () => true,
+    })
     if (found === undefined) throw new UsageError(`Partition ${partition} has no readable message at offset ${offset}`)
-    const size = [found, ...found.headers].reduce(
-      (sum, { key, value }) => sum + (key?.length ?? 0) + (value?.length ?? 0),
-      0,
-    )
+    const size = recordBytes(found)
     if (size > maxShownBytes) throw new UsageError(`The message has ${size} bytes: read it with rookery consume`)
     return recordJson(found)
   })
@@ -147,12 +145,14 @@ export function produce(
   { withClient, platform, logger }: CallContext,
 ): Promise<Pick<RecordJson, 'partition' | 'offset'>> {
   const topic = input.text('topic')
+  const wanted = input.has('partition') ? input.number('partition') : undefined
   const record = { ...recordContentOf(input.fields, 'The message'), timestamp: platform.clock.now() }
   return withClient(async (cluster) => {
-    await cluster.topic(topic) // a misspelt name must not create a topic
+    const { length } = (await cluster.topic(topic)).partitions // a misspelt name must not create a topic
+    if (wanted !== undefined && wanted >= length) throw new UsageError(missingText(topic, wanted, length))
     const producer = await Producer.open(cluster, { topic, acks: -1, codec: 'none' })
     await producer.checkSize(record, 'The message')
-    producer.add(record, input.has('partition') ? input.number('partition') : undefined)
+    producer.add(record, wanted)
     await producer.flush()
     const { partition, firstOffset: offset } = producer.produced[0]!
     logger.info({ topic, partition, offset }, 'console wrote a record')

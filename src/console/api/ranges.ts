@@ -14,6 +14,8 @@ interface ReadableRanges {
   readonly ranges: readonly Range[]
   /** Partitions without a leader that answers. */
   readonly unreadable: readonly Place[]
+  /** Offsets beyond the ranges that an open transaction hides from a `read_committed` client. */
+  readonly unstable: number
 }
 
 /** The first offset and the end of each partition of the topics, or of partition `only`. */
@@ -33,16 +35,27 @@ export async function readableRanges(
       if (only === undefined || only === partition) list.push({ topic, partition })
     }
   }
-  const [firsts, ends] = await Promise.all([probeOffsets(cluster, led, earliest), probeOffsets(cluster, led, latest)])
+  // High watermarks are asked for before the ends, so that a record that arrives between the two is not counted.
+  const [highWatermarks, firsts, ends] = await Promise.all([
+    probeOffsets(cluster, cluster.isolationLevel === 1 ? led : [], latest, 0),
+    probeOffsets(cluster, led, earliest),
+    probeOffsets(cluster, led, latest),
+  ])
+  let unstable = 0
   const ranges: Range[] = []
   for (const place of led) {
     const name = placeName(place)
     const nextOffset = firsts.get(name)
     const endOffset = ends.get(name)
-    if (typeof nextOffset !== 'number' || typeof endOffset !== 'number') unreadable.push(place)
-    else ranges.push({ topic: place.topic, partition: place.partition, nextOffset, endOffset })
+    if (typeof nextOffset !== 'number' || typeof endOffset !== 'number') {
+      unreadable.push(place)
+      continue
+    }
+    ranges.push({ topic: place.topic, partition: place.partition, nextOffset, endOffset })
+    const highWatermark = highWatermarks.get(name)
+    if (typeof highWatermark === 'number') unstable += Math.max(0, highWatermark - endOffset)
   }
-  return { ranges, unreadable }
+  return { ranges, unreadable, unstable }
 }
 
 /** Counts offsets. Compaction and transaction markers make the number of records smaller. */

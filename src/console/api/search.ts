@@ -1,10 +1,12 @@
 import type { Cluster, FetchedRecord, Range } from '../../client/index.ts'
 import type { Platform } from '../../platform/index.ts'
-import { readGently } from './gentle-reader.ts'
+import { type ReadResult, readGently, recordBytes } from './gentle-reader.ts'
 import { type Preview, previewOf } from './preview.ts'
 
 const partitionsPerRead = 64
 const maxWindowOffsets = 65_536
+/** Windows stop growing at about this size. An interrupted window has to be read again. */
+const maxWindowBytes = 8 * 1024 * 1024
 /** Offsets in the first windows of all partitions together. */
 const firstOffsets = 1000
 /** Matches that may wait in memory for their turn. */
@@ -19,7 +21,7 @@ interface SearchOptions {
   readonly budgetMs: number
 }
 
-export interface SearchResult {
+export interface SearchResult extends Pick<ReadResult, 'oversized'> {
   readonly records: readonly Preview[]
   /** A search of these ranges continues this one, without gaps or repeats. */
   readonly rest: readonly Range[]
@@ -38,25 +40,31 @@ export async function search(cluster: Cluster, platform: Platform, options: Sear
     (range) => new Scan(range, Math.min(limit, Math.ceil(firstOffsets / ranges.length)), options),
   )
 
-  const read = async (group: readonly Scan[], mayGoOn: () => boolean): Promise<boolean> => {
+  const hasRoom = () => scans.reduce((sum, scan) => sum + scan.waiting.length, 0) < maxWaiting
+  let oversized: SearchResult['oversized']
+
+  /** Reads one window of each scan. Returns the scans that were interrupted. */
+  const read = async (group: readonly Scan[], mayGoOn: (readBytes: number) => boolean): Promise<Scan[]> => {
     const byPartition = new Map(group.map((scan) => [scan.window.partition, scan]))
-    const isComplete = await readGently(
-      cluster,
-      platform,
-      group.map((scan) => scan.window),
-      (slice) => {
-        byPartition.get(slice[0]!.partition)!.take(slice)
-        return mayGoOn()
+    const windows = group.map((scan) => scan.window)
+    let readBytes = 0
+    const result = await readGently(cluster, platform, windows, {
+      take: (slice) => {
+        readBytes += byPartition.get(slice[0]!.partition)!.take(slice)
       },
-    )
-    if (isComplete) for (const scan of group) scan.finishWindow()
-    return isComplete && hasTime() && scans.reduce((sum, scan) => sum + scan.waiting.length, 0) < maxWaiting
+      mayGoOn: () => mayGoOn(readBytes),
+    })
+    oversized ??= result.oversized
+    for (const partition of result.finished) byPartition.get(partition)!.finishWindow()
+    return group.filter((scan) => !result.finished.has(scan.window.partition))
   }
 
   let mayRead = true
   for (let start = 0; mayRead && start < scans.length; start += partitionsPerRead) {
-    // A first window is never interrupted, so that every search makes progress.
-    mayRead = await read(scans.slice(start, start + partitionsPerRead), () => true)
+    // A first window ignores the time, so that every search makes progress. Large records shrink it to one offset.
+    const interrupted = await read(scans.slice(start, start + partitionsPerRead), (bytes) => bytes < maxWindowBytes)
+    for (const scan of interrupted) scan.shrinkWindow()
+    mayRead = (await read(interrupted, () => true)).length === 0 && hasTime() && hasRoom()
   }
   const records: Preview[] = []
   while (records.length < limit) {
@@ -64,9 +72,9 @@ export async function search(cluster: Cluster, platform: Platform, options: Sear
     if (open.length === 0) break
     const next = open.reduce((best, scan) => (scan.rank < best.rank ? scan : best))
     if (next.waiting.length > 0) records.push(next.waiting.shift()!)
-    else mayRead = await read([next], hasTime)
+    else mayRead = (await read([next], hasTime)).length === 0 && hasTime() && hasRoom()
   }
-  return { records, rest: scans.map((scan) => scan.rest).filter(hasOffsets) }
+  return { records, rest: scans.map((scan) => scan.rest).filter(hasOffsets), oversized }
 }
 
 function hasOffsets({ nextOffset, endOffset }: Range): boolean {
@@ -80,6 +88,7 @@ class Scan {
   readonly #options: SearchOptions
   #unread: Range
   #windowOffsets: number
+  #windowBytes = 0
   /** Matches of the current window, by offset. */
   #found: Preview[] = []
   /** The record next to the unread range. Its timestamp estimates those of the unread records. */
@@ -111,13 +120,25 @@ class Scan {
     return next === undefined ? this.#unread : this.#from(next.offset)
   }
 
-  take(slice: readonly FetchedRecord[]): void {
+  /** Returns the size of the slice. */
+  take(slice: readonly FetchedRecord[]): number {
     const { isNewestFirst, matches, limit } = this.#options
     const { offset, timestamp } = slice.at(isNewestFirst ? 0 : -1)!
     if (!isNewestFirst || this.#edge === undefined || offset < this.#edge.offset) this.#edge = { offset, timestamp }
     const hits = slice.filter(matches)
     if (isNewestFirst) this.#found = [...this.#found, ...hits.slice(-limit).map(previewOf)].slice(-limit)
     else this.#found.push(...hits.slice(0, limit - this.#found.length).map(previewOf))
+    const size = slice.reduce((sum, record) => sum + recordBytes(record), 0)
+    this.#windowBytes += size
+    return size
+  }
+
+  /** Starts an interrupted first window again, with one offset. */
+  shrinkWindow(): void {
+    this.#windowOffsets = 1
+    this.#windowBytes = 0
+    this.#found = []
+    this.#edge = undefined
   }
 
   finishWindow(): void {
@@ -128,7 +149,9 @@ class Scan {
     // Matches beyond the limit were dropped, so their offsets count as unread.
     const lastOffset = this.waiting[limit - 1]?.offset ?? windowEnd
     this.#unread = this.#from(lastOffset + (isNewestFirst ? -1 : 1))
-    this.#windowOffsets = Math.min(this.#windowOffsets * 4, maxWindowOffsets)
+    const growth = Math.min(4, maxWindowBytes / this.#windowBytes)
+    this.#windowOffsets = Math.min(Math.ceil(this.#windowOffsets * growth), maxWindowOffsets)
+    this.#windowBytes = 0
   }
 
   /** The range from `offset` on, in the direction of the search. */

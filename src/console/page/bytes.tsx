@@ -1,10 +1,14 @@
 import type { ComponentChildren } from 'preact'
-import { visible } from './format.ts'
+import { counted, visible } from './format.ts'
 
 /** Longer JSON is shown as plain text, because each token becomes an element. */
 const maxJsonLength = 200_000
 const maxIndent = 30
 const rowLength = 200
+/** A browser needs seconds to lay out more. */
+const maxTextLength = 300_000
+const maxDumpBytes = 16_384
+const bytesPerLine = 16
 
 interface BytesProps {
   readonly text: string | null | undefined
@@ -16,19 +20,51 @@ interface BytesProps {
 /** A key or a value: as JSON, as text, or in hex. */
 export function Bytes({ text, base64, isBrief = false }: BytesProps) {
   if (base64 !== undefined) {
-    const hex = Array.from(atob(isBrief ? base64.slice(0, 64) : base64), (byte) =>
-      byte.charCodeAt(0).toString(16).padStart(2, '0'),
-    )
+    const bytes = atob(isBrief ? base64.slice(0, 64) : base64)
+    if (!isBrief && bytes.length > bytesPerLine) return <HexDump bytes={bytes} />
     return (
       <code>
         <i class="muted">hex </i>
-        {hex.join(' ')}
+        {hexOf(bytes)}
       </code>
     )
   }
   if (!text) return <i class="muted">{text === '' ? 'empty' : 'null'}</i>
-  const shown = visible(isBrief ? text.slice(0, rowLength) : text)
-  return <code>{isJson(text) ? highlighted(shown, isBrief) : shown}</code>
+  const shown = visible(text.slice(0, isBrief ? rowLength : maxTextLength))
+  return (
+    <code>
+      {isJson(text) ? highlighted(shown, isBrief) : shown}
+      {!isBrief && <Omitted count={text.length - maxTextLength} unit="character" />}
+    </code>
+  )
+}
+
+/** The column of text makes the strings in Avro and Protobuf readable. */
+function HexDump({ bytes }: { bytes: string }) {
+  const lines: ComponentChildren[] = []
+  for (let start = 0; start < Math.min(bytes.length, maxDumpBytes); start += bytesPerLine) {
+    const line = bytes.slice(start, start + bytesPerLine)
+    lines.push(
+      <span class="muted">{`${start.toString(16).padStart(4, '0')}  `}</span>,
+      hexOf(line).padEnd(bytesPerLine * 3 + 1),
+      <span class="json-string">{`${line.replace(/[^ -~]/g, '.')}\n`}</span>,
+    )
+  }
+  return (
+    <code>
+      {lines}
+      <Omitted count={bytes.length - maxDumpBytes} unit="byte" />
+    </code>
+  )
+}
+
+function Omitted({ count, unit }: { count: number; unit: string }) {
+  return count > 0 ? <i class="muted">… and {counted(count, `more ${unit}`)}. A test fixture has them all.</i> : null
+}
+
+/** `bytes` has one character for each byte, as `atob` returns them. */
+function hexOf(bytes: string): string {
+  return Array.from(bytes, (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')).join(' ')
 }
 
 function isJson(text: string): boolean {

@@ -13,6 +13,8 @@ export class MessageFeed {
   searched = 0
   left = 0
   skipped = 0
+  unstable = 0
+  oversized: Answers['messages']['oversized']
   unreadable: readonly number[] = []
   /** Records were dropped to stay within `maxRecords`. */
   isTrimmed = false
@@ -94,6 +96,8 @@ export class MessageFeed {
       this.error = undefined
       this.searched += answer.searched
       this.unreadable = answer.unreadable
+      this.unstable = answer.unstable
+      this.oversized ??= answer.oversized
       return answer
     } catch (error) {
       if (!signal.aborted) this.error = (error as Error).message

@@ -63,6 +63,11 @@ export function MessagesScreen({ params }: { params: Params }) {
           text={`Partitions that cannot be read now are left out: ${feed.unreadable.slice(0, 20).join(', ')}${feed.unreadable.length > 20 ? ' and more' : ''}`}
         />
       )}
+      {feed.oversized && (
+        <Problem
+          text={`Batches that are too large to unpack here are left out, such as offset ${feed.oversized.offset} of partition ${feed.oversized.partition}. rookery consume reads them.`}
+        />
+      )}
       {note && (
         <p class="notice good" role="alert">
           {note}
@@ -86,7 +91,7 @@ export function MessagesScreen({ params }: { params: Params }) {
         rows={feed.records}
         pageSize={maxRecords}
         keyOf={({ partition, offset }) => `${partition} ${offset}`}
-        empty={feed.isSearching ? 'Searching…' : feed.searched > 0 ? 'No message matches.' : 'No messages.'}
+        empty={emptyText(feed)}
         columns={[
           [
             'Offset',
@@ -181,15 +186,26 @@ function SearchForm({ params, onRepeat }: { params: Params; onRepeat(): void }) 
   )
 }
 
-function summaryOf({ records, searched, skipped, isSearching, isTrimmed }: MessageFeed, first: string): string {
+function summaryOf(
+  { records, searched, skipped, unstable, isSearching, isTrimmed }: MessageFeed,
+  first: string,
+): string {
   return [
     isSearching ? 'Searching…' : `${counted(records.length, 'message')}, ${first} first`,
     searched > records.length && `${counted(searched, 'offset')} searched`,
     skipped > 0 && `${numberText(skipped)} skipped to keep up`,
+    unstable > 0 && `${counted(unstable, 'offset')} held back by an open transaction`,
     isTrimmed && `the list keeps the last ${maxRecords} loaded`,
   ]
     .filter(Boolean)
     .join(' · ')
+}
+
+function emptyText({ isSearching, error, unreadable, searched, left, unstable }: MessageFeed): string {
+  if (isSearching) return 'Searching…'
+  if (searched > 0) return left > 0 ? 'No match so far.' : 'No message matches.'
+  if (error !== undefined || unreadable.length > 0) return 'Nothing could be read.'
+  return unstable > 0 ? 'No committed messages. "Uncommitted too" shows the others.' : 'No messages.'
 }
 
 async function whole(preview: Preview): Promise<RecordJson> {
