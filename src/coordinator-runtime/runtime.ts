@@ -44,6 +44,8 @@ export interface CoordinatorRuntimeOptions<M extends StateMachine<R, E, K>, R, E
   readonly onNews?: (news: News, partition: number) => void
   /** Starts a task. Everything that its decision wrote or saw is committed. */
   readonly onTask?: (task: K, leadership: Leadership) => void
+  /** Called in the turn in which a partition's state is loaded, before any request sees it. */
+  readonly onLoaded?: (partition: number) => void
   /** The state of a partition may have changed, or will when what was written is committed. */
   readonly onChange?: (() => void) | undefined
 }
@@ -349,6 +351,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
         if (loaded.records > 0) logger.info(fields, 'coordinator loaded')
         else logger.debug(fields, 'coordinator loaded')
         this.#execute(shard, null, shard.machine.onLoaded(this.#now()))
+        this.#options.onLoaded?.(partition)
       },
       (error: unknown) => {
         if (shard.phase === 'closed') return

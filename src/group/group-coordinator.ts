@@ -1,4 +1,4 @@
-import type { LeaderEpoch } from '../base/index.ts'
+import type { LeaderEpoch, Uuid } from '../base/index.ts'
 import { offsetsTopic } from '../config/index.ts'
 import {
   CoordinatorRuntime,
@@ -19,7 +19,7 @@ import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { GroupConfig } from './config.ts'
 import type { GroupTimer } from './effects.ts'
 import { GroupMachine } from './group-machine.ts'
-import { type DeletedTopic, TopicDeletion } from './offset-rules.ts'
+import { type DeletedTopic, MissedDeletions, type OffsetRemoval, TopicDeletion } from './offset-rules.ts'
 import { GroupProbe } from './probe.ts'
 import { type GroupRecord, groupRecordCodec } from './records.ts'
 import type {
@@ -58,6 +58,8 @@ export interface GroupCoordinatorOptions {
   readonly metrics: Metrics
   /** Partitions of `__consumer_offsets`; undefined while there is no such topic. */
   readonly partitionCount: () => number | undefined
+  /** If given, a partition that was loaded drops its offsets of topics that no longer exist. */
+  readonly hasTopic?: (topicId: Uuid) => boolean
   /** `offsets.commit.timeout.ms` */
   readonly writeTimeoutMs: number
   /** Called when a group may have changed, or will change once pending writes are committed. */
@@ -85,7 +87,7 @@ export class GroupCoordinator {
   constructor(options: GroupCoordinatorOptions) {
     this.#options = options
     const probe = new GroupProbe(options.metrics)
-    const { config, store, platform, ruleTime, logger, writeTimeoutMs, onChange } = options
+    const { config, store, platform, ruleTime, logger, writeTimeoutMs, onChange, hasTopic } = options
     this.#runtime = new CoordinatorRuntime({
       topic: offsetsTopic,
       store,
@@ -98,6 +100,9 @@ export class GroupCoordinator {
       createMachine: () => new GroupMachine(config),
       writeTimeoutMs,
       onChange,
+      onLoaded: (partition) => {
+        if (hasTopic !== undefined) void this.#deleteTopics(partition, new MissedDeletions(hasTopic))
+      },
       onNews: ({ message, fields }, partition) => {
         logger.info({ partition, ...fields }, message)
         if (message === 'group rebalance began') probe.begunRebalances.value++
@@ -287,12 +292,13 @@ export class GroupCoordinator {
   /** Deletes the offsets of deleted topics. Each broker does this for the groups that it coordinates. */
   async onTopicsDeleted(topics: readonly DeletedTopic[]): Promise<void> {
     if (topics.some(({ topic }) => topic === offsetsTopic)) this.forget()
-    await Promise.all(this.#runtime.partitions.map((partition) => this.#deleteTopics(partition, topics)))
+    await Promise.all(
+      this.#runtime.partitions.map((partition) => this.#deleteTopics(partition, new TopicDeletion(topics))),
+    )
   }
 
-  async #deleteTopics(partition: number, topics: readonly DeletedTopic[]): Promise<void> {
+  async #deleteTopics(partition: number, deletion: OffsetRemoval): Promise<void> {
     const { timers } = this.#options.platform
-    const deletion = new TopicDeletion(topics)
     for (;;) {
       const result = await this.#runtime.run<'done' | 'more'>(partition, null, (machine, now, ticket) =>
         machine.offsets.deleteTopics(deletion, ticket, now),

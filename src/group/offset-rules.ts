@@ -25,17 +25,15 @@ export interface DeletedTopic {
 }
 
 /** Progress of removing deleted topics' offsets from the groups of one partition. */
-export class TopicDeletion {
-  /** By name. Several deleted topics may have had the same name. */
-  readonly topics: ReadonlyMap<string, readonly DeletedTopic[]>
+export abstract class OffsetRemoval {
   /** The group whose offsets filled a batch: it may have more. */
   unfinished: Group | undefined
   #groups: ReadonlyMap<string, Group> | undefined
   #left: Iterator<Group, undefined> = [].values()
 
-  constructor(topics: readonly DeletedTopic[]) {
-    this.topics = Map.groupBy(topics, ({ topic }) => topic)
-  }
+  /** False if no offset under this name is covered. */
+  abstract concerns(topic: string): boolean
+  abstract covers(topic: string, topicId: Uuid): boolean
 
   /** The remaining groups. Starts over if the groups were reloaded. */
   begin(groups: ReadonlyMap<string, Group>): Iterator<Group, undefined> {
@@ -47,12 +45,48 @@ export class TopicDeletion {
     return this.#left
   }
 
-  covers(topic: string, topicId: Uuid): boolean {
-    return this.topics.get(topic)?.some((each) => topicId === zeroUuid || each.topicId === topicId) ?? false
-  }
-
   restart(): void {
     this.#groups = undefined
+  }
+}
+
+/** Covers topics whose deletion this broker has just seen. */
+export class TopicDeletion extends OffsetRemoval {
+  /** By name. Several deleted topics may have had the same name. */
+  readonly #topics: ReadonlyMap<string, readonly DeletedTopic[]>
+
+  constructor(topics: readonly DeletedTopic[]) {
+    super()
+    this.#topics = Map.groupBy(topics, ({ topic }) => topic)
+  }
+
+  concerns(topic: string): boolean {
+    return this.#topics.has(topic)
+  }
+
+  covers(topic: string, topicId: Uuid): boolean {
+    return this.#topics.get(topic)?.some((each) => topicId === zeroUuid || each.topicId === topicId) ?? false
+  }
+}
+
+/**
+ * Covers topics that were deleted while the groups had no working coordinator. Their offsets would make consumers skip
+ * the first records of a new topic with the same name. Offsets without a topic id stay.
+ */
+export class MissedDeletions extends OffsetRemoval {
+  readonly #hasTopic: (topicId: Uuid) => boolean
+
+  constructor(hasTopic: (topicId: Uuid) => boolean) {
+    super()
+    this.#hasTopic = hasTopic
+  }
+
+  concerns(): boolean {
+    return true
+  }
+
+  covers(_topic: string, topicId: Uuid): boolean {
+    return topicId !== zeroUuid && !this.#hasTopic(topicId)
   }
 }
 
@@ -200,7 +234,7 @@ export class OffsetRules {
   }
 
   /** Deletes the offsets of deleted topics in chunks. Answers 'more' while some remain. */
-  deleteTopics(deletion: TopicDeletion, ticket: Ticket<'done' | 'more'>, now: Now): Effects {
+  deleteTopics(deletion: OffsetRemoval, ticket: Ticket<'done' | 'more'>, now: Now): Effects {
     const effects = new Effects(now)
     const batch = new TombstoneBatch()
     const groups = deletion.begin(this.#groups)
@@ -218,7 +252,7 @@ export class OffsetRules {
           batch.add({ kind: 'offset', groupId: group.groupId, topic, partition, value: null })
       }
       for (const [topic, partitions] of group.offsets.byTopic) {
-        if (!deletion.topics.has(topic)) continue
+        if (!deletion.concerns(topic)) continue
         looked += partitions.size
         for (const [partition, committed] of partitions) forget(topic, partition, committed)
       }

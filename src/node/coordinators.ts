@@ -95,6 +95,7 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     metrics,
     partitionCount: () => coordination.image.topics.byName(offsetsTopic)?.partitions.length,
     writeTimeoutMs: values.offsetsCommitTimeoutMs,
+    hasTopic: (topicId) => coordination.image.topics.byId(topicId) !== undefined,
   })
   const byTopic = new Map<string, Coordinator>([
     [offsetsTopic, groups],
