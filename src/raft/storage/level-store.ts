@@ -27,15 +27,15 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
     cacheSize: 1 << 20,
     writeBufferSize: 4 << 20,
   })
-  const open = async (): Promise<void> => {
+  const open = async (createIfMissing: boolean): Promise<void> => {
     try {
-      await level.open()
+      await level.open({ createIfMissing })
     } catch (error) {
       const cause = (error as { cause?: unknown }).cause ?? error
       throw fullDiskError(cause, 'open', directory) ?? cause
     }
   }
-  await open().catch((cause: unknown) => {
+  await open(true).catch((cause: unknown) => {
     const reason = isDiskFull(cause) ? 'The disk is full: no room to open' : 'Cannot open'
     const detail = messageOf(isDiskFull(cause) ? (cause as Error).cause : cause)
     throw new RaftStorageError(`${reason} the Raft log in ${directory}: ${detail}`, { cause })
@@ -46,7 +46,7 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
   let needsOpening = false
   const inTurn = <T>(work: () => Promise<T>): Promise<T> => {
     const run = async (): Promise<T> => {
-      if (needsOpening && !isClosed) await open()
+      if (needsOpening && !isClosed) await open(false)
       needsOpening = false
       return await work()
     }

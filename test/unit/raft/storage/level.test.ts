@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { createRealPlatform, type Platform } from '../../../../src/platform/index.ts'
 import { isDurableStorageEmpty, openDurableStorage, RaftStorageError } from '../../../../src/raft/index.ts'
 import { openLevelStore } from '../../../../src/raft/storage/level-store.ts'
+import { describeWithSmallDisk, SmallDisk } from '../../../support/small-disk.ts'
 import { contentOf, entry, hardState, membership, ready } from './store-fixture.ts'
 
 /** Of each file, evenly spread; each costs opening a store. Set ROOKERY_RAFT_DAMAGES for every byte. */
@@ -86,6 +87,30 @@ describe('openDurableStorage()', () => {
     const again = await open('steady')
     onTestFinished(() => again.close())
     expect([again.log.lastIndex, again.log.snapshot.index]).toEqual([lastIndex, snapshot.index])
+  })
+
+  test('keeps its keys and frees its lock when it is closed during a reclaim', async () => {
+    const key = Uint8Array.of(1)
+    for (let round = 0; round < 8; round++) {
+      const store = await openLevelStore(join(directory, 'closed'))
+      expect((await store.get(key))?.[0]).toBe(round === 0 ? undefined : round - 1)
+      const write = () => store.batch([{ type: 'put', key, value: Uint8Array.of(round) }], { sync: true })
+      await write()
+      const reclaimed = store.reclaim?.()
+      // Each round closes at a later step of the reclaim.
+      for (let count = 0; count < 2 * round; count++) await write()
+      await Promise.all([store.close(), reclaimed])
+    }
+  })
+
+  test('fails, and starts no empty store, if its folder is gone at a reclaim', async () => {
+    const store = await openLevelStore(join(directory, 'gone'))
+    onTestFinished(() => store.close())
+    rmSync(join(directory, 'gone'), { recursive: true })
+    await store.reclaim?.()
+    await expect(store.batch([{ type: 'delete', key: Uint8Array.of(1) }], { sync: true })).rejects.toThrow(
+      'does not exist',
+    )
   })
 
   test('says so when the folder is in use', async () => {
@@ -177,4 +202,35 @@ test.runIf(process.platform === 'linux')('Level stays loaded when the only threa
   const program = fileURLToPath(new URL('./level-in-thread.ts', import.meta.url))
   const { stdout } = await promisify(execFile)(process.execPath, [program, join(directory, 'in a thread')])
   expect(JSON.parse(stdout)).toEqual({ code: 0, isLoaded: true }) // its own thread goes on, in its code
+})
+
+await describeWithSmallDisk('a reclaim on a full disk', () => {
+  test('makes the next write wait for room, and loses nothing', async () => {
+    await using disk = await SmallDisk.make(16)
+    const { files, timers } = platform
+    const options = {
+      files,
+      timers,
+      directory: join(disk.path, 'raft'),
+      bootstrap: membership,
+      scheduleSync: (work: () => Promise<void>) => work(),
+    }
+    const storage = await openDurableStorage({
+      ...options,
+      openStore: async (path) => {
+        const store = await openLevelStore(path)
+        return { ...store, reclaim: () => disk.fill().then(store.reclaim) }
+      },
+    })
+    const onRoom = vi.fn()
+    storage.setFullDiskPolicy({ mayWait: () => true, onFull: () => void disk.empty(), onRoom })
+    await storage.persist(ready({ entries: [entry(1, 1)], hardState: hardState(1, 2, 1) }))
+    await storage.saveSnapshot(storage.log.lastIndex, randomBytes(100_000), 0)
+    await storage.persist(ready({ entries: [entry(2, 1)] }))
+    await storage.close()
+    const again = await openDurableStorage(options)
+    await again.close()
+    expect(onRoom).toHaveBeenCalledOnce()
+    expect([again.log.lastIndex, again.log.snapshot.data.length]).toEqual([2, 100_000])
+  })
 })
