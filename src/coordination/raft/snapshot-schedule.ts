@@ -47,6 +47,11 @@ export class SnapshotSchedule {
       this.#entries++
       this.#bytes += data.length
     }
+    this.#beginIfDue()
+  }
+
+  #beginIfDue(): void {
+    if (this.#writing !== undefined) return
     const { maxBytes, maxEntries, maxIntervalMs } = this.#limits
     if (this.#entries >= maxEntries || this.#bytes >= maxBytes) this.#begin()
     else if (this.#entries > 0 && maxIntervalMs > 0 && this.#timer === undefined && !this.#isStopped) {
@@ -62,13 +67,14 @@ export class SnapshotSchedule {
   }
 
   #begin(): void {
-    if (this.#writing !== undefined || this.#isStopped) return
+    if (this.#isStopped) return
     this.#timer?.cancel()
     this.#timer = undefined
     this.#entries = 0
     this.#bytes = 0
     this.#writing = this.#write().finally(() => {
       this.#writing = undefined
+      this.#beginIfDue()
     })
   }
 
