@@ -1,4 +1,4 @@
-import { messageOf, type Uuid } from '../../base/index.ts'
+import { isEveryAddress, messageOf, type Uuid } from '../../base/index.ts'
 import type { ControllerRegistration } from '../../controller/index.ts'
 import type { Clock, Timer, Timers } from '../../platform/index.ts'
 import type { RaftState } from '../../raft/index.ts'
@@ -73,13 +73,18 @@ export class ControllerLifecycle {
     this.#isRegistered = true
     if (result.ok) logger.info({ controllerId: registration.controllerId }, 'controller registered')
     else logger.warn({ reason: result.message }, 'controller registration refused')
+    const { endpoint, raft } = this.#options
+    if (isWildcard(endpoint) && !raft().hasVote) {
+      const advice = 'add the controller listener to advertised.listeners before this node gets a vote'
+      logger.warn({ endpoint, advice }, 'controller has no address that other machines can reach')
+    }
   }
 
   async #tellEndpoint(): Promise<void> {
     const { ask, raft, registration, directoryId, endpoint, logger } = this.#options
     const { membership, hasVote } = raft()
     const known = membership.voters.find((voter) => voter.directoryId === directoryId)?.endpoint
-    if (!hasVote || known === endpoint) return
+    if (!hasVote || known === endpoint || isWildcard(endpoint)) return
     const self = { id: registration.controllerId, directoryId, endpoint, timeoutMs: requestTimeoutMs }
     const result = await ask('updateVoter', self, this.#deadline(requestTimeoutMs))
     if (result.ok) logger.info({ endpoint, before: known }, 'quorum was told where this voter is')
@@ -106,4 +111,9 @@ export class ControllerLifecycle {
   #deadline(ms: number): number {
     return this.#options.platform.clock.monotonic() + ms
   }
+}
+
+/** Other machines cannot connect to such an address, so it must not replace one that the quorum knows. */
+function isWildcard(endpoint: string): boolean {
+  return isEveryAddress(endpoint.replace(/^\[|\]?:\d+$/g, ''))
 }

@@ -12,7 +12,7 @@ const self = { id: 2 as NodeId, directoryId, endpoint: 'b:9093' }
 const leader = { id: 1 as NodeId, directoryId: 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid, endpoint: 'a:9093' }
 
 /** Controller 2, and a quorum that does what it is asked, unless it throws. */
-function setUp(options: { voters: readonly Voter[]; joins?: boolean; failures?: number }) {
+function setUp(options: { voters: readonly Voter[]; joins?: boolean; failures?: number; endpoint?: string }) {
   const simulation = createSimulation({ seed: 1 })
   const { platform } = simulation.host('b')
   const asked: unknown[] = []
@@ -43,7 +43,7 @@ function setUp(options: { voters: readonly Voter[]; joins?: boolean; failures?: 
       features: [],
     },
     directoryId,
-    endpoint: 'b:9093',
+    endpoint: options.endpoint ?? 'b:9093',
     joins: options.joins ?? false,
     raft: () => ({
       leaderId: state.leaderId,
@@ -73,6 +73,16 @@ test('a voter that is elsewhere than the membership says tells it', async () => 
   expect(voters()).toContainEqual(self)
   lifecycle.stop()
 })
+
+test.each(['0.0.0.0:9093', '[::]:9093', ':9093'])(
+  'a voter that listens on %s keeps its known address',
+  async (endpoint) => {
+    const { simulation, voters, lifecycle } = setUp({ voters: [leader, self], endpoint })
+    await simulation.runFor(5000)
+    expect(voters()).toEqual([leader, self])
+    lifecycle.stop()
+  },
+)
 
 test('one without a vote asks for none, unless it is to join', async () => {
   const { simulation, asked, lifecycle } = setUp({ voters: [leader] })
