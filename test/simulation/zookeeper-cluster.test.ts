@@ -12,6 +12,11 @@ describe('a simulated cluster with ZooKeeper', () => {
     expect(acked).toBeGreaterThan(0)
   })
 
+  test('keeps transactions whole under faults', async () => {
+    const { transactionsCommitted } = await runCluster({ seed: 2, zookeeper: true, transactions: true })
+    expect(transactionsCommitted).toBeGreaterThan(0)
+  })
+
   test('fails when writes are not fenced', { timeout: 600_000 }, async () => {
     onTestFinished(
       replacing(FencedWriter, 'fence', { get: () => ({ type: 'check', path: '/controller_epoch', version: -1 }) }),

@@ -5,6 +5,7 @@ import type { Coordination } from '../../src/coordination/index.ts'
 import { type RunningNode, startNode } from '../../src/node/index.ts'
 import { loadNodeMessages } from '../../src/rpc/index.ts'
 import { silentLogger } from '../../src/telemetry/index.ts'
+import { aclOf } from '../support/acls.ts'
 import { openSimulatedRaftStorage } from '../support/simulated-kv.ts'
 import { createSocketRpc } from '../support/socket-rpc.ts'
 import { plainMetadata, znodeMetadata } from '../support/zookeeper/znode-metadata.ts'
@@ -277,6 +278,17 @@ describe('a broker refuses', () => {
     }
     const results = await simulation.run(view().admin.alterClientQuotas([quota], limit))
     expect(results).toMatchObject([{ ok: false, message: expect.stringContaining('ZooKeeper mode does not support') }])
+  })
+
+  test('users and ACLs, which have no znode', async () => {
+    const { simulation, view } = await startBrokers(2)
+    const { admin } = view()
+    const refused = [{ ok: false, message: expect.stringContaining('ZooKeeper mode does not support') }]
+    const changes = [{ name: 'alice', mechanism: 1, verifier: null }]
+    expect(await simulation.run(admin.alterCredentials({ changes, onlyAsFirst: false }, limit))).toMatchObject(refused)
+    expect(await simulation.run(admin.createAcls([aclOf('allow alice read topic orders')], limit))).toMatchObject(
+      refused,
+    )
   })
 
   test('other feature levels', async () => {
