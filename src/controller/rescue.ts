@@ -22,12 +22,16 @@ interface Survivors {
 }
 
 /** Lost brokers leave the ISR. Otherwise an empty replacement could be elected, and would truncate the survivors. */
-export function survivorsOf({ isr, elr, replicas }: PartitionImage, lost: ReadonlySet<number>): Survivors {
+export function survivorsOf(
+  { isr, elr, replicas, addingReplicas }: PartitionImage,
+  lost: ReadonlySet<number>,
+): Survivors {
   const survives = (id: BrokerId): boolean => !lost.has(id)
   if (isr.some(survives)) return { isr: isr.filter(survives), state: 'in-sync' }
   const eligible = elr.find(survives)
   if (eligible !== undefined) return { isr: [eligible], state: 'in-sync' }
-  const any = replicas.find(survives)
+  // A replica that a reassignment is adding may have copied next to nothing.
+  const any = replicas.find((id) => survives(id) && !addingReplicas.includes(id)) ?? replicas.find(survives)
   return any === undefined ? { isr, state: 'lost' } : { isr: [any], state: 'behind' }
 }
 

@@ -77,13 +77,16 @@ test('a stale voter is rescued, refuses the old majority, and grows back to thre
   expect((await rescue(cluster, 1, '--survivor', '7')).stderr).toContain(
     '--survivor 7: allowed are the other voters, 2, 3',
   )
-  expect((await rescue(cluster, 1, '--execute')).stdout).toContain(`Node 1 is the only voter now, in epoch ${epoch}`)
+  const { stdout } = await rescue(cluster, 1, '--execute')
+  const controllers = cluster.ports.map(({ controller }) => `127.0.0.1:${controller}`).join()
+  expect(stdout).toContain(`Node 1 is the only voter now, in epoch ${epoch}`)
+  expect(stdout).toContain(`controller.quorum.bootstrap.servers=${controllers}\n`)
   expect((await rescue(cluster, 1, '--execute')).stderr).toContain('only voter already')
   expect((await rescue(cluster, 1, '--rejoin', `${epoch}`, '--execute')).code).toBe(2)
 
   const rescued = {
     'controller.quorum.voters': '',
-    'controller.quorum.bootstrap.servers': `127.0.0.1:${cluster.ports[0]!.controller}`,
+    'controller.quorum.bootstrap.servers': controllers,
   }
   await cluster.launch(1, rescued).whenServing()
   await write(first, 'orders', 'after')

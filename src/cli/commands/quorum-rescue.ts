@@ -82,9 +82,10 @@ async function takeOver(
       ? [`Nothing was changed. If the lost nodes will never return, --execute makes node ${nodeId} the only voter.`]
       : [
           `Node ${nodeId} is the only voter now, in epoch ${epoch}. Next:`,
-          `  1. In the settings of all nodes, remove controller.quorum.voters and set controller.quorum.bootstrap.servers=${voter.endpoint}`,
+          `  1. In the settings of all nodes, remove controller.quorum.voters and set controller.quorum.bootstrap.servers=${bootstrapServersOf(voter, copy)}`,
+          '     Use the addresses of the replacements if they differ. A controller that listens on every address must name its own in advertised.listeners.',
           `  2. Start node ${nodeId}.`,
-          `  3. Stop each other surviving node, and run on it: rookery quorum rescue --rejoin ${epoch} --execute`,
+          `  3. Stop each other surviving node, and run on it: rookery quorum rescue --config FILE --rejoin ${epoch} --execute`,
           '  4. Start those, and replacements with empty folders. Give each controller a vote: rookery quorum add-voter ID',
         ]
   await show(options, { nodeId, ...report, executed: execute, epoch }, () =>
@@ -136,6 +137,11 @@ function voterOf(
     throw new UsageError(`advertised.listeners has no ${listener.name}: other nodes need the address of node ${nodeId}`)
   }
   return { id, directoryId, endpoint }
+}
+
+/** Lists all controllers: with one address, nodes take a single node's defaults, such as unreplicated internal topics. */
+function bootstrapServersOf(voter: Voter, { voters }: StoredCopy): string {
+  return [voter, ...voters.filter(({ id }) => id !== voter.id)].flatMap(({ endpoint }) => endpoint ?? []).join()
 }
 
 function reportLines(nodeId: number, report: CopyReport): string[] {

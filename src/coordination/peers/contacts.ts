@@ -1,5 +1,6 @@
 import { addressText } from '../../base/index.ts'
 import type { Timer, Timers } from '../../platform/index.ts'
+import { isAcrossRescue } from '../../raft/index.ts'
 import type { NodeDescription, NodeMessages, RpcNetwork, RpcTarget } from '../../rpc/index.ts'
 import { describeNode } from './describe-node.ts'
 
@@ -58,7 +59,12 @@ export class Contacts {
     )
     if (this.#isStopped) return
     const nodes = new Map<number, string>()
-    const isOurs = (description: NodeDescription) => description.clusterId === clusterId()
+    const newestTerm = Math.max(
+      ...found.map(({ description }) => (description?.clusterId === clusterId() ? description.term : 0)),
+    )
+    // Old voters that came back after a rescue may have a leader, and an empty node would follow it.
+    const isOurs = (description: NodeDescription) =>
+      description.clusterId === clusterId() && !isAcrossRescue(description.term, newestTerm)
     for (const { description } of found) {
       if (description === undefined || !isOurs(description)) continue
       for (const { id, endpoint } of description.voters) if (endpoint !== '') nodes.set(id, endpoint)

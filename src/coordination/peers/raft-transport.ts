@@ -78,6 +78,8 @@ export class PeerTransport implements RaftTransport {
   /** A human-readable reason for each unreachable peer. */
   readonly #faults = new Map<NodeId, string>()
   #receiver: RaftReceiver | undefined
+  /** A term on this node's side of any rescue. A running node that has a term never changes sides. */
+  #acceptedTerm: number | undefined
 
   constructor(options: PeerTransportOptions) {
     this.#options = options
@@ -143,8 +145,12 @@ export class PeerTransport implements RaftTransport {
   /** Handles a message from an incoming stream. Throws `RpcError` if it is malformed. */
   receive(message: RaftMessage): void {
     // The hello is not enough: a stream may open before the node has read its term.
-    const refusal = rescueRefusalOf({ nodeId: message.from, term: message.term }, this.#options.identity())
-    if (refusal !== undefined) throw new RpcError('refused-by-peer', refusal)
+    if (message.term !== this.#acceptedTerm) {
+      const own = this.#options.identity()
+      const refusal = rescueRefusalOf({ nodeId: message.from, term: message.term }, own)
+      if (refusal !== undefined) throw new RpcError('refused-by-peer', refusal)
+      if (own.term) this.#acceptedTerm = message.term
+    }
     this.#receiver?.onMessage(fromWire(message))
   }
 
