@@ -150,6 +150,14 @@ export function describeInstallMatrix(workspace: () => Workspace | undefined): v
       await node(version === 5 ? 'node_modules/typescript/bin/tsc' : tsc, '-p', folder)
     })
 
+    // Alone, because the examples below also import vitest, which brings Node's types.
+    test('records are typed under the settings of tsc --init', async () => {
+      const folder = join(project, 'init')
+      await cp(join(project, 'types.ts'), join(folder, 'types.mts'))
+      await projects.run(folder, process.execPath, [tsc, '--init'])
+      await projects.run(folder, process.execPath, [tsc, '--noEmit'])
+    })
+
     test("the manual's examples pass the settings of tsc --init", async () => {
       const folder = join(project, 'examples')
       const examples = readmeExamples().filter(({ mark }) => /^file=\S+\.ts$/.test(mark))
