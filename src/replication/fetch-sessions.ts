@@ -95,7 +95,7 @@ export class FetchSessions {
     if (this.#sessions.size >= this.#maxSessions && !this.#makeRoom(asked.length, nowMs)) return 0
     const session = new FetchSession(this.#newId(), usesTopicIds, nowMs)
     for (const [index, partition] of asked.entries()) {
-      if (this.#sizeBytes + session.sizeBytes > this.#maxBytes) return 0
+      if (!this.#freeBytes(session.sizeBytes, nowMs)) return 0
       session.tell(session.add(partition), fetched[index]!)
     }
     this.#sessions.set(session.id, session)
@@ -110,10 +110,13 @@ export class FetchSessions {
     if (session === undefined) return { ok: false, reason: 'fetch-session-id-not-found' }
     if (session.epoch !== epoch) return { ok: false, reason: 'invalid-fetch-session-epoch' }
     if (session.usesTopicIds !== usesTopicIds) return { ok: false, reason: 'fetch-session-topic-id-error' }
+    session.lastUsedMs = this.#clock.monotonic()
+    this.#sessions.delete(sessionId)
+    this.#sessions.set(sessionId, session)
     const { sizeBytes, size } = session
     let isTooLarge = false
     for (const partition of changed) {
-      isTooLarge = this.#sizeBytes + session.sizeBytes - sizeBytes > this.#maxBytes
+      isTooLarge = !this.#freeBytes(session.sizeBytes - sizeBytes, session.lastUsedMs)
       if (isTooLarge) break
       session.add(partition)
     }
@@ -130,9 +133,6 @@ export class FetchSessions {
       return { ok: true, session: undefined }
     }
     session.epoch = nextFetchEpoch(epoch)
-    session.lastUsedMs = this.#clock.monotonic()
-    this.#sessions.delete(sessionId)
-    this.#sessions.set(sessionId, session)
     return { ok: true, session, nextEpoch: session.epoch }
   }
 
@@ -154,6 +154,17 @@ export class FetchSessions {
     if (victim === undefined) return false
     this.#remove(victim)
     this.#probe.evictions.value++
+    return true
+  }
+
+  /** Evicts idle sessions until `bytes` more fit. Returns false if there are too few. */
+  #freeBytes(bytes: number, nowMs: number): boolean {
+    while (this.#sizeBytes + bytes > this.#maxBytes) {
+      const [leastUsed] = this.#sessions.values()
+      if (leastUsed === undefined || nowMs - leastUsed.lastUsedMs <= evictionMs) return false
+      this.#remove(leastUsed)
+      this.#probe.evictions.value++
+    }
     return true
   }
 

@@ -298,3 +298,13 @@ describe('FetchSessions make place', () => {
     )
   })
 })
+
+test('abandoned sessions give up their memory, to a new session and to one that grows', () => {
+  const { create, resume, resumed, time } = makeSessions({ maxBytes: 30_000 })
+  const abandoned = [create(partitions(50)), create(partitions(50))]
+  expect(create(partitions(50))).toBe(0)
+  time.advance(120_001)
+  const id = create(partitions(50))
+  expect(resumed(id, 1, { changed: partitions(100) }).size).toBe(100)
+  for (const each of abandoned) expect(resume(each, 1)).toMatchObject({ reason: 'fetch-session-id-not-found' })
+})
