@@ -6,6 +6,7 @@ import { allowedText } from './allowed-text.ts'
 import { type BrokerValues, brokerKeyByName, brokerKeys } from './broker-keys.ts'
 import type { ConfigEntry } from './config-entry.ts'
 import { ConfigError, type ConfigProblem, shortened } from './config-error.ts'
+import { type ControllerPeers, closesControllerListener, resolveControllerPeers } from './controller-security.ts'
 import type { AnyKey } from './keys.ts'
 import { readListenerLimits } from './listener-limits.ts'
 import { type ListenerConfig, type Roles, resolveListeners } from './listeners.ts'
@@ -13,6 +14,7 @@ import { ConfigProviders } from './providers.ts'
 import {
   checkQuorum,
   isAlone,
+  namesOnlyItself,
   parseBootstrapServers,
   parseQuorumVoters,
   type QuorumVoter,
@@ -59,6 +61,8 @@ export interface ParsedConfig extends TopicDefaults, SaslConfig {
   readonly listenerTls: ReadonlyMap<string, ListenerTls>
   /** How this node and controllers talk to each other; undefined: without TLS, or there is no other node. */
   readonly controllerTls: TlsConfig | undefined
+  /** Undefined if the controller listener admits every peer that passes TLS. */
+  readonly controllerPeers: ControllerPeers | undefined
   /** The name of the one of `listeners` that brokers use among themselves; '' without any. */
   readonly interBrokerListenerName: string
   /** The static voters. If empty, voters are found through `quorumBootstrapServers`. */
@@ -118,15 +122,25 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
   const zookeeper = resolveZooKeeper(values, given, contradictions)
   const nodeId = nodeIdOf(values, entries, contradictions)
   const quorum = { values, nodeId, roles, voters, controllerListenerCount: listeners.controller.length }
+  const peers = {
+    nodeId,
+    roles,
+    quorumVoters: voters,
+    quorumBootstrapServers,
+    controllerListeners: listeners.controller,
+  }
+  const needsPeers = zookeeper !== undefined || !namesOnlyItself(peers)
+  const isClosed = closesControllerListener(listeners, needsPeers, { problems: contradictions, warnings })
+  const runsAlone = unreadable.size === 0 && (isClosed || isAlone(quorum))
   let tls: NodeTls | undefined
   if (unreadable.size === 0) {
     checkQuorum(quorum, contradictions)
     checkContradictions(values, contradictions)
-    tls = resolveNodeTls(listeners, isAlone(quorum), given, { problems: contradictions, warnings })
+    tls = resolveNodeTls(listeners, runsAlone, given, { problems: contradictions, warnings })
     if (tls !== undefined) problems.push(...tlsProblems)
   }
   problems.push(...contradictions.map((problem) => withPlace(problem, given)))
-  const size = { isAlone: unreadable.size === 0 && isAlone(quorum), isSingleNode: isSingleNode(given) }
+  const size = { isAlone: runsAlone, isSingleNode: isSingleNode(given) }
   const sasl = resolveSasl(listeners, size, { given, providers, input, entries, problems, warnings })
   if (zookeeper !== undefined) refuseScram(sasl, problems)
   if (problems.length > 0) throw new ConfigError(problems)
@@ -135,16 +149,19 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
   const configuredDirs = values.logDirs ?? values.logDir
   const metadataLogDir = values.metadataLogDir ?? configuredDirs[0]!
   const topicDefaultTexts = inheritedTopicTexts(entries)
+  const listenerTls = tls?.listeners ?? new Map()
+  const controllerPeers = runsAlone ? undefined : resolveControllerPeers(listeners, listenerTls, values, warnings)
   return withAccessSettings(given, {
     values,
     nodeId,
     roles: Object.freeze(roles),
-    isAlone: isAlone(quorum),
+    isAlone: runsAlone,
     logDirs: roles.broker ? configuredDirs : [metadataLogDir],
     metadataLogDir,
     listeners: Object.freeze(listeners.client),
-    controllerListeners: Object.freeze(listeners.controller),
-    listenerTls: tls?.listeners ?? new Map(),
+    controllerListeners: Object.freeze(isClosed ? [] : listeners.controller),
+    listenerTls,
+    controllerPeers,
     controllerTls: tls?.controller,
     interBrokerListenerName: listeners.interBrokerName,
     ...sasl,
@@ -154,7 +171,7 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     requestMemoryBytes: requestMemoryBytesOf(values),
     entries,
     unused: tls === undefined ? withIdleTls(unused, given) : Object.freeze(unused.filter((key) => !tls.used.has(key))),
-    warnings: Object.freeze([...warnings, ...warningsOf(values, given, isAlone(quorum))]),
+    warnings: Object.freeze([...warnings, ...warningsOf(values, given, runsAlone)]),
     topicDefaultTexts,
     topicDefaults: topicConfigOf(new Map(), topicDefaultTexts),
   })

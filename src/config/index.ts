@@ -38,6 +38,7 @@ export { type ParsedConfig, parseConfig } from './broker-config.ts'
 export { brokerKeys, rackAwareSelector } from './broker-keys.ts'
 export { parseClientSettings } from './client-settings.ts'
 export { ConfigError, type ConfigProblem, shortened } from './config-error.ts'
+export type { ControllerPeers } from './controller-security.ts'
 export {
   configSource,
   configType,
@@ -73,6 +74,7 @@ export { listenerLimitsOf } from './listener-limits.ts'
 export { interBrokerListenerOf } from './listeners.ts'
 export { nearestOf } from './nearest.ts'
 export { parseProperties } from './properties.ts'
+export { isOwnListener, namesOnlyItself } from './quorum.ts'
 export type { MechanismConfig, SaslListenerConfig, TokenRules } from './sasl.ts'
 export { saslKeys } from './sasl-keys.ts'
 export type { ConfigInput, SettingValue } from './sources.ts'

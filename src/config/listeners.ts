@@ -93,14 +93,6 @@ export function resolveListeners(settings: ListenerSettings, roles: Roles, probl
   if (problems.length === 0) refuseOthersListeners({ client, controller }, settings, roles, report)
   const controllerName = controller[0]?.name ?? [...controllerNames][0]
   const controllerProtocol = protocols.get(controllerName ?? '')
-  if (controllerProtocol === 'SASL_PLAINTEXT') {
-    const key = 'listener.security.protocol.map'
-    const secure = `${controllerName}:SSL with ssl.keystore.location, ssl.truststore.location and ssl.client.auth=required`
-    report(
-      key,
-      `${key}=${controllerName}:SASL_PLAINTEXT: controllers use no SASL; allowed is ${secure}, or ${controllerName}:PLAINTEXT on a private network`,
-    )
-  }
   return {
     client,
     controller,

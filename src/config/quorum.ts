@@ -1,4 +1,4 @@
-import type { BrokerId } from '../base/index.ts'
+import { type BrokerId, isEveryAddress } from '../base/index.ts'
 import type { BrokerValues } from './broker-keys.ts'
 import { type ConfigProblem, shortened } from './config-error.ts'
 import type { Roles } from './listeners.ts'
@@ -99,4 +99,29 @@ export function checkQuorum(settings: QuorumSettings, problems: ConfigProblem[])
   } else if (roles.controller && controllerListenerCount === 0) {
     report('controller.listener.names', ': one of listeners must be named here, such as CONTROLLER')
   }
+}
+
+interface PeerSettings {
+  readonly nodeId: BrokerId
+  readonly roles: Roles
+  readonly quorumVoters: readonly QuorumVoter[]
+  readonly quorumBootstrapServers: readonly ServerAddress[]
+  readonly controllerListeners: readonly ServerAddress[]
+}
+
+/**
+ * True for a broker whose settings name no controller but itself, as Kafka's sample files do. Other nodes may still
+ * call it.
+ */
+export function namesOnlyItself(config: PeerSettings): boolean {
+  const { roles, nodeId, quorumVoters, quorumBootstrapServers } = config
+  if (!roles.broker || !roles.controller) return false
+  if (quorumVoters.length > 0) return quorumVoters.every((voter) => voter.nodeId === nodeId)
+  return quorumBootstrapServers.every((server) => isOwnListener(config, server))
+}
+
+/** True if the settings alone prove that the address is this node's controller listener. */
+export function isOwnListener({ controllerListeners: [own] }: PeerSettings, { host, port }: ServerAddress): boolean {
+  if (own?.port !== port) return false
+  return own.host === host || (isEveryAddress(own.host) && (host === 'localhost' || host === '127.0.0.1'))
 }

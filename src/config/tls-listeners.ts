@@ -1,7 +1,7 @@
 /** The TLS settings of all listeners of a node. */
 import type { TlsConfig } from '../platform/index.ts'
 import { ConfigError, type ConfigProblem } from './config-error.ts'
-import type { ListenerConfig, Listeners } from './listeners.ts'
+import type { Listeners } from './listeners.ts'
 import type { Findings, Setting } from './setting.ts'
 import { namesTls, resolveTls, type TlsSettings } from './tls.ts'
 import { storeKeys } from './tls-keys.ts'
@@ -57,20 +57,7 @@ export function resolveNodeTls(
     const sasl = controllerSecurity.protocol === 'SASL_SSL' ? 'replaced' : undefined
     controllerTls = add({ listenerName: controllerSecurity.name, listens: controller.length > 0, given, sasl })
   }
-  const isSecured =
-    client.some(({ securityProtocol }) => securityProtocol !== 'PLAINTEXT') ||
-    Boolean(all.get('authorizer.class.name')?.text.trim())
-  if (isSecured && !isAlone && controllerTls?.clientAuth !== 'required') {
-    warnings.push(
-      ...controller.filter(({ host }) => !/^(localhost|::1|127\.[\d.]+)$/.test(host)).map(openControllerWarning),
-    )
-  }
   return listeners.size === 0 ? undefined : { listeners, controller: controllerTls, used }
-}
-
-function openControllerWarning({ name, port }: ListenerConfig): string {
-  const remedy = `map it to SSL and set listener.name.${name.toLowerCase()}.ssl.client.auth=required`
-  return `Clients are secured, but the listener ${name} is open: anyone who reaches port ${port} can read and change users and ACLs; ${remedy}`
 }
 
 /** The listener of `listener.name.<listener>.ssl.keystore.location` and its like, in capitals; else undefined. */

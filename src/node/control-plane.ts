@@ -26,6 +26,7 @@ import { type Endpoint, type MetadataImage, supportedFeatures } from '../metadat
 import { machineFiles, type Platform } from '../platform/index.ts'
 import { type Membership, type NodeId, RaftNode, type Voter } from '../raft/index.ts'
 import { loadGrpcNetwork, loadNodeMessages, RpcError } from '../rpc/index.ts'
+import { superUserCheck } from '../security/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { CertificateWatch } from './certificate-watch.ts'
 import { NodePeers, type PeerServices, type StartingIdentity } from './node-peers.ts'
@@ -76,14 +77,15 @@ export interface ControlConfig
     | 'quorumBootstrapServers'
     | 'controllerListeners'
     | 'controllerTls'
+    | 'controllerPeers'
   > {
   readonly internalTopics: readonly Pick<InternalTopic, 'name' | 'grows'>[]
 }
 
 export function controlConfigOf(config: ParsedConfig): ControlConfig {
   const { values, nodeId, roles, isAlone, metadataLogDir } = config
-  const { quorumVoters, quorumBootstrapServers, controllerListeners, controllerTls } = config
-  const quorum = { quorumVoters, quorumBootstrapServers, controllerListeners, controllerTls }
+  const { quorumVoters, quorumBootstrapServers, controllerListeners, controllerTls, controllerPeers } = config
+  const quorum = { quorumVoters, quorumBootstrapServers, controllerListeners, controllerTls, controllerPeers }
   return { values, nodeId, roles, isAlone, metadataLogDir, ...quorum, internalTopics: internalTopics(config) }
 }
 
@@ -344,7 +346,11 @@ export async function openPeerServices(
   const listenerName = config.controllerListeners[0]?.name ?? config.values.controllerListenerNames[0]!
   const use = { listenerName, listens: config.roles.controller, connects: true, files: machineFiles, time, logger }
   const certificates = config.controllerTls && (await CertificateWatch.start(config.controllerTls, use))
-  const [network, messages] = await Promise.all([loadGrpcNetwork(certificates?.identity), loadNodeMessages()])
+  const checkPeer = config.controllerPeers && superUserCheck(config.controllerPeers)
+  const [network, messages] = await Promise.all([
+    loadGrpcNetwork(certificates?.identity, checkPeer),
+    loadNodeMessages(),
+  ])
   return { services: { network, messages }, certificates }
 }
 

@@ -1,6 +1,6 @@
 import { join, resolve } from 'node:path'
-import { addressText, type BrokerId, isEveryAddress, isUuid, type Uuid, zeroUuid } from '../base/index.ts'
-import type { ParsedConfig } from '../config/index.ts'
+import { addressText, type BrokerId, isUuid, type Uuid, zeroUuid } from '../base/index.ts'
+import { isOwnListener, type ParsedConfig } from '../config/index.ts'
 import {
   AcceptedStreams,
   BrokerWatch,
@@ -50,23 +50,6 @@ type PeersConfig = Pick<
   ParsedConfig,
   'values' | 'nodeId' | 'roles' | 'metadataLogDir' | 'quorumVoters' | 'quorumBootstrapServers' | 'controllerListeners'
 >
-
-/**
- * True for a broker whose settings name no controller but itself, as Kafka's sample files do. Other nodes may still
- * call it.
- */
-export function namesOnlyItself(config: PeersConfig): boolean {
-  const { roles, nodeId, quorumVoters, quorumBootstrapServers } = config
-  if (!roles.broker || !roles.controller) return false
-  if (quorumVoters.length > 0) return quorumVoters.every((voter) => voter.nodeId === nodeId)
-  return quorumBootstrapServers.every((server) => isOwnListener(config, server))
-}
-
-/** True if the settings alone prove that `target` is this node's controller listener. */
-function isOwnListener({ controllerListeners: [own] }: PeersConfig, { host, port }: RpcTarget): boolean {
-  if (own?.port !== port) return false
-  return own.host === host || (isEveryAddress(own.host) && (host === 'localhost' || host === '127.0.0.1'))
-}
 
 /** A node's connection to its peers: its CONTROLLER listener, its streams and its self-description. */
 export class NodePeers {

@@ -1,6 +1,6 @@
 import { createApiServices, Dispatcher, servedApis } from '../api/index.ts'
 import { assert, type BrokerId, deferred, messageOf, type Uuid, zeroUuid } from '../base/index.ts'
-import { DynamicConfig, type ParsedConfig, resolveTopicConfig } from '../config/index.ts'
+import { DynamicConfig, namesOnlyItself, type ParsedConfig, resolveTopicConfig } from '../config/index.ts'
 import { type Admin, type Coordination, CoordinationError, createRaftCoordination } from '../coordination/index.ts'
 import {
   FaultInjector,
@@ -45,7 +45,7 @@ import { interBrokerSecurity } from './inter-broker-security.ts'
 import { askForIsrs } from './isr-answers.ts'
 import { ListenerCertificates } from './listener-certificates.ts'
 import { bootstrapServersOf, Listeners } from './listeners.ts'
-import { namesOnlyItself, type StartingIdentity } from './node-peers.ts'
+import type { StartingIdentity } from './node-peers.ts'
 import { shareOpenFiles } from './open-files.ts'
 import type { NodeOptions, NodeTime, RunningNode } from './running-node.ts'
 import { createDeclaredTopics } from './topic-declarations.ts'

@@ -1,3 +1,4 @@
+import type { X509Certificate } from 'node:crypto'
 import { lookup } from 'node:dns/promises'
 import { performServerHandshake } from 'node:http2'
 import { createServer, isIP, type Server, type Socket } from 'node:net'
@@ -6,10 +7,14 @@ import { createServer as createTlsServer } from 'node:tls'
 import { certificateRefusal, handshakeFailure, nativeTimers, type TlsIdentity } from '../platform/index.ts'
 import type { RpcListenOptions } from './ports.ts'
 
+/** Returns the reason to refuse a peer that has passed TLS, or undefined to admit it. */
+export type PeerCheck = (certificate: X509Certificate | undefined) => string | undefined
+
 export interface ConnectionOptions {
   readonly at: RpcListenOptions
   /** Called for each connection. Undefined: without TLS. */
   readonly tls: (() => TlsIdentity) | undefined
+  readonly checkPeer: PeerCheck | undefined
   /** Receives an accepted connection, ready for HTTP/2: the plain socket or its TLS stream. */
   readonly onConnection: (socket: Duplex) => void
   readonly onRefused: (remote: string, reason: string) => void
@@ -140,7 +145,8 @@ export class Connections {
     server.on('secureConnection', (secured) => {
       secured.on('error', () => undefined) // 'close' follows
       const failureCode = secured.authorized ? undefined : String(secured.authorizationError)
-      const reason = certificateRefusal(clientAuth, secured.getPeerX509Certificate(), failureCode)
+      const certificate = secured.getPeerX509Certificate()
+      const reason = certificateRefusal(clientAuth, certificate, failureCode) ?? this.#options.checkPeer?.(certificate)
       if (reason === undefined) this.#options.onConnection(secured)
       else this.#refuse(secured, remote, reason)
     })

@@ -16,7 +16,7 @@ import type {
 } from '@grpc/grpc-js'
 import { addressText, messageOf } from '../base/index.ts'
 import { nativeTimers, type TlsIdentity, tlsText } from '../platform/index.ts'
-import { Connections } from './connections.ts'
+import { Connections, type PeerCheck } from './connections.ts'
 import { RpcError, type RpcFailure } from './errors.ts'
 import type {
   CallMethod,
@@ -73,9 +73,9 @@ const serverOptions: ChannelOptions = {
 const path = (method: CallMethod | StreamMethod) => `/rookery.v1.Node/${method}`
 
 /** Messages of `proto/node.proto` over gRPC. `tls` is called for each accepted connection and each new channel. */
-export function createGrpcNetwork(tls?: () => TlsIdentity): RpcNetwork {
+export function createGrpcNetwork(tls?: () => TlsIdentity, checkPeer?: PeerCheck): RpcNetwork {
   return {
-    listen: (options, service) => listen(options, service, tls),
+    listen: (options, service) => listen(options, service, tls, checkPeer),
     connect: (target) => new GrpcChannel(target, tls === undefined ? plain() : securityWith(tls(), target)),
   }
 }
@@ -251,11 +251,13 @@ async function listen(
   options: RpcListenOptions,
   service: RpcService,
   tls: (() => TlsIdentity) | undefined,
+  checkPeer: PeerCheck | undefined,
 ): Promise<RpcListener> {
   let served: ReturnType<typeof serve> | undefined
   const connections = new Connections({
     at: options,
     tls,
+    checkPeer,
     onConnection: (socket) => {
       served ??= serve(service)
       served.injector.injectConnection(socket)

@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
+import { loadGrpcNetwork } from '../../src/rpc/index.ts'
 import type { BrokerProcess } from '../support/broker-process.ts'
 import { type Authority, createAuthority, type Issued, tlsOf } from '../support/certificates.ts'
 import { ClusterProcesses } from '../support/cluster-processes.ts'
@@ -80,6 +81,16 @@ describeWithPeer('openssl', 'a cluster whose nodes talk over TLS', () => {
     const denied = { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED }
     await expect(produceBatch(await connectAs('app'), topic, 0, batch)).rejects.toMatchObject(denied)
     await untilTells(cluster.node(2), 'access denied', /user CN=app may not/)
+
+    const ofApp = await tlsOf(ca, 'app')
+    const { endpoint } = cluster
+      .node(1)
+      .logLines()
+      .find(({ msg }) => msg === 'controller started')!
+    const { hostname: host, port } = new URL(`tcp://${endpoint}`)
+    const channel = (await loadGrpcNetwork(() => ofApp)).connect({ host, port: Number(port) })
+    onTestFinished(() => channel.close())
+    await expect(channel.call('Describe', Buffer.alloc(0), 30_000)).rejects.toThrow('User:CN=app is not in super.users')
 
     await cluster.node(3).kill()
     await until(() => cluster.node(1).program.stdout.includes('broker gone, fencing it'), 'the crash is detected')

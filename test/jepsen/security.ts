@@ -48,7 +48,7 @@ export class ClusterSecurity {
       'listener.name.client.scram-sha-256.sasl.jaas.config': `${module};`,
       'listener.name.broker.scram-sha-256.sasl.jaas.config': `${module} username="broker" password="${passwordOf('broker')}";`,
       'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
-      'super.users': 'User:broker;User:ops',
+      'super.users': ['User:broker', 'User:ops', ...this.#nodeIds.map((each) => `User:CN=node-${each}`)].join(';'),
     }
   }
 
