@@ -1,4 +1,5 @@
 /** Users and certificates as Bitnami's image takes them. Its well-known default passwords are never applied. */
+import { messageOf } from '../base/index.ts'
 import { ConfigError, type ConfigProblem } from './config-error.ts'
 import { type JaasUser, passwordSettings } from './jaas.ts'
 import { type Environment, elementsOf, protocolsOf, type Setting } from './setting.ts'
@@ -26,18 +27,17 @@ export function applyBitnamiSecurity(
     }
   }
   const controllers = elementsOf(settings.get('controller.listener.names')).map((name) => name.toUpperCase())
-  const stores = storeSettings(settings, input)
   try {
     for (const [listener, protocol] of protocolsOf(settings)) {
       const prefix = `listener.name.${listener.toLowerCase()}.`
       if (protocol.endsWith('SSL')) {
-        add('', stores)
+        add('', storeSettings(settings, input))
         add(prefix, { 'ssl.client.auth': env[`KAFKA_TLS_${listener}_CLIENT_AUTH`] })
       }
-      const users = protocol.startsWith('SASL') && !controllers.includes(listener) ? bitnamiUsers(env) : []
+      const users = protocol.startsWith('SASL') && !controllers.includes(listener) ? bitnamiUsers(input) : []
       if (users.length === 0) continue
       add('', { 'sasl.enabled.mechanisms': 'PLAIN,SCRAM-SHA-256,SCRAM-SHA-512' })
-      add(prefix, passwordSettings(users, brokerUser(env)))
+      add(prefix, passwordSettings(users, brokerUser(input)))
     }
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error
@@ -46,21 +46,33 @@ export function applyBitnamiSecurity(
 }
 
 /** The users of clients and brokers. Throws `ConfigError`. */
-export function bitnamiUsers(env: Environment): readonly JaasUser[] {
+export function bitnamiUsers(input: Surroundings): readonly JaasUser[] {
+  const { env = {} } = input
   if (!isBitnami(env)) return []
   const listOf = (text = '') => text.match(/[^,;\s]+/g) ?? []
-  const passwords = listOf(env.KAFKA_CLIENT_PASSWORDS)
+  const passwords = listOf(secretOf('KAFKA_CLIENT_PASSWORDS', input))
   const names = listOf(env.KAFKA_CLIENT_USERS || (passwords.length > 0 ? 'user' : ''))
   if (names.length !== passwords.length) {
     const message = `KAFKA_CLIENT_PASSWORDS: allowed is one password for each of KAFKA_CLIENT_USERS=${names.join()}`
     throw new ConfigError([{ key: undefined, message }])
   }
-  const broker = brokerUser(env)
+  const broker = brokerUser(input)
   return [...names.map((name, index) => ({ name, password: passwords[index]! })), ...(broker ? [broker] : [])]
 }
 
-function brokerUser({ KAFKA_INTER_BROKER_USER: name, KAFKA_INTER_BROKER_PASSWORD: password }: Environment) {
-  return password ? { name: name || 'user', password } : undefined
+function brokerUser(input: Surroundings): JaasUser | undefined {
+  const password = secretOf('KAFKA_INTER_BROKER_PASSWORD', input)
+  return password ? { name: input.env?.KAFKA_INTER_BROKER_USER || 'user', password } : undefined
+}
+
+/** The content of the file that `NAME_FILE` names, or else the variable itself. Throws `ConfigError`. */
+function secretOf(name: string, { env = {}, readFile }: Surroundings): string | undefined {
+  const path = env[`${name}_FILE`]
+  try {
+    return path && readFile ? readFile(path).replace(/[\r\n]+$/, '') : env[name]
+  } catch (error) {
+    throw new ConfigError([{ key: undefined, message: `${name}_FILE: ${messageOf(error)}` }])
+  }
 }
 
 function isBitnami(env: Environment): boolean {
@@ -78,7 +90,7 @@ function storeSettings(settings: ReadonlyMap<string, Setting>, { env = {}, readF
     })[0]
   const lacks = (...keys: string[]) => !keys.some((key) => settings.has(key))
   const isPem = env.KAFKA_TLS_TYPE?.toUpperCase() === 'PEM'
-  const password = env.KAFKA_CERTIFICATE_PASSWORD
+  const password = secretOf('KAFKA_CERTIFICATE_PASSWORD', { env, readFile })
   const keyStore = isPem
     ? {
         'ssl.keystore.key': find('kafka.keystore.key')?.text,

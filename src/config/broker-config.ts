@@ -1,6 +1,6 @@
 import type { BrokerId } from '../base/index.ts'
 import type { TlsConfig } from '../platform/index.ts'
-import { idleAccessKeys } from './access.ts'
+import { checkPrincipalBuilder, idleAccessKeys } from './access.ts'
 import { accessKeys } from './access-keys.ts'
 import { allowedText } from './allowed-text.ts'
 import { type BrokerValues, brokerKeyByName, brokerKeys } from './broker-keys.ts'
@@ -136,6 +136,7 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
   if (unreadable.size === 0) {
     checkQuorum(quorum, contradictions)
     checkContradictions(values, contradictions)
+    checkPrincipalBuilder(values, listeners.client, given, contradictions)
     tls = resolveNodeTls(listeners, runsAlone, given, { problems: contradictions, warnings })
     if (tls !== undefined) problems.push(...tlsProblems)
   }

@@ -3,6 +3,7 @@ import { shortened } from './config-error.ts'
 import { isForeignKey } from './foreign-keys.ts'
 import { imageVariable } from './image-defaults.ts'
 import { isKafkaBrokerKey } from './kafka-keys.ts'
+import { unescapeValue } from './properties.ts'
 import type { Environment, Setting } from './setting.ts'
 import { equivalentBrokerKeys } from './topic-keys.ts'
 
@@ -56,12 +57,20 @@ function readVariables(env: Environment, prefix: string): Setting[] {
   return Object.entries(env).flatMap(([name, text]): Setting[] => {
     if (!name.startsWith(prefix) || text === undefined) return []
     if (otherVariables.test(name) || isServiceLink(name, text)) return []
-    const key = keyOf(name.slice(prefix.length))
-    return prefix === 'ROOKERY_' || isBrokerSetting(key, text)
-      ? [{ key, text, source: 'environment', place: name }]
-      : []
+    const spelled = keyOf(name.slice(prefix.length))
+    // Bitnami's image keeps the underscore in the names of these two listeners.
+    const joined = spelled.replace(/(?<=^listener\.name\.sasl)\.(?=ssl\.|plaintext\.)/, '_')
+    const key = prefix === 'KAFKA_CFG_' && isKafkaBrokerKey(joined) ? joined : spelled
+    const setting: Setting = { key, text, source: 'environment', place: name }
+    if (prefix === 'ROOKERY_') return [setting]
+    if (!isBrokerSetting(key, text)) return []
+    return [keysWithEscapes.test(key) ? { ...setting, text: unescapeValue(text) } : setting]
   })
 }
+
+/** Kafka's images copy variables into a properties file, so people write its escapes in these values. */
+const keysWithEscapes =
+  /(jaas\.config|super\.users|mapping\.rules|keystore\.key|certificate\.chain|store\.certificates)$/
 
 /** Kubernetes gives every pod such variables for each Service of its namespace. */
 function isServiceLink(name: string, text: string): boolean {

@@ -14,3 +14,10 @@ export function parseProperties(text: string): Property[] {
       : [],
   )
 }
+
+/** Applies the escapes and line continuations of a properties file. Other line breaks stay, and so does a malformed `\u`. */
+export function unescapeValue(text: string): string {
+  return text.replace(/\\(?:\r?\n[ \t]*|(u[\da-fA-F]{4}|[^u]))/g, (sequence, escaped?: string) =>
+    escaped === undefined ? '' : parseProperties(`key=${sequence}`)[0]!.text,
+  )
+}

@@ -13,6 +13,15 @@ const brokerKeyOfTopicKey = new Map(Object.values(topicKeys).map((key) => [key.n
 /** Reports the settings that Rookery does not declare. Returns the keys that are ignored without a warning of their own. */
 export function reviewUndeclaredKeys(settings: ReadonlyMap<string, Setting>, findings: Findings): string[] {
   const { problems, warnings } = findings
+  // Each line of such a block is read as a key. Listing them would print a private key.
+  const pemEnd = settings.get('-----END')
+  if (pemEnd !== undefined) {
+    problems.push({
+      key: undefined,
+      message: `${pemEnd.place}: each line of PEM text but the last must end with a backslash`,
+    })
+    return []
+  }
   const all = [...settings.values()]
   const isSettingsFile = all.some(({ key, source }) => source === 'file' && /^[\w-]+\.\w/.test(key))
   // In Raft mode, the warning about zookeeper.connect covers these keys.

@@ -139,7 +139,7 @@ async function readSettings(options: StartOptions): Promise<Settings> {
   ]
   const { usersFile, user: userTexts = [] } = options
   const users = [
-    ...(config?.saslListeners.size ? bitnamiUsers(process.env) : []),
+    ...(config?.saslListeners.size ? bitnamiUsers({ env: process.env, readFile: readSettingsFile }) : []),
     ...((await collect(() => usersFile && parseUserLines(readSettingsFile(usersFile), usersFile))) || []),
     ...((await collect(() => parseUserLines(process.env.ROOKERY_USERS ?? '', 'ROOKERY_USERS'))) ?? []),
     ...((await collect(() => userTexts.map((text) => parseUser(text, '--user')))) ?? []),

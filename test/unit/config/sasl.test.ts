@@ -69,6 +69,15 @@ describe('JAAS', () => {
     )
   })
 
+  test.each([
+    `${plainModule} \\\n  user_app="a" \\\r\n  user_ops="b";\n`,
+    `${plainModule} \\ user_app="a" \\ user_ops="b";`,
+    `${plainModule}\n user_app=\\"a\\"\n user_ops=\\"b\\";`,
+  ])("a variable of Kafka's images has the escapes of a properties file: %j", (text) => {
+    const env = { KAFKA_SASL_ENABLED_MECHANISMS: 'PLAIN', KAFKA_LISTENER_NAME_IN_PLAIN_SASL_JAAS_CONFIG: text }
+    expect(plainOf(parse({}, { env }))).toMatchObject({ passwords: new Map(Object.entries({ app: 'a', ops: 'b' })) })
+  })
+
   test('config providers fill in passwords', () => {
     const settings = {
       ...complete,
@@ -93,6 +102,8 @@ test.each([
   [{ 'sasl.oauthbearer.expected.audience': '' }, 'allow.unverified.audience=true'],
   [{ 'sasl.oauthbearer.expected.issuer': '' }, 'allow.unverified.issuer=true'],
   [{ 'connections.max.reauth.ms': '1h' }, 'for 1h write 3600000'],
+  [{ 'principal.builder.class': 'com.example.Groups' }, 'cannot load Java classes'],
+  [{ 'listener.name.in.principal.builder.class': 'com.example.Groups' }, 'cannot load Java classes'],
   [inCluster, 'brokers log in to each other with PLAIN'],
   [{ ...inCluster, 'sasl.mechanism.inter.broker.protocol': 'GSSAPI' }, 'listener IN offers PLAIN'],
   [{ ...inCluster, 'sasl.mechanism.inter.broker.protocol': 'OAUTHBEARER' }, 'token.endpoint.url is not set'],
@@ -125,4 +136,34 @@ test.each([plainKey, 'sasl.oauthbearer.jwks.endpoint.url'])('AlterConfigs cannot
 
 test('without a SASL listener the keys are not read', () => {
   expect(parseConfig({ overrides: { 'sasl.enabled.mechanisms': 'x' } }).unused).toEqual(['sasl.enabled.mechanisms'])
+})
+
+test('a principal builder is ignored on a broker without security', () => {
+  expect(parseConfig({ overrides: { 'principal.builder.class': 'a.B' } }).unused).toEqual(['principal.builder.class'])
+})
+
+test('the lines of a private key without backslashes are not shown as unknown keys', () => {
+  const file = 'ssl.keystore.key=-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----'
+  expect(() => parseConfig({ file })).toThrow(/^(?!.*hunter2).*line 3.*backslash/s)
+})
+
+describe("Bitnami's variables", () => {
+  test('name the listener SASL_SSL with one underscore', () => {
+    const env = {
+      KAFKA_CFG_LISTENERS: 'SASL_SSL://:9092',
+      KAFKA_CFG_SSL_KEYSTORE_LOCATION: 'node.pem',
+      KAFKA_CFG_SSL_TRUSTSTORE_LOCATION: 'ca.pem',
+      KAFKA_CFG_LISTENER_NAME_SASL_SSL_SSL_CLIENT_AUTH: 'required',
+    }
+    expect(parseConfig({ env }).listenerTls.get('SASL_SSL')?.config.clientAuth).toBe('required')
+  })
+
+  test('take passwords from files', () => {
+    const env = { KAFKA_CFG_NODE_ID: '1', KAFKA_CLIENT_USERS: 'app', KAFKA_CLIENT_PASSWORDS_FILE: '/run/secrets/app' }
+    expect(plainOf(parse({}, { env, readFile: () => 'a\n' }))).toMatchObject({ passwords: new Map([['app', 'a']]) })
+    const readFile = () => {
+      throw new Error('no such file')
+    }
+    expect(() => parse({}, { env, readFile })).toThrow('KAFKA_CLIENT_PASSWORDS_FILE: no such file')
+  })
 })
