@@ -47,7 +47,8 @@ export function scramLogin(mechanism: ScramMechanism, image: () => MetadataImage
   const verifierOf = (name: string): ScramVerifier => {
     const { security } = image()
     // The decoy is made for known users too, so that both cases take the same time.
-    const decoy = decoyVerifier(name, security.credentials.values().next().value ?? modelWithoutUsers)
+    const model = security.credentials.values().next().value ?? modelWithoutUsers
+    const decoy = decoyVerifier(mechanism, name, model)
     return findCredential(security, name, mechanism.id) ?? decoy
   }
   return (first) => {

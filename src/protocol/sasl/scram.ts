@@ -123,10 +123,11 @@ export class ScramServer {
  * A verifier for an unknown user, which no password matches. Its challenge looks like that of `model`, a real user,
  * and is the same on every broker. So it does not show that the user is unknown.
  */
-export function decoyVerifier(username: string, model: ScramVerifier): ScramVerifier {
+export function decoyVerifier(mechanism: ScramMechanism, username: string, model: ScramVerifier): ScramVerifier {
   const modelSalt = fromBase64(model.salt)
   const stream = crypto().createHash('shake256', { outputLength: modelSalt.length })
-  const bytes = stream.update(model.serverKey).update(username).digest()
+  // A real user has another salt for each mechanism.
+  const bytes = stream.update(model.serverKey).update(mechanism.name).update(username).digest()
   // Java's clients make salts of digits in base 36.
   const isText = /^[0-9a-z]+$/.test(modelSalt.toString('latin1'))
   const salt = isText ? Buffer.from(Array.from(bytes, (byte) => (byte % 36).toString(36)).join('')) : bytes

@@ -206,18 +206,18 @@ describe('passwords', () => {
     expect(JSON.stringify(broker.warnings)).not.toMatch(/hunter2|secret/)
   })
 
-  test('an unknown SCRAM user gets a stable salt of its own', async () => {
+  test('an unknown SCRAM user gets a stable salt of its own for each mechanism', async () => {
     await using broker = await listen()
-    const [known, first, again, other] = await Promise.all(
-      ['app', 'x', 'x', 'y'].map(async (user) => {
-        using wire = new LoginWire(broker.port)
-        await wire.handshake('SCRAM-SHA-512')
-        return String((await wire.authenticate(`n,,n=${user},r=x`))?.authBytes).split(',s=')[1]!
-      }),
-    )
-    expect(first).toHaveLength(known!.length)
-    expect(again).toBe(first)
-    expect(other).not.toBe(first)
+    const saltOf = async (user: string, mechanism = 'SCRAM-SHA-512') => {
+      using wire = new LoginWire(broker.port)
+      await wire.handshake(mechanism)
+      return String((await wire.authenticate(`n,,n=${user},r=x`))?.authBytes).split(',s=')[1]!
+    }
+    const salt = await saltOf('x')
+    expect(salt).toHaveLength((await saltOf('app')).length)
+    expect(await saltOf('x')).toBe(salt)
+    expect(await saltOf('y')).not.toBe(salt)
+    expect(await saltOf('x', 'SCRAM-SHA-256')).not.toBe(salt)
   })
 
   test('a user that is deleted after the challenge does not get in', async () => {

@@ -71,7 +71,7 @@ describe('a SCRAM server', () => {
   test.each(['=', 'AAAA', 'A'.repeat(43), 'A'.repeat(200)])('refuses the proof %s', (proof) => {
     const message = Buffer.from(final.replace(/,p=.*/, `,p=${proof}`))
     expect(server.verify(message, verifier)).toBeUndefined()
-    expect(server.verify(message, decoyVerifier('user', verifier))).toBeUndefined()
+    expect(server.verify(message, decoyVerifier(sha256, 'user', verifier))).toBeUndefined()
   })
 
   test('unescapes the user name', () => {
