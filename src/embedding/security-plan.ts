@@ -59,8 +59,8 @@ export async function planSecurity(
       ...config,
       ...(superUsers.length > 0 && { 'super.users': [...superUsers, config['super.users'] ?? []].flat().join(';') }),
     },
-    // Brokers use the first mechanism, which is PLAIN unless the caller chose others.
-    users: 'sasl.enabled.mechanisms' in config ? [...users, ...brokers] : users,
+    // Brokers use PLAIN, which needs no stored user, unless the caller chose mechanisms.
+    users: Object.keys(config).some((key) => key.includes('.mechanism')) ? [...users, ...brokers] : users,
     acls: allow === undefined ? [] : [...allow, ...replication].flatMap(aclsOf),
     certificateAuthority: pems?.certificateAuthority,
   }

@@ -67,6 +67,7 @@ test('a restarted broker has the same CA and the passwords of its options', asyn
 test.each([
   ['logins', secured, {}],
   ['only SCRAM', secured, { 'sasl.enabled.mechanisms': 'SCRAM-SHA-512' }],
+  ['SCRAM between brokers', secured, { 'sasl.mechanism.inter.broker.protocol': 'SCRAM-SHA-256' }],
   ['no logins', { tls: 'self-signed', allow: [{ user: '*', topic: 'orders', operations: ['write'] }] }, {}],
 ] satisfies [string, SecurityOptions, object][])(
   'a cluster with %s replicates, also after a restart',
