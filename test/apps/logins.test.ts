@@ -74,8 +74,9 @@ const clients: Record<string, Write> = {
     const settings = [
       'security.protocol=SASL_PLAINTEXT',
       `sasl.mechanism=${mechanism}`,
-      'sasl.username=app',
-      `sasl.password=${secret}`,
+      ...(mechanism === 'OAUTHBEARER'
+        ? ['enable.sasl.oauthbearer.unsecure.jwt=true', 'sasl.oauthbearer.config=principal=app']
+        : ['sasl.username=app', `sasl.password=${secret}`]),
     ]
     const args = ['-P', '-b', broker.bootstrapServers, '-t', topic, ...settings.flatMap((each) => ['-X', each])]
     return stderrOf('kcat', args, { input: 'hello\n' })
@@ -139,7 +140,7 @@ describeWithPeer('apps', 'logins of clients', (peer) => {
       const errors = await write(...args)
       return { errors, written: (await broker.records(args[2])).length - before }
     }
-    // kcat has no way to pass a signed token.
+    // kcat gets signed tokens only by OIDC, which Debian's librdkafka is built without.
     const mechanisms: readonly Mechanism[] = name === 'kcat' ? passwordMechanisms : allMechanisms
 
     test.each(mechanisms)('logs in with %s', async (mechanism) => {
@@ -161,6 +162,10 @@ describeWithPeer('apps', 'logins of clients', (peer) => {
       const errors = expect.stringMatching(/topic.?authorization/i)
       expect(await attempt('SCRAM-SHA-512', 'secret', 'closed')).toEqual({ errors, written: 0 })
     })
+  })
+
+  test('kcat reports that its unsigned token is refused', async () => {
+    expect(await clients.kcat!('OAUTHBEARER', '', 'open')).toContain('invalid_token')
   })
 
   test('kafka-configs.sh creates, describes and deletes a user', async () => {
