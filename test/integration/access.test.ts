@@ -7,6 +7,7 @@ import { creationOf, everyAcl, quotaEntry, standardAuthorizer } from '../support
 import { until } from '../support/condition.ts'
 import { connect } from '../support/kafka-connection.ts'
 import { startLoggedBroker } from '../support/logged-broker.ts'
+import { setPassword } from '../support/logins.ts'
 
 const config = { ...standardAuthorizer, 'allow.everyone.if.no.acl.found': true }
 
@@ -57,6 +58,16 @@ test('a revocation stops a connected producer, and the log says how to allow it'
     expect(await produce(client)).toMatchObject({ errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED })
   const advice = 'rookery acls add --user ANONYMOUS --topic orders --allow write'
   expect(node.complaints()).toMatchObject([{ message: 'access denied', fields: { host: '127.0.0.1', advice } }])
+})
+
+test('the log names who changed ACLs, quotas and users', async () => {
+  await using node = await startLoggedBroker({ config })
+  const client = await clientOf(node.broker)
+  await addAcls(client, 'allow app write topic orders')
+  await setQuota(client, { user: 'app' }, { consumer_byte_rate: 1 })
+  await setPassword(client, 'app', 'secret')
+  const messages = node.logLines.filter(({ fields }) => fields.by === 'ANONYMOUS').map(({ message }) => message)
+  expect(new Set(messages)).toEqual(new Set(['acls created', 'quotas changed', 'users changed']))
 })
 
 test('in a cluster, changes reach every broker and survive a restart, and followers need neither Read nor quota', async () => {
