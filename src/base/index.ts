@@ -6,6 +6,7 @@
 export { addressText, isEveryAddress } from './address.ts'
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { isBase64 } from './base64.ts'
+export { dashed } from './dashed.ts'
 export { type Deferred, deferred } from './deferred.ts'
 export { Deque } from './deque.ts'
 export { errorOf, messageOf, RookeryError, UsageError } from './errors.ts'

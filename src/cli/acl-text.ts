@@ -1,4 +1,5 @@
 /** Resources and operations of ACLs on a command line. */
+import { dashed } from '../base/index.ts'
 import { type Acl, aclCodes, aclOperations, clusterResourceName } from '../metadata/index.ts'
 import { UsageError } from './exit.ts'
 
@@ -31,9 +32,4 @@ export function checkOperation(type: Acl['resourceType'], operation: Acl['operat
   throw new UsageError(
     `--${dashed(type)} has no operation ${dashed(operation)}: allowed are ${allowed.map(dashed).join(', ')}`,
   )
-}
-
-/** `describe-configs` for `describeConfigs` */
-export function dashed(name: string): string {
-  return name.replace(/[A-Z]/g, '-$&').toLowerCase()
 }

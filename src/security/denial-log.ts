@@ -1,4 +1,4 @@
-import { RepeatedLines } from '../base/index.ts'
+import { dashed, RepeatedLines } from '../base/index.ts'
 import type { Clock } from '../platform/index.ts'
 import type { Counter, Logger, Metrics } from '../telemetry/index.ts'
 import type { Operation, Requester, ResourceType, Verdict } from './acls.ts'
@@ -44,17 +44,13 @@ export class DenialLog {
 
 function explain({ requester, operation, type, name, verdict }: Denial): { reason: string; advice: string } {
   const user = requester.principal.replace(/^User:/, '')
-  const resource = type === 'cluster' ? 'cluster' : `${kebab(type)} ${quoted(name)}`
-  const reason = `${resource}: user ${quoted(user)} may not ${kebab(operation)}`
+  const resource = type === 'cluster' ? 'cluster' : `${dashed(type)} ${quoted(name)}`
+  const reason = `${resource}: user ${quoted(user)} may not ${dashed(operation)}`
   if (verdict === 'denied')
     return { reason: `${reason}, because an ACL denies it`, advice: `rookery acls list --${resource}` }
   if (operation === 'clusterAction')
     return { reason, advice: 'if this client is a broker, add its principal to super.users' }
-  return { reason, advice: `rookery acls add --user ${quoted(user)} --${resource} --allow ${kebab(operation)}` }
-}
-
-function kebab(word: string): string {
-  return word.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+  return { reason, advice: `rookery acls add --user ${quoted(user)} --${resource} --allow ${dashed(operation)}` }
 }
 
 /** Clients choose the names, and an operator may paste the advice into a shell. A `*` would widen the ACL. */

@@ -1,7 +1,7 @@
+import { dashed } from '../../base/index.ts'
 import { type Cluster, expectNoError, isPermissionFault, type SecurityError } from '../../client/index.ts'
 import { type Acl, aclCodes, aclOperations } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
-import { dashed } from '../acl-text.ts'
 import type { Target } from '../client-settings.ts'
 import { counted } from '../output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, InvalidArgumentError } from 'commander'
-import { messageOf } from '../../base/index.ts'
+import { dashed, messageOf } from '../../base/index.ts'
 import { type Cluster, ClusterUnreachableError } from '../../client/index.ts'
 import { withCluster } from '../connect.ts'
 import { UsageError } from '../exit.ts'
@@ -48,7 +48,7 @@ export function required<T>(value: T | undefined, flag: string): T {
 export function exactlyOne<const Name extends string>(options: object, names: readonly Name[]): Name {
   const given = names.filter((name) => name in options)
   if (given.length === 1) return given[0]!
-  const flags = names.map((name) => `--${name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)}`)
+  const flags = names.map((name) => `--${dashed(name)}`)
   throw new UsageError(`Command must include exactly one of ${flags.join(', ')}`)
 }
 
