@@ -33,7 +33,11 @@ export class ConsoleRoutes {
       return await (request.path.startsWith('/api/') ? this.#call(request) : pageFile(request))
     } catch (error) {
       if (!(error instanceof RookeryError)) throw error
-      return textReply(statusOf(error), error.message)
+      const status = statusOf(error)
+      // A timeout alone does not tell that the quorum is lost, and a dialog covers the banner that does.
+      const isChange = request.path.slice('/api/'.length) in changes
+      const causes = isChange && status === 503 ? (await this.#context.node.health('ready')).problems : []
+      return textReply(status, [error.message, ...causes].join('. '))
     }
   }
 

@@ -180,10 +180,12 @@ describeWithPeer('chromium', 'the console in a browser', () => {
   })
 
   test('a binary value is shown as a hex dump of its start', async () => {
-    await write(broker, 'payments', [{ valueBase64: Buffer.alloc(20_000, '\xfftea', 'latin1').toString('base64') }])
+    await write(broker, 'payments', [
+      { key: '\0\0\0\x07', valueBase64: Buffer.alloc(20_000, '\xfftea', 'latin1').toString('base64') },
+    ])
     await page.goto(`${url}#/messages?topic=payments&text=tea`)
     await page.getByRole('row', { name: 'hex ff' }).getByRole('button').click()
-    await shows(/0010 (ff 74 65 61 ){4}(\.tea){4} .* and 3,616 more bytes/, dialog())
+    await shows(/hex 00 00 00 07 .* 0010 (ff 74 65 61 ){4}(\.tea){4} .* and 3,616 more bytes/, dialog())
   })
 
   test('hostile text stays text, and fixtures and sending again keep every byte', async () => {

@@ -20,6 +20,7 @@ export async function status(_input: Input, { node }: CallContext): Promise<Stat
   const problems = [...(await node.health('ready')).problems]
   const { image, config } = node
   if (image !== undefined) {
+    if (problems.length > 0) problems.push('The states shown may be out of date')
     const down = [...image.cluster.brokers()].filter(({ fenced }) => fenced).map(({ brokerId }) => brokerId)
     if (down.length > 0) problems.push(downNodesText(down.sort((left, right) => left - right)))
     for (const [field, fault] of [

@@ -5,10 +5,11 @@ import { counted, visible } from './format.ts'
 const maxJsonLength = 200_000
 const maxIndent = 30
 const rowLength = 200
+const rowBytes = 48
 /** A browser needs seconds to lay out more. */
 const maxTextLength = 300_000
 const maxDumpBytes = 16_384
-const bytesPerLine = 16
+const maxInlineBytes = 8
 
 interface BytesProps {
   readonly text: string | null | undefined
@@ -19,35 +20,44 @@ interface BytesProps {
 
 /** A key or a value: as JSON, as text, or in hex. */
 export function Bytes({ text, base64, isBrief = false }: BytesProps) {
-  if (base64 !== undefined) {
-    const bytes = atob(isBrief ? base64.slice(0, 64) : base64)
-    if (!isBrief && bytes.length > bytesPerLine) return <HexDump bytes={bytes} />
+  const bytes = binaryOf(text, base64)
+  if (bytes !== undefined) {
+    if (!isBrief && bytes.length > maxInlineBytes) return <HexDump bytes={bytes} />
     return (
       <code>
         <i class="muted">hex </i>
-        {hexOf(bytes)}
+        {hexOf(bytes.subarray(0, rowBytes))}
       </code>
     )
   }
   if (!text) return <i class="muted">{text === '' ? 'empty' : 'null'}</i>
   const shown = visible(text.slice(0, isBrief ? rowLength : maxTextLength))
+  // A list has only the start of a long value, which cannot be parsed.
+  const isJsonStart = isBrief && text.length > rowLength && /^[[\s]*\{\s*"/.test(text)
   return (
     <code>
-      {isJson(text) ? highlighted(shown, isBrief) : shown}
+      {isJsonStart || isJson(text) ? highlighted(shown, isBrief) : shown}
       {!isBrief && <Omitted count={text.length - maxTextLength} unit="character" />}
     </code>
   )
 }
 
+/** Undefined for text. Small integers and Avro are often valid UTF-8, but their zero bytes give them away. */
+function binaryOf(text: BytesProps['text'], base64: string | undefined): Uint8Array | undefined {
+  if (base64 !== undefined) return Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0))
+  return text?.includes('\0') ? new TextEncoder().encode(text) : undefined
+}
+
 /** The column of text makes the strings in Avro and Protobuf readable. */
-function HexDump({ bytes }: { bytes: string }) {
+function HexDump({ bytes }: { bytes: Uint8Array }) {
+  const bytesPerLine = matchMedia('(max-width: 44rem)').matches ? 8 : 16
   const lines: ComponentChildren[] = []
   for (let start = 0; start < Math.min(bytes.length, maxDumpBytes); start += bytesPerLine) {
-    const line = bytes.slice(start, start + bytesPerLine)
+    const line = bytes.subarray(start, start + bytesPerLine)
     lines.push(
-      <span class="muted">{`${start.toString(16).padStart(4, '0')}  `}</span>,
-      hexOf(line).padEnd(bytesPerLine * 3 + 1),
-      <span class="json-string">{`${line.replace(/[^ -~]/g, '.')}\n`}</span>,
+      <span class="muted minor">{`${start.toString(16).padStart(4, '0')}  `}</span>,
+      hexOf(line).padEnd(bytesPerLine * 3),
+      <span class="json-string">{`${String.fromCharCode(...line).replace(/[^ -~]/g, '.')}\n`}</span>,
     )
   }
   return (
@@ -62,9 +72,8 @@ function Omitted({ count, unit }: { count: number; unit: string }) {
   return count > 0 ? <i class="muted">… and {counted(count, `more ${unit}`)}. A test fixture has them all.</i> : null
 }
 
-/** `bytes` has one character for each byte, as `atob` returns them. */
-function hexOf(bytes: string): string {
-  return Array.from(bytes, (byte) => byte.charCodeAt(0).toString(16).padStart(2, '0')).join(' ')
+function hexOf(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join(' ')
 }
 
 function isJson(text: string): boolean {

@@ -38,7 +38,7 @@ export function Settings({ of }: { of: { topic: string } | { broker: number } })
                 'Setting',
                 ({ key, documentation }) => (
                   <>
-                    <code>{key}</code>
+                    <code>{key.split(/(?<=\.)/).map((part, index) => [part, <wbr key={index} />])}</code>
                     <small class="minor">{documentation}</small>
                   </>
                 ),

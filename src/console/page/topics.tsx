@@ -165,8 +165,7 @@ export function PartitionsScreen({ params: { topic = '' } }: { params: Params })
                 ({ replicas, isr }) =>
                   replicas.map((id) => (
                     <Badge key={id} tone={isr.includes(id) ? 'good' : 'warn'}>
-                      {id}
-                      {!isr.includes(id) && ' out of sync'}
+                      {isr.includes(id) ? id : `Node ${id} out of sync`}
                     </Badge>
                   )),
               ],
