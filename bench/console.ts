@@ -19,6 +19,7 @@ import { figure, percentile, Table } from './table.ts'
  *
  * Numbers: milliseconds of the page's calls, after one to warm up; milliseconds from navigation to the first row in a new browser
  * profile; the slowest /livez during a search; the node's processor time while a screen is open, over `--seconds` split into the runs.
+ * The node renews large lists once a minute, so the whole cost of a screen is the mean with `--seconds 60`.
  *
  * To compare: with the rows of the same run that have no search and no console.
  */

@@ -8,6 +8,7 @@ import { changes, questions } from './api/calls.ts'
 import { ClientPool } from './api/client-pool.ts'
 import { Input } from './api/input.ts'
 import { LagHistory } from './api/lag-history.ts'
+import { Surveys } from './api/surveys.ts'
 import { pageFile } from './page-files.ts'
 import { type Reply, type RouteRequest, textReply, wrongMethod } from './route.ts'
 
@@ -24,7 +25,8 @@ export class ConsoleRoutes {
   #runningCalls = 0
 
   constructor(node: NodeView, platform: Platform, logger: Logger) {
-    this.#context = { node, platform, logger, lagHistory: new LagHistory(platform.clock) }
+    const { clock } = platform
+    this.#context = { node, platform, logger, lagHistory: new LagHistory(clock), surveys: new Surveys(node, clock) }
     this.#pool = new ClientPool(node, platform)
   }
 

@@ -163,6 +163,8 @@ test('groups are paged, filtered and sorted by lag', async () => {
   expect(await callConsole(url, 'groups', { page: 99 })).toMatchObject({ total: 251, page: 5, rows: [slow] })
   expect((await callConsole(url, 'groups', { byLag: true })).rows[0]).toMatchObject(slow)
   expect((await callConsole(url, 'groups', { filter: 'G123' })).rows).toMatchObject([{ lag: 3 }])
+  await commit(broker, ['g123'], 'numbers', [300])
+  expect((await callConsole(url, 'groups', { filter: 'G123', isRepeat: true })).rows).toMatchObject([{ lag: 2 }])
 })
 
 test.each([

@@ -34,6 +34,7 @@ export class ClientPool {
     )
     try {
       const result = await unlessAborted(unlessAborted(work(cluster), signal), late.signal)
+      cluster.forgetTopics()
       if (this.#idle.size >= maxIdleClients) cluster.close()
       else this.#idle.set(cluster, { home, timer: timers.set(maxIdleMs, () => this.#remove(cluster).close()) })
       return result
@@ -61,9 +62,7 @@ export class ClientPool {
   async #take(home: string, isolation: ClusterOptions['isolation']): Promise<Cluster> {
     const level = isolation === 'read_committed' ? 1 : 0
     for (const [cluster, idle] of this.#idle) {
-      if (idle.home !== home || cluster.isolationLevel !== level) continue
-      cluster.forgetTopics()
-      return this.#remove(cluster)
+      if (idle.home === home && cluster.isolationLevel === level) return this.#remove(cluster)
     }
     return await Cluster.connect({
       platform: this.#platform,

@@ -34,8 +34,13 @@ export async function status(_input: Input, { node }: CallContext): Promise<Stat
   return { nodeId: config.nodeId, isReadOnly: config.values.httpConsole === 'read-only', problems }
 }
 
-export function cluster(_input: Input, { withClient }: CallContext): Promise<ClusterDescription> {
-  return withClient(describeCluster)
+export function cluster(input: Input, { withClient, surveys }: CallContext): Promise<ClusterDescription> {
+  return surveys.take(
+    'cluster',
+    input,
+    () => withClient(describeCluster),
+    ({ partitions, quorumFault }) => (quorumFault === null ? partitions.partitions : 0),
+  )
 }
 
 /** The settings of a topic or a broker. Brokers never send sensitive values. */

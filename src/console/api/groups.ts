@@ -27,19 +27,22 @@ interface GroupList extends Page<GroupLag & Trend> {
   readonly problems: readonly string[]
 }
 
-/** Fetches offsets only for the groups on the page, unless the list is sorted by lag. */
-export function groups(input: Input, { withClient, lagHistory }: CallContext): Promise<GroupList> {
+/** The lags on the page are always current. Names, states and the division into pages may be from a kept survey. */
+export function groups(input: Input, { withClient, lagHistory, surveys }: CallContext): Promise<GroupList> {
   const matches = nameFilter(input)
+  const byLag = input.flag('byLag')
+  const largestFirst = (left: GroupLag, right: GroupLag) => (right.lag ?? -1) - (left.lag ?? -1)
   return withClient(async (cluster) => {
-    const { groups: all, problems } = await surveyGroups(cluster)
-    const shown = all.filter(({ groupId }) => matches(groupId))
-    const page = pageOf(shown, input)
-    const rows = input.flag('byLag')
-      ? pageOf(
-          (await groupLags(cluster, shown)).sort((left, right) => (right.lag ?? -1) - (left.lag ?? -1)),
-          input,
-        ).rows
-      : await groupLags(cluster, page.rows)
+    const walk = async () => {
+      const { groups: all, problems } = await surveyGroups(cluster)
+      const shown = all.filter(({ groupId }) => matches(groupId))
+      const page = pageOf(byLag ? (await groupLags(cluster, shown)).sort(largestFirst) : shown, input)
+      return { page, problems, itemCount: problems.length === 0 ? all.length : 0 }
+    }
+    const key = `groups ${byLag} ${input.has('page') && input.number('page')} ${input.text('filter', '')}`
+    const { page, problems } = await surveys.take(key, input, walk, ({ itemCount }) => itemCount)
+    const rows = await groupLags(cluster, page.rows)
+    if (byLag) rows.sort(largestFirst)
     const withHistory = (row: GroupLag) => ({
       ...row,
       history: lagHistory.add(row.groupId, row.lag).slice(-samplesInList),

@@ -1,4 +1,10 @@
-import { ClusterUnreachableError, createTopics, describeTopic, type TopicDescription } from '../../client/index.ts'
+import {
+  type Cluster,
+  ClusterUnreachableError,
+  createTopics,
+  describeTopic,
+  type TopicDescription,
+} from '../../client/index.ts'
 import { isInternalTopic } from '../../config/index.ts'
 import { type MetadataImage, noLeader } from '../../metadata/index.ts'
 import type { CallContext } from './call.ts'
@@ -49,13 +55,19 @@ export async function topicCounts(
   context: CallContext,
 ): Promise<(readonly [topic: string, count: number])[]> {
   const { rows } = await topics(input, context)
-  return await context.withClient(async (cluster) => {
-    const names = rows.map(({ name }) => name)
+  const names = rows.map(({ name }) => name)
+  const count = async (cluster: Cluster) => {
     await cluster.refresh(names)
     const byTopic = Map.groupBy((await readableRanges(cluster, names)).ranges, (range) => range.topic)
     const complete = rows.filter(({ name, partitions }) => byTopic.get(name)?.length === partitions)
     return complete.map(({ name }) => [name, sizeOf(byTopic.get(name)!)] as const)
-  })
+  }
+  return await context.surveys.take(
+    `counts ${names}`,
+    input,
+    () => context.withClient(count),
+    () => rows.reduce((sum, { partitions }) => sum + partitions, 0),
+  )
 }
 
 export function topic(input: Input, { withClient }: CallContext): Promise<TopicDescription> {

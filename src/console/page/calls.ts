@@ -56,7 +56,7 @@ export function usePolled<Name extends keyof Answers>(name: Name, input: object 
       let pauseMs = maxPauseMs
       for (let answers = 0; !left.signal.aborted; ) {
         try {
-          const response = await post(name, JSON.parse(inputText), left.signal)
+          const response = await post(name, { ...JSON.parse(inputText), isRepeat: answers > 0 }, left.signal)
           const busyMs = Number(/busy;dur=([\d.]+)/.exec(response.headers.get('server-timing') ?? '')?.[1] ?? 0)
           pauseMs = Math.min(pauseMs, Math.max(minPauseMs, busyMs * pausePerBusyMs))
           answers++
