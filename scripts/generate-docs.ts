@@ -10,6 +10,7 @@ import { tablesOf } from '../bench/compare/report.ts'
 import { servedApis } from '../src/api/index.ts'
 import { createProgram } from '../src/cli/program.ts'
 import { type AnyKey, brokerKeys, saslKeys } from '../src/config/index.ts'
+import { metricSections } from '../src/console/metrics/index.ts'
 import { acceptedDifferences } from '../test/oracle/accepted-differences.ts'
 
 const comparisonFolder = join(import.meta.dirname, '../bench/results/failover-comparison')
@@ -23,6 +24,7 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'docs/failover-comparison.md': comparisonTables('machine', 'producers', 'consumers', 'requests', 'totals'),
   'README.md': comparisonTables('headline'),
   'docs/logins.md': { logins },
+  'docs/metrics.md': { metrics },
 }
 
 /** Returns the document's text with its generated parts rewritten. Throws when a marker is missing. */
@@ -85,6 +87,14 @@ function logins(): string {
     return [code(name), (code(defaultText || null) + ofKafka).trim(), documentation]
   })
   return table(['Key', 'Default', 'Meaning'], rows)
+}
+
+function metrics(): string {
+  const sections = Object.entries(metricSections).map(([heading, declared]) => {
+    const rows = declared.map(({ name, type, labels, meaning }) => [code(name), type, labels.join(', '), meaning])
+    return `## ${heading}\n\n${table(['Metric', 'Type', 'Labels', 'Meaning'], rows)}`
+  })
+  return sections.join('\n')
 }
 
 function differences(): string {

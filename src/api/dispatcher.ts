@@ -7,8 +7,10 @@ import {
   apis,
   decodeMessage,
   encodeResponse,
+  type FetchRequest,
   MalformedRequestError,
   type MessageInput,
+  type MessageType,
   Reader,
   type RequestHeader,
   readRequestHeader,
@@ -16,8 +18,10 @@ import {
 import { certificatePrincipal, unrestricted } from '../security/index.ts'
 import type { Reply, RequestContext, ServedApi } from './api.ts'
 import { apiVersionsFallback } from './api-versions.ts'
+import { ClientSoftware } from './client-software.ts'
 import { withEnforcement } from './enforcement.ts'
 import { errorCodeOfFault } from './errors.ts'
+import { replicaOf } from './fetch.ts'
 import { LoginGate } from './login-gate.ts'
 import { withReason } from './outage.ts'
 import { ApiProbe } from './probe.ts'
@@ -39,13 +43,20 @@ export class Dispatcher implements RequestHandler {
   readonly #interceptor: Interceptor | undefined
   readonly #services: ApiServices
   readonly #served: ReadonlyMap<number, ServedApi>
+  readonly #software: ClientSoftware
   readonly #probes: ReadonlyMap<number, ApiProbe>
+  readonly #fetchProbes: Readonly<Record<'FetchConsumer' | 'FetchFollower', ApiProbe>>
 
   constructor(services: ApiServices, served: readonly ServedApi[], interceptor?: Interceptor) {
     this.#services = services
     this.#interceptor = interceptor
     this.#served = new Map(served.map((each) => [each.api.key, services.authorizer ? withEnforcement(each) : each]))
-    this.#probes = new Map(served.map(({ api }) => [api.key, new ApiProbe(services.metrics, api.name)]))
+    this.#software = new ClientSoftware(services.metrics)
+    this.#probes = new Map(served.map(({ api }) => [api.key, new ApiProbe(services.metrics, api.name, api.response)]))
+    this.#fetchProbes = {
+      FetchConsumer: new ApiProbe(services.metrics, 'FetchConsumer', apis.Fetch.response),
+      FetchFollower: new ApiProbe(services.metrics, 'FetchFollower', apis.Fetch.response),
+    }
   }
 
   mayOverlap(apiKey: number): boolean {
@@ -62,7 +73,11 @@ export class Dispatcher implements RequestHandler {
     if ('close' in principal) return { handle: () => ({ ...principal, repeats: true }) }
     const session = new Session(connection)
     session.principal = principal
-    const conversation: Conversation = { handle: (frame) => this.#handle(frame, session) }
+    this.#software.open(session)
+    const conversation: Conversation = {
+      handle: (frame) => this.#handle(frame, session),
+      close: () => this.#software.close(session),
+    }
     const authenticator = this.#services.authenticators.get(connection.listenerName)
     return authenticator === undefined || connection.isInProcess
       ? conversation
@@ -93,6 +108,18 @@ export class Dispatcher implements RequestHandler {
     return this.#answer(served, header, request, frame.length, session)
   }
 
+  /** Counts the kinds of fetches and of clients, which only a request's body shows. */
+  #classify({ apiKey, apiVersion }: RequestHeader, request: object, session: Session): void {
+    if (apiKey === apis.Fetch.key) {
+      const kind = replicaOf(request as FetchRequest, apiVersion) < 0 ? 'FetchConsumer' : 'FetchFollower'
+      this.#fetchProbes[kind].countRequest(apiVersion)
+      session.connection.classifyRequest?.(kind)
+    } else if (apiKey === apis.ApiVersions.key) {
+      const { clientSoftwareName, clientSoftwareVersion } = request as MessageType<typeof apis.ApiVersions.request>
+      this.#software.identify(session, clientSoftwareName, clientSoftwareVersion)
+    }
+  }
+
   #answer(
     served: ServedApi,
     header: RequestHeader,
@@ -104,14 +131,14 @@ export class Dispatcher implements RequestHandler {
     const { connection } = session
     const { clock } = this.#services.platform
     const probe = this.#probes.get(header.apiKey)!
-    const beganMs = clock.monotonic()
+    probe.countRequest(apiVersion)
+    this.#classify(header, request, session)
     const services = this.#services
     const permissions = services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted
     const context: RequestContext = { apiVersion, clientId, connection, session, permissions, requestBytes, services }
     const done = (reply: Reply<MessageInput<ApiMessage>>): Answer => {
-      probe.requests.value++
+      if (reply !== 'none' && 'body' in reply) probe.countErrors(apiVersion, reply.body)
       const nowMs = clock.monotonic()
-      probe.timeUs.record((nowMs - beganMs) * 1000)
       if (session.throttledUntilMs <= nowMs) return encode(served, header, reply)
       return encodeThrottled(served, header, reply, Math.ceil(session.throttledUntilMs - nowMs))
     }
@@ -121,7 +148,6 @@ export class Dispatcher implements RequestHandler {
         // Not a bug: there is no controller, or the client's timeout was too short.
         this.#services.log.warn(fields, 'request not carried out')
       } else {
-        probe.faults.value++
         this.#services.log.error(fields, 'request failed')
       }
       const body = served.fault(request as never, errorCodeOfFault(fault), apiVersion)

@@ -281,7 +281,7 @@ function readerOf(request: FetchRequest, apiVersion: number) {
 }
 
 /** The broker that fetches; negative: a consumer. */
-function replicaOf({ replicaId, replicaState }: FetchRequest, apiVersion: number): number {
+export function replicaOf({ replicaId, replicaState }: FetchRequest, apiVersion: number): number {
   return apiVersion >= 15 ? replicaState.replicaId : replicaId
 }
 
@@ -324,10 +324,12 @@ class PartitionAnswers {
   readonly #hints: LeaderHints
   readonly #abortedTransactions: never[] | null
   readonly #isOfConsumer: boolean
+  readonly #traffic: RequestContext['services']['traffic']
 
   constructor(request: FetchRequest, context: RequestContext) {
     this.#apiVersion = context.apiVersion
     this.#isOfConsumer = !('follower' in readerOf(request, context.apiVersion))
+    this.#traffic = context.services.traffic
     this.#hints = new LeaderHints(context)
     this.#abortedTransactions = isReadCommitted(request) ? [] : null
   }
@@ -348,6 +350,9 @@ class PartitionAnswers {
     if (topic === undefined) return refusedPartition(partitionIndex, ErrorCode.UNKNOWN_TOPIC_ID)
     const { outcome, highWatermark, lastStableOffset, logStartOffset, divergingEpoch, chunks } = fetched
     if (outcome.ok) {
+      if (fetched.sizeBytes > 0 && readReplica === undefined) {
+        this.#traffic?.get(topic)?.countSent(fetched.sizeBytes, this.#isOfConsumer)
+      }
       return {
         partitionIndex,
         errorCode: ErrorCode.NONE,
@@ -360,6 +365,7 @@ class PartitionAnswers {
         ...(divergingEpoch === undefined || this.#apiVersion < 12 ? {} : { divergingEpoch }),
       }
     }
+    this.#traffic?.get(topic)?.countRefusedFetch(outcome.reason)
     let errorCode = errorCodeOf(outcome.reason)
     // Clients of this version do not know the code. They should look for another leader.
     if (errorCode === ErrorCode.KAFKA_STORAGE_ERROR && this.#apiVersion <= 5) {

@@ -1,16 +1,68 @@
-import type { Counter, Histogram, Metrics } from '../telemetry/index.ts'
+import { type ApiMessage, ErrorCode, errorName } from '../protocol/index.ts'
+import type { Counter, Metrics } from '../telemetry/index.ts'
+import type { Fields } from './access.ts'
 
-/** The metrics of one API, under Kafka's names. */
+/** The places of the error codes in a response, or in one element of its lists. */
+interface ErrorPlaces {
+  readonly codes: readonly string[]
+  readonly lists: readonly { readonly name: string; readonly places: ErrorPlaces }[]
+}
+
+/** Counts the requests and error codes of one API, under Kafka's names. */
 export class ApiProbe {
-  readonly requests: Counter
-  /** Requests whose handler threw. */
-  readonly faults: Counter
-  /** Microseconds from a complete request to its answer. Includes the handler's waits, but not queueing on the connection. */
-  readonly timeUs: Histogram
+  readonly #metrics: Metrics
+  readonly #name: string
+  readonly #response: ApiMessage
+  /** By version. */
+  readonly #requests: Counter[] = []
+  readonly #places: ErrorPlaces[] = []
+  readonly #errors = new Map<number, Counter>()
 
-  constructor(metrics: Metrics, apiName: string) {
-    this.requests = metrics.counter(`RequestsPerSec,request=${apiName}`)
-    this.faults = metrics.counter(`ErrorsPerSec,request=${apiName},error=UNKNOWN_SERVER_ERROR`)
-    this.timeUs = metrics.histogram(`TotalTimeUs,request=${apiName}`)
+  constructor(metrics: Metrics, name: string, response: ApiMessage) {
+    this.#metrics = metrics
+    this.#name = name
+    this.#response = response
+  }
+
+  countRequest(version: number): void {
+    this.#requests[version] ??= this.#metrics.counter(`RequestsPerSec,request=${this.#name},version=${version}`)
+    this.#requests[version].value++
+  }
+
+  /** As in Kafka, every code in the response counts, NONE included. */
+  countErrors(version: number, body: Fields): void {
+    // A series must exist before its first increment, or an alert on its rate misses that one.
+    if (this.#errors.size === 0) this.#counterOf(ErrorCode.UNKNOWN_SERVER_ERROR)
+    this.#places[version] ??= errorPlacesOf(this.#response.fields, version)
+    this.#count(this.#places[version], body)
+  }
+
+  #count({ codes, lists }: ErrorPlaces, body: Fields): void {
+    for (const name of codes) this.#counterOf((body[name] as number | undefined) ?? ErrorCode.NONE).value++
+    for (const { name, places } of lists) {
+      const elements = body[name]
+      if (Array.isArray(elements)) for (const element of elements) this.#count(places, element)
+    }
+  }
+
+  #counterOf(code: number): Counter {
+    let counter = this.#errors.get(code)
+    if (counter === undefined) {
+      counter = this.#metrics.counter(`ErrorsPerSec,request=${this.#name},error=${errorName(code)}`)
+      this.#errors.set(code, counter)
+    }
+    return counter
+  }
+}
+
+function errorPlacesOf(fields: ApiMessage['fields'], version: number): ErrorPlaces {
+  const present = Object.entries(fields).filter(
+    ([, { versions }]) => versions.min <= version && version <= versions.max,
+  )
+  return {
+    codes: present.map(([name]) => name).filter((name) => /errorCode$/i.test(name)),
+    lists: present
+      .map(([name, field]) => ({ name, places: errorPlacesOf(field.fields, version) }))
+      .filter(({ places }) => places.codes.length + places.lists.length > 0),
   }
 }

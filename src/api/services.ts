@@ -4,7 +4,7 @@ import type { Coordination, VoterReach } from '../coordination/index.ts'
 import type { GroupCoordinator } from '../group/index.ts'
 import type { LogManager, PartitionCopy, PartitionLog } from '../log/index.ts'
 import type { Platform } from '../platform/index.ts'
-import { FetchSessions, type ReplicaService } from '../replication/index.ts'
+import { FetchSessions, type ReplicaService, type TopicTraffic } from '../replication/index.ts'
 import type { Authenticator } from '../security/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { TransactionCoordinator } from '../transaction/index.ts'
@@ -63,6 +63,8 @@ export interface ApiServicesOptions {
   /** One for each SASL listener, by its name. */
   readonly authenticators: ReadonlyMap<string, Authenticator>
   readonly replicas: ReplicaService
+  /** By topic name. */
+  readonly traffic?: ReadonlyMap<string, TopicTraffic>
   /** The key stores and trust stores of this broker's listeners. */
   readonly certificates?: {
     refusalOf(changedKeys: readonly string[], texts: ReadonlyMap<string, string>): Promise<string | undefined>

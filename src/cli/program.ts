@@ -124,7 +124,7 @@ function addStart(program: Command): void {
     .command('start')
     .description('run a broker in this terminal, until Ctrl-C')
     .option('-p, --port <port>', 'the port for Kafka clients; 9092 by default, 0 picks a free one', port)
-    .option('--http-port <port>', 'port of the console and health checks; 9640 or a free one by default', port)
+    .option('--http-port <port>', 'port of the console, metrics and health checks; 9640 or a free one by default', port)
     .option('-c, --config <file>', 'a server.properties file with keys of Kafka')
     .option(
       '-o, --override <key=value>',

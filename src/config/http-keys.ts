@@ -6,7 +6,7 @@ export const httpKeys = {
     default: null,
     min: -1,
     max: 65_535,
-    doc: 'The port for the console and health checks; -1 is off, 0 picks a free one. When not set, rookery start takes 9640 or another free port. Only Rookery has this key',
+    doc: 'The port for the console, metrics and health checks; -1 is off, 0 picks a free one. When not set, rookery start takes 9640 or another free port. Only Rookery has this key',
   }),
   httpHost: string('http.host', {
     default: 'localhost',
@@ -14,7 +14,12 @@ export const httpKeys = {
   }),
   httpPassword: password('http.password', {
     default: null,
-    doc: 'The password of the console, sent as Basic with any user name or as Bearer. Health checks never need it. Only Rookery has this key',
+    doc: 'The password of the console and /metrics, sent as Basic with any user name or as Bearer. Health checks never need it. Only Rookery has this key',
+  }),
+  httpMetricsMaxPartitions: int('http.metrics.max.partitions', {
+    default: 20_000,
+    min: 0,
+    doc: 'With more replicas than this on a node, /metrics leaves out their series by partition. The same limit applies to committed offsets. Only Rookery has this key',
   }),
   httpConsole: enumOf('http.console', {
     oneOf: ['auto', 'read-write', 'read-only', 'off'],

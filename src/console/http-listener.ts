@@ -10,7 +10,8 @@ import { limitConnections } from './connection-limit.ts'
 import type { ConsoleRoutes } from './console-routes.ts'
 import { Guard } from './guard.ts'
 import { healthRoutes } from './health-routes.ts'
-import { type Reply, type Route, textReply, wrongMethod } from './route.ts'
+import type { MetricsRoute } from './metrics/index.ts'
+import { DroppedReply, type Reply, type Route, textReply, wrongMethod } from './route.ts'
 
 const idleTimeoutMs = 30_000
 
@@ -72,6 +73,11 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
   })
   const routes = new Map<string, Route>(Object.entries(healthRoutes(node)))
   const healthPaths = new Set(routes.keys())
+  let metrics: Promise<MetricsRoute> | undefined
+  routes.set('/metrics', async (request) => {
+    metrics ??= import('./metrics/index.ts').then(({ MetricsRoute }) => new MetricsRoute(node, platform))
+    return await (await metrics).answer(request)
+  })
   // Most nodes never get a visitor, so the console's code loads with the first.
   let consoleRoutes: Promise<ConsoleRoutes> | undefined
 
@@ -103,7 +109,7 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     try {
       await send(response, await dispatch(request, gone.signal))
     } catch (error) {
-      if (gone.signal.aborted && !response.errored) return
+      if (error instanceof DroppedReply || (gone.signal.aborted && !response.errored)) return
       logger.error({ url: guard.unwrap(request.url ?? '').path, error }, 'http request failed')
       if (!response.headersSent) await send(response, textReply(500, "Internal error: see the node's log"))
     }
@@ -119,6 +125,7 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     close: async () => {
       server.close().closeAllConnections()
       await once(server, 'close')
+      await metrics?.then((loaded) => loaded.close())
       await consoleRoutes?.then((loaded) => loaded.close())
     },
   }

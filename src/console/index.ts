@@ -5,6 +5,7 @@
  *   guard.ts            the password, requests from other sites, and when the console is off
  *   route.ts            `Route`: a request in, a reply out
  *   health-routes.ts    /livez, /readyz, /readyz?rolling; `node/health.ts` decides the answers
+ *   metrics/            /metrics; loaded with the first scrape
  *   console-routes.ts   the page's files and /api/; loaded with the first visitor
  *   api/                one function for each call of the page; `api/calls.ts` lists them
  *   page/               the Preact application, which runs in the browser and imports only types from here

@@ -24,6 +24,9 @@ export interface Reply {
   readonly headers?: Readonly<Record<string, string>>
 }
 
+/** Thrown by a streamed body to close the connection of a client that is too slow. It is not logged. */
+export class DroppedReply extends Error {}
+
 export function textReply(status: number, ...lines: readonly string[]): Reply {
   return { status, contentType: 'text/plain; charset=utf-8', body: `${lines.join('\n')}\n` }
 }

@@ -54,6 +54,7 @@ export {
   ControllerLoop,
   type Decide,
 } from './loop/controller-loop.ts'
+export { ControllerProbe } from './loop/probe.ts'
 export type { AppendOutcome, RecordSink } from './loop/record-sink.ts'
 export { isActive } from './partition-change.ts'
 export { type Placement, placePartitions } from './placement.ts'

@@ -14,6 +14,7 @@ import {
   type ConfigRules,
   type ControllerAnswer,
   ControllerLoop,
+  ControllerProbe,
   type ControllerSettings,
   clusterStart,
   createAcls,
@@ -37,10 +38,12 @@ import {
 } from '../controller/index.ts'
 import type { BrokerImage, MetadataImage, MetadataRecord } from '../metadata/index.ts'
 import type { Clock, Random } from '../platform/index.ts'
+import type { Metrics } from '../telemetry/index.ts'
 import type { ControllerRequestKind, ControllerRequests } from './controller-channel.ts'
 
 export interface ActiveControllerOptions {
   readonly sink: RecordSink
+  readonly metrics?: Metrics | undefined
   readonly platform: { readonly clock: Clock; readonly random: Random }
   readonly settings: ControllerSettings
   readonly configRules: ConfigRules
@@ -102,7 +105,8 @@ export class ActiveController {
 
   constructor(options: ActiveControllerOptions) {
     this.#options = options
-    this.loop = new ControllerLoop({ sink: options.sink, maxQueuedRequests, maxUnstoredRecords })
+    const probe = options.metrics && new ControllerProbe(options.metrics, options.platform.clock)
+    this.loop = new ControllerLoop({ sink: options.sink, probe, maxQueuedRequests, maxUnstoredRecords })
     this.#sessions = new BrokerSessions(options.sessionTimeoutMs)
     this.#handlers = this.#makeHandlers()
   }

@@ -106,6 +106,11 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     this.#epochs.clear()
   }
 
+  /** The loaded machines, for metrics. Their state includes writes that are not committed yet. */
+  get machines(): readonly M[] {
+    return [...this.#shards.values()].filter(({ isActive }) => isActive).map(({ machine }) => machine)
+  }
+
   /** The partitions that this broker coordinates, loaded or not. */
   get partitions(): readonly number[] {
     return [...this.#shards.keys()]

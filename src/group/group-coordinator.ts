@@ -16,6 +16,7 @@ import { nextTurn, type Platform, pause, type Time } from '../platform/index.ts'
 import type { TransactionMarker } from '../protocol/index.ts'
 import type { TransactionMembership } from '../replication/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
+import type { ClassicGroup } from './classic-group.ts'
 import type { GroupConfig } from './config.ts'
 import type { GroupTimer } from './effects.ts'
 import { GroupMachine } from './group-machine.ts'
@@ -128,6 +129,11 @@ export class GroupCoordinator {
   /** The internal topic was deleted or emptied. The next `becomeLeader` counts, whatever its leader epoch. */
   forget(): void {
     this.#runtime.forget()
+  }
+
+  /** The loaded groups, for metrics. Lazy: it may be walked a piece in each turn of the event loop. */
+  *groups(): Iterable<Pick<ClassicGroup, 'groupId' | 'state' | 'members' | 'offsets'>> {
+    for (const machine of this.#runtime.machines) yield* machine.groups
   }
 
   async joinGroup(request: JoinGroupRequest): Promise<JoinGroupResponse> {

@@ -34,6 +34,10 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer> {
     this.offsets = new OffsetRules(config, this.#groups, this.members)
   }
 
+  get groups(): Iterable<ClassicGroup> {
+    return this.#groups.values()
+  }
+
   keyOf(record: GroupRecord): string {
     return record.groupId
   }

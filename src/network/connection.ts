@@ -4,7 +4,7 @@ import { FrameError } from './errors.ts'
 import { foreignProtocol, httpRefusal } from './foreign-protocol.ts'
 import type { FramePool } from './frame-pool.ts'
 import { FrameReader } from './frame-reader.ts'
-import type { NetworkProbe } from './probe.ts'
+import type { ListenerProbe, NetworkProbe, RequestTimes } from './probe.ts'
 import type {
   Answer,
   CloseAnswer,
@@ -54,6 +54,8 @@ const isOver = 'The connection takes no more requests'
 
 /** A request that began, in the order of arrival. */
 interface Entry {
+  /** Undefined for a frame that could not be read. */
+  readonly times: RequestTimes | undefined
   readonly overlaps: boolean
   readonly isBrief: boolean
   /** Held until the answer is ready, then returned to the pool. */
@@ -78,6 +80,7 @@ export class Connection implements ConnectionFacts {
   readonly #host: ConnectionHost
   readonly #socket: Socket
   readonly #entrance: Entrance
+  readonly #probe: ListenerProbe
   /** Undefined during the TLS handshake, when no data arrives. */
   #conversation: Conversation | undefined
   #handshakeTimer: Timer | undefined
@@ -116,11 +119,15 @@ export class Connection implements ConnectionFacts {
   #checkedQueuedBytes = -1
   /** Time (monotonic) of the last byte in or out. */
   #lastActiveMs: number
+  /** Times (monotonic) of the last read, and of the last read before the waiting frame was cut. */
+  #lastReadMs = 0
+  #waitingSinceMs = 0
 
   constructor(host: ConnectionHost, socket: Socket, entrance: Entrance) {
     this.#host = host
     this.#socket = socket
     this.#entrance = entrance
+    this.#probe = host.probe.listener(entrance.name)
     this.listenerName = entrance.name
     this.remoteAddress = socket.remoteAddress
     this.localAddress = socket.localAddress
@@ -153,6 +160,28 @@ export class Connection implements ConnectionFacts {
 
   get blocksNewClients(): boolean {
     return this.isWriting && this.#host.responses.blocksNewClients(this.#responses)
+  }
+
+  classifyRequest(kind: string): void {
+    const times = this.#inFlight.at(-1)?.times
+    if (times !== undefined) times.kind = kind
+  }
+
+  /** A whole request has arrived and may not begin yet. */
+  get hasWaitingRequest(): boolean {
+    return this.#waiting !== undefined
+  }
+
+  /** Answers that are ready and not written yet. */
+  get queuedAnswers(): number {
+    return this.#unwritten + Math.max(0, this.#inFlight.length - this.#unanswered)
+  }
+
+  /** Requests of one API that have begun and have no answer yet. */
+  unansweredOf(apiKey: number): number {
+    let count = 0
+    for (const { times, answer } of this.#inFlight) if (answer === undefined && times?.apiKey === apiKey) count++
+    return count
   }
 
   lendResponseBytes(maxBytes: number): ResponseLoan {
@@ -283,10 +312,11 @@ export class Connection implements ConnectionFacts {
   #onData(chunk: Buffer): void {
     if (this.#state !== 'open') return
     this.#lastActiveMs = this.#host.monotonic()
-    const { requests, probe } = this.#host
+    this.#lastReadMs = this.#lastActiveMs
+    const { requests } = this.#host
     const reader = this.#reader
     this.#totalBytes += chunk.length
-    probe.bytesIn.value += chunk.length
+    this.#probe.bytesIn.value += chunk.length
     requests.add(this.#requests, chunk.length)
     reader.push(chunk)
     this.#work()
@@ -306,6 +336,7 @@ export class Connection implements ConnectionFacts {
       if (this.#waiting === undefined) {
         this.#waiting = this.#nextFrame()
         if (this.#waiting === undefined) return
+        this.#waitingSinceMs = this.#lastReadMs
         this.#waitingReservation = this.#host.requests.finishFrame(this.#requests, this.#waiting.length + 4)
       }
       if (!this.#mayBegin(this.#waiting)) return
@@ -326,6 +357,7 @@ export class Connection implements ConnectionFacts {
       if (!(error instanceof FrameError)) throw error
       // Queue the refusal like any answer, so that earlier requests are served. Nothing after it can be read.
       this.#inFlight.push({
+        times: undefined,
         overlaps: false,
         isBrief: true,
         frame: undefined,
@@ -382,7 +414,11 @@ export class Connection implements ConnectionFacts {
   #begin(frame: Buffer): void {
     const { handler, responses } = this.#host
     const apiKey = apiKeyOf(frame)
+    const begunMs = this.#host.monotonic()
+    const receivedMs = this.#waitingSinceMs
+    const times = { apiKey, kind: undefined, receivedMs, begunMs, handledMs: begunMs, answeredMs: begunMs }
     const entry: Entry = {
+      times,
       overlaps: handler.mayOverlap(apiKey),
       isBrief: handler.isBrief(apiKey),
       frame,
@@ -397,6 +433,8 @@ export class Connection implements ConnectionFacts {
     if (!entry.overlaps) this.#unansweredExclusive++
     try {
       const answer = this.#conversation!.handle(frame)
+      times.handledMs = this.#host.monotonic()
+      times.answeredMs = times.handledMs
       if (!(answer instanceof Promise)) this.#settle(entry, answer)
       else {
         answer.then(
@@ -410,6 +448,7 @@ export class Connection implements ConnectionFacts {
   }
 
   #settleLater(entry: Entry, answer: Answer): void {
+    entry.times!.answeredMs = this.#host.monotonic()
     this.#settle(entry, answer)
     if (this.#host.turns.mayWrite(this, entry.isBrief)) this.advance()
   }
@@ -450,29 +489,40 @@ export class Connection implements ConnectionFacts {
     if (inFlight[0]?.answer === undefined) return
     const chunks: Uint8Array[] = []
     const releases: (() => void)[] = []
+    const timed: RequestTimes[] = []
     let bytes = 0
     let sent = 0
     let refusal: CloseAnswer | undefined
     while (refusal === undefined && sent < inFlight.length) {
-      const answer = inFlight[sent]!.answer
+      const { answer, times } = inFlight[sent]!
       if (answer === undefined) break
       sent++
-      if (answer === 'none') continue
+      if (answer === 'none') {
+        this.#host.probe.recordRequest(times!, times!.answeredMs, times!.answeredMs)
+        continue
+      }
       if ('close' in answer) {
         refusal = answer
         continue
       }
       bytes += sizeOf(answer)
+      timed.push(times!)
       for (const chunk of answer.chunks) chunks.push(chunk)
       if (answer.release !== undefined) releases.push(answer.release)
     }
     inFlight.splice(0, sent)
-    if (bytes > 0) this.#write(chunks, bytes, sent, releases)
+    if (bytes > 0) this.#write(chunks, bytes, sent, releases, timed)
     if (refusal !== undefined) this.#refuse(refusal)
     else this.#maybeEnd()
   }
 
-  #write(chunks: readonly Uint8Array[], bytes: number, count: number, releases: readonly (() => void)[]): void {
+  #write(
+    chunks: readonly Uint8Array[],
+    bytes: number,
+    count: number,
+    releases: readonly (() => void)[],
+    timed: readonly RequestTimes[],
+  ): void {
     const { responses, probe, turns } = this.#host
     const beganMs = this.#host.monotonic()
     this.#unwritten += count
@@ -483,7 +533,8 @@ export class Connection implements ConnectionFacts {
       this.#unwritten -= count
       this.#checkedQueuedBytes = -1
       this.#lastActiveMs = this.#host.monotonic()
-      probe.bytesOut.value += bytes
+      this.#probe.bytesOut.value += bytes
+      for (const times of timed) probe.recordRequest(times, beganMs, this.#lastActiveMs)
       responses.noteWrite(this.#responses, this.#lastActiveMs - beganMs)
       responses.remove(this.#responses, bytes)
       if (this.#awaitsWrite) this.advance()

@@ -79,7 +79,7 @@ export class KafkaServer {
     const requests = new RequestMemory({ ...shared, platform, maxFrameBytes })
     const responses = new ResponseMemory({ ...shared, timers: platform.timers, hasTime: () => turns.hasTime() })
     this.#shortageWatch = new ShortageWatch({ platform, log, limitBytes, connections, requests, responses })
-    this.#probe = new NetworkProbe(options.metrics, () => this.statistics)
+    this.#probe = new NetworkProbe(options.metrics, () => this.statistics, connections)
     this.#repeatedLines = new RepeatedLines(platform.clock)
     this.#host = {
       handler: options.handler,
@@ -93,8 +93,10 @@ export class KafkaServer {
       probe: this.#probe,
       monotonic: () => options.platform.clock.monotonic(),
       refused: (connection, answer) => this.#refused(connection, answer),
-      handshakeFailed: (connection, close) =>
-        this.#refused(connection, { close, repeats: true }, 'connection closed: TLS handshake failed'),
+      handshakeFailed: (connection, close) => {
+        this.#probe.listener(connection.listenerName).failedHandshakes.value++
+        this.#refused(connection, { close, repeats: true }, 'connection closed: TLS handshake failed')
+      },
       closed: (connection, error) => this.#closed(connection, error),
     }
   }
@@ -106,6 +108,7 @@ export class KafkaServer {
     const { network } = this.#options.platform
     const bound = await network.listen({ host, port, ...(tls && { tls }) }, (socket) => this.#accept(socket, entrance))
     this.#listeners.push(bound)
+    this.#probe.listener(name) // its series exist before the first client
     return { host: bound.host, port: bound.port }
   }
 
@@ -167,7 +170,9 @@ export class KafkaServer {
   #serve(socket: Socket, entrance: Entrance): void {
     const connection = new Connection(this.#host, socket, entrance)
     this.#connections.add(connection)
-    this.#probe.accepted.value++
+    const probe = this.#probe.listener(entrance.name)
+    probe.accepted.value++
+    probe.connections.value++
     this.#options.log.debug({ peer: connection.peer, listener: entrance.name }, 'connection accepted')
     connection.start()
     this.#armIdleTimer()
@@ -198,6 +203,9 @@ export class KafkaServer {
 
   #closed(connection: Connection, error: Error | undefined): void {
     this.#connections.delete(connection)
+    const probe = this.#probe.listener(connection.listenerName)
+    probe.closed.value++
+    probe.connections.value--
     this.#host.turns.forget(connection)
     if (!connection.isInProcess) this.#gate.leave(connection.remoteAddress, connection.listenerName)
     const fields = { peer: connection.peer, ...(error === undefined ? {} : { reason: messageOf(error) }) }

@@ -52,6 +52,8 @@ export interface ConnectionFacts {
    * room now. The promise also resolves when `signal` aborts. Only for requests that do not overlap.
    */
   waitForResponseMemory(): Promise<void> | undefined
+  /** Also reports the times of the latest request under `kind`, which must be one of a few fixed names. */
+  classifyRequest?(kind: string): void
   /** Closes the connection at once. */
   destroy(): void
 }

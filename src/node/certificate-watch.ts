@@ -12,7 +12,7 @@ import {
   type TlsIdentity,
 } from '../platform/index.ts'
 import { loadTls } from '../rpc/index.ts'
-import type { Logger } from '../telemetry/index.ts'
+import type { Logger, Metrics } from '../telemetry/index.ts'
 
 const pollMs = 1000
 /** Unusable files are tried again: a certificate may just not be valid yet. */
@@ -82,6 +82,14 @@ export class CertificateWatch {
   reload(config: TlsConfig): Promise<void> {
     this.#config = config
     return this.#check(false)
+  }
+
+  /** Adds the earliest end of the certificates in use to `metrics`. */
+  report(metrics: Metrics): void {
+    metrics.reading(`certificate-expiry-seconds,listener=${this.#options.listenerName}`, () => {
+      const { chain, trusted } = this.#identity
+      return Math.min(...[...chain, ...authorityOf(chain, trusted)].map((each) => each.validToDate.getTime() / 1000))
+    })
   }
 
   stop(): void {

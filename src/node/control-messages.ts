@@ -1,6 +1,6 @@
 import type { BrokerId, Uuid } from '../base/index.ts'
 import type { ControllerRequestKind, QuorumState, VoterReach } from '../coordination/index.ts'
-import type { LogFields } from '../telemetry/index.ts'
+import type { LogFields, MetricValues } from '../telemetry/index.ts'
 import type { ControlConfig, NodeFolders } from './control-plane.ts'
 import type { StartingIdentity } from './node-peers.ts'
 import type { SentEntries } from './sent-entries.ts'
@@ -23,6 +23,7 @@ export interface ControlCalls {
   stopQuorum(): Promise<void>
   unreached(): Promise<readonly string[]>
   voterReach(): Promise<VoterReach>
+  measure(): Promise<MetricValues>
   giveUp(): Promise<void>
   stop(): Promise<void>
 }

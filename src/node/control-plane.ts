@@ -15,6 +15,7 @@ import {
   type CommitListener,
   ControllerCalls,
   CoordinationError,
+  countingRaftMessages,
   LocalQuorum,
   type LocalQuorumOptions,
   type MetadataQuorum,
@@ -27,7 +28,7 @@ import { machineFiles, type Platform } from '../platform/index.ts'
 import { type Membership, type NodeId, RaftNode, type Voter } from '../raft/index.ts'
 import { loadGrpcNetwork, loadNodeMessages, RpcError } from '../rpc/index.ts'
 import { superUserCheck } from '../security/index.ts'
-import type { Logger } from '../telemetry/index.ts'
+import { type Logger, Metrics, type MetricValues } from '../telemetry/index.ts'
 import { CertificateWatch } from './certificate-watch.ts'
 import { NodePeers, type PeerServices, type StartingIdentity } from './node-peers.ts'
 import type { NodeOptions } from './running-node.ts'
@@ -48,6 +49,8 @@ export interface ControlPlane {
   /** The voters that this node isn't connected to, each with the reason, for people. */
   unreached(): Promise<readonly string[]>
   voterReach(): Promise<VoterReach>
+  /** Its metrics, which are apart from the node's. */
+  measure(): Promise<MetricValues>
   /** Makes a pending `identify` reject with a `CoordinationError` ('stopped'). */
   giveUp(): void
   /** Stops whatever was started. Call it after stopping the quorum that `open` returned. */
@@ -115,6 +118,7 @@ const minElectionTicks = 4
 /** A control plane on the caller's event loop. */
 export class LocalControlPlane implements ControlPlane {
   readonly #options: LocalControlPlaneOptions
+  readonly #metrics = new Metrics()
   #peers: NodePeers | undefined
   #identity: StartingIdentity | undefined
   #certificates: CertificateWatch | undefined
@@ -130,7 +134,9 @@ export class LocalControlPlane implements ControlPlane {
     if (config.isAlone) return undefined
     const { services, certificates } = await openPeerServices(this.#options)
     this.#certificates = certificates
-    const peers = new NodePeers(config, platform, logger, services, incarnationId)
+    certificates?.report(this.#metrics)
+    const messages = countingRaftMessages(services.messages, this.#metrics)
+    const peers = new NodePeers(config, platform, logger, { ...services, messages }, incarnationId)
     this.#peers = peers
     await peers.listen()
     if (this.#isStopping) peers.giveUp()
@@ -156,6 +162,7 @@ export class LocalControlPlane implements ControlPlane {
       transport: peers?.transport,
       platform,
       logger: logger.child({ part: 'raft' }),
+      metrics: this.#metrics,
       tickMs: raftTickMs,
       config: {
         electionTicks: ticksOf(config.values.controllerQuorumFetchTimeoutMs),
@@ -185,6 +192,11 @@ export class LocalControlPlane implements ControlPlane {
   async voterReach(): Promise<VoterReach> {
     const ids = this.#raft?.state.membership.voters.map(({ id }) => id).sort((a, b) => a - b) ?? []
     return { voterCount: ids.length, unreachedIds: ids.filter((id) => this.#peers?.transport.unreached.has(id)) }
+  }
+
+  async measure(): Promise<MetricValues> {
+    this.#metrics.gauge('unreached-voters').value = (await this.voterReach()).unreachedIds.length
+    return this.#metrics.values()
   }
 
   giveUp(): void {
@@ -228,6 +240,7 @@ export class LocalControlPlane implements ControlPlane {
       ...this.#amongOthers(clusterId, metadataDirectoryId),
       platform,
       logger: logger.child({ part: 'coordination' }),
+      metrics: this.#metrics,
       brokerId: nodeId,
       isBrokerApart,
       clusterId,

@@ -87,6 +87,7 @@ class ControlHost {
       stopQuorum: () => this.#opened.stop(),
       unreached: () => plane.unreached(),
       voterReach: () => plane.voterReach(),
+      measure: () => plane.measure(),
       giveUp: async () => plane.giveUp(),
       stop: () => plane.stop(),
     }

@@ -14,7 +14,7 @@ import {
 } from '../coordination/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Thread, Threads } from '../platform/index.ts'
-import type { Logger } from '../telemetry/index.ts'
+import type { Logger, MetricValues } from '../telemetry/index.ts'
 import type { ControlCall, ControlCalls, ControlMessage, SentLogLine } from './control-messages.ts'
 import type { ControlConfig, ControlPlane, NodeFolders } from './control-plane.ts'
 import { controlProgram } from './control-program.ts'
@@ -70,6 +70,10 @@ export class ControlThread implements ControlPlane {
 
   async voterReach(): Promise<VoterReach> {
     return await this.#call('voterReach')
+  }
+
+  measure(): Promise<MetricValues> {
+    return this.#call('measure')
   }
 
   giveUp(): void {

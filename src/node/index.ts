@@ -5,6 +5,7 @@
  *   coordinators.ts       the coordinators, each with its internal topic
  *   listeners.ts          the Kafka listeners, which can be paused
  *   health.ts             whether the node is ready, and whether the cluster can spare it
+ *   instruments.ts        the parts that /metrics reads
  *   running-node.ts       `NodeOptions`, `RunningNode`
  *   control-plane.ts      the node's part in the metadata quorum: peers, formation, Raft, controller
  *   control-thread.ts     the same in a thread of its own; control-program.ts is what runs there
@@ -32,6 +33,7 @@
  * - Two neighbours in one layer know each other only through what is passed in here.
  */
 
+export { BrokerLinks } from './broker-links.ts'
 export { parseUser, parseUserLines } from './first-users.ts'
 export type { HealthCheck, HealthReport } from './health.ts'
 export { memoryRaftStorage, raftStorageOnDisk } from './raft-storage.ts'

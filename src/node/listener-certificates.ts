@@ -7,7 +7,7 @@ import {
   withDynamicStores,
 } from '../config/index.ts'
 import { machineFiles, type Time, type TlsConfig, type TlsIdentity } from '../platform/index.ts'
-import type { Logger } from '../telemetry/index.ts'
+import type { Logger, Metrics } from '../telemetry/index.ts'
 import { CertificateWatch } from './certificate-watch.ts'
 
 type Texts = ReadonlyMap<string, string>
@@ -85,6 +85,10 @@ export class ListenerCertificates {
         this.#logger.warn({ listener, reason: messageOf(error) }, 'dynamic TLS settings ignored')
       }
     }
+  }
+
+  report(metrics: Metrics): void {
+    for (const watch of this.#watches.values()) watch.report(metrics)
   }
 
   stop(): void {

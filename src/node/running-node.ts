@@ -11,6 +11,7 @@ import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { BrokerAccess } from './broker-access.ts'
 import type { FirstUser } from './first-users.ts'
 import type { HealthCheck, HealthOptions, HealthReport } from './health.ts'
+import type { Instruments } from './instruments.ts'
 import type { PeerServices } from './node-peers.ts'
 
 export interface NodeOptions {
@@ -88,6 +89,7 @@ export interface NodeView {
   /** Undefined until the node serves clients. */
   readonly brokerAccess: BrokerAccess | undefined
   health(check: HealthCheck, options?: HealthOptions): Promise<HealthReport>
+  readonly instruments: Readonly<Instruments>
 }
 
 /** A node that serves. */

@@ -41,6 +41,7 @@ import {
   type Membership,
   type NodeState,
 } from './health.ts'
+import { countElections, type Instruments } from './instruments.ts'
 import { interBrokerSecurity } from './inter-broker-security.ts'
 import { askForIsrs } from './isr-answers.ts'
 import { ListenerCertificates } from './listener-certificates.ts'
@@ -99,6 +100,7 @@ type Stop = () => Promise<void>
 
 class Node implements RunningNode {
   readonly metrics: Metrics
+  readonly instruments: Instruments
   readonly #options: NodeOptions
   readonly #config: ParsedConfig
   readonly #dynamicConfig: DynamicConfig
@@ -130,6 +132,7 @@ class Node implements RunningNode {
     )
     this.#certificates = new ListenerCertificates(options.config, options.platform, options.logger)
     this.metrics = options.metrics ?? new Metrics()
+    this.instruments = { metrics: this.metrics, files: options.platform.files, state: () => this.#state }
     this.#scheduler = new FlushScheduler({ maxConcurrent: (options.poolThreads ?? defaultPoolThreads) - 1 })
     this.#ended.promise.catch(() => undefined) // the fault is logged even if nobody listens
   }
@@ -182,6 +185,10 @@ class Node implements RunningNode {
     return this.#serving?.listeners.access
   }
 
+  get #state(): NodeState {
+    return this.#stopping === undefined && this.#fault === undefined ? this.#reached : 'stopping'
+  }
+
   get #started(): Coordination {
     assert(this.#coordination !== undefined, 'the node was started')
     return this.#coordination
@@ -196,7 +203,7 @@ class Node implements RunningNode {
     return checkHealth(check, {
       ...options,
       config: this.#config,
-      state: this.#stopping === undefined && this.#fault === undefined ? this.#reached : 'stopping',
+      state: this.#state,
       recovery: recoveryProgress(this.metrics),
       membership: this.#membership,
       minInSyncReplicas: (topic, image) => this.#topicConfig(topic, image).minInSyncReplicas,
@@ -228,6 +235,7 @@ class Node implements RunningNode {
     if (httpListener !== undefined) this.#stops.push(() => httpListener.close())
     this.#stops.push(async () => this.#certificates.stop())
     await this.#certificates.start()
+    this.#certificates.report(this.metrics)
     await this.#shareOpenFiles()
     const incarnationId = platform.random.uuid()
     this.#checkGoesOn()
@@ -236,6 +244,7 @@ class Node implements RunningNode {
     this.#stops.push(() => claims.release())
     const control = await this.#openControlPlane(incarnationId)
     this.#control = control
+    this.instruments.control = control
     this.#stops.push(() => control.stop())
     this.#checkGoesOn()
     this.#reached = 'joining' // a node with an empty folder waits here for the other voters
@@ -282,6 +291,7 @@ class Node implements RunningNode {
       membership: { confirm: (request) => coordinators.membership.confirm(request) },
       maxLagMs: values.replicaLagTimeMaxMs,
       fetching: {
+        metrics: this.metrics,
         listenerName: this.#config.interBrokerListenerName,
         security,
         settings: {
@@ -312,6 +322,8 @@ class Node implements RunningNode {
     })
     this.#stops.push(async () => coordinators.stop())
     const { groups, transactions, producerIds } = coordinators
+    this.instruments.replicas = replicas
+    this.instruments.groups = groups
     observation = new Observation({ coordination, replicas, groups, platform })
     coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))
     const assignments = new DirectoryAssignments({
@@ -344,6 +356,7 @@ class Node implements RunningNode {
       dynamicConfig: this.#dynamicConfig,
       authenticators: await openAuthenticators(this.#config.saslListeners, logins),
       replicas,
+      traffic: replicas.probe.topics,
       voterReach: () => control.voterReach(),
       certificates: this.#certificates,
       logDirectories: {
@@ -524,6 +537,7 @@ class Node implements RunningNode {
     })
     this.#stops.push(() => logs.close(this.#coordination?.brokerEpoch, this.#reached === 'running'))
     this.#clusterId = logs.clusterId
+    this.instruments.logs = logs
     return logs
   }
 
@@ -545,6 +559,9 @@ class Node implements RunningNode {
         directoryStates(logs, namesOnlyItself(this.#config) && [...quorum.image.cluster.brokers()].length <= 1),
     })
     this.#coordination = coordination
+    this.instruments.quorum = quorum
+    this.instruments.coordination = coordination
+    countElections(coordination, this.brokerId, this.metrics)
     this.#membership = { coordination, metadataDirectoryId }
     coordination.onFault((error) => this.#fail(error))
     this.#stops.push(() => coordination.stop())

@@ -6,6 +6,7 @@ import { Ensemble, ZooKeeperQuorum } from '../coordination/zookeeper-mode/index.
 import { readMetaProperties } from '../log/index.ts'
 import type { Timer } from '../platform/index.ts'
 import { RpcError, type RpcListener, type RpcService, type RpcTarget } from '../rpc/index.ts'
+import { Metrics, type MetricValues } from '../telemetry/index.ts'
 import type { CertificateWatch } from './certificate-watch.ts'
 import {
   type ControlPlane,
@@ -25,6 +26,7 @@ const waitReportMs = 3000
 export class ZooKeeperControlPlane implements ControlPlane {
   readonly #options: NodeOptions
   readonly #ensemble: Ensemble
+  readonly #metrics = new Metrics()
   readonly #starting = new AbortController()
   #peers: (PeerServices & { readonly target: RpcTarget }) | undefined
   #certificates: CertificateWatch | undefined
@@ -57,6 +59,7 @@ export class ZooKeeperControlPlane implements ControlPlane {
       platform,
       logger: logger.child({ part: 'coordination' }),
       ensemble: this.#ensemble,
+      metrics: this.#metrics,
       brokerId: config.nodeId,
       clusterId,
       directoryId: metadataDirectoryId,
@@ -72,6 +75,12 @@ export class ZooKeeperControlPlane implements ControlPlane {
 
   async voterReach(): Promise<VoterReach> {
     return { voterCount: 0, unreachedIds: [] }
+  }
+
+  async measure(): Promise<MetricValues> {
+    const isConnected = this.#quorum !== undefined && this.#quorum.state.outageReason === undefined
+    this.#metrics.gauge('ZooKeeperConnected').value = Number(isConnected)
+    return this.#metrics.values()
   }
 
   giveUp(): void {
@@ -118,6 +127,7 @@ export class ZooKeeperControlPlane implements ControlPlane {
     const { config, logger } = this.#options
     const { services, certificates } = await openPeerServices({ ...this.#options, config: controlConfigOf(config) })
     this.#certificates = certificates
+    certificates?.report(this.#metrics)
     const { host, port, advertisedHost, advertisedPort } = controlListenerOf(config)
     const notRaft = () => new RpcError('refused-by-peer', 'This node has coordination=zookeeper')
     const service: RpcService = {

@@ -1,5 +1,6 @@
 import type { Uuid } from '../base/index.ts'
 import type { Clock, Random, Timers } from '../platform/index.ts'
+import type { Metrics } from '../telemetry/index.ts'
 import type { TransferRefusal } from './core/outcomes.ts'
 import type { LogIndex, Membership, NodeId, RaftConfig, Role, Term } from './core/types.ts'
 import type { RaftStorage } from './storage/raft-storage.ts'
@@ -18,6 +19,7 @@ export interface RaftNodeOptions {
   readonly transport: RaftTransport | undefined
   readonly platform: { readonly clock: Clock; readonly timers: Timers; readonly random: Random }
   readonly logger: RaftLogger
+  readonly metrics?: Metrics
   /** Length of a tick; 50 unless given. */
   readonly tickMs?: number
   readonly config?: Partial<RaftConfig>

@@ -31,6 +31,7 @@ import type {
   ReadResult,
   TransferResult,
 } from './node-types.ts'
+import { RaftProbe } from './probe.ts'
 import { RaftStorageError } from './storage/errors.ts'
 import type { RaftStorage } from './storage/raft-storage.ts'
 import { Ticker } from './ticker.ts'
@@ -63,6 +64,7 @@ export class RaftNode {
   readonly #ticker: Ticker
   readonly #timers: Timers
   readonly #logger: RaftLogger
+  readonly #probe: RaftProbe | undefined
   readonly #tickMs: number
   readonly #keptEntries: number | undefined
 
@@ -117,6 +119,7 @@ export class RaftNode {
       partialSnapshot,
       random: platform.random,
     })
+    this.#probe = options.metrics && new RaftProbe(options.metrics, this.#core, platform.clock)
     this.#core.setContacts(options.contacts ?? [])
     this.#appliedIndex = log.snapshot.index
     this.#keptEntries = options.keptEntries
@@ -461,6 +464,7 @@ export class RaftNode {
           this.#driveHandover()
           return
         }
+        this.#probe?.onReady(ready)
         if (ready.sendsFirst) this.#send(ready)
         if (ready.mustSync || ready.snapshotChunks.length > 0) await this.#storage.persist(ready)
         else if (ready.hardState !== undefined) this.#storage.noteCommit(ready.hardState)
@@ -523,6 +527,7 @@ export class RaftNode {
     if (ready.committedEntries.length > 0) this.#deliver(ready.committedEntries)
     this.#finishReads(ready.reads)
     this.#core.advance()
+    this.#probe?.onAdvance()
   }
 
   #send({ messages }: Ready): void {

@@ -2,7 +2,7 @@ import type { BrokerEpoch, BrokerId, LeaderEpoch } from '../base/index.ts'
 import { type MetadataDelta, type MetadataImage, noLeader, type PartitionImage } from '../metadata/index.ts'
 import type { ClientSecurity } from '../network/index.ts'
 import type { Platform } from '../platform/index.ts'
-import type { Logger } from '../telemetry/index.ts'
+import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { Partition } from './partition.ts'
 import { type FetcherSettings, ReplicaFetcher } from './replica-fetcher.ts'
 import type { ReplicationQuota } from './replication-quota.ts'
@@ -10,6 +10,7 @@ import type { ReplicationQuota } from './replication-quota.ts'
 export interface FetchersOptions {
   readonly platform: Platform
   readonly logger: Logger
+  readonly metrics?: Metrics
   readonly localId: BrokerId
   /** This broker's epoch; undefined until it is registered. */
   readonly brokerEpoch: () => BrokerEpoch | undefined
@@ -62,6 +63,7 @@ export class Fetchers {
     if (!fetcher?.isIdle) return
     fetcher.stop()
     this.#byLeader.delete(before.leader)
+    this.#options.metrics?.remove(fetchCountKey(before.leader))
   }
 
   stop(): void {
@@ -73,13 +75,22 @@ export class Fetchers {
   #fetcherOf(leaderId: BrokerId): ReplicaFetcher {
     const existing = this.#byLeader.get(leaderId)
     if (existing !== undefined) return existing
-    const { listenerName, ...shared } = this.#options
+    const { listenerName, metrics, ...shared } = this.#options
     const endpoint = () => {
       const endpoints = this.#image?.cluster.broker(leaderId)?.endpoints ?? []
       return endpoints.find(({ name }) => name === listenerName)
     }
-    const fetcher = new ReplicaFetcher({ ...shared, leaderId, endpoint })
+    const fetcher = new ReplicaFetcher({
+      ...shared,
+      leaderId,
+      endpoint,
+      fetches: metrics?.counter(fetchCountKey(leaderId)),
+    })
     this.#byLeader.set(leaderId, fetcher)
     return fetcher
   }
+}
+
+function fetchCountKey(leaderId: BrokerId): string {
+  return `ReplicaFetches,leader=${leaderId}`
 }

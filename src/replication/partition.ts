@@ -14,6 +14,7 @@ import { isTransactionalBatch } from '../protocol/index.ts'
 import { type FollowerFetch, InSyncReplicas, type IsrAnswer, type WantedIsr } from './in-sync-replicas.ts'
 import { OffsetWaiters, type WaitOutcome } from './offset-waiters.ts'
 import { effectiveMinIsr, highWatermarkAfter } from './partition-state.ts'
+import type { TopicTraffic } from './probe.ts'
 import { ReadableBytes, type ReadLimit } from './readable-bytes.ts'
 import type { AppendOutcome, AppendRequest, DeleteRecordsOutcome, ReplicaRefusal, ReplicaRefused } from './service.ts'
 import type { TransactionMembership } from './transaction-membership.ts'
@@ -40,6 +41,7 @@ export interface PartitionOptions {
   readonly askedIsr?: WantedIsr | undefined
   /** Without it, transactional batches of clients are refused. */
   readonly membership?: TransactionMembership | undefined
+  readonly traffic?: TopicTraffic
   /** The topic's min.insync.replicas now. */
   readonly minInSyncReplicas: () => number
   /** True if the broker may join an ISR with the broker epoch of its last fetch. */
@@ -65,6 +67,7 @@ export class Partition implements LogListener {
   readonly partition: number
   readonly log: PartitionLog
   readonly wasEmptied: boolean
+  readonly traffic: TopicTraffic | undefined
   /** The topic's settings name this replica in `leader.replication.throttled.replicas`. */
   isThrottledAsLeader: boolean = false
   /** Likewise in `follower.replication.throttled.replicas`. */
@@ -82,6 +85,8 @@ export class Partition implements LogListener {
   #leaderEpoch = -1 as LeaderEpoch
   #leaderId = -1 as BrokerId
   #replicaCount = 1
+  /** From the last answer of the leader, while this replica follows. */
+  #leaderHighWatermark: Offset = 0
   #highWatermark: Offset
   #failure: Error | undefined
   /**
@@ -110,6 +115,7 @@ export class Partition implements LogListener {
     this.topic = options.topic
     this.partition = options.partition
     this.log = options.log
+    this.traffic = options.traffic
     this.wasEmptied = options.wasEmptied
     this.#askedIsr = options.askedIsr
     this.#membership = options.membership
@@ -157,6 +163,11 @@ export class Partition implements LogListener {
   /** First offset not yet on disk at every in-sync replica; consumers read below it. Exclusive. Only grows while one leader lasts. */
   get highWatermark(): Offset {
     return this.#highWatermark
+  }
+
+  /** Committed records that this follower is known to lack. */
+  get followerLag(): number {
+    return Math.max(0, this.#leaderHighWatermark - this.log.logEndOffset)
   }
 
   /** read_committed consumers read below it. Exclusive. */
@@ -394,12 +405,14 @@ export class Partition implements LogListener {
 
   #onAppended(result: AppendResult, sizeBytes: number): void {
     if (!result.ok || result.duplicate) return
+    this.traffic?.countAppended(result.lastOffset + 1 - result.baseOffset, sizeBytes)
     this.#readable.noteAppended(result.lastOffset + 1, sizeBytes)
     this.#wake('appended')
     this.#maybeAdvanceHighWatermark()
   }
 
   async #answer(request: AppendRequest, result: AppendOutcome): Promise<AppendOutcome> {
+    if (request.origin === 'client') this.traffic?.countProduce(result.ok ? undefined : result.reason)
     if (!result.ok || request.requiredAcks === 0) return result
     const deadlineMs = this.#platform.clock.monotonic() + request.timeoutMs
     const reached =
@@ -505,8 +518,10 @@ export class Partition implements LogListener {
     if (!this.#follows(leaderEpoch)) return false
     if (records !== null && records.length > 0) {
       this.log.appendAsFollower(records)
+      this.traffic?.countReplicated(records.length)
       this.#readable.noteAppended(this.log.logEndOffset, records.length)
     }
+    this.#leaderHighWatermark = highWatermark
     const committed = Math.min(highWatermark, this.log.logEndOffset)
     if (committed > this.#highWatermark) this.#moveHighWatermark(committed)
     return true
@@ -521,6 +536,7 @@ export class Partition implements LogListener {
   async appendFirst(leaderEpoch: LeaderEpoch, records: Buffer, highWatermark: Offset): Promise<void> {
     if (!this.#follows(leaderEpoch)) return
     await this.#truncate(() => this.log.startWithin(records))
+    this.traffic?.countReplicated(records.length)
     this.#readable.noteAppended(this.log.logEndOffset, records.length)
     this.appendFetched(leaderEpoch, null, highWatermark)
   }
@@ -634,6 +650,7 @@ export class Partition implements LogListener {
 
   /** Uncommitted appends of the ending epoch are never acknowledged. */
   #endEpoch(): void {
+    this.#leaderHighWatermark = 0
     this.#isReadOnly = false
     this.#answerAll('not-leader-or-follower')
     this.#readable.reset(this.#highWatermark, this.lastStableOffset)

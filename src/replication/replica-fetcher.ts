@@ -10,7 +10,7 @@ import { StorageError } from '../log/index.ts'
 import { type ClientSecurity, KafkaClient } from '../network/index.ts'
 import type { Platform, Timer } from '../platform/index.ts'
 import { apis, CorruptBatchError, ErrorCode, type FetchResponse } from '../protocol/index.ts'
-import type { Logger } from '../telemetry/index.ts'
+import type { Counter, Logger } from '../telemetry/index.ts'
 import { FetchSessionClient, type PartitionFetch } from './fetch-session-client.ts'
 import type { Partition } from './partition.ts'
 import type { ReplicationQuota } from './replication-quota.ts'
@@ -41,6 +41,8 @@ export interface ReplicaFetcherOptions {
   readonly endpoint: () => { readonly host: string; readonly port: number } | undefined
   readonly security?: ClientSecurity | undefined
   readonly settings: FetcherSettings
+  /** Counts the answered fetches. */
+  readonly fetches?: Counter | undefined
   /** Quota for throttled replicas, shared by all fetchers of this broker. */
   readonly quota: ReplicationQuota
 }
@@ -212,6 +214,7 @@ export class ReplicaFetcher {
       this.#interrupt = undefined
     }
     this.#failures = 0
+    if (this.#options.fetches) this.#options.fetches.value++
     if (!this.#session.onAnswer(response.errorCode, response.sessionId)) return true
     await this.#onAnswers(response, new Map(due.map((followed) => [keyOf(followed), followed])))
     return true

@@ -25,6 +25,7 @@ import { Fetchers, type FetchersOptions } from './fetchers.ts'
 import type { IsrAnswer, WantedIsr } from './in-sync-replicas.ts'
 import { type AskForIsrs, IsrChanges } from './isr-changes.ts'
 import { Partition } from './partition.ts'
+import { ReplicaProbe } from './probe.ts'
 import { ReplicaReads } from './replica-reads.ts'
 import type { ReplicationQuotas } from './replication-quota.ts'
 import type {
@@ -85,7 +86,7 @@ export interface ReplicaManagerOptions {
   readonly askForIsrs: AskForIsrs
   /** `replica.lag.time.max.ms`. */
   readonly maxLagMs: number
-  readonly fetching: Pick<FetchersOptions, 'listenerName' | 'security' | 'settings'>
+  readonly fetching: Pick<FetchersOptions, 'listenerName' | 'security' | 'settings' | 'metrics'>
   readonly quotas: ReplicationQuotas
   /** Without it, transactional batches of clients are refused. */
   readonly membership?: TransactionMembership
@@ -110,6 +111,7 @@ interface Hosted {
 }
 
 export class ReplicaManager implements ReplicaService {
+  readonly probe: ReplicaProbe = new ReplicaProbe()
   readonly #options: ReplicaManagerOptions
   readonly #hosted = new Map<string, Hosted>()
   readonly #listeners: LeadershipListener[] = []
@@ -174,6 +176,7 @@ export class ReplicaManager implements ReplicaService {
   }
 
   #applySnapshot(image: MetadataImage, isNew: boolean): void {
+    for (const name of this.probe.topics.keys()) if (!image.topics.byName(name)) this.probe.topics.delete(name)
     for (const [name, hosted] of this.#hosted) {
       if (image.topics.byId(hosted.topicId) === undefined) this.#remove(name, hosted)
     }
@@ -190,6 +193,7 @@ export class ReplicaManager implements ReplicaService {
       return
     }
     if (existing !== undefined && existing.topicId === topic.topicId) {
+      if (partitionImage.leader === this.#options.localId) this.probe.countIsrChange(existing.image, partitionImage)
       existing.image = partitionImage
       if (existing.partition !== undefined) this.#changeRole(existing.partition, partitionImage)
       return
@@ -249,6 +253,7 @@ export class ReplicaManager implements ReplicaService {
       platform: this.#options.platform,
       log,
       wasEmptied: hosted.wasEmptied,
+      traffic: this.probe.trafficOf(log.topic),
       askedIsr: hosted.askedIsr,
       membership: this.#options.membership,
       minInSyncReplicas: () => hosted.config.minInSyncReplicas,
@@ -329,6 +334,7 @@ export class ReplicaManager implements ReplicaService {
   }
 
   #deleteTopic(topic: TopicImage): void {
+    this.probe.topics.delete(topic.name)
     for (const { partition } of topic.partitions) {
       const name = partitionName(topic.name, partition)
       const hosted = this.#hosted.get(name)
@@ -457,6 +463,11 @@ export class ReplicaManager implements ReplicaService {
   #whyNotHosted({ topic, partition }: PartitionRef): 'not-leader-or-follower' | 'unknown-topic-or-partition' {
     const isKnown = this.#image?.topics.byName(topic)?.partitions[partition] !== undefined
     return isKnown ? 'not-leader-or-follower' : 'unknown-topic-or-partition'
+  }
+
+  /** This broker's replica in any role and state; undefined if it has none. */
+  hosted(topic: string, partition: number): Readonly<Pick<Hosted, 'partition' | 'config' | 'failure'>> | undefined {
+    return this.#hosted.get(partitionName(topic, partition))
   }
 
   /** A partition that this broker leads in `leaderEpoch`; undefined otherwise, also while its log opens. */

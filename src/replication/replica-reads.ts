@@ -120,6 +120,7 @@ export class ReplicaReads {
         throttledIndexes.push(index)
         continue
       }
+      if (partition instanceof Partition) partition.traffic?.countFetch()
       const refused = partition instanceof Partition ? this.#refusalOf(partition, asked, request) : partition
       if (refused !== undefined || !(partition instanceof Partition)) {
         refuse(index, refused as ReplicaRefused)

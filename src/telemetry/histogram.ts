@@ -13,12 +13,33 @@ export interface HistogramSnapshot {
   readonly p99: number
 }
 
+/** The content of a histogram as plain data. */
+export interface HistogramData {
+  readonly count: number
+  readonly sum: number
+  readonly max: number
+  readonly buckets: Float64Array
+}
+
 /** Counts of values by size: exact below 16, then in buckets of 1/8 of a power of two. Recording allocates nothing. */
 export class Histogram {
   count = 0
   sum = 0
   max = 0
   readonly #buckets = new Float64Array(bucketCount)
+
+  /** The values that a histogram got between two copies of its data. */
+  static between(earlier: HistogramData | undefined, later: HistogramData): Histogram {
+    const recent = new Histogram()
+    recent.count = later.count - (earlier?.count ?? 0)
+    recent.sum = later.sum - (earlier?.sum ?? 0)
+    for (let bucket = 0, left = recent.count; left > 0 && bucket < bucketCount; bucket++) {
+      recent.#buckets[bucket] = later.buckets[bucket]! - (earlier?.buckets[bucket] ?? 0)
+      left -= recent.#buckets[bucket]!
+      if (left === 0) recent.max = Math.min(lastOf(bucket), later.max)
+    }
+    return recent
+  }
 
   /** `value`: a whole number from 0 on, in the unit that the metric's name says; a fraction is cut off. */
   record(value: number): void {
@@ -37,6 +58,11 @@ export class Histogram {
       if (left <= 0) return Math.min(lastOf(bucket), this.max)
     }
     return this.max
+  }
+
+  copy(): HistogramData {
+    const { count, sum, max } = this
+    return { count, sum, max, buckets: this.#buckets.slice(0, bucketOf(max) + 1) }
   }
 
   snapshot(): HistogramSnapshot {

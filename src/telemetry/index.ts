@@ -4,7 +4,7 @@
  *
  * `Logger` is what every part takes; `createLogger` makes it of pino, `silentLogger` is for embedding and tests.
  * `Metrics` holds counters, gauges and histograms by name; a part's `probe.ts` asks for its own once and then only
- * changes numbers.
+ * changes numbers. `console/metrics/` publishes them.
  *
  * Invariants:
  * - pino is loaded by `createLogger` and not before: a broker embedded with `silentLogger` starts without it.
@@ -16,4 +16,4 @@
  */
 export { Histogram } from './histogram.ts'
 export { createLogger, type LogFields, type Logger, type LogLevel, silentLogger } from './logger.ts'
-export { type Counter, type Gauge, Metrics } from './metrics.ts'
+export { type Counter, type Gauge, Metrics, type MetricValues } from './metrics.ts'

@@ -1,5 +1,5 @@
 import { assert } from '../base/index.ts'
-import { Histogram, type HistogramSnapshot } from './histogram.ts'
+import { Histogram, type HistogramData, type HistogramSnapshot } from './histogram.ts'
 
 /** Only grows: `counter.value++`. A field, because a call costs more than what it counts. */
 export interface Counter {
@@ -12,6 +12,9 @@ export interface Gauge {
 }
 
 export type MetricsSnapshot = Readonly<Record<string, number | HistogramSnapshot>>
+
+/** Plain data, so that it can cross threads. */
+export type MetricValues = ReadonlyMap<string, number | HistogramData>
 
 type Metric =
   | { readonly kind: 'counter' | 'gauge'; readonly cell: Counter }
@@ -61,6 +64,16 @@ export class Metrics {
   snapshot(): MetricsSnapshot {
     const names = [...this.#metrics.keys()].sort()
     return Object.fromEntries(names.map((name) => [name, valueOfMetric(this.#metrics.get(name)!)]))
+  }
+
+  /** Every value now, with whole histograms. */
+  values(): MetricValues {
+    const values = new Map<string, number | HistogramData>()
+    for (const [name, metric] of this.#metrics) {
+      if (metric.kind === 'histogram') values.set(name, metric.histogram.copy())
+      else values.set(name, metric.kind === 'reading' ? metric.read() : metric.cell.value)
+    }
+    return values
   }
 
   #cell(name: string, kind: 'counter' | 'gauge'): Counter {

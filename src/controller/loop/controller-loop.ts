@@ -1,6 +1,7 @@
 import { assert, type Deferred, deferred } from '../../base/index.ts'
 import { MetadataDeltaBuilder, type MetadataImage, type MetadataRecord } from '../../metadata/index.ts'
 import { type Decision, maxRecordsPerEntry } from '../decision.ts'
+import type { ControllerProbe } from './probe.ts'
 import type { RecordSink } from './record-sink.ts'
 
 /** Outcome of a request. */
@@ -20,6 +21,7 @@ export type Decide<Response> = (head: MetadataImage, nextIndex: number) => Decis
 
 export interface ControllerLoopOptions {
   readonly sink: RecordSink
+  readonly probe?: ControllerProbe | undefined
   /** Requests that may wait to be decided. */
   readonly maxQueuedRequests: number
   /** While this many records are decided and not stored, requests wait. One decision always fits. */
@@ -42,6 +44,7 @@ export interface ControllerLoopOptions {
  */
 export class ControllerLoop {
   readonly #sink: RecordSink
+  readonly #probe: ControllerProbe | undefined
   readonly #maxQueuedRequests: number
   readonly #maxUnstoredRecords: number
   #head: MetadataImage | undefined
@@ -56,6 +59,7 @@ export class ControllerLoop {
 
   constructor(options: ControllerLoopOptions) {
     this.#sink = options.sink
+    this.#probe = options.probe
     this.#maxQueuedRequests = options.maxQueuedRequests
     this.#maxUnstoredRecords = options.maxUnstoredRecords
   }
@@ -93,7 +97,8 @@ export class ControllerLoop {
     } else if (this.#queue.length >= this.#maxQueuedRequests) {
       answer.resolve({ ok: false, reason: 'overloaded', mayBeStored: false })
     } else {
-      this.#queue.push({ run: () => this.#run(decide, answer), fail: () => answer.resolve(notController(false)) })
+      const run = () => this.#run(decide, answer)
+      this.#queue.push({ run: this.#probe?.timed(run) ?? run, fail: () => answer.resolve(notController(false)) })
       this.#drain()
     }
     return answer.promise

@@ -4,7 +4,7 @@ import { encodeRecords, type MetadataImage } from '../../metadata/index.ts'
 import type { Clock, Random, Timers } from '../../platform/index.ts'
 import type { Entry, Leadership, RaftNode, Snapshot } from '../../raft/index.ts'
 import { RpcError } from '../../rpc/index.ts'
-import type { Logger } from '../../telemetry/index.ts'
+import type { Logger, Metrics } from '../../telemetry/index.ts'
 import { ActiveController, type PeerContact } from '../active-controller.ts'
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import { ControllerClient } from '../controller-client.ts'
@@ -34,6 +34,7 @@ export interface LocalQuorumOptions {
   readonly raft: RaftNode
   readonly platform: { readonly clock: Clock; readonly timers: Timers; readonly random: Random }
   readonly logger: Logger
+  readonly metrics?: Metrics
   /** Undefined where this node is the whole quorum. */
   readonly remote?: RemoteControllers
   /** Last contacts with peers, which seed the broker sessions when this node becomes the controller. */
@@ -102,6 +103,7 @@ export class LocalQuorum implements MetadataQuorum {
     })
     this.#controller = new ActiveController({
       sink: this.#makeSink(),
+      metrics: options.metrics,
       platform,
       settings: options.controller,
       configRules,

@@ -11,7 +11,7 @@ import {
 } from '../../controller/index.ts'
 import { imageOfSnapshot, type MetadataImage, type MetadataRecord } from '../../metadata/index.ts'
 import { type Clock, pauseUnlessAborted, type Random, type Timers } from '../../platform/index.ts'
-import type { Logger } from '../../telemetry/index.ts'
+import type { Logger, Metrics } from '../../telemetry/index.ts'
 import { ActiveController } from '../active-controller.ts'
 import type { ControllerChannel, ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import { ControllerReign } from '../controller-reign.ts'
@@ -27,6 +27,7 @@ import { ZnodeError } from './znodes.ts'
 export interface ZooKeeperControllerOptions {
   readonly platform: { readonly clock: Clock; readonly timers: Timers; readonly random: Random }
   readonly logger: Logger
+  readonly metrics?: Metrics
   readonly brokerId: BrokerId
   readonly clusterId: string
   readonly controller: ControllerSettings

@@ -129,10 +129,14 @@ export class ZooKeeperQuorum implements MetadataQuorum {
   async #keepSessions(registration: BrokerRegistration): Promise<void> {
     const { ensemble, clusterId, logger } = this.#options
     const { signal } = this.#stopping
+    const expiries = this.#options.metrics?.counter('ZooKeeperExpiresPerSec')
+    const disconnects = this.#options.metrics?.counter('ZooKeeperDisconnectsPerSec')
     while (!signal.aborted) {
       const expired = deferred<void>()
       const session = await ensemble.join(clusterId, signal, (state) => {
+        if (state === 'disconnected' && disconnects) disconnects.value++
         if (state === 'expired') {
+          if (expiries) expiries.value++
           // Everything of the old session ends before a new one begins (KAFKA-6879).
           this.#leaveElection()
           expired.resolve()

@@ -99,7 +99,7 @@ describe('a handler that fails', () => {
     })
     expect(metrics.snapshot()).toMatchObject({
       'ErrorsPerSec,request=ListOffsets,error=UNKNOWN_SERVER_ERROR': 1,
-      'RequestsPerSec,request=ListOffsets': 1,
+      'RequestsPerSec,request=ListOffsets,version=6': 1,
     })
   })
 

@@ -1,0 +1,120 @@
+import { counter, gauge, listed, onBroker, probed, type Sections, summary, table } from './declare.ts'
+import { labelText } from './text-format.ts'
+
+/** Kafka's BrokerState. */
+const brokerStates = { starting: 1, joining: 1, recovering: 2, running: 3, stopping: 7 }
+
+const directory = table(['directory'], ({ directories }) => directories)
+const seconds = (key: string) => probed(key, [], ({ value }) => value / 1e6)
+const loopDelay = (share: number) =>
+  probed('loop-delay-us', [], ({ recent }) => recent && recent.percentile(share) / 1e6)
+
+const omitted = listed(['kind'], ({ partitions, groups }) =>
+  Object.entries({
+    partitions: partitions.omittedPartitions,
+    topics: partitions.omittedTopics,
+    offsets: groups.omittedOffsets,
+    groups: groups.omittedGroups,
+  }).map(([kind, value]) => ({ labels: labelText({ kind }), value })),
+)
+
+export const nodeMetrics: Sections = {
+  Disks: [
+    gauge(
+      'rookery_log_directory_free_bytes',
+      "Free space on the directory's disk.",
+      directory((row) => row.freeBytes),
+    ),
+    gauge(
+      'rookery_log_directory_total_bytes',
+      "Size of the directory's disk.",
+      directory((row) => row.totalBytes),
+    ),
+    gauge(
+      'rookery_log_directory_full',
+      '1 while writes fail or wait because the disk is full.',
+      directory((row) => row.isFull),
+    ),
+    gauge(
+      'rookery_log_directory_offline',
+      '1 while the directory takes no writes.',
+      directory((row) => row.isOffline),
+    ),
+    gauge(
+      'kafka_log_logmanager_offlinelogdirectorycount',
+      'Log directories that take no writes.',
+      probed('OfflineLogDirectoryCount'),
+    ),
+    gauge(
+      'kafka_log_logmanager_remaininglogstorecover',
+      'Partitions that the start has yet to load.',
+      probed('remainingLogsToRecover'),
+    ),
+    gauge(
+      'kafka_log_logmanager_remainingsegmentstorecover',
+      'Segments left in the partitions that are being recovered.',
+      probed('remainingSegmentsToRecover'),
+    ),
+    summary('kafka_log_logflushstats_logflushrateandtimems', 'Time of a sync of a partition.', 'LogFlushRateAndTimeUs'),
+    gauge(
+      'kafka_log_logcleanermanager_max_dirty_percent',
+      'Largest uncompacted share of a log.',
+      probed('max-dirty-percent'),
+    ),
+    gauge(
+      'kafka_log_logcleanermanager_uncleanable_partitions_count',
+      'Partitions that compaction has given up until the next start.',
+      probed('uncleanable-partitions-count'),
+    ),
+    counter('rookery_log_cache_read_bytes_total', 'Bytes of records read from memory.', probed('LogTailReadBytes')),
+    counter('rookery_log_file_read_bytes_total', 'Bytes of records read from files.', probed('LogFileReadBytes')),
+    counter(
+      'kafka_server_kafkaserver_linux_disk_read_bytes',
+      'Bytes that the process read from disks, on Linux.',
+      probed('read_bytes'),
+    ),
+    counter(
+      'kafka_server_kafkaserver_linux_disk_write_bytes',
+      'Bytes that the process wrote to disks, on Linux.',
+      probed('write_bytes'),
+    ),
+  ],
+  Process: [
+    gauge(
+      'kafka_server_kafkaserver_brokerstate',
+      '1 is starting, 2 recovering, 3 running and 7 stopping.',
+      onBroker(({ node }) => brokerStates[node.instruments.state()]),
+    ),
+    gauge(
+      'rookery_metrics_omitted',
+      'Partitions, offsets, topics and groups that have no series because of a limit.',
+      omitted,
+    ),
+    counter('process_cpu_seconds_total', 'Processor time of all threads.', seconds('cpu-us')),
+    counter('process_cpu_user_seconds_total', 'Processor time outside the kernel.', seconds('cpu-user-us')),
+    counter('process_cpu_system_seconds_total', 'Processor time in the kernel.', seconds('cpu-system-us')),
+    gauge('process_start_time_seconds', 'Unix time at which the process started.', probed('start-seconds')),
+    gauge('process_resident_memory_bytes', 'Resident memory.', probed('resident-bytes')),
+    gauge('process_open_fds', 'Open files and sockets, on Linux.', probed('open-fds')),
+    gauge('process_max_fds', 'Limit of open files and sockets.', probed('max-fds')),
+    gauge('process_threads', 'Threads of the process, on Linux.', probed('Threads')),
+    gauge('nodejs_heap_size_used_bytes', 'Heap in use by the main thread.', probed('heap-used-bytes')),
+    gauge('nodejs_heap_size_total_bytes', 'Heap allocated by the main thread.', probed('heap-total-bytes')),
+    gauge('nodejs_heap_size_limit_bytes', 'Heap size at which the process would end.', probed('heap-limit-bytes')),
+    gauge('nodejs_external_memory_bytes', "Buffers outside the main thread's heap.", probed('external-bytes')),
+    summary(
+      'nodejs_gc_duration_seconds',
+      'Pauses of the main thread for garbage collection, from the first scrape on.',
+      'gc-us',
+      ['kind'],
+    ),
+    gauge(
+      'nodejs_eventloop_lag_p50_seconds',
+      'Recent median delay of a timer that runs every 50 ms from the first scrape on.',
+      loopDelay(0.5),
+    ),
+    gauge('nodejs_eventloop_lag_p90_seconds', "Recent 90th percentile of the event loop's delay.", loopDelay(0.9)),
+    gauge('nodejs_eventloop_lag_p99_seconds', "Recent 99th percentile of the event loop's delay.", loopDelay(0.99)),
+    gauge('nodejs_eventloop_lag_max_seconds', 'Longest recent delay of the event loop.', loopDelay(1)),
+  ],
+}

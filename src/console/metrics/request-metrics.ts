@@ -1,0 +1,178 @@
+import { counter, gauge, idleShare, probed, rate, type Sections, summary } from './declare.ts'
+
+const byListener = ['listener', 'networkProcessor']
+
+export const requestMetrics: Sections = {
+  Requests: [
+    counter(
+      'kafka_network_requestmetrics_requestspersec_total',
+      'Requests received.',
+      probed('RequestsPerSec', ['request', 'version']),
+    ),
+    counter(
+      'kafka_network_requestmetrics_errorspersec_total',
+      'Error codes in responses, NONE included.',
+      probed('ErrorsPerSec', ['request', 'error']),
+    ),
+    summary(
+      'kafka_network_requestmetrics_totaltimems',
+      'Time from reading a request to having written its response.',
+      'TotalTimeUs',
+      ['request'],
+    ),
+    summary(
+      'kafka_network_requestmetrics_requestqueuetimems',
+      'Time from reading a request to starting its handler.',
+      'RequestQueueTimeUs',
+      ['request'],
+    ),
+    summary(
+      'kafka_network_requestmetrics_localtimems',
+      'Time in the handler until it answers or first waits.',
+      'LocalTimeUs',
+      ['request'],
+    ),
+    summary(
+      'kafka_network_requestmetrics_remotetimems',
+      "Time of the handler's waits for the disk, replicas, new records or the controller.",
+      'RemoteTimeUs',
+      ['request'],
+    ),
+    summary(
+      'kafka_network_requestmetrics_responsequeuetimems',
+      'Time that a finished response waited for its turn.',
+      'ResponseQueueTimeUs',
+      ['request'],
+    ),
+    summary(
+      'kafka_network_requestmetrics_responsesendtimems',
+      'Time that the socket took to write a response.',
+      'ResponseSendTimeUs',
+      ['request'],
+    ),
+    gauge(
+      'kafka_network_requestchannel_requestqueuesize',
+      'Connections whose next request has been read and waits to start.',
+      probed('RequestQueueSize'),
+    ),
+    gauge(
+      'kafka_network_requestchannel_responsequeuesize',
+      'Finished responses that are not written yet.',
+      probed('ResponseQueueSize'),
+    ),
+    gauge(
+      'kafka_server_delayedoperationpurgatory_purgatorysize',
+      'Produce and Fetch requests that have started and wait.',
+      probed('PurgatorySize', ['delayedOperation']),
+    ),
+    gauge(
+      'rookery_queued_bytes',
+      'Memory held by requests and by responses, each limited by queued.max.request.bytes.',
+      probed('MemoryPoolUsed', ['pool']),
+    ),
+    gauge(
+      'kafka_network_socketserver_networkprocessoravgidlepercent',
+      'Recent idle share of the event loop, from 0 to 1.',
+      idleShare('loop-busy-ms'),
+    ),
+    gauge(
+      'kafka_server_kafkarequesthandlerpool_requesthandleravgidlepercent_total',
+      'Recent idle share of the event loop, which also runs the handlers.',
+      idleShare('loop-busy-ms'),
+    ),
+    gauge(
+      'kafka_server_fetchsessioncache_numincrementalfetchsessions',
+      'Fetch sessions.',
+      probed('NumIncrementalFetchSessions'),
+    ),
+    gauge(
+      'kafka_server_fetchsessioncache_numincrementalfetchpartitionscached',
+      'Partitions in all fetch sessions.',
+      probed('NumIncrementalFetchPartitionsCached'),
+    ),
+    counter(
+      'kafka_server_fetchsessioncache_incrementalfetchsessionevictionspersec_total',
+      'Fetch sessions that made room for others.',
+      probed('IncrementalFetchSessionEvictionsPerSec'),
+    ),
+  ],
+  Connections: [
+    gauge(
+      'kafka_server_socket_server_metrics_connection_count',
+      'Open connections.',
+      probed('connection-count', byListener),
+    ),
+    gauge(
+      'kafka_server_socket_server_metrics_connections',
+      'Open connections by the software that they named, where all beyond 100 kinds count as other.',
+      probed('connections', ['listener', 'clientSoftwareName', 'clientSoftwareVersion']),
+    ),
+    gauge(
+      'kafka_server_socket_server_metrics_connection_creation_rate',
+      'Recent new connections per second.',
+      rate('connection-creation-total', byListener),
+    ),
+    gauge(
+      'kafka_server_socket_server_metrics_connection_close_rate',
+      'Recent closed connections per second.',
+      rate('connection-close-total', byListener),
+    ),
+    counter(
+      'kafka_server_socket_server_metrics_connection_creation_total',
+      'Connections accepted.',
+      probed('connection-creation-total', byListener),
+    ),
+    counter(
+      'kafka_server_socket_server_metrics_incoming_byte_total',
+      'Bytes of requests read.',
+      probed('incoming-byte-total', byListener),
+    ),
+    counter(
+      'kafka_server_socket_server_metrics_outgoing_byte_total',
+      'Bytes of responses written.',
+      probed('outgoing-byte-total', byListener),
+    ),
+    counter(
+      'rookery_connections_limited_total',
+      'Connections refused by a connection limit.',
+      probed('connection-limit-refused-total'),
+    ),
+    counter(
+      'rookery_connections_refused_total',
+      'Connections closed for a bad request, handshake or login.',
+      probed('connection-refused-total'),
+    ),
+  ],
+  Security: [
+    counter(
+      'kafka_server_socket_server_metrics_successful_authentication_total',
+      'SASL logins that succeeded.',
+      probed('SuccessfulAuthentications', ['listener']),
+    ),
+    counter(
+      'kafka_server_socket_server_metrics_failed_authentication_total',
+      'SASL logins that failed.',
+      probed('FailedAuthentications', ['listener']),
+    ),
+    counter(
+      'rookery_tls_handshake_failures_total',
+      'TLS handshakes that failed.',
+      probed('failed-handshake-total', ['listener']),
+    ),
+    gauge(
+      'rookery_certificate_expiry_timestamp_seconds',
+      "Unix time at which the listener's certificate or one of its issuers ends.",
+      probed('certificate-expiry-seconds', ['listener']),
+    ),
+    counter(
+      'rookery_authorization_denied_total',
+      'Operations that the authorizer denied.',
+      probed('authorization-denied-total'),
+    ),
+    counter(
+      'rookery_quota_throttle_seconds_total',
+      'Pauses that quotas imposed on clients.',
+      probed('throttle-time-total', ['type'], ({ value }) => value / 1000),
+    ),
+  ],
+}

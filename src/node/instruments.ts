@@ -1,0 +1,47 @@
+import type { BrokerId } from '../base/index.ts'
+import type { Coordination, MetadataQuorum } from '../coordination/index.ts'
+import type { GroupCoordinator } from '../group/index.ts'
+import type { LogManager } from '../log/index.ts'
+import { noLeader, type PartitionImage } from '../metadata/index.ts'
+import type { Files } from '../platform/index.ts'
+import type { ReplicaManager } from '../replication/index.ts'
+import type { Metrics } from '../telemetry/index.ts'
+import type { ControlPlane } from './control-plane.ts'
+import type { NodeState } from './health.ts'
+
+/** The parts of a node that /metrics reads. The optional ones appear as the start creates them. */
+export interface Instruments {
+  readonly metrics: Metrics
+  readonly files: Pick<Files, 'space'>
+  state(): NodeState
+  control?: Pick<ControlPlane, 'measure'>
+  logs?: Pick<LogManager, 'directories' | 'metadataDirectory'>
+  quorum?: Pick<MetadataQuorum, 'state' | 'image'>
+  coordination?: Pick<Coordination, 'outage'>
+  replicas?: Pick<ReplicaManager, 'probe' | 'hosted'>
+  groups?: Pick<GroupCoordinator, 'groups'>
+}
+
+/** Counts the partition leaders that are elected while this node is the controller. */
+export function countElections(coordination: Coordination, nodeId: BrokerId, metrics: Metrics): void {
+  const all = metrics.counter('LeaderElectionsPerSec')
+  const unclean = metrics.counter('UncleanLeaderElectionsPerSec')
+  coordination.onMetadata(({ base, changedTopics }) => {
+    if (coordination.state.controllerId !== nodeId) return
+    for (const [topicId, { topic, partitions }] of changedTopics) {
+      for (const index of partitions) {
+        const before = base.topics.byId(topicId)?.partitions[index]
+        const after = topic.partitions[index]!
+        if (before === undefined || after.leader === before.leader || after.leader === noLeader) continue
+        all.value++
+        if (isUnclean(before, after)) unclean.value++
+      }
+    }
+  })
+}
+
+function isUnclean(before: PartitionImage, { leader, leaderRecoveryState, partitionEpoch }: PartitionImage): boolean {
+  if (leaderRecoveryState === 'recovering') return true
+  // The first metadata.version has no recovery state. Across several changes, the leader may have joined the ISR first.
+  return partitionEpoch === before.partitionEpoch + 1 && !before.isr.includes(leader) && !before.elr.includes(leader)
+}
