@@ -31,26 +31,20 @@ interface ConsoleOptions {
 }
 
 const topic = 'topic-0'
+const hundred = Array.from({ length: 100 }, (_, index) => index)
 
 export async function webConsole({ directory, seconds, runs, results }: ConsoleOptions): Promise<void> {
   const [port] = await freePorts(1)
   const url = `http://localhost:${port}/`
   await using broker = await BrokerProcess.start({ folder: join(directory, 'data'), config: { 'http.port': port! } })
-  await fill(broker, url)
-  const table = new Table([
-    { heading: 'row', width: 50, left: true },
-    { heading: 'median', width: 8 },
-    { heading: 'mean', width: 8 },
-    { heading: 'max', width: 8 },
-  ])
-  table.head()
-  const report = async (row: string, unit: string, measure: () => Promise<number>) => {
-    const values: number[] = []
-    for (let run = 0; run < runs; run++) values.push(await measure())
-    const mean = values.reduce((sum, value) => sum + value) / runs
-    table.row([`${row}, ${unit}`, figure(percentile(values, 50)), figure(mean), figure(Math.max(...values))])
-    results.add({ row, broker: 'Rookery', figure: unit, values })
-  }
+  await createPartitions(url)
+  await write(
+    broker,
+    topic,
+    Array.from({ length: 200_000 }, (_, n) => ({ partition: n % 3, value: { n, text: 'x'.repeat(100) } })),
+  )
+  await createGroups(broker)
+  const report = reporter(runs, results)
 
   for (const [row, name, input] of [
     ['topics', 'topics', {}],
@@ -93,15 +87,30 @@ export async function webConsole({ directory, seconds, runs, results }: ConsoleO
   console.log(`\n${loadText()}`)
 }
 
-async function fill(broker: BrokerProcess, url: string): Promise<void> {
-  const hundred = Array.from({ length: 100 }, (_, index) => index)
+/** Prints the head of a table. The result measures and prints one row. */
+export function reporter(runs: number, results: Results) {
+  const table = new Table([
+    { heading: 'row', width: 50, left: true },
+    { heading: 'median', width: 8 },
+    { heading: 'mean', width: 8 },
+    { heading: 'max', width: 8 },
+  ])
+  table.head()
+  return async (row: string, unit: string, measure: () => Promise<number>) => {
+    const values: number[] = []
+    for (let run = 0; run < runs; run++) values.push(await measure())
+    const mean = values.reduce((sum, value) => sum + value) / runs
+    table.row([`${row}, ${unit}`, figure(percentile(values, 50)), figure(mean), figure(Math.max(...values))])
+    results.add({ row, broker: 'Rookery', figure: unit, values })
+  }
+}
+
+export async function createPartitions(url: string): Promise<void> {
   for (const index of hundred) await callConsole(url, 'createTopic', { topic: `topic-${index}`, partitions: 100 })
   await until(async () => (await callConsole(url, 'cluster')).partitions.failed.length === 0, 'all logs are open')
-  await write(
-    broker,
-    topic,
-    Array.from({ length: 200_000 }, (_, n) => ({ partition: n % 3, value: { n, text: 'x'.repeat(100) } })),
-  )
+}
+
+export async function createGroups(broker: BrokerProcess): Promise<void> {
   await Promise.all(
     hundred.map((index) =>
       commit(
@@ -114,13 +123,13 @@ async function fill(broker: BrokerProcess, url: string): Promise<void> {
   )
 }
 
-async function timed(work: () => Promise<unknown>): Promise<number> {
+export async function timed(work: () => Promise<unknown>): Promise<number> {
   const startMs = performance.now()
   await work()
   return performance.now() - startMs
 }
 
-async function slowestProbe(url: string, work: Promise<unknown>): Promise<number> {
+export async function slowestProbe(url: string, work: Promise<unknown>): Promise<number> {
   const done = work.then(() => true)
   let slowestMs = 0
   while (!(await Promise.race([done, sleep(2, false)]))) {

@@ -108,6 +108,10 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
         const { scale } = await import('./scale.ts')
         return await scale({ directory, isFull, seconds: seconds(3), rows, profileDirectory })
       }
+      case 'metrics': {
+        const { metrics } = await import('./metrics.ts')
+        return await metrics({ directory, runs, results })
+      }
       case 'console': {
         const { webConsole } = await import('./console.ts')
         return await webConsole({ directory, seconds: seconds(15), runs, results })

@@ -11,6 +11,7 @@ npm run bench -- start [options]           start-up time and memory
 npm run bench -- scale [options]           thousands of partitions and connections
 npm run bench -- crowd [options]           ordinary clients beside 13,000 stuck connections: latency and memory
 npm run bench -- strangers [options]       the same beside 2,000 connections that never log in
+npm run bench -- metrics [options]         a scrape of /metrics with 10,000 partitions and groups
 npm run bench -- console [options]         the web console with 10,000 partitions and groups
 npm run bench -- starvation [options]      Raft beside a data plane that does all it can, on three nodes
 npm run bench -- failover [options]        one of three nodes dies, hangs or is stopped: how long clients wait
@@ -63,6 +64,7 @@ const optionsOf = {
   acls: ['runs', 'save', 'seconds'],
   crowd: ['runs', 'save', 'seconds'],
   strangers: ['runs', 'save', 'seconds'],
+  metrics: ['runs', 'save'],
   console: ['runs', 'save', 'seconds'],
   starvation: ['seconds', 'profile', 'inline'],
   failover: ['save', 'against', 'rows', 'runs', 'peer-runs', 'peer', 'kafka-jars', 'peers-only', 'inline', 'profile'],
@@ -153,6 +155,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
           transactions: 1,
           crowd: 1,
           console: 5,
+          metrics: 5,
           acls: 1,
           strangers: 1,
           start: values.full === true ? 11 : 5,

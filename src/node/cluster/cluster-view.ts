@@ -16,6 +16,9 @@ export function clusterView(cluster: LocalCluster): NodeView {
     get image() {
       return current().image
     },
+    get instruments() {
+      return current().instruments
+    },
     get brokerAccess() {
       return cluster.isServing ? current().brokerAccess : undefined
     },
