@@ -1,4 +1,5 @@
 import { RookeryError } from '../base/index.ts'
+import { nextTurn } from '../platform/index.ts'
 import { apis } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
@@ -16,6 +17,16 @@ export interface GroupLag extends LocatedGroup {
   readonly lag: number | null
 }
 
+/** A coordinator in this process. Reading its memory is much cheaper than asking it. */
+interface LocalCoordinator {
+  readonly id: number
+  readonly groups: Iterable<{
+    readonly groupId: string
+    readonly offsets: { readonly byTopic: ReadonlyMap<string, ReadonlyMap<number, { readonly offset: number }>> }
+  }>
+}
+
+const offsetsPerTurn = 3000
 /** Keeps each request short for the broker. */
 const groupsPerRequest = 200
 
@@ -44,7 +55,11 @@ export async function surveyGroups(cluster: Cluster): Promise<{ groups: LocatedG
  *
  * The ends are asked for last, so that no lag is understated.
  */
-export async function groupLags(cluster: Cluster, groups: readonly LocatedGroup[]): Promise<GroupLag[]> {
+export async function groupLags(
+  cluster: Cluster,
+  groups: readonly LocatedGroup[],
+  local?: LocalCoordinator,
+): Promise<GroupLag[]> {
   const commits = new Commits()
   const rows = groups.map(
     ({ groupId, state, protocolType, coordinatorId }): Row => ({
@@ -57,7 +72,11 @@ export async function groupLags(cluster: Cluster, groups: readonly LocatedGroup[
     }),
   )
   const byCoordinator = Map.groupBy(rows, (row) => row.coordinatorId)
-  await Promise.all([...byCoordinator].map(([id, own]) => fetchCommits(cluster, id, own, commits)))
+  await Promise.all(
+    [...byCoordinator].map(([id, own]) =>
+      id === local?.id ? readCommits(cluster, local, own, commits) : fetchCommits(cluster, id, own, commits),
+    ),
+  )
   const ends = await probeOffsets(cluster, await existing(cluster, commits.partitions), latest)
   for (const partition of commits.partitions) {
     const end = ends.get(placeName(partition))
@@ -93,12 +112,33 @@ async function fetchCommits(
       row.topics = topics.map(({ name }) => name).sort()
       for (const { name, partitions } of topics) {
         for (const { partitionIndex, committedOffset } of partitions) {
-          if (committedOffset < 0) continue
-          row.lag = 0
           commits.add(name, partitionIndex, row, committedOffset)
         }
       }
     }
+  }
+}
+
+async function readCommits(
+  { platform }: Cluster,
+  { groups }: LocalCoordinator,
+  rows: readonly Row[],
+  commits: Commits,
+): Promise<void> {
+  const byId = new Map<string, Row>()
+  for (const row of rows) byId.set(row.groupId, row)
+  let readInTurn = 0
+  for (const { groupId, offsets } of groups) {
+    const row = byId.get(groupId)
+    if (row === undefined) continue
+    row.topics = [...offsets.byTopic.keys()].sort()
+    for (const [topic, partitions] of offsets.byTopic) {
+      for (const [partition, { offset }] of partitions) commits.add(topic, partition, row, offset)
+      readInTurn += partitions.size
+    }
+    if (readInTurn < offsetsPerTurn) continue
+    readInTurn = 0
+    await nextTurn(platform.timers)
   }
 }
 
@@ -114,6 +154,8 @@ class Commits {
   readonly #byTopic = new Map<string, PartitionCommits[]>()
 
   add(topic: string, partition: number, row: Row, offset: number): void {
+    if (offset < 0) return
+    row.lag = 0
     let byNumber = this.#byTopic.get(topic)
     if (byNumber === undefined) {
       byNumber = []

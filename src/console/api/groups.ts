@@ -28,7 +28,7 @@ interface GroupList extends Page<GroupLag & Trend> {
 }
 
 /** The lags on the page are always current. Names, states and the division into pages may be from a kept survey. */
-export function groups(input: Input, { withClient, lagHistory, surveys }: CallContext): Promise<GroupList> {
+export function groups(input: Input, { node, withClient, lagHistory, surveys }: CallContext): Promise<GroupList> {
   const matches = nameFilter(input)
   const byLag = input.flag('byLag')
   const largestFirst = (left: GroupLag, right: GroupLag) => (right.lag ?? -1) - (left.lag ?? -1)
@@ -36,7 +36,8 @@ export function groups(input: Input, { withClient, lagHistory, surveys }: CallCo
     const walk = async () => {
       const { groups: all, problems } = await surveyGroups(cluster)
       const shown = all.filter(({ groupId }) => matches(groupId))
-      const page = pageOf(byLag ? (await groupLags(cluster, shown)).sort(largestFirst) : shown, input)
+      const local = { id: node.config.nodeId, groups: node.instruments.groups?.groups() ?? [] }
+      const page = pageOf(byLag ? (await groupLags(cluster, shown, local)).sort(largestFirst) : shown, input)
       return { page, problems, itemCount: problems.length === 0 ? all.length : 0 }
     }
     const key = `groups ${byLag} ${input.has('page') && input.number('page')} ${input.text('filter', '')}`
