@@ -5,8 +5,7 @@ import type { LogManager } from '../log/index.ts'
 import { noLeader, type PartitionImage } from '../metadata/index.ts'
 import type { Files } from '../platform/index.ts'
 import type { ReplicaManager } from '../replication/index.ts'
-import type { Metrics } from '../telemetry/index.ts'
-import type { ControlPlane } from './control-plane.ts'
+import type { Metrics, MetricValues } from '../telemetry/index.ts'
 import type { NodeState } from './health.ts'
 
 /** The parts of a node that /metrics reads. The optional ones appear as the start creates them. */
@@ -14,7 +13,7 @@ export interface Instruments {
   readonly metrics: Metrics
   readonly files: Pick<Files, 'space'>
   state(): NodeState
-  control?: Pick<ControlPlane, 'measure'>
+  control?: { measure(): Promise<MetricValues> }
   logs?: Pick<LogManager, 'directories' | 'metadataDirectory'>
   quorum?: Pick<MetadataQuorum, 'state' | 'image'>
   coordination?: Pick<Coordination, 'outage'>

@@ -69,6 +69,7 @@ describe('the declared keys', () => {
         'fetch.idle.wait.max.ms',
         'http.console',
         'http.host',
+        'http.metrics.max.partitions',
         'http.password',
         'http.port',
         ...rates,
