@@ -64,7 +64,7 @@ export { directoryLockHolder } from './real/directory-lock.ts'
 export { machineFiles } from './real/files.ts'
 export { readUrl, tokenSource } from './real/identity-provider.ts'
 export { fileErrorOfLevel, loadLevel } from './real/level.ts'
-export { loadTlsIdentity, selfSignedCertificate } from './real/load-tls.ts'
+export { type AcceptTls, loadAcceptTls, loadTlsIdentity, selfSignedCertificate } from './real/load-tls.ts'
 export { areTimersFaked, nativeTimers } from './real/native-timers.ts'
 export { createRealPlatform } from './real/real-platform.ts'
 export { createRealThreads } from './real/threads.ts'
@@ -79,5 +79,5 @@ export {
   type TlsVersion,
   type TrustStoreConfig,
 } from './tls.ts'
-export { certificateRefusal, handshakeFailure, tlsText } from './tls-failures.ts'
+export { tlsText } from './tls-failures.ts'
 export { nextTurn, pause, pauseUnlessAborted } from './waiting.ts'

@@ -3,8 +3,7 @@ import { lookup } from 'node:dns/promises'
 import { performServerHandshake } from 'node:http2'
 import { createServer, isIP, type Server, type Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { createServer as createTlsServer } from 'node:tls'
-import { certificateRefusal, handshakeFailure, nativeTimers, type TlsIdentity } from '../platform/index.ts'
+import { type AcceptTls, loadAcceptTls, nativeTimers, type TlsIdentity } from '../platform/index.ts'
 import type { RpcListenOptions } from './ports.ts'
 
 /** Returns the reason to refuse a peer that has passed TLS, or undefined to admit it. */
@@ -40,6 +39,8 @@ export class Connections {
   readonly #options: ConnectionOptions
   readonly #servers: Server[] = []
   readonly #open = new Set<Socket>()
+  /** Set by `listen` if there is TLS. */
+  #acceptTls: AcceptTls | undefined
 
   constructor(options: ConnectionOptions) {
     this.#options = options
@@ -48,6 +49,7 @@ export class Connections {
   /** Listens on every local address of the host, and returns the port. Rejects with the system's error. */
   async listen(): Promise<number> {
     const { host, port } = this.#options.at
+    if (this.#options.tls !== undefined) this.#acceptTls = await loadAcceptTls()
     const found = isIP(host) !== 0 ? [host] : (await lookup(host, { all: true })).map(({ address }) => address)
     const addresses = [...new Set(found)]
     for (let attempt = 1; ; attempt++) {
@@ -129,28 +131,25 @@ export class Connections {
     })
   }
 
-  /** Uses one TLS server per connection: a shared server's events don't identify the connection that failed. */
-  #shakeHands(socket: Socket, { context, clientAuth }: TlsIdentity, remote: string): void {
-    const server = createTlsServer({
-      ...context,
-      ALPNProtocols: ['h2'],
-      handshakeTimeout: greetingTimeoutMs,
-      requestCert: clientAuth !== 'none',
-      rejectUnauthorized: false, // checked below, to report the reason
-    })
-    server.on('tlsClientError', (error: NodeJS.ErrnoException) => {
+  #shakeHands(socket: Socket, identity: TlsIdentity, remote: string): void {
+    const fail = (reason: string | undefined): void => {
       socket.destroy()
-      this.#options.onRefused(remote, handshakeFailure(error))
+      if (reason !== undefined) this.#options.onRefused(remote, reason)
+    }
+    const tooLate = `Its TLS handshake was not finished within ${greetingTimeoutMs} ms`
+    const timer = nativeTimers.setTimeout(() => fail(tooLate), greetingTimeoutMs)
+    socket.once('close', () => nativeTimers.clearTimeout(timer))
+    const finish = (secured: Socket, refusal: string | undefined): void => {
+      nativeTimers.clearTimeout(timer)
+      if (refusal === undefined) this.#options.onConnection(secured)
+      else this.#refuse(secured, remote, refusal)
+    }
+    this.#acceptTls!(socket, identity, {
+      protocols: ['h2'],
+      onSecure: (secured) => finish(secured, this.#options.checkPeer?.(secured.getPeerX509Certificate())),
+      onRefused: finish,
+      onFailure: (error) => fail(error?.message),
     })
-    server.on('secureConnection', (secured) => {
-      secured.on('error', () => undefined) // 'close' follows
-      const failureCode = secured.authorized ? undefined : String(secured.authorizationError)
-      const certificate = secured.getPeerX509Certificate()
-      const reason = certificateRefusal(clientAuth, certificate, failureCode) ?? this.#options.checkPeer?.(certificate)
-      if (reason === undefined) this.#options.onConnection(secured)
-      else this.#refuse(secured, remote, reason)
-    })
-    server.emit('connection', socket)
   }
 
   /** Answers every request with the refusal, until the caller disconnects or the timeout passes. */

@@ -4,60 +4,55 @@ import { checkServerIdentity, connect, TLSSocket, type TLSSocketOptions } from '
 import { HandshakeError, systemCodeOf } from '../errors.ts'
 import type { TlsIdentity } from '../tls.ts'
 import { certificateRefusal, handshakeFailure } from '../tls-failures.ts'
+import { markEstablished, verificationFailure } from './tls-internals.ts'
 
-const handshakeRecord = 0x16
+/** OpenSSL's codes for bytes that are no TLS record. */
+const notTls = /^ERR_SSL_(WRONG_VERSION_NUMBER|HTTP_REQUEST|HTTPS_PROXY_REQUEST|PACKET_LENGTH_TOO_LONG)$/
 /** A fatal protocol_version alert. Kafka answers plain text with an alert too, and clients recognize it. */
 const plainTextAlert = Buffer.from('15030300020246', 'hex')
 /** Node must not read ahead: a paused connection would hold memory that nobody counts. */
 const streamOptions = { highWaterMark: 0 } as TLSSocketOptions
 
-/** The calls that `tls.Server` makes on its sockets. Its own events do not say which connection failed. */
-interface ServerSide {
-  readonly _handle: { verifyError(): Error | null }
-  /** Makes later TLS faults 'error' events. */
-  _releaseControl(): void
-}
-
-interface Outcome {
+interface Acceptance {
+  /** The application protocols to offer (ALPN). */
+  readonly protocols?: string[]
   onSecure(socket: TLSSocket): void
-  /** The caller closes the TCP socket. */
-  onFailure(error: HandshakeError): void
+  /** If set, it gets a peer with a missing or untrusted certificate instead of `onFailure`, to tell it why. */
+  onRefused?(socket: TLSSocket, reason: string): void
+  /** Called once at most; the caller closes the TCP socket. No error if the peer sent nothing, as a port probe does. */
+  onFailure(error: HandshakeError | undefined): void
 }
 
-/** The server's side. A peer that sends nothing, such as a port probe, costs no TLS state and reports no outcome. */
-export function acceptTls(tcp: Socket, identity: () => TlsIdentity, outcome: Outcome): void {
-  tcp.once('readable', () => {
-    const first = tcp.read() as Buffer | null
-    if (first === null || tcp.destroyed) return
-    if (first[0] === handshakeRecord) {
-      tcp.unshift(first)
-      shakeHands(tcp, identity(), outcome)
-    } else {
-      tcp.write(plainTextAlert)
-      outcome.onFailure(new HandshakeError('A client speaks plain text on a port that has TLS', true))
-    }
-  })
-}
-
-function shakeHands(tcp: Socket, { secureContext, clientAuth }: TlsIdentity, outcome: Outcome): void {
+/**
+ * The server's side. For speed, read nothing from `tcp` before: Node sizes its input buffer by the bytes that were read
+ * already, and the connection then needs four times as many system calls.
+ */
+export function acceptTls(tcp: Socket, { secureContext, clientAuth }: TlsIdentity, acceptance: Acceptance): void {
   const socket = new TLSSocket(tcp, {
     ...streamOptions,
     isServer: true,
     secureContext,
+    ALPNProtocols: acceptance.protocols,
     requestCert: clientAuth !== 'none',
-    rejectUnauthorized: clientAuth === 'required', // refuses only a missing certificate
+    rejectUnauthorized: clientAuth === 'required' && !acceptance.onRefused, // refuses only a missing certificate
   })
-  const serverSide = socket as unknown as ServerSide
-  const fail = (error?: Error): void => outcome.onFailure(new HandshakeError(handshakeFailure(error)))
+  let isSettled = false
+  const fail = (error?: Error): void => {
+    if (isSettled) return
+    isSettled = true
+    if (notTls.test(systemCodeOf(error))) {
+      if (tcp.writable) tcp.write(plainTextAlert)
+      acceptance.onFailure(new HandshakeError('A client speaks plain text on a port that has TLS', true))
+    } else acceptance.onFailure(tcp.bytesRead === 0 ? undefined : new HandshakeError(handshakeFailure(error)))
+  }
   socket.on('error', fail).on('end', fail)
   socket.once('secure', () => {
-    const failure = serverSide._handle.verifyError()
-    const failureCode = failure ? systemCodeOf(failure) : undefined
-    const refusal = certificateRefusal(clientAuth, socket.getPeerX509Certificate(), failureCode)
-    if (refusal !== undefined) return outcome.onFailure(new HandshakeError(refusal))
-    socket.off('error', fail).off('end', fail)
-    serverSide._releaseControl()
-    outcome.onSecure(socket)
+    isSettled = true
+    const refusal = certificateRefusal(clientAuth, socket.getPeerX509Certificate(), verificationFailure(socket))
+    markEstablished(socket)
+    if (refusal === undefined) acceptance.onSecure(socket)
+    else if (acceptance.onRefused) acceptance.onRefused(socket, refusal)
+    else acceptance.onFailure(new HandshakeError(refusal))
   })
 }
 

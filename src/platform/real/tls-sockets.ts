@@ -8,14 +8,23 @@ import type { TlsIdentity } from '../tls.ts'
 import { nativeTimers } from './native-timers.ts'
 import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes } from './tcp.ts'
 import { acceptTls } from './tls-handshakes.ts'
+import { maybeReadInto } from './tls-internals.ts'
 
 export { connectTls } from './tls-handshakes.ts'
 
+/** The most plain text in one TLS record. */
+const recordBytes = 16 * 1024
+/** Shared by all sockets: Node fills it with one record and reports that at once. */
+const readMemory = Buffer.allocUnsafeSlow(recordBytes)
+
 /**
- * The most that is encrypted at a time. Node encrypts a whole write into a buffer that the connection then keeps, and
- * reports no progress within it.
+ * Writes are encrypted in slices, because Node encrypts a whole write into a buffer that the connection then keeps.
+ * Large slices save system calls, so a limited number of sockets may use them: the first that have so much to send.
  */
-const sliceBytes = 64 * 1024
+const smallSliceBytes = 4 * recordBytes
+const largeSliceBytes = 16 * recordBytes
+const maxLargeWriters = 64
+const largeWriters = new Set<SecureSocket>()
 
 /** Bytes to send, or the callback of the write that ends here. */
 type Outgoing = Uint8Array | (() => void)
@@ -38,7 +47,7 @@ export class SecureSocket implements Socket {
   #isPaused: boolean = false
   #readBytes = firstReadBytes
   /** Decrypted while paused: the rest of one read from TCP. */
-  readonly #unread: Buffer[] = []
+  #unread: Buffer | undefined
   readonly #outgoing = new Deque<Outgoing>()
   /** Bytes of the first outgoing chunk that are sent already. */
   #sentBytes = 0
@@ -76,7 +85,7 @@ export class SecureSocket implements Socket {
     if (this.#isClosed) nativeTimers.nextTick(() => handlers.onClose(this.#error))
     else if (this.#identity === undefined) this.resume()
     else {
-      acceptTls(this.#stream, this.#identity, {
+      acceptTls(this.#stream, this.#identity(), {
         onSecure: (stream) => this.#onSecure(stream),
         onFailure: (error) => this.#fail(error),
       })
@@ -98,12 +107,17 @@ export class SecureSocket implements Socket {
     // Node would otherwise close at the peer's end, while bytes still wait in either direction.
     stream.allowHalfOpen = true
     stream.on('end', () => this.#deliverUnread())
-    stream.on('data', (chunk: Buffer) => {
-      const rest = this.#unread.length > 0 ? chunk : this.#deliver(chunk)
-      if (rest === undefined || this.#isEnded) return
-      this.#unread.push(rest)
-      stream.pause()
-    })
+    stream.on('data', (chunk: Buffer) => this.#onRecord(chunk))
+    maybeReadInto(stream, readMemory, (bytes) =>
+      this.#onRecord(bytes === recordBytes ? readMemory : readMemory.subarray(0, bytes)),
+    )
+  }
+
+  #onRecord(chunk: Buffer): void {
+    const rest = this.#unread === undefined ? this.#deliver(chunk) : chunk
+    if (rest === undefined || this.#isEnded) return
+    this.#unread = appended(this.#unread, rest)
+    this.#stream.pause()
   }
 
   /** Delivers in the sizes that the handlers ask for. Returns the rest if they pause. */
@@ -121,13 +135,8 @@ export class SecureSocket implements Socket {
   }
 
   #deliverUnread(): void {
-    for (let chunk = this.#unread.shift(); chunk !== undefined; chunk = this.#unread.shift()) {
-      const rest = this.#deliver(chunk)
-      if (rest === undefined) continue
-      this.#unread.unshift(rest)
-      return
-    }
-    if (this.#isPaused) return
+    this.#unread &&= this.#deliver(this.#unread)
+    if (this.#isPaused || this.#unread !== undefined) return
     if (this.#stream.readableEnded) this.end()
     else this.#stream.resume()
   }
@@ -170,6 +179,8 @@ export class SecureSocket implements Socket {
   #writeSlice(): void {
     const stream = this.#stream
     if (stream.destroyed) return
+    if (this.queuedBytes > smallSliceBytes && largeWriters.size < maxLargeWriters) largeWriters.add(this)
+    const sliceBytes = largeWriters.has(this) ? largeSliceBytes : smallSliceBytes
     const parts: Uint8Array[] = []
     let bytes = 0
     for (let next = this.#outgoing.front(); next !== undefined; next = this.#outgoing.front()) {
@@ -225,7 +236,7 @@ export class SecureSocket implements Socket {
   }
 
   /** An ended socket reports no error: the peer may be gone before the closing alert reaches it. */
-  #fail(error: Error): void {
+  #fail(error: Error | undefined): void {
     if (!this.#isEnded) this.#error = error
     this.destroy()
   }
@@ -234,10 +245,24 @@ export class SecureSocket implements Socket {
     this.#isClosed = true
     this.#isEnded = true
     this.queuedBytes = 0
+    largeWriters.delete(this)
     for (const onWritten of this.#finishing.splice(0)) onWritten()
     for (let next = this.#outgoing.popFront(); next !== undefined; next = this.#outgoing.popFront()) {
       if (typeof next === 'function') next()
     }
     this.#handlers?.onClose(this.#error)
   }
+}
+
+/** Copies `chunk` behind `held`, the end of an earlier result. A buffer for each tiny record would cost far more. */
+function appended(held: Buffer | undefined, chunk: Buffer): Buffer {
+  const heldBytes = held?.length ?? 0
+  const bytes = heldBytes + chunk.length
+  const fits = held !== undefined && held.byteOffset + bytes <= held.buffer.byteLength
+  const all = fits
+    ? Buffer.from(held.buffer, held.byteOffset, bytes)
+    : Buffer.allocUnsafeSlow(2 * bytes).subarray(0, bytes)
+  if (!fits) held?.copy(all)
+  chunk.copy(all, heldBytes)
+  return all
 }

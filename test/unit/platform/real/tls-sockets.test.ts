@@ -1,9 +1,13 @@
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { connect as connectTcp } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { connect as connectTls, type TLSSocket } from 'node:tls'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { deferred } from '../../../../src/base/index.ts'
 import { createRealPlatform, type Socket, type TlsIdentity } from '../../../../src/platform/index.ts'
+import { verificationFailure } from '../../../../src/platform/real/tls-internals.ts'
 import { createAuthority, tlsOf } from '../../../support/certificates.ts'
 import { describeWithPeer } from '../../../support/peers.ts'
 
@@ -12,11 +16,12 @@ const host = '127.0.0.1'
 
 async function startEcho(tls: () => TlsIdentity) {
   const accepted: Socket[] = []
+  const closed = deferred<Error | undefined>()
   const listener = await network.listen({ host, port: 0, tls }, (socket) => {
     socket.start({
       onSecure: () => accepted.push(socket),
       onData: (chunk) => socket.write([Buffer.from(chunk)]),
-      onClose: () => {},
+      onClose: closed.resolve,
     })
   })
   onTestFinished(() => {
@@ -25,7 +30,7 @@ async function startEcho(tls: () => TlsIdentity) {
   })
   const connect = (identity?: TlsIdentity) =>
     network.connect({ host, port: listener.port, timeoutMs: 30_000, ...(identity && { tls: identity }) })
-  return { accepted, listener, connect }
+  return { accepted, listener, connect, closed: closed.promise }
 }
 
 /** True if the bytes come back before the connection closes. */
@@ -122,6 +127,61 @@ describeWithPeer('openssl', 'sockets with TLS', () => {
     expect(await new Promise((onClose) => reader.start({ onData, nextReadBytes: () => 1000, onClose }))).toBeUndefined()
     expect(Buffer.concat(reads.map(({ chunk }) => chunk)).equals(Buffer.concat([bytes, bytes, bytes]))).toBe(true)
     expect(reads.slice(1).filter((read) => read.isPaused || read.chunk.length > 1000)).toEqual([])
+  })
+
+  test.each([true, false])('reads share one buffer if Node has the internals for it: %s', async (hasInternals) => {
+    if (!hasInternals) {
+      const symbolsOf = Object.getOwnPropertySymbols
+      const spy = vi.spyOn(Object, 'getOwnPropertySymbols')
+      spy.mockImplementation((owner) => symbolsOf(owner).filter(({ description }) => description !== 'kBufferCb'))
+      onTestFinished(() => spy.mockRestore())
+    }
+    const { reader, writer } = await startPair()
+    const bytes = random.bytes(60_000)
+    const copies: Buffer[] = []
+    const views: Buffer[] = []
+    const onData = (chunk: Buffer) => {
+      copies.push(Buffer.from(chunk))
+      views.push(chunk)
+    }
+    writer.write([bytes])
+    writer.end()
+    await new Promise((onClose) => reader.start({ onData, onClose }))
+    expect(Buffer.concat(copies).equals(bytes)).toBe(true)
+    expect(Buffer.concat(views).equals(bytes)).toBe(!hasInternals)
+  })
+
+  test('a certificate is not trusted if Node gives no verdict', () => {
+    for (const _handle of [null, {}, { verifyError() {} }]) {
+      expect(verificationFailure({ _handle, authorized: false } as unknown as TLSSocket)).toContain('does not say')
+    }
+  })
+
+  test('a damaged record closes the connection', async () => {
+    const { listener, closed } = await startEcho(() => of.server)
+    const tcp = connectTcp(listener.port, host)
+    const client = connectTls({ socket: tcp, host, ...of.client.context }).on('error', () => {})
+    client.write('hello')
+    await once(client, 'data')
+    tcp.write(`1703030020${'00'.repeat(32)}`, 'hex')
+    expect(await closed).toMatchObject({ systemCode: expect.stringContaining('BAD_RECORD_MAC') })
+  })
+
+  test.each([
+    ['Kafka', '\0\0\0\x0a\0\x12\0\0\0\0\0\x01\0\0'],
+    ['HTTP', 'GET / HTTP/1.1\r\n\r\n'],
+  ])('%s in plain text is answered with an alert', async (_protocol, request) => {
+    const { listener, closed } = await startEcho(() => of.server)
+    const tcp = connectTcp(listener.port, host)
+    tcp.write(request)
+    expect(Buffer.concat(await tcp.toArray()).toString('hex')).toMatch(/^1503/)
+    expect(await closed).toMatchObject({ isPlainText: true })
+  })
+
+  test('a port probe is no failure', async () => {
+    const { listener, closed } = await startEcho(() => of.server)
+    connectTcp(listener.port, host).resume().end()
+    expect(await closed).toBeUndefined()
   })
 
   test('a write to a peer that does not read shows its progress, and is released by the close', async () => {
