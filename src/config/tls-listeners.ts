@@ -55,7 +55,8 @@ export function resolveNodeTls(
   let controllerTls: TlsConfig | undefined
   if (!isAlone && controllerSecurity?.protocol.endsWith('SSL')) {
     const sasl = controllerSecurity.protocol === 'SASL_SSL' ? 'replaced' : undefined
-    controllerTls = add({ listenerName: controllerSecurity.name, listens: controller.length > 0, given, sasl })
+    const listens = controller.length > 0
+    controllerTls = add({ listenerName: controllerSecurity.name, listens, given, sasl, isForControllers: true })
   }
   return listeners.size === 0 ? undefined : { listeners, controller: controllerTls, used }
 }

@@ -15,6 +15,7 @@ export interface TlsSettings {
   readonly given: ReadonlyMap<string, Setting>
   /** Set for SASL_SSL. Clients log in; among controllers the login is replaced by a certificate. */
   readonly sasl?: 'login' | 'replaced' | undefined
+  readonly isForControllers?: boolean
 }
 
 interface ResolvedTls {
@@ -46,6 +47,7 @@ export function resolveTls(settings: TlsSettings, problems: ConfigProblem[]): Re
   const config = Object.freeze({
     keyStore: keyStoreOf(reader, settings),
     trustStore: trustStoreOf(reader),
+    ...(trustsKeyStore(reader, settings) && { trustsKeyStore: true }),
     clientAuth,
     checksHostNames: reader.valueOf(keys.sslEndpointIdentificationAlgorithm) !== '',
     ...protocolsOf(reader),
@@ -64,6 +66,13 @@ export function resolveTls(settings: TlsSettings, problems: ConfigProblem[]): Re
     used: reader.used,
     warnings: reader.warnings,
   }
+}
+
+/** True for the only settings with which 0.1.0 read PKCS#12. Clusters may rely on the trust that it gave. */
+function trustsKeyStore(reader: TlsReader, { isForControllers = false, sasl }: TlsSettings): boolean {
+  const typeOf = (key: AnyKey): string | undefined => reader.textOf(key)?.text.toUpperCase()
+  const hasTypes = typeOf(keys.sslKeystoreType) === 'PKCS12' && typeOf(keys.sslTruststoreType) === 'PEM'
+  return isForControllers && sasl === undefined && hasTypes
 }
 
 function clientAuthOf(reader: TlsReader, { listenerName, sasl }: TlsSettings): TlsConfig['clientAuth'] {

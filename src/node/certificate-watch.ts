@@ -68,6 +68,7 @@ export class CertificateWatch {
     this.#identity = identity
     this.#loaded = snapshot
     this.#lastSeen = snapshot
+    this.#warnOfKeyStoreTrust()
     this.#watch()
   }
 
@@ -130,6 +131,16 @@ export class CertificateWatch {
     this.#loaded = snapshot
     const [own] = this.#identity.chain
     logger.info({ listener, ...(own && factsOf(own)) }, 'certificates reloaded')
+    this.#warnOfKeyStoreTrust()
+  }
+
+  /** Only roots widen the trust: an intermediate of a trusted CA is accepted anyway. */
+  #warnOfKeyStoreTrust(): void {
+    const { listenerName: listener, logger } = this.#options
+    const subjects = this.#identity.alsoTrusted.filter(({ subject, issuer }) => subject === issuer).map(subjectOf)
+    if (subjects.length === 0) return
+    const remedy = 'add them to the trust store, or leave out ssl.keystore.type to stop trusting them'
+    logger.warn({ listener, subjects, remedy }, 'trusting CAs that are only in the key store')
   }
 
   /** Once a day, and once an hour from the last day on. */

@@ -38,8 +38,8 @@ export function openssl(folder: string, args: readonly string[]): void {
 
 const newKey = ['-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes']
 
-/** Makes a CA in `folder`; the names of several have to differ. */
-export function createAuthority(folder: string, caName: string): Authority {
+/** Makes a CA in `folder`; the names of several have to differ. With `issuerName` it is an intermediate of that CA. */
+export function createAuthority(folder: string, caName: string, issuerName?: string): Authority {
   const files = (name: string) => ({ key: `${name}.key`, certificate: `${name}.crt` })
   const ca = files(caName)
   openssl(folder, [
@@ -54,6 +54,7 @@ export function createAuthority(folder: string, caName: string): Authority {
     '30',
     '-subj',
     `/CN=${caName}`,
+    ...(issuerName === undefined ? [] : ['-CA', files(issuerName).certificate, '-CAkey', files(issuerName).key]),
   ])
   return {
     file: join(folder, ca.certificate),

@@ -5,8 +5,9 @@
  * the event loop while it derives keys in JavaScript, and fails on passwords outside ASCII. So node-forge parses the
  * structure and supplies the legacy ciphers, and Node decrypts the rest.
  */
-import { createDecipheriv, pbkdf2Sync } from 'node:crypto'
+import { createDecipheriv, createHmac, pbkdf2Sync } from 'node:crypto'
 import forge from 'node-forge'
+import { pkcs12Mac } from './pkcs12-mac.ts'
 
 type Element = forge.asn1.Asn1
 
@@ -17,11 +18,19 @@ export interface Pkcs12Content {
   readonly certificates: Buffer[]
 }
 
-/** Returns undefined if the password is wrong. Throws if the store is damaged or uses an unknown cipher. */
+/**
+ * Returns undefined if the password is wrong or the content was changed. Throws if the store is malformed or uses an
+ * unknown algorithm. As in Java, the MAC is checked only if there is a password.
+ */
 export function openPkcs12(bytes: Buffer, password: string): Pkcs12Content | undefined {
   const content: Pkcs12Content = { keys: [], certificates: [] }
-  const authenticatedSafe = parse(bytesOf(at(parse(bytes), 1, 1, 0)))
-  for (const safe of childrenOf(authenticatedSafe)) {
+  const store = parse(bytes)
+  const authenticatedSafe = bytesOf(at(store, 1, 1, 0))
+  const macData = childrenOf(store)[2]
+  if (password !== '' && macData !== undefined) {
+    if (!macOf(authenticatedSafe, macData, password).equals(bytesOf(at(macData, 0, 1)))) return undefined
+  }
+  for (const safe of childrenOf(parse(authenticatedSafe))) {
     const body = at(safe, 1, 0)
     const bags = nameOf(at(safe, 0)) === 'encryptedData' ? decrypt(at(body, 1), password) : parse(bytesOf(body))
     if (bags === undefined) return undefined
@@ -35,6 +44,23 @@ export function openPkcs12(bytes: Buffer, password: string): Pkcs12Content | und
     }
   }
   return content
+}
+
+/** RFC 9579. */
+const pbmac1 = '1.2.840.113549.1.5.14'
+
+function macOf(content: Buffer, macData: Element, password: string): Buffer {
+  const algorithm = at(macData, 0, 0)
+  const digestOid = oidOf(at(algorithm, 0))
+  if (digestOid === pbmac1) {
+    const derivation = at(algorithm, 1, 0, 1)
+    const key = pbkdf2Key(derivation, password, countOf(at(derivation, 2)))
+    return createHmac(digestOf(at(algorithm, 1, 1)), key)
+      .update(content)
+      .digest()
+  }
+  const iterations = childrenOf(macData).length > 2 ? countOf(at(macData, 2)) : 1
+  return pkcs12Mac(content, password, { digestOid, salt: bytesOf(at(macData, 1)), iterations })
 }
 
 type Decipher = (encrypted: Buffer) => Buffer
@@ -60,16 +86,31 @@ const pbes2Ciphers: Readonly<Record<string, readonly [name: string, keyBytes: nu
 
 /** RFC 8018, A.2 and A.4. */
 function pbes2Decipher(parameters: Element, password: string): Decipher {
-  const derivation = at(parameters, 0, 1)
   const cipherName = nameOf(at(parameters, 1, 0))
   const cipher = pbes2Ciphers[cipherName]
   if (cipher === undefined) throw new Error(`The cipher ${cipherName} is not supported`)
-  const hmac = childrenOf(derivation).find(({ type }) => type === forge.asn1.Type.SEQUENCE)
-  const digest = hmac === undefined ? 'SHA1' : nameOf(at(hmac, 0)).replace('hmacWith', '')
-  const iterations = Number.parseInt(bytesOf(at(derivation, 1)).toString('hex'), 16)
-  const key = pbkdf2Sync(password, bytesOf(at(derivation, 0)), iterations, cipher[1], digest)
+  const key = pbkdf2Key(at(parameters, 0, 1), password, cipher[1])
   const decipher = createDecipheriv(cipher[0], key, bytesOf(at(parameters, 1, 1)))
   return (encrypted) => Buffer.concat([decipher.update(encrypted), decipher.final()])
+}
+
+function pbkdf2Key(derivation: Element, password: string, keyBytes: number): Buffer {
+  const hmac = childrenOf(derivation).find(({ type }) => type === forge.asn1.Type.SEQUENCE)
+  const digest = hmac === undefined ? 'SHA1' : digestOf(hmac)
+  return pbkdf2Sync(password, bytesOf(at(derivation, 0)), countOf(at(derivation, 1)), keyBytes, digest)
+}
+
+function digestOf(hmac: Element): string {
+  return nameOf(at(hmac, 0)).replace('hmacWith', '')
+}
+
+/** Java's limit on iterations. A damaged count must not block the event loop for hours. */
+const maxCount = 5_000_000
+
+function countOf(element: Element): number {
+  const count = Number.parseInt(bytesOf(element).toString('hex'), 16)
+  if (count >= 1 && count <= maxCount) return count
+  throw new Error(`The count ${count} of a key derivation is not between 1 and ${maxCount}`)
 }
 
 /** Missing from node-forge's type declarations. */

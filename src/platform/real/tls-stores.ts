@@ -20,8 +20,10 @@ export interface Store {
   readonly certificates: readonly X509Certificate[]
 }
 
-interface KeyStore extends Store {
+export interface KeyStore extends Store {
   readonly privateKey: KeyObject
+  /** All certificates of a PKCS#12 store except the key's own. */
+  readonly others?: readonly X509Certificate[]
 }
 
 interface Source extends Origin {
@@ -39,7 +41,9 @@ export async function readKeyStore(config: KeyStoreConfig, files: Pick<Files, 'r
   for (const key of content.keys) {
     const privateKey = pkcs12KeyOf(key, source, config.password, config.keyPassword)
     const leaf = certificates.find((certificate) => certificate.checkPrivateKey(privateKey))
-    if (leaf !== undefined) return { origin: source, privateKey, certificates: chainOf(leaf, certificates) }
+    if (leaf === undefined) continue
+    const others = certificates.filter((each) => each !== leaf)
+    return { origin: source, privateKey, certificates: chainOf(leaf, others), others }
   }
   throw storeFault(source, 'there is no private key with a certificate in it')
 }
@@ -110,8 +114,9 @@ async function pkcs12Of(source: Source, password: NamedText | undefined): Promis
   } catch (error) {
     throw storeFault(source, 'it is not PEM and cannot be read as PKCS12', error)
   }
-  if (content === undefined) throw passwordFault(password, source.key.replace(/location$/, 'password'), source.name)
-  return content
+  if (content !== undefined) return content
+  const subject = password === undefined ? source.name : `${source.name}, or the file is damaged`
+  throw passwordFault(password, source.key.replace(/location$/, 'password'), subject)
 }
 
 /** keytool ignores `-keypass` for PKCS#12, so the store's password is tried even if the key has its own. */

@@ -4,7 +4,7 @@ import { connect as connectTls, createSecureContext } from 'node:tls'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { TlsIdentity } from '../../../src/platform/index.ts'
 import { loadGrpcNetwork, RpcError, type RpcNetwork } from '../../../src/rpc/index.ts'
-import { type Authority, createAuthority, tlsOf } from '../../support/certificates.ts'
+import { type Authority, createAuthority, openssl, tlsOf } from '../../support/certificates.ts'
 import { until } from '../../support/condition.ts'
 import { describeWithPeer } from '../../support/peers.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
@@ -77,6 +77,25 @@ describeWithPeer('openssl', 'nodes that talk over TLS', () => {
     expect(await meet(good, client)).toEqual({ caller: '', listener: [] })
     const stranger = await tlsOf(ours, theirs.issue(`stranger-${version}`), { versions: [version] })
     expect((await meet(good, stranger)).caller).toContain('no CA of the truststore made it')
+  })
+
+  test('trust an intermediate CA without its root', async () => {
+    const node = await tlsOf(createAuthority(folder.path, 'branch', 'theirs'), 'of-branch')
+    expect(await meet(node, node)).toEqual({ caller: '', listener: [] })
+  })
+
+  test.each([
+    ['a root', undefined, true],
+    ['an intermediate of a trusted root', 'ours', true],
+    ['an intermediate of an unknown root', 'theirs', false],
+  ])('treat %s in a PKCS#12 key store as 0.1.0 did', async (_what, issuerName, isTrusted) => {
+    const inner = createAuthority(folder.path, 'inner', issuerName)
+    const files = ['-in', 'good.pem', '-certfile', inner.file, '-out', 'good.p12']
+    openssl(folder.path, ['pkcs12', '-export', ...files, '-passout', 'pass:'])
+    const keyStore = { location: { key: 'ssl.keystore.location', text: `${folder.path}/good.p12` } }
+    const server = await tlsOf(ours, undefined, { keyStore, trustsKeyStore: true })
+    const { listener } = await meet(server, await tlsOf(ours, inner.issue('of-inner')))
+    expect(listener).toEqual(isTrusted ? [] : [expect.stringContaining('no CA of the truststore made it')])
   })
 
   test('refuse who has no version of TLS that they speak', async () => {

@@ -99,6 +99,7 @@ describeWithPeer('openssl', 'keys and certificates', () => {
       ['a password outside ASCII', 'gehäim€', []],
       ['an empty password', '', []],
       ['the ciphers of Java 8 and OpenSSL 1', 'secret', ['-legacy']],
+      ['a SHA-512 MAC of one iteration', 'secret'.repeat(20), ['-macalg', 'sha512', '-nomaciter']],
       ['no encryption', 'secret', ['-keypbe', 'NONE', '-certpbe', 'NONE', '-nomac']],
     ])('from PKCS12 stores with %s', async (_what, password, options) => {
       const other = createAuthority(folder.path, 'other-ca')
@@ -113,6 +114,15 @@ describeWithPeer('openssl', 'keys and certificates', () => {
       })
       expect(chain.map(({ subject }) => subject)).toEqual(['CN=node', 'CN=ca'])
       expect(context.ca).toEqual([textOf('other-ca.crt')])
+    })
+
+    test('from a PKCS12 key store with an expired copy of a CA that is trusted', async () => {
+      openssl(folder.path, ['x509', '-in', 'ca.crt', '-signkey', 'ca.key', '-days', '1', '-out', 'brief.crt'])
+      const files = ['-in', 'node.pem', '-certfile', 'brief.crt', '-out', 'stale.p12']
+      openssl(folder.path, ['pkcs12', '-export', ...files, '-passout', 'pass:secret'])
+      const keyStore = pkcs12At(inFolder('stale.p12'), 'secret')
+      const { chain } = await read({ keyStore, trustsKeyStore: true, nowMs: Date.now() + 2 * 86_400_000 })
+      expect(chain.map(({ subject }) => subject)).toEqual(['CN=node'])
     })
 
     test("with the system's CAs if there is no trust store", async () => {
@@ -195,6 +205,18 @@ describeWithPeer('openssl', 'keys and certificates', () => {
         trustStore: { location: named('ssl.truststore.location', inFolder('ca.p12')) },
       })
       expect(locked).toMatch(/^ssl\.truststore\.password is not set: /)
+    })
+
+    test('the MAC of a PKCS12 store does not match, unless no password is set, as in Java', async () => {
+      const files = ['-nokeys', '-certpbe', 'NONE', '-in', 'ca.crt', '-out', 'open.p12']
+      openssl(folder.path, ['pkcs12', '-export', ...files, '-passout', 'pass:secret'])
+      const location = named('ssl.truststore.location', inFolder('open.p12'))
+      const using = (text: string) => ({ trustStore: { location, password: named('ssl.truststore.password', text) } })
+      await read(using('secret'))
+      await read({ trustStore: { location } })
+      expect((await faultOf(using('wrong')))[0]).toBe('ssl.truststore.password')
+      writeFileSync(location.text, readFileSync(location.text, 'latin1').replaceAll('\x02ca', '\x02xy'), 'latin1')
+      expect((await faultOf(using('secret')))[1]).toContain('open.p12, or the file is damaged')
     })
 
     test('a certificate is damaged', async () => {
