@@ -7,6 +7,7 @@ import type { Socket, SocketHandlers } from '../ports.ts'
 import type { TlsIdentity } from '../tls.ts'
 import { nativeTimers } from './native-timers.ts'
 import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes } from './tcp.ts'
+import { ReadBursts } from './tls-bursts.ts'
 import { acceptTls } from './tls-handshakes.ts'
 import { maybeReadInto } from './tls-internals.ts'
 
@@ -16,6 +17,7 @@ export { connectTls } from './tls-handshakes.ts'
 const recordBytes = 16 * 1024
 /** Shared by all sockets: Node fills it with one record and reports that at once. */
 const readMemory = Buffer.allocUnsafeSlow(recordBytes)
+const bursts = new ReadBursts()
 
 /**
  * Writes are encrypted in slices, because Node encrypts a whole write into a buffer that the connection then keeps.
@@ -114,6 +116,7 @@ export class SecureSocket implements Socket {
   }
 
   #onRecord(chunk: Buffer): void {
+    bursts.noteRecord(this, chunk.length)
     const rest = this.#unread === undefined ? this.#deliver(chunk) : chunk
     if (rest === undefined || this.#isEnded) return
     this.#unread = appended(this.#unread, rest)
@@ -168,8 +171,7 @@ export class SecureSocket implements Socket {
     if (onWritten !== undefined) this.#outgoing.pushBack(onWritten)
     if (!this.#isWriting) {
       this.#isWriting = true
-      // After the promises of this turn, so that their writes share a TLS record.
-      nativeTimers.queueMicrotask(() => nativeTimers.nextTick(() => this.#writeSlice()))
+      bursts.schedule(this, () => this.#writeSlice())
     }
     if (this.queuedBytes < queueMarkBytes) return true
     this.#needsDrain = true
