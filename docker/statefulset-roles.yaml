@@ -66,6 +66,9 @@ spec:
     metadata:
       labels:
         app: rookery-controller
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9644"
     spec:
       # The variables of a Service named rookery-... look like settings.
       enableServiceLinks: false
@@ -195,6 +198,9 @@ spec:
     metadata:
       labels:
         app: rookery-broker
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9644"
     spec:
       # The variables of a Service named rookery-... look like settings.
       enableServiceLinks: false

@@ -53,6 +53,9 @@ spec:
     metadata:
       labels:
         app: rookery
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9644"
     spec:
       # The variables of a Service named rookery-... look like settings.
       enableServiceLinks: false

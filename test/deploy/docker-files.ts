@@ -60,7 +60,10 @@ export type StatefulSet = KubernetesObject<{
   readonly podManagementPolicy: string
   readonly selector: { readonly matchLabels: unknown }
   readonly template: {
-    readonly metadata: { readonly labels: unknown }
+    readonly metadata: {
+      readonly labels: { readonly app: string }
+      readonly annotations: Readonly<Record<string, string>>
+    }
     readonly spec: {
       readonly enableServiceLinks?: boolean
       readonly terminationGracePeriodSeconds: number

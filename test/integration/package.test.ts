@@ -84,10 +84,14 @@ async function linkTestTools(): Promise<void> {
 
 const installed = (path: string) => join(project, 'node_modules', path)
 
-test('the tarball has the compiled sources, the documents, the messages between nodes, and nothing else', () => {
+test('the tarball has the compiled sources, the documents, the proto and Prometheus files, and nothing else', () => {
   const others = packed.files.map(({ path }) => path).filter((path) => !/^(dist|docs\/images)\//.test(path))
   const documents = [...manualPages().map(({ name }) => name), 'CHANGELOG.md', 'LICENSE', 'package.json']
-  expect(others.sort()).toEqual([...documents, 'proto/node.proto'].sort())
+  const rules = ['alerts', 'confluent', 'jvm', 'strimzi-jmx'].map((name) => `rules/${name}.yml`)
+  const prometheus = ['prometheus.yml', 'kubernetes.yml', 'pod-monitor.yaml', ...rules].map(
+    (name) => `docker/prometheus/${name}`,
+  )
+  expect(others.sort()).toEqual([...documents, ...prometheus, 'proto/node.proto'].sort())
   const compiled = packed.files.map(({ path }) => path).filter((path) => path.startsWith('dist/'))
   const withoutSource = compiled.filter((path) => {
     const source = path.replace(/^dist\/(types\/)?/, 'src/').replace(/(\.d\.c?ts|\.c?js|\.js\.map)$/, '.ts')

@@ -12,6 +12,7 @@ export type PeerName =
   | 'kcat'
   | 'chromium'
   | 'openssl'
+  | 'prometheus'
   | 'kafka'
   | 'kafka-compiled'
   | 'namespaces'
@@ -50,6 +51,7 @@ export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
     name === 'kcat' ||
     name === 'chromium' ||
     name === 'openssl' ||
+    name === 'prometheus' ||
     name === 'bash' ||
     name === 'zsh' ||
     name === 'fish'

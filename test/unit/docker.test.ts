@@ -68,7 +68,7 @@ describe('the image', () => {
     expect(local.filter((path) => statSync(join(root, path), { throwIfNoEntry: false }) === undefined)).toEqual([])
     const { files } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { files: string[] }
     const targets = new Set(copies.map(({ rest }) => rest.split(' ').at(-1)))
-    expect(files.filter((file) => !/\.md$|^docs$|^LICENSE$/.test(file) && !targets.has(file))).toEqual([])
+    expect(files.filter((file) => !/\.md$|^docs$|^docker\/|^LICENSE$/.test(file) && !targets.has(file))).toEqual([])
   })
 
   test('leaves out the second Node', () => {

@@ -1,0 +1,122 @@
+# docs/operating.md says what to do about each alert. They need the labels app and env, and no other rule file.
+groups:
+  - name: rookery-alerts
+    rules:
+      # Starts from `up`, because controllers that are down report nothing.
+      - alert: RookeryNoController
+        expr: |
+          group by (env) (up{app="rookery"})
+          unless sum by (env) (kafka_controller_kafkacontroller_activecontrollercount{app="rookery"}) == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.env }} has no active controller, or more than one"
+
+      - alert: RookeryPartitionsOffline
+        expr: max by (env) (kafka_controller_kafkacontroller_offlinepartitionscount{app="rookery"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.env }} have no leader"
+
+      - alert: RookeryUnderMinIsr
+        expr: sum by (env) (kafka_server_replicamanager_underminisrpartitioncount{app="rookery"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.env }} refuse writes with acks=all"
+
+      - alert: RookeryLogDirectoryOffline
+        expr: kafka_log_logmanager_offlinelogdirectorycount{app="rookery"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "A log directory on {{ $labels.instance }} of {{ $labels.env }} is offline"
+
+      - alert: RookeryUncleanElection
+        expr: sum by (env) (increase(kafka_controller_controllerstats_uncleanleaderelectionspersec_total{app="rookery"}[15m])) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "An out-of-sync replica became leader in {{ $labels.env }}, so records may be lost"
+
+      - alert: RookeryNodeDown
+        expr: up{app="rookery"} == 0
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.env }} can't be scraped"
+
+      # Also catches a broker that is cut off from the controller, or whose pod is gone.
+      - alert: RookeryBrokerFenced
+        expr: max by (env) (kafka_controller_kafkacontroller_fencedbrokercount{app="rookery"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} brokers of {{ $labels.env }} are fenced"
+
+      - alert: RookeryUnderReplicated
+        expr: sum by (env) (kafka_server_replicamanager_underreplicatedpartitions{app="rookery"}) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} partitions of {{ $labels.env }} have a replica that is out of sync"
+
+      - alert: RookeryNodeRestarting
+        expr: changes(process_start_time_seconds{app="rookery"}[30m]) > 2
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.env }} restarted {{ $value }} times in 30 minutes"
+
+      # A rolling restart causes up to one election for each voter.
+      - alert: RookeryFrequentElections
+        expr: max by (env) (changes(kafka_server_raft_metrics_current_epoch{app="rookery"}[15m])) > 5
+        labels: { severity: warning }
+        annotations:
+          summary: "The quorum of {{ $labels.env }} keeps holding elections"
+
+      - alert: RookeryDiskLow
+        expr: rookery_log_directory_free_bytes{app="rookery"} / rookery_log_directory_total_bytes{app="rookery"} < 0.15
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "A disk on {{ $labels.instance }} of {{ $labels.env }} has {{ $value | humanizePercentage }} free"
+
+      - alert: RookeryCertificateExpiring
+        expr: rookery_certificate_expiry_timestamp_seconds{app="rookery"} - time() < 14 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: "A certificate on {{ $labels.instance }} of {{ $labels.env }} has less than 14 days left"
+
+      - alert: RookeryEventLoopBusy
+        expr: avg_over_time(kafka_network_socketserver_networkprocessoravgidlepercent{app="rookery"}[5m]) < 0.1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The event loop on {{ $labels.instance }} of {{ $labels.env }} is idle {{ $value | humanizePercentage }} of the time"
+
+      # A node refuses connections long before it runs out of file descriptors.
+      - alert: RookeryConnectionsLimited
+        expr: increase(rookery_connections_limited_total{app="rookery"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.env }} refuses connections because of a limit"
+
+      # Judges each partition, since one bad record stops only its own. A lag of 1 may be a transaction marker.
+      - alert: RookeryConsumerStalled
+        expr: |
+          sum by (env, consumergroup, topic) (
+            max by (env, consumergroup, topic, partition) (kafka_consumergroup_lag{app="rookery"}) > 1
+            and max by (env, consumergroup, topic, partition) (changes(kafka_consumergroup_current_offset{app="rookery"}[5m])) == 0
+          )
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} of {{ $labels.env }} is stuck {{ $value }} records behind in {{ $labels.topic }}"
+
+      # Set the threshold to suit your traffic.
+      - alert: RookeryConsumerLagHigh
+        expr: max by (env, consumergroup, topic) (kafka_consumergroup_lag_sum{app="rookery"}) > 100000
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Group {{ $labels.consumergroup }} of {{ $labels.env }} is {{ $value }} records behind in {{ $labels.topic }}"
