@@ -42,6 +42,8 @@ interface ClusterOptions {
   readonly isSecured?: boolean | undefined
   /** Added to the settings of every node. */
   readonly settings?: Readonly<Record<string, string | number>>
+  /** Added to the environment of every node. */
+  readonly env?: Readonly<Record<string, string>>
 }
 
 /** Ports of a node: each listener's own, and the proxy's before those that other nodes use. */
@@ -74,12 +76,14 @@ export class FaultyCluster implements AsyncDisposable {
   readonly #logs = new Map<number, string>()
   readonly #dispose: () => PromiseLike<void>
   #settings: ClusterOptions['settings']
+  #env: ClusterOptions['env']
 
   /** All nodes, serving. */
   static async start({
     hasOwnDisks = false,
     isSecured = false,
     settings,
+    env,
   }: ClusterOptions = {}): Promise<FaultyCluster> {
     const folder = await temporaryFolder()
     const security = isSecured ? await ClusterSecurity.create(join(folder.path, 'tls'), nodeIds) : undefined
@@ -93,6 +97,7 @@ export class FaultyCluster implements AsyncDisposable {
       await folder[Symbol.asyncDispose]()
     })
     cluster.#settings = settings
+    cluster.#env = env
     try {
       await Promise.all(nodeIds.map((id) => cluster.launch(id).whenServing()))
       if (security !== undefined) await cluster.#grant(security)
@@ -153,7 +158,7 @@ export class FaultyCluster implements AsyncDisposable {
       },
       args: this.security?.args ?? [],
       nodeOptions: ['--import', join(import.meta.dirname, '../support/node-faults.ts')],
-      env: { FAULTS_SOURCE_ADDRESS: addressOfNode(id), FAULTS_FILE: this.#faultsFile(id) },
+      env: { ...this.#env, FAULTS_SOURCE_ADDRESS: addressOfNode(id), FAULTS_FILE: this.#faultsFile(id) },
       within: this.#disks?.within ?? [],
     })
     this.#nodes.set(id, node)

@@ -33,6 +33,8 @@ const settings = {
   'log.retention.check.interval.ms': 5000,
   'log.segment.delete.delay.ms': 1000,
 }
+/** As in docker/Dockerfile. Without them, V8's sizing of its heap moves the memory by 100 MB either way. */
+const env = { MALLOC_ARENA_MAX: '2', NODE_OPTIONS: '--max-semi-space-size=16' }
 
 interface SoakOptions {
   readonly minutes: number
@@ -49,7 +51,7 @@ export interface SoakResult {
 
 /** Three secured nodes at half load, with a fault every minute. Throws if a record is lost or the cluster stays unwell. */
 export async function runSoak({ minutes, seed, onMinute }: SoakOptions): Promise<SoakResult> {
-  await using cluster = await FaultyCluster.start({ isSecured: true, settings })
+  await using cluster = await FaultyCluster.start({ isSecured: true, settings, env })
   await cluster.createTopic(topic, partitionCount)
   const recording = new Recording()
   const world: World = {

@@ -17,6 +17,8 @@ function startThread<Input>({ module, name }: ThreadProgram<Input>, input: Input
   const worker = new Worker(new URL(`./thread-main${moduleExtension}`, import.meta.url), {
     execArgv: preloads(process.execArgv),
     name,
+    // V8 would double the space for young objects again and again, over hours, up to 128 MB.
+    resourceLimits: { maxYoungGenerationSizeMb: 24 },
     workerData: { module, name, input, compileCache } satisfies ThreadStart,
   })
   let error: Error | undefined
