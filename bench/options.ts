@@ -24,7 +24,7 @@ npm run bench -- compaction [options]      a log is compacted: how fast, and how
   --rows TEXT        only rows with TEXT in their names (scale: 'partitions' or 'connections'; partitions: '1000' or '10000';
                      throughput, start, failover: several texts with | between them, in any letter case)
   --runs N           of each row (throughput, transactions: 1 when left out; start: 5; failover: 20), or pairs with --against (20)
-  --save NAME        store the figures in bench/results/NAME.json; needs 5 runs or more (acls, crowd, strangers, throughput, transactions, start, failover)
+  --save NAME        store the figures in bench/results/NAME.json; needs 5 runs or more (most benchmarks)
   --against DIR      run this checkout and the one in DIR in turn; exit code 1 if this one is slower (throughput, failover)
   --peer-runs N      of each event with peers, whose runs take longer (failover); 3 when left out, 5 with --save
   --seconds N        measured seconds for each row
