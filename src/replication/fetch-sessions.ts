@@ -124,8 +124,7 @@ export class FetchSessions {
     this.#count(session.sizeBytes - sizeBytes, session.size - size)
     if (isTooLarge) {
       // The client then sends a full fetch, and gets no session for it.
-      this.#remove(session)
-      this.#probe.evictions.value++
+      this.#evict(session)
       return { ok: false, reason: 'fetch-session-id-not-found' }
     }
     if (session.size === 0) {
@@ -152,8 +151,7 @@ export class FetchSessions {
       }
     }
     if (victim === undefined) return false
-    this.#remove(victim)
-    this.#probe.evictions.value++
+    this.#evict(victim)
     return true
   }
 
@@ -162,10 +160,14 @@ export class FetchSessions {
     while (this.#sizeBytes + bytes > this.#maxBytes) {
       const [leastUsed] = this.#sessions.values()
       if (leastUsed === undefined || nowMs - leastUsed.lastUsedMs <= evictionMs) return false
-      this.#remove(leastUsed)
-      this.#probe.evictions.value++
+      this.#evict(leastUsed)
     }
     return true
+  }
+
+  #evict(session: FetchSession): void {
+    this.#remove(session)
+    this.#probe.evictions.value++
   }
 
   #remove(session: FetchSession): void {

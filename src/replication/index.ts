@@ -34,6 +34,7 @@ export { type FetchSessionRefusal, FetchSessions } from './fetch-sessions.ts'
 export type { IsrAnswer } from './in-sync-replicas.ts'
 export type { AskForIsrs, IsrChangeRequest } from './isr-changes.ts'
 export { Partition } from './partition.ts'
+export { effectiveMinIsr } from './partition-state.ts'
 export type { TopicTraffic } from './probe.ts'
 export {
   type ReplicaLogs,

@@ -1,6 +1,6 @@
 import { type MetadataImage, noLeader, type PartitionImage } from '../../metadata/index.ts'
 import type { NodeView } from '../../node/index.ts'
-import type { TopicTraffic } from '../../replication/index.ts'
+import { effectiveMinIsr, type TopicTraffic } from '../../replication/index.ts'
 import type { Pacer } from './pacer.ts'
 import { labelPair, partitionLabelText, type Row } from './text-format.ts'
 
@@ -97,7 +97,7 @@ export class PartitionCensus {
   /** Returns the spare replicas. */
   #countLed(partition: PartitionImage, minInSyncReplicas: number): number {
     const { isr, replicas, addingReplicas, removingReplicas } = partition
-    const spare = isr.length - Math.min(minInSyncReplicas, replicas.length)
+    const spare = isr.length - effectiveMinIsr(minInSyncReplicas, replicas.length)
     this.led.partitions++
     if (isUnderReplicated(partition)) this.led.underReplicated++
     if (spare < 0) this.led.underMinIsr++
