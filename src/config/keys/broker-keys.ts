@@ -17,6 +17,7 @@ import {
   type ValuesOf,
 } from './keys.ts'
 import { schemaRegistryKeys } from './schema-registry-keys.ts'
+import { threadKeys } from './thread-keys.ts'
 import { tlsKeys } from './tls-keys.ts'
 import { transactionKeys } from './transaction-keys.ts'
 import { zookeeperKeys } from './zookeeper-keys.ts'
@@ -127,6 +128,7 @@ export const brokerKeys = declareKeys({
   ...accessKeys,
 
   // Connections and requests.
+  ...threadKeys,
   socketRequestMaxBytes: int('socket.request.max.bytes', {
     default: 104_857_600,
     min: 1,

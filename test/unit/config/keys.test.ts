@@ -70,6 +70,7 @@ describe('the declared keys', () => {
         'zookeeper.connect',
         'zookeeper.session.timeout.ms',
         'crash.detection.enable',
+        'data.threads',
         'fetch.idle.wait.max.ms',
         'group.share.auto.offset.reset',
         'http.console',
