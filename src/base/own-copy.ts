@@ -11,3 +11,8 @@ export function ownCopy(...parts: readonly Uint8Array[]): Buffer {
   }
   return copy
 }
+
+/** A `Buffer` over the same memory. A cloned `Buffer` arrives in another thread as a plain `Uint8Array`. */
+export function asBuffer({ buffer, byteOffset, length }: Uint8Array): Buffer {
+  return Buffer.from(buffer, byteOffset, length)
+}
