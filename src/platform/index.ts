@@ -12,6 +12,7 @@
  *   replace-file.ts a small file as a whole, over the port
  *   object-store.ts the port for backups; directory-store.ts and real/s3-store.ts implement it
  *   waiting.ts      pauses and turns of the event loop, over the port
+ *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`
  *   memory/         files that live as long as the process: `createMemoryFiles`
  *
@@ -37,6 +38,7 @@ export {
   TlsError,
   UnsupportedSystemError,
 } from './errors.ts'
+export { inlineThreads } from './inline-threads.ts'
 export { createMemoryFiles } from './memory/memory-files.ts'
 export { type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'
 export type {
@@ -45,6 +47,10 @@ export type {
   DirectoryLock,
   FileHandle,
   Files,
+  GivenSocket,
+  GroupMember,
+  GroupProgram,
+  GroupThread,
   Listener,
   ListenOptions,
   Network,
@@ -56,6 +62,7 @@ export type {
   Socket,
   SocketHandlers,
   Thread,
+  ThreadGroups,
   ThreadPort,
   ThreadProgram,
   Threads,

@@ -262,6 +262,42 @@ export interface Threads {
   start<Input>(program: ThreadProgram<Input>, input: Input): Thread
 }
 
+/** Threads that serve connections, and talk to each other directly. */
+export interface ThreadGroups {
+  /** False if this runtime cannot hand a socket to another thread. */
+  readonly canGiveSockets: boolean
+  /** Starts the members 1 to `count - 1` of a group. The caller is member 0. `input` is as in `Threads.start`. */
+  startGroup<Input>(program: GroupProgram<Input>, count: number, input: Input): GroupThread[]
+}
+
+/** A `ThreadProgram` for the members of a group. */
+export interface GroupProgram<Input> {
+  readonly module: string
+  readonly name: string
+  readonly run: (member: GroupMember, input: Input) => void
+}
+
+export interface GroupMember {
+  readonly index: number
+  readonly platform: Platform
+  /** By member. Undefined at this member's own index. */
+  readonly ports: readonly (ThreadPort | undefined)[]
+  /** Receives the sockets of `giveSocket`, in order with the messages of member 0. Call once, before any arrives. */
+  onSocket(listener: (socket: GivenSocket, note: unknown) => void): void
+  /** Set if the members share the event loop of member 0. Objects that cannot be cloned then reach them in it. */
+  readonly shared?: unknown
+}
+
+export interface GivenSocket {
+  /** Call once. `tls` is as in `ListenOptions`. */
+  open(tls: ListenOptions['tls']): Promise<Socket>
+}
+
+export interface GroupThread extends Thread {
+  /** Moves an accepted socket that was not started to the thread. It is unusable here afterwards. */
+  giveSocket(socket: Socket, note: unknown): void
+}
+
 /** A program that a thread can load by itself, as it does an `OffloadTask`. */
 export interface ThreadProgram<Input> {
   /** `import.meta.url` of the module that exports the program under `name`. */

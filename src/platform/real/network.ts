@@ -3,7 +3,7 @@ import { assert } from '../../base/index.ts'
 import { NetworkError, systemCodeOf } from '../errors.ts'
 import type { ConnectOptions, Listener, ListenOptions, Network, Socket, SocketHandlers } from '../ports.ts'
 import { nativeTimers } from './native-timers.ts'
-import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes } from './tcp.ts'
+import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
 
 /** Tries to find one port that is free on both addresses of localhost. */
 const portAttempts = 20
@@ -147,6 +147,15 @@ function acceptedSocket(accepted: net.Socket): RealSocket {
   return new RealSocket(socket, reading)
 }
 
+/** Wraps a TCP socket that another thread accepted. */
+export async function adoptSocket(tcp: net.Socket, tls: ListenOptions['tls']): Promise<Socket> {
+  if (tls === undefined) return acceptedSocket(tcp)
+  // Without a listener, an error while the module loads would end the thread.
+  tcp.on('error', () => {})
+  const { SecureSocket } = await import('./tls-sockets.ts')
+  return SecureSocket.accepted(tcp, tls)
+}
+
 /** The memory that a socket reads into, and the receiver of the bytes. */
 class Reading implements net.OnReadOpts {
   readonly #memory = readBuffer()
@@ -232,6 +241,10 @@ class RealSocket implements Socket {
       this.#isClosed = true
       this.#handlers?.onClose(this.#error)
     })
+  }
+
+  get [tcpSocket](): net.Socket {
+    return this.#socket
   }
 
   get queuedBytes(): number {

@@ -13,6 +13,9 @@ export const firstReadBytes = 8 * 1024
  */
 const lingerMs = 1000
 
+/** The key of Node's socket behind an accepted socket that was not started. */
+export const tcpSocket: unique symbol = Symbol('tcpSocket')
+
 export function endAndLinger(socket: Socket): void {
   socket.end(() => {
     const timeout = nativeTimers.setTimeout(() => socket.destroy(), lingerMs)

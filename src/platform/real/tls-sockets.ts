@@ -6,7 +6,7 @@ import { NetworkError, systemCodeOf } from '../errors.ts'
 import type { Socket, SocketHandlers } from '../ports.ts'
 import type { TlsIdentity } from '../tls.ts'
 import { nativeTimers } from './native-timers.ts'
-import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes } from './tcp.ts'
+import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
 import { ReadBursts } from './tls-bursts.ts'
 import { acceptTls } from './tls-handshakes.ts'
 import { maybeReadInto } from './tls-internals.ts'
@@ -79,6 +79,10 @@ export class SecureSocket implements Socket {
     this.localPort = stream.localPort ?? 0
     stream.on('error', (error) => this.#onError(error))
     stream.on('close', () => this.#onClose())
+  }
+
+  get [tcpSocket](): net.Socket {
+    return this.#stream
   }
 
   start(handlers: SocketHandlers): void {
