@@ -32,6 +32,29 @@ export function checkAppendRules(
     return refused('policy-violation', `Topic ${topic} ${reason} (schema.registry.store=true)`)
   }
   if (rules.validatedParts.length === 0) return validation
+  if (environment.checkSchemas === undefined) return checkSchemas(validation, topic, rules, environment)
+  return environment.checkSchemas(validation.bytes, topic, rules).then((refusal) => refusal ?? validation)
+}
+
+type RegistryEnvironment = Pick<LogEnvironment, 'platform' | 'recordValidator'>
+
+/** Validates the schema ids of a valid batch for a log of another thread. */
+export async function schemaRefusalOf(
+  batch: Buffer,
+  topic: string,
+  rules: AppendRules,
+  environment: RegistryEnvironment,
+): Promise<Refused | undefined> {
+  const validation = await checkSchemas(new BatchView(batch), topic, rules, environment)
+  return validation instanceof BatchView ? undefined : validation
+}
+
+function checkSchemas(
+  validation: BatchView,
+  topic: string,
+  rules: AppendRules,
+  environment: RegistryEnvironment,
+): Validation | Promise<Validation> {
   const validator = environment.recordValidator?.()
   if (validator === undefined) {
     const remedy = 'set schema.registry.listeners on every broker'

@@ -65,16 +65,8 @@ export async function readOffsets(files: Files, directory: string, name: string)
   return offsets
 }
 
-export async function writeOffsets(
-  files: Files,
-  directory: string,
-  name: string,
-  offsets: ReadonlyMap<string, Offset>,
-): Promise<void> {
-  await writeLines(files, directory, name, linesOf(offsets))
-}
-
-function linesOf(values: ReadonlyMap<string, Offset>): string[] {
+/** The lines that `readOffsets` reads. */
+export function offsetLines(values: ReadonlyMap<string, Offset>): string[] {
   return [...values].map(([partition, value]) => {
     const dash = partition.lastIndexOf('-')
     return `${partition.slice(0, dash)} ${partition.slice(dash + 1)} ${value}`

@@ -26,6 +26,18 @@ interface ClaimOptions {
   readonly config: ParsedConfig
 }
 
+/** The result of `DirectoryClaims.label`, with the ids by path. */
+export interface DirectoryLabels {
+  readonly clusterId: string
+  readonly directoryIds: ReadonlyMap<string, Uuid>
+}
+
+/** The claims as a log manager needs them. */
+export type Claims = Pick<
+  DirectoryClaims,
+  'metadataDirectory' | 'logDirectories' | 'unopened' | 'label' | 'leaveOut' | 'release'
+>
+
 /** A node's exclusive hold on its log directories and its metadata directory. Paths are absolute. */
 export class DirectoryClaims {
   readonly metadataDirectory: string
@@ -59,8 +71,15 @@ export class DirectoryClaims {
     }
   }
 
+  /** One thread's view of directories that were locked and labelled for it. Its `release` keeps the locks. */
+  static borrow(options: ClaimOptions, labels: DirectoryLabels, unopened: ReadonlyMap<string, StorageError>): Claims {
+    const claims = new DirectoryClaims(options)
+    for (const [path, error] of unopened) claims.unopened.set(path, error)
+    return Object.assign(claims, { label: async () => labels })
+  }
+
   /** Writes meta.properties into new directories. Throws `ClusterIdMismatchError` if a used one has another owner. */
-  async label(identity: NewIdentity | undefined): Promise<{ clusterId: string; directoryIds: Map<string, Uuid> }> {
+  async label(identity: NewIdentity | undefined): Promise<DirectoryLabels> {
     const { files, random } = this.#options.platform
     const { nodeId, values } = this.#options.config
     const known = [...this.#metas.values()].find((meta) => meta !== undefined)?.clusterId

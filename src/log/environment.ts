@@ -1,3 +1,4 @@
+import type { AppendRules } from '../config/index.ts'
 import type { Platform } from '../platform/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
@@ -5,13 +6,15 @@ import type { StorageError } from './errors.ts'
 import type { FlushScheduler } from './flush-scheduler.ts'
 import type { JournalLimits } from './journal/limits.ts'
 import type { WriteBehind } from './journal/write-behind.ts'
+import type { LogShare } from './log-share.ts'
 import type { LogProbe } from './probe.ts'
 import type { HandlePool } from './segments/handle-pool.ts'
 import type { IndexCache } from './segments/index-cache.ts'
 import type { ReadBuffers } from './segments/read-buffers.ts'
 import type { TailCache } from './tail-cache.ts'
+import type { Refused } from './types.ts'
 
-/** Resources shared by all logs of a node. */
+/** Resources shared by all logs of a thread. */
 export interface LogEnvironment {
   readonly platform: Platform
   readonly logger: Logger
@@ -23,11 +26,17 @@ export interface LogEnvironment {
   readonly indexCache: IndexCache
   readonly writeBehind: WriteBehind
   readonly journalLimits: JournalLimits
+  /** Undefined if one thread has all logs. */
+  readonly share?: LogShare | undefined
   /** Milliseconds after its last write until an idempotent producer is forgotten. */
   producerIdExpirationMs: number
   /** Returns undefined while this broker serves no schema registry. */
   readonly recordValidator?: (() => RecordValidator | undefined) | undefined
+  /** Replaces `recordValidator` if the registry is on another thread. It runs `schemaRefusalOf` there. Never rejects. */
+  readonly checkSchemas?: SchemaCheckCall | undefined
 }
+
+export type SchemaCheckCall = (batch: Buffer, topic: string, rules: AppendRules) => Promise<Refused | undefined>
 
 /** Checks the schema ids of records, for topics that ask for it. */
 export interface RecordValidator {

@@ -3,6 +3,7 @@ import { metadataLogFolder } from '../config/index.ts'
 import { type DirectoryEntry, FileError, type Files } from '../platform/index.ts'
 import { partitionMetadataFile } from './checkpoint-files.ts'
 import { StorageError } from './errors.ts'
+import { type LogShare, ownsEntry } from './log-share.ts'
 import {
   isDeletedName,
   isLogDirectoryFile,
@@ -27,9 +28,12 @@ interface OwnDirectories {
 /** Expected entries that hold no partition. A file system keeps `lost+found` at its root. */
 const otherDirectories = [metadataLogFolder, 'lost+found']
 
-/** Lists a log directory, and warns once of all foreign entries. `isKnown` is true for a partition that was here. */
+/**
+ * Lists a thread's part of a log directory, and warns once of all foreign entries. `isKnown` is true for a partition
+ * that was here.
+ */
 export async function findOwnDirectories(
-  { platform: { files }, logger }: Remover,
+  { platform: { files }, logger, share }: Remover & { readonly share?: LogShare | undefined },
   path: string,
   isKnown: (name: string) => boolean,
 ): Promise<OwnDirectories> {
@@ -37,7 +41,7 @@ export async function findOwnDirectories(
   const deleted: string[] = []
   const foreign: string[] = []
   for (const { name, kind, isLink } of (await files.list(path)) ?? []) {
-    if (isLogDirectoryFile(name) || otherDirectories.includes(name)) continue
+    if (isLogDirectoryFile(name) || otherDirectories.includes(name) || !ownsEntry(share, name)) continue
     // An operator may have moved a partition to another disk and left a link.
     if (kind === 'directory' && isKnown(name)) partitions.push(name)
     else if (kind !== 'directory' || isLink === true) foreign.push(name)

@@ -9,7 +9,8 @@
  * - `partition-loader.ts` loads a folder, and recovers it after a crash.
  * - `cleaning/` has retention and compaction. `moving/` takes logs to other directories.
  * - `LogDirectory` and `LogManager` hold the logs of one folder and of the node. `DirectoryClaims` locks the folders.
- * - All logs of a node share `FlushScheduler`, `HandlePool` and `TailCache`.
+ * - All logs of a thread share `FlushScheduler`, `HandlePool` and `TailCache`.
+ * - With several threads, each has a `LogManager` for its `LogShare`. `SharedDirectory` writes the files that they have in common.
  *
  * A partition's folder, `<topic>-<partition>/`:
  *
@@ -54,6 +55,7 @@
  */
 
 export { AbortedRanges } from './aborted-ranges.ts'
+export { schemaRefusalOf } from './append-rules.ts'
 export { startsWithin } from './batch-validator.ts'
 export {
   cleanerFile,
@@ -64,7 +66,8 @@ export {
   readPartitionMetadata,
   recoveryPointFile,
 } from './checkpoint-files.ts'
-export { DirectoryClaims } from './directory-claims.ts'
+export { DirectoryClaims, type DirectoryLabels } from './directory-claims.ts'
+export type { DirectoryFiles } from './directory-files.ts'
 export type { RecordValidator } from './environment.ts'
 export type { EpochEntry } from './epoch-cache.ts'
 export { ClusterIdMismatchError, DamagedSegmentError, StorageError } from './errors.ts'
@@ -75,7 +78,8 @@ export {
   type LogManagerSettings,
   openLogManager,
 } from './log-manager.ts'
-export type { LogManager, LogSpec, MoveAnswer } from './manager-types.ts'
+export type { LogShare, PacedIo } from './log-share.ts'
+export type { LogDirectoryStatus, LogManager, LogSpec, MoveAnswer } from './manager-types.ts'
 export { readMetaProperties } from './meta-properties.ts'
 export type { PartitionCopy } from './moving/log-moves.ts'
 export { type RecoveryProgress, recoveryProgress } from './probe.ts'
@@ -87,6 +91,7 @@ export { HandlePool, type PooledFile } from './segments/handle-pool.ts'
 export { offsetEntryBytes, timeEntryBytes } from './segments/indexes.ts'
 export { ReadBuffers } from './segments/read-buffers.ts'
 export { segmentFileName } from './segments/segment.ts'
+export { SharedDirectory } from './shared-directory.ts'
 export type {
   AbortedTransaction,
   ActiveProducer,
@@ -101,4 +106,5 @@ export type {
   OffsetOutOfRange,
   PartitionLog,
   ReadResult,
+  Refused,
 } from './types.ts'

@@ -1,25 +1,26 @@
 import { join, sep } from 'node:path'
 import { type BrokerEpoch, forEachBounded, type Offset, partitionName, type Uuid } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
-import { FileError, isOutOfFiles, replaceFile } from '../platform/index.ts'
+import { FileError, isOutOfFiles } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import {
   cleanerFile,
   highWatermarkFile,
   logStartFile,
+  offsetLines,
   readOffsets,
   readPartitionMetadata,
   recoveryPointFile,
-  writeOffsets,
 } from './checkpoint-files.ts'
 import { Coalesced } from './coalesced.ts'
-import { DiskReserve } from './disk-reserve.ts'
+import { type DirectoryFiles, directoryFiles } from './directory-files.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
-import { refuseNewer, StorageError, storageErrorOf } from './errors.ts'
+import { StorageError, storageErrorOf } from './errors.ts'
 import { findOwnDirectories } from './foreign-entries.ts'
 import { Journal } from './journal/journal.ts'
 import { replayJournal } from './journal/replay.ts'
 import { LocalLog } from './local-log.ts'
+import { ownsEntry, ownsJournalFile } from './log-share.ts'
 import { MoveNotes } from './moving/move-notes.ts'
 import { isPartitionFile, parsePartitionName, removeOwnDirectory, removeOwnFile, renameOwn } from './own-files.ts'
 import { type LoadedLog, loadPartition } from './partition-loader.ts'
@@ -27,8 +28,6 @@ import { countingDown } from './probe.ts'
 import { ProducerState } from './producer-state.ts'
 import { Removals } from './segments/removals.ts'
 
-/** Kafka's marker of a clean shutdown. It holds the broker epoch. */
-const cleanShutdownFile = '.kafka_cleanshutdown'
 /** Partitions that are loaded or closed at a time: as many as keep the thread pool busy. */
 const maxConcurrentLogs = 8
 
@@ -59,7 +58,7 @@ export interface LogDirectoryEvents {
 }
 
 /**
- * One log directory: its partitions' logs and their checkpoints.
+ * One log directory: its partitions' logs and their checkpoints. With several threads, each has one for its own logs.
  *
  * States: online; offline after the first failed write or sync, with every log in it. If the disk is full, its logs can be
  * read. `reopen` brings it back, with new logs in place of the old ones.
@@ -90,7 +89,7 @@ export class LogDirectory implements LogHost {
   readonly notes: MoveNotes
   /** Replaced when the directory is reopened. */
   journal: Journal
-  readonly reserve: DiskReserve
+  readonly files: DirectoryFiles
   /** A log that is about to come here: the checkpoints include it. */
   arriving: LocalLog | undefined
   /** Partitions whose folder is damaged, or may be outdated; none of them is in `logs`. */
@@ -123,23 +122,26 @@ export class LogDirectory implements LogHost {
     this.path = options.path
     this.directoryId = options.directoryId
     this.#logger = options.environment.logger.child({ directory: options.path })
+    this.files = options.environment.share?.filesOf(this.path) ?? directoryFiles(options.environment, this.path)
     this.#recoveryPoints = this.#checkpoint(recoveryPointFile, (log) => log.recoveryPoint)
     // Stored even if it equals the first segment's offset: renames of earlier segments may not be durable yet.
     this.#logStarts = this.#checkpoint(logStartFile, (log) => (log.logStartToStore > 0 ? log.logStartToStore : -1))
     this.#highWatermarks = this.#checkpoint(highWatermarkFile, (log) => log.highWatermark)
     this.#cleanedOffsets = this.#checkpoint(cleanerFile, (log) => log.cleanedOffset)
     this.journal = this.#newJournal()
-    this.notes = new MoveNotes(options.environment, this.path, (write) => this.guard(write))
+    this.notes = new MoveNotes(this.files, (write) => this.guard(write))
     this.#deletions = new Coalesced(async () => {
       await options.environment.platform.files.syncDirectory(this.path)
       await Promise.all([this.#recoveryPoints.run(), this.#logStarts.run(), this.#highWatermarks.run()])
     })
-    this.reserve = new DiskReserve(options.environment, this.path)
     this.#removals = new Removals(options.environment.platform, this.#logger)
   }
 
   #newJournal(): Journal {
-    return new Journal(this.#environment, this.path, (error) => this.fail(error))
+    return new Journal(this.#environment, this.path, {
+      fail: (error) => this.fail(error),
+      markJournal: (hasJournal) => this.files.markJournal(hasJournal),
+    })
   }
 
   /** Why it is offline; undefined when it isn't. */
@@ -172,11 +174,9 @@ export class LogDirectory implements LogHost {
   /** Loads every partition in the folder. A damaged one is logged and left out. An unreadable disk throws. */
   async load(): Promise<void> {
     const { files } = this.#environment.platform
-    const marker = join(this.path, cleanShutdownFile)
-    const markerText = await files.readFile(marker, 64 * 1024)
+    const isOwn = (name: string) => ownsEntry(this.#environment.share, name)
+    const markerText = await this.files.open()
     const isClean = markerText !== undefined
-    refuseNewer(marker, /"version"\s*:\s*(\d+)/.exec(markerText?.toString() ?? '')?.[1], 0)
-    await replayJournal(this.#environment, this.path)
     this.#wasClean = isClean
     this.cleanBrokerEpoch = brokerEpochOf(markerText)
     const [recoveryPoints, logStarts, highWatermarks, cleanedOffsets] = await Promise.all([
@@ -184,7 +184,7 @@ export class LogDirectory implements LogHost {
       readOffsets(files, this.path, logStartFile),
       readOffsets(files, this.path, highWatermarkFile),
       readOffsets(files, this.path, cleanerFile),
-      this.notes.read(files, this.path),
+      this.notes.read(files, this.path, isOwn),
     ])
     const wasHere = (name: string) => recoveryPoints.has(name)
     await this.#loadAll(isClean, wasHere, (name) => ({
@@ -194,12 +194,9 @@ export class LogDirectory implements LogHost {
       cleanedOffset: cleanedOffsets.get(name) ?? -1,
       config: this.#defaultConfig,
     }))
-    if (isClean) {
-      await removeOwnFile(this.#environment, marker)
-      await files.syncDirectory(this.path)
-    }
+    if (isClean) await this.files.markInUse()
     // A deleted partition's line would be applied to a later partition of the same name.
-    const isKnown = (name: string) => this.holds(name)
+    const isKnown = (name: string) => this.holds(name) || !isOwn(name)
     if (![...recoveryPoints.keys()].every(isKnown)) await this.saveRecoveryPoints()
     if (![...logStarts.keys()].every(isKnown)) await this.saveLogStarts()
     if (![...highWatermarks.keys()].every(isKnown)) await this.saveHighWatermarks()
@@ -374,7 +371,7 @@ export class LogDirectory implements LogHost {
     this.#logger.error({ error, partitions: this.logs.size }, 'log directory is offline')
     this.journal.fail(error)
     // At once, because a metadata log on this disk is about to record the failure.
-    if (error.isDiskFull) void this.reserve.release()
+    if (error.isDiskFull) void this.files.releaseReserve().catch(() => {})
     for (const log of this.logs.values()) log.goOffline(error)
     this.#events.onOffline(this, error)
   }
@@ -456,14 +453,14 @@ export class LogDirectory implements LogHost {
       }
       for (const [name, fault] of this.faults)
         if (offsetOf(fault.offsets) >= 0) offsets.set(name, offsetOf(fault.offsets))
-      return writeOffsets(this.#environment.platform.files, this.path, file, offsets)
+      return this.files.saveLines({ name: file, version: 0, isRemovedIfEmpty: false }, offsetLines(offsets))
     }
     return new Coalesced(() => this.#write(write, join(this.path, file), this.isFull))
   }
 
   /** Whether there is room again on a disk that was full, and files can be opened. */
   hasRoom(): Promise<boolean> {
-    return this.reserve.hasRoom(this.#sum((log) => log.behindBytes))
+    return this.files.hasRoom(this.#sum((log) => log.behindBytes))
   }
 
   /** True while it is offline only for lack of space. Deletion and retention go on then, with their checkpoints. */
@@ -519,7 +516,8 @@ export class LogDirectory implements LogHost {
     for (const log of before.values()) await log.abandon()
     this.logs.clear()
     try {
-      await replayJournal(this.#environment, this.path)
+      await replayJournal(this.#environment, this.path, (number) => ownsJournalFile(this.#environment.share, number))
+      await this.files.markJournal(false)
       this.journal = this.#newJournal()
       const wasHere = (name: string) => before.get(name)?.hasFiles === true
       await this.#loadAll(false, wasHere, (name) => {
@@ -551,7 +549,6 @@ export class LogDirectory implements LogHost {
   /** Clean shutdown of the run with `brokerEpoch`. A node that never served leaves the mark only if it found one. */
   async close(brokerEpoch: BrokerEpoch | null, hasServed: boolean): Promise<void> {
     if (!hasServed) brokerEpoch ??= this.cleanBrokerEpoch
-    const { files } = this.#environment.platform
     this.#removals.cancel()
     // A damaged partition, and a log that a bug stopped, must be looked at by the next start.
     const isSound = this.faults.size === 0 && [...this.logs.values()].every((log) => log.isOnline)
@@ -560,8 +557,8 @@ export class LogDirectory implements LogHost {
       await this.journal.close()
       if (this.#error === undefined) {
         await Promise.all([this.saveRecoveryPoints(), this.saveLogStarts(), this.saveHighWatermarks()])
-        const marker = Buffer.from(JSON.stringify({ version: 0, brokerEpoch: brokerEpoch ?? -1 }))
-        if (isSound && (hasServed || this.#wasClean)) await replaceFile(files, this.path, cleanShutdownFile, marker)
+        const marker = JSON.stringify({ version: 0, brokerEpoch: brokerEpoch ?? -1 })
+        if (isSound && (hasServed || this.#wasClean)) await this.files.markClean(marker)
       }
     } catch (error) {
       this.#logger.error({ error }, 'log directory was not shut down cleanly')
@@ -572,8 +569,8 @@ export class LogDirectory implements LogHost {
 }
 
 /** Kafka's markers of before KIP-966 are empty. */
-function brokerEpochOf(marker: Buffer | undefined): BrokerEpoch | null {
-  const epoch = Number(/"brokerEpoch"\s*:\s*(\d+)/.exec(marker?.toString('utf8') ?? '')?.[1] ?? -1)
+function brokerEpochOf(marker: string | undefined): BrokerEpoch | null {
+  const epoch = Number(/"brokerEpoch"\s*:\s*(\d+)/.exec(marker ?? '')?.[1] ?? -1)
   return Number.isSafeInteger(epoch) && epoch >= 0 ? (epoch as BrokerEpoch) : null
 }
 

@@ -5,7 +5,7 @@ import type { Logger, Metrics } from '../telemetry/index.ts'
 import { CleanerPace } from './cleaning/cleaner-pace.ts'
 import { LogCleaner } from './cleaning/log-cleaner.ts'
 import { enforceRetention } from './cleaning/retention.ts'
-import { DirectoryClaims, type NewIdentity } from './directory-claims.ts'
+import { type Claims, DirectoryClaims, type NewIdentity } from './directory-claims.ts'
 import type { LogEnvironment } from './environment.ts'
 import { StorageError, storageErrorOf } from './errors.ts'
 import { FlushScheduler } from './flush-scheduler.ts'
@@ -14,6 +14,7 @@ import { defaultJournalLimits, type JournalLimits } from './journal/limits.ts'
 import { WriteBehind } from './journal/write-behind.ts'
 import type { LocalLog } from './local-log.ts'
 import { LogDirectory } from './log-directory.ts'
+import type { LogShare, PacedIo } from './log-share.ts'
 import type { LogDirectoryStatus, LogManager, LogManagerListener, LogSpec, MoveAnswer } from './manager-types.ts'
 import { LogMoves, maxMovableNameLength } from './moving/log-moves.ts'
 import { dropNotes, settleLogs, supersede } from './moving/move-settlement.ts'
@@ -40,13 +41,20 @@ export interface LogManagerSettings {
   readonly journal: Partial<JournalLimits>
 }
 
-const defaultSettings: LogManagerSettings = {
-  tailCacheBytes: 64 * 1024 * 1024,
-  maxOpenFiles: 2048,
-  indexCacheBytes: 32 * 1024 * 1024,
-  readBufferBytes: 16 * 1024 * 1024,
-  diskFullProbeIntervalMs: 5000,
-  journal: {},
+/** Up to this many threads share the memory of one. With more, each keeps enough to work. */
+const maxSharingThreads = 4
+
+function defaultSettingsFor(threadCount: number): LogManagerSettings {
+  const partOf = (bytes: number) => Math.floor(bytes / Math.min(threadCount, maxSharingThreads))
+  return {
+    tailCacheBytes: partOf(64 * 1024 * 1024),
+    maxOpenFiles: 2048,
+    indexCacheBytes: partOf(32 * 1024 * 1024),
+    readBufferBytes: partOf(16 * 1024 * 1024),
+    diskFullProbeIntervalMs: 5000,
+    // A start reads the journals of all threads into memory.
+    journal: { maxFileBytes: partOf(defaultJournalLimits.maxFileBytes) },
+  }
 }
 /** Limit on the directory requests kept for partitions that don't exist here yet. */
 const maxPreferred = 10_000
@@ -64,13 +72,16 @@ export interface LogManagerOptions {
   /** Without it, a new metadata directory gets the configured or a random cluster id, and a random directory id. */
   readonly identity?: NewIdentity
   /** The directories, if the caller has locked them already. The manager releases them. */
-  readonly claims?: DirectoryClaims
+  readonly claims?: Claims
+  /** Set if other threads have logs in the same directories. */
+  readonly share?: LogShare | undefined
   /** The process's, when others sync too; one of its own when left out. */
   readonly scheduler?: FlushScheduler
   readonly settings?: Partial<LogManagerSettings>
   /** A pool of the caller's, instead of one with `maxOpenFiles`. */
   readonly handles?: HandlePool
   readonly recordValidator?: LogEnvironment['recordValidator']
+  readonly checkSchemas?: LogEnvironment['checkSchemas']
 }
 
 /**
@@ -79,8 +90,8 @@ export interface LogManagerOptions {
  * they are offline from the start.
  */
 export async function openLogManager(options: LogManagerOptions): Promise<LogManager> {
-  const { platform, logger, config } = options
-  const settings = { ...defaultSettings, ...options.settings }
+  const { platform, logger, config, share } = options
+  const settings = { ...defaultSettingsFor(share?.count ?? 1), ...options.settings }
   const tailCache = new TailCache({ budgetBytes: settings.tailCacheBytes })
   const environment: LogEnvironment = {
     platform,
@@ -95,6 +106,8 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
     indexCache: new IndexCache({ maxBytes: settings.indexCacheBytes }),
     producerIdExpirationMs: config.values.producerIdExpirationMs,
     recordValidator: options.recordValidator,
+    checkSchemas: options.checkSchemas,
+    share,
   }
   const claims = options.claims ?? (await DirectoryClaims.take(options))
   const manager = new DirectoryLogManager(environment, config, claims, options.retentionTimers)
@@ -107,7 +120,7 @@ class DirectoryLogManager implements LogManager {
   readonly metadataDirectory: string
   readonly #environment: LogEnvironment
   readonly #config: ParsedConfig
-  readonly #claims: DirectoryClaims
+  readonly #claims: Claims
   readonly #retentionTimers: Timers
   readonly #directories: LogDirectory[] = []
   #metadataDirectoryId: Uuid | undefined
@@ -137,7 +150,7 @@ class DirectoryLogManager implements LogManager {
   constructor(
     environment: LogEnvironment,
     config: ParsedConfig,
-    claims: DirectoryClaims,
+    claims: Claims,
     retentionTimers = environment.platform.timers,
   ) {
     this.#environment = environment
@@ -149,7 +162,8 @@ class DirectoryLogManager implements LogManager {
     this.#cleanerBackoffMs = config.values.logCleanerBackoffMs
     const { clock, timers } = environment.platform
     const maxBytesPerSecond = config.values.replicaAlterLogDirsIoMaxBytesPerSecond
-    this.#movePace = new CleanerPace({ clock, timers, maxBytesPerSecond })
+    const onIo = (bytes: number) => environment.share?.onIo('moving', bytes)
+    this.#movePace = new CleanerPace({ clock, timers, maxBytesPerSecond, onIo })
     this.#moves = new LogMoves({
       environment,
       directories: this.#directories,
@@ -423,6 +437,15 @@ class DirectoryLogManager implements LogManager {
     this.#movePace.maxBytesPerSecond = values.replicaAlterLogDirsIoMaxBytesPerSecond
   }
 
+  failDirectory(path: string, error: StorageError): void {
+    this.#directories.find((directory) => directory.path === path)?.fail(error)
+  }
+
+  countIo(kind: PacedIo, bytes: number): void {
+    const pace = kind === 'cleaning' ? this.#cleaner.pace : this.#movePace
+    pace.count(bytes)
+  }
+
   async enforceRetention(): Promise<void> {
     for (const log of this.#configuredLogs()) if (log.isOnline) await this.#expire(log)
   }
@@ -499,7 +522,8 @@ class DirectoryLogManager implements LogManager {
   /** Any other fault needs a person, and a restart. */
   async #reopenFullDisks(): Promise<void> {
     for (const directory of this.#directories) {
-      if (directory.isOnline) await directory.reserve.keep().catch((error: unknown) => directory.failIfAtFault(error))
+      if (directory.isOnline)
+        await directory.files.keepReserve().catch((error: unknown) => directory.failIfAtFault(error))
       if (!directory.canReopen) continue
       await this.#moves.dropCopies(directory)
       if (directory.isFull) await this.#freeSpace(directory)
@@ -513,7 +537,7 @@ class DirectoryLogManager implements LogManager {
 
   /** Removes everything from a full disk that is due or expired, without waiting for the usual delays. */
   async #freeSpace(directory: LogDirectory): Promise<void> {
-    await directory.reserve.release()
+    await directory.files.releaseReserve()
     await directory.removeNow()
     for (const log of [...directory.logs.values()]) if (this.#configured.has(log)) await this.#expire(log)
     await directory.removeNow()

@@ -1,6 +1,7 @@
 import type { BrokerEpoch, TopicPartition, Uuid } from '../base/index.ts'
 import type { ParsedConfig, TopicConfig } from '../config/index.ts'
 import type { StorageError } from './errors.ts'
+import type { PacedIo } from './log-share.ts'
 import type { PartitionCopy } from './moving/log-moves.ts'
 import type { PartitionLog } from './types.ts'
 
@@ -45,7 +46,7 @@ export interface LogSpec {
   readonly directoryId?: Uuid
 }
 
-/** The logs of a node, over all its log directories. */
+/** The logs of a node or of one of its threads, over all its log directories. */
 export interface LogManager {
   /** The configured id, else the one stored in the folders, else a new one. */
   readonly clusterId: string
@@ -90,6 +91,10 @@ export interface LogManager {
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>): void
   /** Applies the broker's dynamic settings. */
   updateBrokerConfig(values: ParsedConfig['values']): void
+  /** Takes a directory offline that failed on another thread. */
+  failDirectory(path: string, error: StorageError): void
+  /** Counts I/O of another thread against the broker's limit. */
+  countIo(kind: PacedIo, bytes: number): void
   /** Runs retention now. Like compaction, it leaves out logs that `getOrCreate` has not given their settings yet. */
   enforceRetention(): Promise<void>
   /** Compacts every log that is due, now. */

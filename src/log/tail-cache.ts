@@ -1,4 +1,4 @@
-import { assert, type Offset } from '../base/index.ts'
+import { assert, copyBytes, type Offset } from '../base/index.ts'
 import { BatchView } from '../protocol/index.ts'
 import type { SharedMemory } from './segments/buffered-file.ts'
 
@@ -207,7 +207,7 @@ export class LogTail {
       run = this.#beginRun(run, batch.length, firstOffset)
       if (run === undefined) return undefined
     }
-    run.arena.buffer.set(batch, run.end)
+    copyBytes(batch, 0, batch.length, run.arena.buffer, run.end)
     run.end += batch.length
     run.endOffset = endOffset
     return run

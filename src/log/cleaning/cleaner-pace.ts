@@ -13,12 +13,20 @@ const maxWaitMs = 1000
 export class CleanerPace {
   readonly #clock: Clock
   readonly #timers: Timers
+  readonly #onIo: ((bytes: number) => void) | undefined
   #unitsLeft = turnUnits
   #maxBytesPerSecond: number
   /** Moment, on the monotonic clock, from which on more I/O is allowed. */
   #paidUntilMs = 0
 
-  constructor(options: { readonly clock: Clock; readonly timers: Timers; readonly maxBytesPerSecond: number }) {
+  constructor(options: {
+    readonly clock: Clock
+    readonly timers: Timers
+    readonly maxBytesPerSecond: number
+    /** Called for each `io`, so that the paces of other threads can count it. */
+    readonly onIo?: (bytes: number) => void
+  }) {
+    this.#onIo = options.onIo
     this.#clock = options.clock
     this.#timers = options.timers
     this.#maxBytesPerSecond = options.maxBytesPerSecond
@@ -36,13 +44,21 @@ export class CleanerPace {
     return nextTurn(this.#timers)
   }
 
-  /** After a read or write of `bytes`: waits as long as the limit asks for, or until `signal` is aborted. */
-  async io(bytes: number, signal: AbortSignal): Promise<void> {
+  /** Counts I/O against the limit without waiting. */
+  count(bytes: number): void {
     const nowMs = this.#clock.monotonic()
     this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + (bytes * 1000) / Math.max(1, this.#maxBytesPerSecond)
+  }
+
+  /** After a read or write of `bytes`: waits as long as the limit asks for, or until `signal` is aborted. */
+  async io(bytes: number, signal: AbortSignal): Promise<void> {
+    this.count(bytes)
+    this.#onIo?.(bytes)
+    // Later I/O of other threads must not prolong this wait, or it might never end.
+    const untilMs = this.#paidUntilMs
     for (;;) {
       signal.throwIfAborted()
-      const waitMs = this.#paidUntilMs - this.#clock.monotonic()
+      const waitMs = untilMs - this.#clock.monotonic()
       if (waitMs < minWaitMs) return
       await pauseUnlessAborted(this.#timers, Math.min(waitMs, maxWaitMs), signal)
     }

@@ -32,7 +32,7 @@ export class LogCleaner {
   readonly #environment: LogEnvironment
   readonly #logger: Logger
   readonly #logs: () => readonly LocalLog[]
-  readonly #pace: CleanerPace
+  readonly pace: CleanerPace
   readonly #hash: KeyHash
   readonly #uncleanable = new WeakSet<LocalLog>()
   #settings: CleanerSettings
@@ -51,13 +51,14 @@ export class LogCleaner {
     this.#logs = options.logs
     this.#settings = options.settings
     const maxBytesPerSecond = options.settings.logCleanerIoMaxBytesPerSecond
-    this.#pace = new CleanerPace({ clock, timers, maxBytesPerSecond })
+    const onIo = (bytes: number) => options.environment.share?.onIo('cleaning', bytes)
+    this.pace = new CleanerPace({ clock, timers, maxBytesPerSecond, onIo })
     this.#hash = new KeyHash(random.bytes(16))
   }
 
   updateSettings(settings: CleanerSettings): void {
     this.#settings = settings
-    this.#pace.maxBytesPerSecond = settings.logCleanerIoMaxBytesPerSecond
+    this.pace.maxBytesPerSecond = settings.logCleanerIoMaxBytesPerSecond
   }
 
   /** Cleans until no log is due. Concurrent callers share one run. */
@@ -126,11 +127,11 @@ export class LogCleaner {
     const { logCleanerDedupeBufferSize, logCleanerIoBufferLoadFactor, logCleanerIoBufferSize } = this.#settings
     const map = new OffsetMap({
       hash: this.#hash,
-      maxBytes: logCleanerDedupeBufferSize,
+      maxBytes: Math.ceil(logCleanerDedupeBufferSize / (this.#environment.share?.count ?? 1)),
       loadFactor: logCleanerIoBufferLoadFactor,
     })
     const environment = this.#environment
-    const pace = this.#pace
+    const { pace } = this
     return compact({ environment, log, plan, map, pace, bufferBytes: logCleanerIoBufferSize })
   }
 

@@ -2,7 +2,6 @@ import { type Deferred, deferred, forEachBounded, type Offset } from '../../base
 import type { Timer } from '../../platform/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { type StorageError, storageErrorOf } from '../errors.ts'
-import { markJournal } from '../meta-properties.ts'
 import { CommitBuilder, type CommitPosition, noCommit, padded } from './format.ts'
 import { JournalFile, removeJournalFiles } from './journal-file.ts'
 
@@ -54,13 +53,19 @@ export class OpenCommit {
   }
 }
 
+/** The journal's view of its directory. */
+interface JournalHost {
+  fail(error: StorageError): void
+  markJournal(hasJournal: boolean): Promise<void>
+}
+
 interface Fence {
   readonly key: Buffer
   readonly done: Deferred<void>
 }
 
 /**
- * The journal of one log directory. One write, with one sync, stores the new batches of all its logs.
+ * The journal of one log directory and thread. One write, with one sync, stores the new batches of all its logs.
  *
  * It has two files. Commits fill one. A checkpoint switches to the other, has the logs sync their segments, and renames
  * the first file for reuse. If the second is full before that, logs sync their own segments, which slows producers down.
@@ -71,12 +76,12 @@ interface Fence {
 export class Journal {
   readonly #environment: LogEnvironment
   readonly #directory: string
-  readonly #failDirectory: (error: StorageError) => void
+  readonly #host: JournalHost
   #builder: CommitBuilder | undefined
   /** Oldest first. Commits go to `#current`; the other one is being checkpointed, or is empty. */
   #files: JournalFile[] = []
   #current: JournalFile | undefined
-  #lastNumber = 0
+  #openedCount = 0
   #lastSynced: CommitPosition = noCommit
   /** Logs with entries in the current file, and in the file that is being checkpointed. */
   #members = new Set<JournalMember>()
@@ -94,10 +99,10 @@ export class Journal {
   #isShortOfSpace: boolean = false
   #error: StorageError | undefined
 
-  constructor(environment: LogEnvironment, directory: string, failDirectory: (error: StorageError) => void) {
+  constructor(environment: LogEnvironment, directory: string, host: JournalHost) {
     this.#environment = environment
     this.#directory = directory
-    this.#failDirectory = failDirectory
+    this.#host = host
     this.#isStopped = environment.platform.files.isVolatile
   }
 
@@ -163,7 +168,7 @@ export class Journal {
   readonly #onError = (error: unknown): void => {
     const failure = storageErrorOf(error, this.#directory)
     this.fail(failure)
-    this.#failDirectory(failure)
+    this.#host.fail(failure)
   }
 
   // Commits
@@ -312,13 +317,19 @@ export class Journal {
 
   async #open(): Promise<void> {
     const { platform, journalLimits } = this.#environment
-    await markJournal(platform.files, this.#directory, true)
+    await this.#host.markJournal(true)
     const commitBytes = Math.min(maxCommitBytes, padded(journalLimits.maxFileBytes))
     this.#builder ??= new CommitBuilder(platform.files.allocateAligned(commitBytes))
-    for (let i = 0; i < 2; i++) this.#files.push(await JournalFile.open(platform, this.#directory, ++this.#lastNumber))
+    for (let i = 0; i < 2; i++) this.#files.push(await JournalFile.open(platform, this.#directory, this.#nextNumber()))
     this.#current = this.#files[0]
     this.#lastSynced = noCommit
     this.#isUsable = !this.#isStopped
+  }
+
+  /** Threads take numbers in turn; see `ownsJournalFile`. */
+  #nextNumber(): number {
+    const { index = 0, count = 1 } = this.#environment.share ?? {}
+    return 1 + index + count * this.#openedCount++
   }
 
   async #checkpoint(): Promise<void> {
@@ -329,7 +340,7 @@ export class Journal {
     await this.#committing
     await this.#checkpointLogs(this.#sealedMembers)
     await sealed.close()
-    const reused = await JournalFile.open(this.#environment.platform, this.#directory, ++this.#lastNumber, sealed)
+    const reused = await JournalFile.open(this.#environment.platform, this.#directory, this.#nextNumber(), sealed)
     this.#files = [next, reused]
     this.#sealedMembers = new Set()
     this.#environment.probe.journalCheckpoints.value++
@@ -360,13 +371,12 @@ export class Journal {
   }
 
   async #removeFiles(): Promise<void> {
-    const { files } = this.#environment.platform
     for (const file of this.#files) await file.close()
     const names = this.#files.map(({ name }) => name)
     await removeJournalFiles(this.#environment, this.#directory, names)
     this.#files = []
     this.#members.clear()
-    await markJournal(files, this.#directory, false)
+    await this.#host.markJournal(false)
   }
 }
 

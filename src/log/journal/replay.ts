@@ -4,10 +4,11 @@ import type { Files } from '../../platform/index.ts'
 import { readPartitionMetadata } from '../checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { StorageError } from '../errors.ts'
-import { markJournal } from '../meta-properties.ts'
 import { segmentFileName } from '../segments/segment.ts'
 import { commitsOf, entriesOf, parseJournalKey } from './format.ts'
-import { listJournalFiles, removeJournalFiles } from './journal-file.ts'
+import { type JournalFileName, listJournalFiles, removeJournalFiles } from './journal-file.ts'
+
+type Environment = Pick<LogEnvironment, 'platform' | 'logger' | 'scheduler'>
 
 const maxFileBytes = 1024 * 1024 * 1024
 const maxConcurrentLogs = 16
@@ -30,9 +31,18 @@ export interface JournaledPartition {
 
 /** Reads the entries that no fence cancels. Throws `StorageError` if a commit that was synced is damaged. */
 export async function readJournal(files: Files, directory: string): Promise<JournaledPartition[]> {
+  return await readFiles(files, directory, await listJournalFiles(files, directory))
+}
+
+/** The journals of several threads need no separation, because they have no partition and no file number in common. */
+async function readFiles(
+  files: Files,
+  directory: string,
+  names: readonly JournalFileName[],
+): Promise<JournaledPartition[]> {
   const byKey = new Map<string, JournaledRange[]>()
   const intact = new Map<number, { readonly path: string; readonly positions: Set<number> }>()
-  for (const { name, number, salt } of await listJournalFiles(files, directory)) {
+  for (const { name, number, salt } of names) {
     const path = join(directory, name)
     const positions = new Set<number>()
     intact.set(number, { path, positions })
@@ -64,12 +74,18 @@ export async function readJournal(files: Files, directory: string): Promise<Jour
 /**
  * Copies a journal into the segments, syncs them and removes it. It runs before recovery, because
  * recovery truncates. It creates and truncates nothing, so it can be repeated after a crash at any step.
+ * `isWanted` picks files by their number.
  */
-export async function replayJournal(environment: LogEnvironment, directory: string): Promise<void> {
+export async function replayJournal(
+  environment: Environment,
+  directory: string,
+  isWanted: (number: number) => boolean = () => true,
+): Promise<void> {
   const { files, clock } = environment.platform
   const startedMs = clock.monotonic()
-  const names = (await listJournalFiles(files, directory)).map(({ name }) => name)
-  const partitions = names.length === 0 ? [] : await readJournal(files, directory)
+  const found = (await listJournalFiles(files, directory)).filter(({ number }) => isWanted(number))
+  const names = found.map(({ name }) => name)
+  const partitions = await readFiles(files, directory, found)
   let bytes = 0
   await forEachBounded(partitions, maxConcurrentLogs, async ({ name, topicId, ranges }) => {
     const path = join(directory, name)
@@ -83,7 +99,6 @@ export async function replayJournal(environment: LogEnvironment, directory: stri
     }
   })
   await removeJournalFiles(environment, directory, names)
-  await markJournal(files, directory, false)
   if (bytes === 0) return
   const replayMs = Math.round(clock.monotonic() - startedMs)
   environment.logger.info({ directory, partitions: partitions.length, bytes, replayMs }, 'journal replayed')
@@ -99,7 +114,7 @@ async function isOfOtherTopic(files: Files, path: string, topicId: Uuid): Promis
   }
 }
 
-async function overwrite(environment: LogEnvironment, path: string, ranges: readonly JournaledRange[]): Promise<void> {
+async function overwrite(environment: Environment, path: string, ranges: readonly JournaledRange[]): Promise<void> {
   const file = await environment.platform.files.open(path, 'write')
   try {
     for (const { chunks, position } of ranges) await file.write(chunks, position)

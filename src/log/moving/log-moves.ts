@@ -3,6 +3,7 @@ import { messageOf, type TopicPartition, type Uuid } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
 import type { LocalLog } from '../local-log.ts'
 import type { LogDirectory } from '../log-directory.ts'
+import { ownsEntry } from '../log-share.ts'
 import { Mutex } from '../mutex.ts'
 import { parseCopyName, parsePartitionName, removeOwnDirectory } from '../own-files.ts'
 import { FolderCopy } from './folder-copy.ts'
@@ -154,6 +155,7 @@ export class LogMoves {
     return ((await this.#files.list(path)) ?? []).flatMap((entry) => {
       const parsed = parseCopyName(entry.name)
       if (entry.kind !== 'directory' || entry.isLink === true || parsed === undefined) return []
+      if (!ownsEntry(this.#options.environment.share, parsed.name)) return []
       return { ...parsed, copy: new FolderCopy(this.#options.environment, join(path, entry.name)) }
     })
   }

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import { type Uuid, zeroUuid } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
-import { damagedLine, readLines, writeLines } from '../checkpoint-files.ts'
+import { damagedLine, readLines } from '../checkpoint-files.ts'
 import { Coalesced } from '../coalesced.ts'
-import { type Remover, removeOwnFile } from '../own-files.ts'
+import type { DirectoryFiles } from '../directory-files.ts'
 
 const fileName = 'log-move-checkpoint'
 const version = 1
@@ -21,28 +21,26 @@ export class MoveNotes {
   readonly #saves: Coalesced
 
   /** `guard` runs each write, and takes the directory offline if it fails. */
-  constructor(remover: Remover, directory: string, guard: (write: () => Promise<void>) => Promise<void>) {
-    const { files } = remover.platform
-    const write = async () => {
+  constructor(files: Pick<DirectoryFiles, 'saveLines'>, guard: (write: () => Promise<void>) => Promise<void>) {
+    const write = () => {
       const lines = [...this.#notes].map(([name, { copyId = '-', peer }]) => {
         return `${name.replace(/-(\d+)$/, ' $1')} ${copyId}${peer === undefined ? '' : ` to ${peer}`}`
       })
-      if (lines.length > 0) return await writeLines(files, directory, fileName, lines, version)
-      await removeOwnFile(remover, join(directory, fileName))
-      await files.syncDirectory(directory)
+      return files.saveLines({ name: fileName, version, isRemovedIfEmpty: true }, lines)
     }
     this.#saves = new Coalesced(() => guard(write))
   }
 
   /** Version 0 also has `<copy id> from <peer>` in the target, and `-` without a peer after a move. */
-  async read(files: Files, directory: string): Promise<void> {
+  async read(files: Files, directory: string, isOwn: (name: string) => boolean): Promise<void> {
     const path = join(directory, fileName)
     for (const line of await readLines(files, path, version)) {
       const match = /^(\S+) (\d{1,10}) (\S+)(?: (to|from) (\S{22}))?$/.exec(line)
       if (match === null) throw damagedLine(path, line)
       const copyId = match[3] === '-' || match[4] === 'from' ? undefined : match[3]
       const peer = (match[5] as Uuid | undefined) ?? (copyId === undefined ? zeroUuid : undefined)
-      this.#notes.set(`${match[1]}-${match[2]}`, { copyId, peer })
+      const name = `${match[1]}-${match[2]}`
+      if (isOwn(name)) this.#notes.set(name, { copyId, peer })
     }
   }
 
