@@ -1,7 +1,12 @@
+import type { SharedArena } from '../base/index.ts'
+
 /**
  * Room beyond a power of two, so that a record batch of exactly that size fits with the request around it.
  */
 const slackBytes = 4 * 1024
+
+/** A smaller frame is mostly no Produce request, and is cheap to copy if it is. */
+const minSharedBytes = 2048
 
 /** Sizes that are kept, and how many free buffers of each: 16 MiB in all. */
 const classes = [
@@ -20,18 +25,22 @@ export class FramePool {
   /** Memory that is in use and comes back, with its class. */
   readonly #lent = new Map<ArrayBufferLike, number>()
   readonly #maxLentBytes: number
+  readonly #arena: SharedArena | undefined
   #lentBytes = 0
 
   /**
    * With more than `maxLentBytes` in use, new buffers have the exact size: rounding up thousands of them wastes too
-   * much.
+   * much. Frames lie in `arena` while it has room, so that other threads can read them.
    */
-  constructor(maxLentBytes = Number.POSITIVE_INFINITY) {
+  constructor(maxLentBytes = Number.POSITIVE_INFINITY, arena?: SharedArena) {
+    this.#arena = arena
     this.#maxLentBytes = maxLentBytes
   }
 
   /** Returns an uninitialized buffer of at least `sizeBytes`. */
   take(sizeBytes: number): Buffer {
+    const shared = sizeBytes > minSharedBytes ? this.#arena?.take(sizeBytes) : undefined
+    if (shared !== undefined) return shared
     const index = sizeBytes <= Buffer.poolSize ? -1 : classes.findIndex((each) => sizeBytes <= each.sizeBytes)
     if (index < 0) return Buffer.allocUnsafe(sizeBytes)
     if (this.#lentBytes > this.#maxLentBytes) return Buffer.allocUnsafeSlow(sizeBytes)
@@ -43,6 +52,7 @@ export class FramePool {
 
   /** Returns a buffer from `take`, or a slice of it, to the pool. Ignores others. It must not be used afterwards. */
   giveBack(buffer: Buffer): void {
+    if (this.#arena?.giveBack(buffer) === true) return
     const index = this.#lent.get(buffer.buffer)
     if (index === undefined) return
     this.#lent.delete(buffer.buffer)

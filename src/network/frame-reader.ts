@@ -1,3 +1,4 @@
+import { copyBytes } from '../base/index.ts'
 import { FrameError } from './errors.ts'
 
 /** Least memory taken for a frame that doesn't lie in one chunk; a socket itself costs more. */
@@ -99,7 +100,7 @@ export class FrameReader {
       if (chunk !== undefined && end <= chunk.length) {
         const room = this.#take(this.#expectedBytes)
         const frame = room.length === this.#expectedBytes ? room : room.subarray(0, this.#expectedBytes)
-        chunk.copy(frame, 0, this.#position, end)
+        copyBytes(chunk, this.#position, end, frame, 0)
         this.#expectedBytes = -1
         this.#consume(chunk, end)
         return frame
@@ -142,7 +143,7 @@ export class FrameReader {
     while (chunk !== undefined) {
       const taken = Math.min(this.#expectedBytes - this.#collectedBytes, chunk.length - this.#position)
       const target = this.#roomFor(this.#collectedBytes + taken)
-      chunk.copy(target, this.#collectedBytes, this.#position, this.#position + taken)
+      copyBytes(chunk, this.#position, this.#position + taken, target, this.#collectedBytes)
       this.#collectedBytes += taken
       this.#consume(chunk, this.#position + taken)
       if (this.#collectedBytes === this.#expectedBytes) {
@@ -163,7 +164,7 @@ export class FrameReader {
     const wantedBytes = Math.min(this.#expectedBytes, Math.max(minCollectBytes, growth * sizeBytes))
     const grown = this.#take(wantedBytes)
     if (current !== undefined) {
-      current.copy(grown, 0, 0, this.#collectedBytes)
+      copyBytes(current, 0, this.#collectedBytes, grown, 0)
       this.#pool?.giveBack(current)
     }
     this.#collected = grown

@@ -31,11 +31,12 @@
  * - A connection counts against the limits before its TLS handshake. The handler learns of it after the handshake.
  * - Nothing that a peer sends reaches further than its own connection.
  */
+export type { Entrance } from './connection.ts'
 export type { ConnectionLimits } from './connection-limits.ts'
 export { FrameError, KafkaClientError, LoginError } from './errors.ts'
 export { FrameReader } from './frame-reader.ts'
 export { type ClientSecurity, KafkaClient, type KafkaClientOptions } from './kafka-client.ts'
-export { KafkaServer } from './kafka-server.ts'
+export { KafkaServer, type ServerThreads } from './kafka-server.ts'
 export type {
   Answer,
   CloseAnswer,

@@ -1,4 +1,4 @@
-import { maxTimerMs, messageOf, RepeatedLines } from '../base/index.ts'
+import { maxTimerMs, messageOf, RepeatedLines, type SharedArena } from '../base/index.ts'
 import type { Listener, Platform, Socket, Timer, TlsIdentity } from '../platform/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { Connection, type ConnectionHost, type Entrance } from './connection.ts'
@@ -30,6 +30,20 @@ export interface KafkaServerOptions {
   /** `connections.max.idle.ms`. Negative: idle connections stay open. */
   readonly maxIdleMs: number
   readonly connectionLimits: ConnectionLimits
+  /** Set if the broker has several servers, one on each thread. */
+  readonly threads?: ServerThreads | undefined
+}
+
+export interface ServerThreads {
+  /** Each server gets an equal part of `maxQueuedBytes`. */
+  readonly count: number
+  /** Memory for request frames. */
+  readonly arena: SharedArena
+  /**
+   * Only for the server that listens. Gives a socket that has passed the connection limits to the server of another thread,
+   * or returns false. `ownCount` is the number of connections here. `onClosed` must be called when the connection closes.
+   */
+  readonly deal?: (socket: Socket, entrance: Entrance, ownCount: number, onClosed: () => void) => boolean
 }
 
 interface ListenerOptions {
@@ -50,6 +64,8 @@ export interface ServerStatistics {
 export class KafkaServer {
   readonly #options: KafkaServerOptions
   readonly #connections = new Set<Connection>()
+  /** The connections that another server accepted, each with its `onClosed`. */
+  readonly #adopted = new Map<Connection, () => void>()
   readonly #gate: ConnectionGate
   /** Connections refused since the last line about it, and when that was (monotonic). */
   #refusedCount = 0
@@ -70,7 +86,7 @@ export class KafkaServer {
     const connections = this.#connections
     const turns = new Turns(platform)
     const maxFrameBytes = options.maxRequestBytes + 4
-    const limitBytes = Math.max(options.maxQueuedBytes, maxFrameBytes)
+    const limitBytes = Math.ceil(Math.max(options.maxQueuedBytes, maxFrameBytes) / (options.threads?.count ?? 1))
     const shared = {
       limitBytes,
       connectionCount: () => connections.size,
@@ -85,7 +101,7 @@ export class KafkaServer {
       handler: options.handler,
       maxRequestBytes: options.maxRequestBytes,
       maxInFlight,
-      framePool: new FramePool(limitBytes / 2),
+      framePool: new FramePool(limitBytes / 2, options.threads?.arena),
       requests,
       responses,
       turns,
@@ -118,6 +134,16 @@ export class KafkaServer {
     if (this.#isClosing) server.destroy()
     else this.#serve(server, { name: listenerName, securityProtocol: 'PLAINTEXT', hasTls: false, isInProcess: true })
     return client
+  }
+
+  /** Serves a socket that the server of another thread accepted. That server counts it against the limits. */
+  adopt(socket: Socket, entrance: Entrance, onClosed: () => void): void {
+    if (!this.#isClosing) {
+      this.#serve(socket, entrance, onClosed)
+      return
+    }
+    socket.destroy()
+    onClosed()
   }
 
   set connectionLimits(limits: ConnectionLimits) {
@@ -161,14 +187,22 @@ export class KafkaServer {
   }
 
   #accept(socket: Socket, entrance: Entrance): void {
-    const serve = () => this.#serve(socket, entrance)
+    const serve = () => this.#deal(socket, entrance)
     const refusal = this.#isClosing ? undefined : this.#gate.enter(socket, entrance.name, serve)
     if (refusal !== undefined) this.#tellRefused(socket, refusal)
     if (refusal !== undefined || this.#isClosing) socket.destroy()
   }
 
-  #serve(socket: Socket, entrance: Entrance): void {
+  #deal(socket: Socket, entrance: Entrance): void {
+    const { remoteAddress } = socket
+    const onClosed = () => this.#gate.leave(remoteAddress, entrance.name)
+    const isGiven = this.#options.threads?.deal?.(socket, entrance, this.#connections.size, onClosed)
+    if (isGiven !== true) this.#serve(socket, entrance)
+  }
+
+  #serve(socket: Socket, entrance: Entrance, onClosed?: () => void): void {
     const connection = new Connection(this.#host, socket, entrance)
+    if (onClosed !== undefined) this.#adopted.set(connection, onClosed)
     this.#connections.add(connection)
     const probe = this.#probe.listener(entrance.name)
     probe.accepted.value++
@@ -207,7 +241,10 @@ export class KafkaServer {
     probe.closed.value++
     probe.connections.value--
     this.#host.turns.forget(connection)
-    if (!connection.isInProcess) this.#gate.leave(connection.remoteAddress, connection.listenerName)
+    const onClosed = this.#adopted.get(connection)
+    this.#adopted.delete(connection)
+    if (onClosed !== undefined) onClosed()
+    else if (!connection.isInProcess) this.#gate.leave(connection.remoteAddress, connection.listenerName)
     const fields = { peer: connection.peer, ...(error === undefined ? {} : { reason: messageOf(error) }) }
     this.#options.log.debug(fields, 'connection closed')
     if (this.#connections.size === 0) this.#onEmpty?.()
