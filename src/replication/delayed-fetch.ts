@@ -56,6 +56,11 @@ export class DelayedFetch implements PartitionWatcher {
     this.#check()
   }
 
+  /** Ends the wait now, unless it has ended. */
+  end(): void {
+    this.#end()
+  }
+
   onChanged(): void {
     if (this.#isCheckDue) return
     this.#isCheckDue = true

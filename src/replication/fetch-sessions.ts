@@ -19,6 +19,8 @@ export interface FetchSessionsOptions {
   readonly metrics: Metrics
   /** Memory limit for all sessions together; 64 MiB by default. */
   readonly maxBytes?: number
+  /** Each thread has sessions of its own, and an equal part of both limits. */
+  readonly threadCount?: number
 }
 
 /** Contents of an incremental fetch. */
@@ -64,8 +66,9 @@ export class FetchSessions {
   #sizeBytes = 0
 
   constructor(options: FetchSessionsOptions) {
-    this.#maxSessions = options.maxSessions
-    this.#maxBytes = options.maxBytes ?? defaultMaxBytes
+    const { maxSessions, maxBytes = defaultMaxBytes, threadCount = 1 } = options
+    this.#maxSessions = Math.ceil(maxSessions / threadCount)
+    this.#maxBytes = maxBytes / threadCount
     this.#clock = options.clock
     this.#random = options.random
     this.#probe = new FetchSessionProbe(options.metrics)

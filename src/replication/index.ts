@@ -9,6 +9,8 @@
  * A leader uses `InSyncReplicas` (progress of followers, and the ISR) and `IsrChanges` (requests to the controller). A follower
  * uses `Fetchers` (assigns partitions to fetchers), `ReplicaFetcher` (one leader) and `FetchSessionClient` (its fetch session).
  *
+ * `spread/` joins the replica managers of several threads into one `ReplicaService`.
+ *
  * Invariants:
  * - Consumers read below the high watermark only, and the high watermark counts flushed offsets only where acknowledgements
  *   wait for syncs: records that a consumer has seen survive a crash. read_committed stops at the last stable offset.

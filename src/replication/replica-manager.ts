@@ -22,6 +22,7 @@ import type { Platform, Timer } from '../platform/index.ts'
 import { buildMarkerBatch } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { BackgroundWork } from './background-work.ts'
+import type { FetchPart } from './fetch-part.ts'
 import { Fetchers, type FetchersOptions } from './fetchers.ts'
 import type { IsrAnswer, WantedIsr } from './in-sync-replicas.ts'
 import { type AskForIsrs, IsrChanges } from './isr-changes.ts'
@@ -93,6 +94,8 @@ export interface ReplicaManagerOptions {
   readonly quotas: ReplicationQuotas
   /** Without it, transactional batches of clients are refused. */
   readonly membership?: TransactionMembership
+  /** False for the partitions of other threads. */
+  readonly owns?: ((topic: string, partition: number) => boolean) | undefined
 }
 
 /** A partition of the image that this broker holds, while its log opens and afterwards. */
@@ -196,6 +199,11 @@ export class ReplicaManager implements ReplicaService {
     const existing = this.#hosted.get(name)
     if (!partitionImage.replicas.includes(this.#options.localId)) {
       if (existing !== undefined) this.#remove(name, existing)
+      return
+    }
+    if (this.#options.owns?.(topic.name, partitionImage.partition) === false) {
+      // The thread of a consumer's connection counts the bytes that are sent.
+      this.probe.trafficOf(topic.name)
       return
     }
     if (existing !== undefined && existing.topicId === topic.topicId) {
@@ -543,6 +551,11 @@ export class ReplicaManager implements ReplicaService {
 
   fetch(request: FetchRequest): Promise<FetchAnswer> {
     return this.#reads.fetch(request)
+  }
+
+  /** This thread's part of a fetch whose partitions are on several threads. */
+  openFetchPart(request: FetchRequest): FetchPart {
+    return this.#reads.openPart(request)
   }
 
   listOffset(request: ListOffsetRequest): Promise<ListOffsetOutcome> {

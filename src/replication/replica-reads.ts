@@ -1,6 +1,7 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
 import { DelayedFetch } from './delayed-fetch.ts'
 import { FetchAttempt, type ReadSources, readLimitOf } from './fetch-attempt.ts'
+import { type FetchPart, LocalFetchPart } from './fetch-part.ts'
 import { Partition } from './partition.ts'
 import type { FetchAnswer, FetchRequest, ListOffsetOutcome, ListOffsetRequest, ReplicaRefused } from './service.ts'
 
@@ -32,6 +33,10 @@ export class ReplicaReads {
       const memory = request.waitForMemory?.()
       if (memory !== undefined) await memory
     }
+  }
+
+  openPart(request: FetchRequest): FetchPart {
+    return new LocalFetchPart(this.#options, request)
   }
 
   async #readWithin(request: FetchRequest): Promise<FetchAttempt> {

@@ -21,6 +21,8 @@ interface Sample {
  * old windows until then. So a low limit holds even if one batch exceeds all windows together.
  */
 export class ReplicationQuota {
+  /** Lets the quotas of other threads count the bytes. */
+  onRecord: ((bytes: number) => void) | undefined
   readonly #clock: Clock
   readonly #windows: QuotaWindows
   readonly #throttledBytes: Counter
@@ -49,7 +51,14 @@ export class ReplicationQuota {
   /** Throttled replicas have moved that much. */
   record(bytes: number): void {
     this.#throttledBytes.value += bytes
-    if (bytes === 0 || this.#bytesPerSecond === Number.POSITIVE_INFINITY) return
+    if (bytes === 0) return
+    this.count(bytes)
+    this.onRecord?.(bytes)
+  }
+
+  /** Counts bytes against the limit only. The thread that moved them has them in its metric. */
+  count(bytes: number): void {
+    if (this.#bytesPerSecond === Number.POSITIVE_INFINITY) return
     const nowMs = this.#clock.monotonic()
     this.#forgetOld(nowMs)
     if (this.#last === undefined || nowMs - this.#last.startMs >= this.#windows.sizeMs) {

@@ -1,0 +1,15 @@
+/**
+ * replication/spread: one `ReplicaService` over the replica managers of several threads. Only a broker with more than one
+ * data thread loads it.
+ *
+ * `PartitionThreads` says which thread has a partition. `SpreadReplicas` splits a request, and `replicaCalls` serves the parts
+ * on their threads. `sent-appends.ts` and `sent-fetch.ts` have the messages. `spread-fetch.ts` runs a long poll over threads.
+ *
+ * Invariants:
+ * - A request costs one call for each other thread that it touches. Calls keep their order, and so do a connection's appends.
+ * - Record bytes lie in the sender's `SharedArena`, and a message has their positions. If the arena is full, they are cloned.
+ * - Only the owner of an arena frees its memory: a frame after its response, a read after the other thread's next call.
+ */
+export { PartitionThreads } from './partition-threads.ts'
+export { type ReplicaCalls, replicaCalls } from './replica-calls.ts'
+export { SpreadReplicas } from './spread-replicas.ts'

@@ -1,0 +1,60 @@
+import { asBuffer, type SharedArena } from '../../base/index.ts'
+import type { FetchPart } from '../fetch-part.ts'
+import type { ReplicaManager } from '../replica-manager.ts'
+import type { AppendOutcome, AppendRequest, ReplicaService } from '../service.ts'
+import { receivedAppends, type SentAppends, type SentOutcomes, sentOutcomes } from './sent-appends.ts'
+import { receivedFetch, type SentFetch, type SentRead, sentRead } from './sent-fetch.ts'
+
+/** The calls with which one thread reaches the replicas of another. */
+export interface ReplicaCalls
+  extends Pick<
+    ReplicaService,
+    'appendMarker' | 'listOffset' | 'deleteRecords' | 'endOffsetForEpoch' | 'activeProducers'
+  > {
+  appendAll(sent: SentAppends): Promise<SentOutcomes>
+  append(request: Omit<AppendRequest, 'records'> & { readonly records: Uint8Array }): Promise<AppendOutcome>
+  /** These three are those of `FetchPart`. The caller chooses `id`, and only the first read has `sent`. */
+  readFetch(id: number, limitBytes: number, sent: SentFetch | undefined): Promise<SentRead>
+  waitFetch(id: number, missingBytes: number, maxWaitMs: number): Promise<void>
+  closeFetch(id: number): void
+}
+
+interface ServedPart {
+  readonly part: FetchPart
+  /** The copy of the last read. */
+  piece: Buffer | undefined
+}
+
+/** Serves one other thread, whose arena is `theirs`. */
+export function replicaCalls(replicas: ReplicaManager, arena: SharedArena, theirs: SharedArrayBuffer): ReplicaCalls {
+  const parts = new Map<number, ServedPart>()
+  const released = (id: number): ServedPart => {
+    const served = parts.get(id)!
+    if (served.piece !== undefined) arena.giveBack(served.piece)
+    served.piece = undefined
+    return served
+  }
+  return {
+    appendAll: (sent) => replicas.appendAll(receivedAppends(sent, theirs)).then(sentOutcomes),
+    append: (request) => replicas.append({ ...request, records: asBuffer(request.records) }),
+    appendMarker: (request) => replicas.appendMarker(request),
+    listOffset: (request) => replicas.listOffset(request),
+    deleteRecords: (request) => replicas.deleteRecords(request),
+    endOffsetForEpoch: (...input) => replicas.endOffsetForEpoch(...input),
+    activeProducers: (partition) => replicas.activeProducers(partition),
+    async readFetch(id, limitBytes, sent) {
+      if (sent !== undefined) parts.set(id, { part: replicas.openFetchPart(receivedFetch(sent)), piece: undefined })
+      const served = released(id)
+      const read = await served.part.read(limitBytes)
+      served.piece = read.sizeBytes === 0 ? undefined : arena.take(read.sizeBytes)
+      const copy = sentRead(read, served.piece)
+      served.part.close()
+      return copy
+    },
+    waitFetch: (id, missingBytes, maxWaitMs) => released(id).part.wait(missingBytes, maxWaitMs),
+    closeFetch(id) {
+      released(id).part.close()
+      parts.delete(id)
+    },
+  }
+}

@@ -1,0 +1,101 @@
+import type { Clock } from '../../platform/index.ts'
+import type { FetchPart, PartRead } from '../fetch-part.ts'
+import type { ReplicationQuota } from '../replication-quota.ts'
+import type { FetchAnswer, FetchedPartition, FetchRequest } from '../service.ts'
+
+/** Each thread may read at least this much, so that a small limit is filled in the order of the request. */
+const minPartBytes = 1024 * 1024
+
+export interface PlacedPart {
+  readonly part: FetchPart
+  /** The positions of its partitions in the request. */
+  readonly indexes: readonly number[]
+}
+
+/** The long poll of `ReplicaReads.fetch` over the parts of several threads. It closes the parts. */
+export async function fetchFromParts(
+  request: FetchRequest,
+  parts: readonly PlacedPart[],
+  clock: Clock,
+  quota: ReplicationQuota,
+): Promise<FetchAnswer> {
+  const startedMs = clock.monotonic()
+  let isClosed = false
+  const release = (): void => {
+    if (!isClosed) for (const { part } of parts) part.close()
+    isClosed = true
+  }
+  try {
+    for (;;) {
+      const loan = request.lend?.(request.maxBytes)
+      const limitBytes = loan?.bytes ?? request.maxBytes
+      const reads = await readAll(request, parts, limitBytes).finally(() => loan?.giveBack())
+      const missingBytes = Math.min(request.minBytes, limitBytes) - reads.reduce((sum, read) => sum + read.sizeBytes, 0)
+      const leftMs = request.maxWaitMs - (clock.monotonic() - startedMs)
+      if (missingBytes <= 0 || leftMs <= 0 || request.signal?.aborted || reads.some((read) => read.mustAnswer)) {
+        quota.record(reads.reduce((sum, read) => sum + read.throttledBytes, 0))
+        return { partitions: merged(request, parts, reads, limitBytes), release }
+      }
+      const waitMs = Math.min(leftMs, ...reads.map((read) => read.throttledMs || leftMs))
+      // When the missing bytes are there, at least one thread has its equal share of them.
+      await waitForAny(parts, Math.ceil(missingBytes / parts.length), waitMs, request.signal)
+      const memory = request.waitForMemory?.()
+      if (memory !== undefined) await memory
+    }
+  } catch (error) {
+    release()
+    throw error
+  }
+}
+
+async function readAll(request: FetchRequest, parts: readonly PlacedPart[], limitBytes: number): Promise<PartRead[]> {
+  const limitOf = ({ length }: readonly number[]) => {
+    const shareBytes = Math.ceil((limitBytes * length) / request.partitions.length)
+    return Math.min(limitBytes, Math.max(shareBytes, minPartBytes, 2 * request.minBytes))
+  }
+  // A part must not be closed while it reads.
+  const results = await Promise.allSettled(parts.map(({ part, indexes }) => part.read(limitOf(indexes))))
+  return results.map((result) => {
+    if (result.status === 'rejected') throw result.reason
+    return result.value
+  })
+}
+
+function waitForAny(
+  parts: readonly PlacedPart[],
+  missingBytes: number,
+  maxWaitMs: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      signal?.removeEventListener('abort', end)
+      resolve()
+    }
+    signal?.addEventListener('abort', end)
+    // The next read reports a failure.
+    for (const { part } of parts) part.wait(missingBytes, maxWaitMs).then(end, end)
+  })
+}
+
+/** Each thread has exceeded the limits for its own first batch, which only the first batch of the response may do. */
+function merged(
+  request: FetchRequest,
+  parts: readonly PlacedPart[],
+  reads: readonly PartRead[],
+  limitBytes: number,
+): FetchedPartition[] {
+  const partitions = new Array<FetchedPartition>(request.partitions.length)
+  for (const [p, { indexes }] of parts.entries()) {
+    for (let i = 0; i < indexes.length; i++) partitions[indexes[i]!] = reads[p]!.partitions[i]!
+  }
+  let sizeBytes = 0
+  for (let i = 0; i < partitions.length; i++) {
+    const fetched = partitions[i]!
+    if (fetched.sizeBytes === 0) continue
+    const maxBytes = Math.min(request.partitions[i]!.maxBytes, limitBytes - sizeBytes)
+    if (sizeBytes === 0 || fetched.sizeBytes <= maxBytes) sizeBytes += fetched.sizeBytes
+    else partitions[i] = { ...fetched, abortedTransactions: undefined, chunks: [], sizeBytes: 0 }
+  }
+  return partitions
+}
