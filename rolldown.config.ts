@@ -56,6 +56,7 @@ export default defineConfig([
       'chunks/offload-worker': 'src/platform/real/offload-worker.ts',
       'chunks/thread-main': 'src/platform/real/thread-main.ts',
       'chunks/control-program': 'src/control-plane/thread/control-program.ts',
+      'chunks/data-program': 'src/node/threads/data-program.ts',
       ...workerTasks,
     },
     platform: 'node',

@@ -1,4 +1,4 @@
-import { SampledRates } from '../base/index.ts'
+import { type RateCounters, type RateWindows, SampledRates } from '../base/index.ts'
 import { type ParsedConfig, quotaWindowsOf, superUsersOf } from '../config/index.ts'
 import type { Clock } from '../platform/index.ts'
 import { Authorizer, ClientQuotas, DenialLog } from '../security/index.ts'
@@ -15,9 +15,10 @@ export function createAccessServices(
   clock: Clock,
   log: Logger,
   metrics: Metrics,
+  countersFor: (windows: RateWindows) => RateCounters = (windows) => new SampledRates(windows),
 ): AccessServices {
   const windows = quotaWindowsOf(values)
-  const createCounters = () => new SampledRates(windows)
+  const createCounters = () => countersFor(windows)
   const quotas = {
     produce: new ClientQuotas('produce', windows, createCounters, metrics),
     fetch: new ClientQuotas('fetch', windows, createCounters, metrics),

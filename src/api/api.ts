@@ -2,11 +2,11 @@ import type { ConnectionFacts } from '../network/index.ts'
 import type { Api, ApiMessage, ErrorCode, ErrorName, MessageInput, MessageType } from '../protocol/index.ts'
 import type { Permissions } from '../security/index.ts'
 import type { Access } from './access.ts'
-import type { ApiServices } from './services.ts'
+import type { ApiServices, DataServices } from './services.ts'
 import type { Session } from './session.ts'
 
 /** Everything that a handler gets beside the request. */
-export interface RequestContext {
+export interface RequestContext<Services = ApiServices> {
   readonly apiVersion: number
   /** Chosen by the client, for logs and quotas; not trusted. */
   readonly clientId: string | null
@@ -16,10 +16,13 @@ export interface RequestContext {
   readonly permissions: Permissions
   /** The size of the request with its header. */
   readonly requestBytes: number
-  readonly services: ApiServices
+  readonly services: Services
   /** Fault injection for share sessions: the error of a topic whose records must be left untouched. */
   readonly injectedError?: (topic: string) => ErrorName | undefined
 }
+
+/** The context of an API that data threads serve. */
+export type DataContext = RequestContext<DataServices>
 
 export type Reply<Body> =
   /** `release` runs once the response is written or never will be: record data in `body` stays untouched until then. */

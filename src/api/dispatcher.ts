@@ -20,12 +20,13 @@ import type { Reply, RequestContext, ServedApi } from './api.ts'
 import { ClientSoftware } from './client-software.ts'
 import { withEnforcement } from './enforcement.ts'
 import { errorCodeOfFault } from './errors.ts'
+import { dataApiKeys, type Forward, type Forwarding } from './forwarding.ts'
 import { apiVersionsFallback } from './handlers/api-versions.ts'
 import { replicaOf } from './handlers/fetch.ts'
 import { LoginGate } from './login-gate.ts'
 import { withReason } from './outage.ts'
 import { ApiProbe } from './probe.ts'
-import type { ApiServices } from './services.ts'
+import type { ApiServices, DataServices } from './services.ts'
 import { Session } from './session.ts'
 
 /** Stands between a decoded request and its handler. Tests inject faults with it. */
@@ -41,13 +42,28 @@ export interface Interceptor {
  */
 export class Dispatcher implements RequestHandler {
   readonly #interceptor: Interceptor | undefined
-  readonly #services: ApiServices
+  readonly #services: DataServices
+  readonly #forwarding: Forwarding | undefined
   readonly #served: ReadonlyMap<number, ServedApi>
   readonly #software: ClientSoftware
   readonly #probes: ReadonlyMap<number, ApiProbe>
   readonly #fetchProbes: Readonly<Record<'FetchConsumer' | 'FetchFollower', ApiProbe>>
 
-  constructor(services: ApiServices, served: readonly ServedApi[], interceptor?: Interceptor) {
+  constructor(services: ApiServices, served: readonly ServedApi[], interceptor?: Interceptor)
+  /** A data thread's dispatcher. It handles only the APIs of `dataApiKeys`. */
+  constructor(
+    services: DataServices,
+    served: readonly ServedApi[],
+    interceptor: Interceptor | undefined,
+    forwarding: Forwarding,
+  )
+  constructor(
+    services: DataServices,
+    served: readonly ServedApi[],
+    interceptor?: Interceptor,
+    forwarding?: Forwarding,
+  ) {
+    this.#forwarding = forwarding
     this.#services = services
     this.#interceptor = interceptor
     this.#served = new Map(served.map((each) => [each.api.key, services.authorizer ? withEnforcement(each) : each]))
@@ -74,14 +90,24 @@ export class Dispatcher implements RequestHandler {
     const session = new Session(connection)
     session.principal = principal
     this.#software.open(session)
+    const forward = this.#forwarding?.(connection)
     const conversation: Conversation = {
-      handle: (frame) => this.#handle(frame, session),
+      handle: (frame) =>
+        forward === undefined || frame.length < 8 || dataApiKeys.has(frame.readInt16BE(0))
+          ? this.#handle(frame, session)
+          : forward(frame, { principal: session.principal, isLibrdkafka: session.isLibrdkafka }),
       close: () => this.#software.close(session),
     }
     const authenticator = this.#services.authenticators.get(connection.listenerName)
     return authenticator === undefined || connection.isInProcess
       ? conversation
       : new LoginGate(session, authenticator, conversation)
+  }
+
+  /** The other end of a data thread's `Forwarding`. That thread has done the login. */
+  openForwarded(connection: ConnectionFacts): Forward {
+    const session = new Session(connection)
+    return (frame, client) => this.#handle(frame, Object.assign(session, client))
   }
 
   #handle(frame: Buffer, session: Session): Answer | Promise<Answer> {
@@ -133,7 +159,8 @@ export class Dispatcher implements RequestHandler {
     const probe = this.#probes.get(header.apiKey)!
     probe.countRequest(apiVersion)
     this.#classify(header, request, session)
-    const services = this.#services
+    // A data thread gets here only for the handlers that take a `DataContext`.
+    const services = this.#services as ApiServices
     const permissions = services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted
     const context: RequestContext = { apiVersion, clientId, connection, session, permissions, requestBytes, services }
     const done = (reply: Reply<MessageInput<ApiMessage>>): Answer => {

@@ -1,6 +1,6 @@
 import type { BrokerId } from '../base/index.ts'
 import { type BrokerImage, noLeader } from '../metadata/index.ts'
-import type { RequestContext } from './api.ts'
+import type { DataContext, RequestContext } from './api.ts'
 
 export interface NodeEndpoint {
   readonly nodeId: BrokerId
@@ -13,7 +13,7 @@ export interface NodeEndpoint {
  * A broker's endpoint on the listener that received the request; undefined if it has none. If the broker listens on every
  * address and advertises none, this is the address that the client dialled.
  */
-export function endpointOf(broker: BrokerImage, context: RequestContext): NodeEndpoint | undefined {
+export function endpointOf(broker: BrokerImage, context: DataContext): NodeEndpoint | undefined {
   const endpoint = broker.endpoints.find(({ name }) => name === context.connection.listenerName)
   if (endpoint === undefined) return undefined
   const isHere = broker.brokerId === context.services.brokerId
@@ -26,7 +26,7 @@ function isEveryAddress(host: string): boolean {
 }
 
 /** Brokers that clients may talk to, by id: registered, not fenced, and on the client's listener. */
-export function liveEndpoints(context: RequestContext): NodeEndpoint[] {
+export function liveEndpoints(context: DataContext): NodeEndpoint[] {
   const endpoints: NodeEndpoint[] = []
   for (const broker of context.services.coordination.image.cluster.brokers()) {
     const endpoint = broker.fenced ? undefined : endpointOf(broker, context)
@@ -44,10 +44,10 @@ export function controllerIdOf(endpoints: readonly NodeEndpoint[], context: Requ
 
 /** Collects the current leaders for an answer that redirects a client (KIP-951). */
 export class LeaderHints {
-  readonly #context: RequestContext
+  readonly #context: DataContext
   readonly #endpoints = new Map<BrokerId, NodeEndpoint>()
 
-  constructor(context: RequestContext) {
+  constructor(context: DataContext) {
     this.#context = context
   }
 

@@ -19,6 +19,7 @@
  *   share-requests.ts  shared by ShareFetch and ShareAcknowledge
  *   producer-ids.ts  ids from the controller's blocks
  *   outage.ts        stops waiting for the controller during an outage
+ *   forwarding.ts    the APIs that a data thread serves, and its port for the others
  *   probe.ts         metrics
  *   handlers/        the APIs. Versions, what trips clients, where it differs from Kafka: in the header of each
  *
@@ -32,12 +33,16 @@
 export { type Fields, joinAnswers, type Split, splitRequest, type TopicNames, topicOf } from './access.ts'
 export type { Reply, RequestContext, ServedApi } from './api.ts'
 export { Dispatcher, type Interceptor } from './dispatcher.ts'
+export type { Forward, ForwardedClient, Forwarding } from './forwarding.ts'
 export { writeMarker } from './handlers/write-txn-markers.ts'
 export { ProducerIds } from './producer-ids.ts'
 export { servedApis } from './registry.ts'
 export {
+  type ApiThreads,
   createApiServices,
+  createDataServices,
   type GroupService,
   type LogDirectories,
+  type LogDirectoryFacts,
 } from './services.ts'
 export { TopicCreator } from './topic-creator.ts'

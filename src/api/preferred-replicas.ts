@@ -1,7 +1,7 @@
 import type { BrokerId } from '../base/index.ts'
 import { rackAwareSelector } from '../config/index.ts'
 import type { FetchedPartition, FetchPartition } from '../replication/index.ts'
-import type { RequestContext } from './api.ts'
+import type { DataContext } from './api.ts'
 import { liveEndpoints } from './endpoints.ts'
 
 /**
@@ -9,12 +9,12 @@ import { liveEndpoints } from './endpoints.ts'
  * in-sync replica has all readable records, so partitions are spread over those in the rack.
  */
 export class PreferredReplicas {
-  readonly #context: RequestContext
+  readonly #context: DataContext
   /** The other brokers in the consumer's rack that it can reach. */
   readonly #inRack: ReadonlySet<BrokerId>
 
   /** Undefined: all is read from the leader. `rackId` is the consumer's, '' when it doesn't tell. */
-  static of(rackId: string, context: RequestContext): PreferredReplicas | undefined {
+  static of(rackId: string, context: DataContext): PreferredReplicas | undefined {
     const { config, brokerId } = context.services
     const { replicaSelectorClass, brokerRack } = config.values
     if (replicaSelectorClass !== rackAwareSelector || rackId === '' || rackId === brokerRack) return undefined
@@ -22,7 +22,7 @@ export class PreferredReplicas {
     return inRack.length === 0 ? undefined : new PreferredReplicas(context, new Set(inRack.map(({ nodeId }) => nodeId)))
   }
 
-  private constructor(context: RequestContext, inRack: ReadonlySet<BrokerId>) {
+  private constructor(context: DataContext, inRack: ReadonlySet<BrokerId>) {
     this.#context = context
     this.#inRack = inRack
   }

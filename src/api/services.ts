@@ -1,4 +1,4 @@
-import type { BrokerId } from '../base/index.ts'
+import type { BrokerId, RateCounters, RateWindows } from '../base/index.ts'
 import type { DynamicConfig, GroupSettingsOf, ParsedConfig } from '../config/index.ts'
 import type { Coordination, VoterReach } from '../control-plane/index.ts'
 import type { GroupCoordinator } from '../group/index.ts'
@@ -48,7 +48,10 @@ export interface LogDirectoryFacts {
 
 /** The operations on log directories that the APIs use. */
 export interface LogDirectories {
+  /** With several threads, it has the partitions of this one only. */
   all(): readonly LogDirectoryFacts[]
+  /** `all` with the partitions of every thread. Left out if there is one. */
+  readonly gather?: (() => Promise<readonly LogDirectoryFacts[]>) | undefined
   /** Moves a partition that is on this broker, or will be, into another folder. */
   readonly move: LogManager['move']
   /** Space on a folder's disk. Throws `FileError`. */
@@ -88,6 +91,34 @@ export interface ApiServicesOptions {
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'random'>
   readonly log: Logger
   readonly metrics: Metrics
+  /** Set if the broker has several data threads. */
+  readonly threads?: ApiThreads | undefined
+}
+
+export interface ApiThreads {
+  readonly count: number
+  /** Counters that include the usage on all threads. Those of the n-th call on each thread belong together. */
+  countersFor(windows: RateWindows, now: () => number): RateCounters
+}
+
+/** The options of the APIs that every data thread serves itself. */
+export type DataServicesOptions = Pick<
+  ApiServicesOptions,
+  | 'brokerId'
+  | 'clusterId'
+  | 'config'
+  | 'authenticators'
+  | 'replicas'
+  | 'traffic'
+  | 'platform'
+  | 'log'
+  | 'metrics'
+  | 'threads'
+> & { readonly coordination: Pick<Coordination, 'image'> & Partial<Pick<Coordination, 'outage'>> }
+
+/** The services that the dispatcher, ApiVersions, Produce and Fetch call. */
+export interface DataServices extends DataServicesOptions, AccessServices {
+  readonly fetchSessions: FetchSessions
 }
 
 /** The services that handlers call. */
@@ -96,17 +127,25 @@ export interface ApiServices extends ApiServicesOptions, AccessServices {
   readonly fetchSessions: FetchSessions
 }
 
-export function createApiServices(options: ApiServicesOptions): ApiServices {
-  const { coordination, config, platform, metrics } = options
+export function createDataServices(options: DataServicesOptions): DataServices {
+  const { config, platform, metrics, threads } = options
+  const countersFor =
+    threads && ((windows: RateWindows) => threads.countersFor(windows, () => platform.clock.monotonic()))
   return {
     ...options,
-    ...createAccessServices(config, platform.clock, options.log, metrics),
-    topicCreator: new TopicCreator(coordination, config, platform.timers),
+    ...createAccessServices(config, platform.clock, options.log, metrics, countersFor),
     fetchSessions: new FetchSessions({
       maxSessions: config.values.maxIncrementalFetchSessionCacheSlots,
+      threadCount: threads?.count ?? 1,
       clock: platform.clock,
       random: platform.random,
       metrics,
     }),
   }
+}
+
+export function createApiServices(options: ApiServicesOptions): ApiServices {
+  const { coordination, config, platform } = options
+  const topicCreator = new TopicCreator(coordination, config, platform.timers)
+  return { ...createDataServices(options), ...options, topicCreator }
 }

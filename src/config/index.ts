@@ -107,6 +107,7 @@ export { parseJaasConfig, passwordSettings } from './security/jaas.ts'
 export type { MechanismConfig, SaslListenerConfig, TokenRules } from './security/sasl.ts'
 export { type ListenerTls, listenerOfStoreKey, withDynamicStores } from './security/tls-listeners.ts'
 export type { PrincipalRule } from './security/tls-principal-rules.ts'
+export { receivedConfig, type SentConfig, sentConfig } from './sent-config.ts'
 export { type ConfigInput, readSources, type SettingValue } from './sources.ts'
 export {
   type AppendRules,

@@ -32,9 +32,10 @@ export class MetadataLoader {
    */
   onRecords(records: Iterable<MetadataRecord>, index: number, term: number): void {
     const builder = new MetadataDeltaBuilder(this.#image)
-    for (const record of records) builder.replay(record)
+    const kept = [...records]
+    for (const record of kept) builder.replay(record)
     const { delta, image } = builder.finish(index, term)
-    this.#apply(delta, image)
+    this.#apply({ ...delta, records: kept }, image)
   }
 
   /** Replaces the whole image. */

@@ -1,12 +1,14 @@
 import type { BrokerId, Uuid } from '../base/index.ts'
 import type { MetadataImage, TopicImage } from './image.ts'
-import type { ConfigResourceType } from './records.ts'
+import type { ConfigResourceType, MetadataRecord } from './records.ts'
 
 /** The changes from `base` to the image that follows it, for publishers that react in proportion to the change. */
 export interface MetadataDelta {
   readonly base: MetadataImage
   /** True when the new image came from a snapshot: anything may differ from `base`. */
   readonly isSnapshot: boolean
+  /** The records of the change, if they were kept. Another thread replays them on its own image. */
+  readonly records?: readonly MetadataRecord[]
   /** New topics, and topics any of whose partitions changed, with their new state. */
   readonly changedTopics: ReadonlyMap<Uuid, ChangedTopic>
   readonly deletedTopics: ReadonlyMap<Uuid, TopicImage>

@@ -10,7 +10,7 @@ import type { Coordination } from '../control-plane/index.ts'
 import { GroupCoordinator } from '../group/index.ts'
 import type { ClientSecurity } from '../network/index.ts'
 import type { Platform, Time } from '../platform/index.ts'
-import type { ReplicaManager } from '../replication/index.ts'
+import type { ReplicaManager, ReplicaService } from '../replication/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { type Brokers, MarkerSender, Membership, TransactionCoordinator } from '../transaction/index.ts'
@@ -31,7 +31,10 @@ interface CoordinatorsOptions extends CurrentSettings {
   readonly logger: Logger
   readonly metrics: Metrics
   readonly coordination: Coordination
+  /** The replicas of this thread, among them those of the internal topics. */
   readonly replicas: ReplicaManager
+  /** The replicas of all threads. */
+  readonly service: ReplicaService
   /** Called after a coordinator's state has changed. */
   readonly onChange: () => void
 }
@@ -49,7 +52,7 @@ interface Coordinators {
 
 /** Creates a broker's coordinators. Each follows the leadership of its internal topic. */
 export function createCoordinators(options: CoordinatorsOptions): Coordinators {
-  const { platform, ruleTime, logger, metrics, coordination, replicas, topicConfig, onChange } = options
+  const { platform, ruleTime, logger, metrics, coordination, replicas, service, topicConfig, onChange } = options
   const { config } = options
   const { values, nodeId: localId } = config
   const maxBatchBytes = (topic: string) => topicConfig(topic).maxMessageBytes
@@ -77,7 +80,8 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     store,
     markers: new MarkerSender({
       brokers,
-      writeHere: (partition, marker) => writeMarker({ coordination, config, groups, replicas }, partition, marker),
+      writeHere: (partition, marker) =>
+        writeMarker({ coordination, config, groups, replicas: service }, partition, marker),
       platform,
       logger: transactionLogger,
     }),
@@ -120,7 +124,7 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
       maxSize: values.groupShareMaxSize,
       state: share.state,
       stateTimeoutMs: values.shareCoordinatorWriteTimeoutMs,
-      endOffsets: endOffsetsFrom(brokers, replicas),
+      endOffsets: endOffsetsFrom(brokers, service),
     },
     store,
     membership,

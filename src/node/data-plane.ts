@@ -1,11 +1,10 @@
 import { createApiServices, Dispatcher, servedApis } from '../api/index.ts'
 import { zeroUuid } from '../base/index.ts'
-import { type DynamicConfig, groupSettingsFrom, resolveTopicConfig } from '../config/index.ts'
+import { type DynamicConfig, groupSettingsFrom } from '../config/index.ts'
 import type { ControlPlane, Coordination } from '../control-plane/index.ts'
 import type { LogManager } from '../log/index.ts'
-import { directoryOf, type MetadataImage } from '../metadata/index.ts'
+import { directoryOf } from '../metadata/index.ts'
 import { readUrl } from '../platform/index.ts'
-import { ReplicaManager, ReplicationQuotas } from '../replication/index.ts'
 import { openAuthenticators } from '../security/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
 import { createCoordinators } from './coordinators.ts'
@@ -15,7 +14,10 @@ import { askForIsrs } from './isr-answers.ts'
 import type { ListenerCertificates } from './listener-certificates.ts'
 import { interBrokerSecurity } from './listener-certificates.ts'
 import { Listeners } from './listeners.ts'
+import { waitPlatformOf } from './node-time.ts'
+import { createReplicas, type ReplicaPorts, topicConfigAt } from './replicas.ts'
 import type { DataPlane, NodeOptions } from './running-node.ts'
+import type { DataThreads } from './threads/data-threads.ts'
 
 interface DataPlaneOptions
   extends Pick<NodeOptions, 'config' | 'platform' | 'time' | 'logger' | 'interceptor' | 'onChange' | 'onAssembled'> {
@@ -26,7 +28,10 @@ interface DataPlaneOptions
   readonly instruments: Instruments
   /** The connections' share of the open-file limit. */
   readonly maxConnections: number
+  /** The logs of this thread. */
   readonly logs: LogManager
+  /** Undefined if this thread is the only one. */
+  readonly threads: DataThreads | undefined
   readonly coordination: Coordination
   readonly voterReach: ControlPlane['voterReach']
   /** Whether the node has had a fatal error. */
@@ -41,39 +46,35 @@ interface DataPlaneOptions
  */
 export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlane> {
   const { config, dynamicConfig, certificates, platform, time, logger, metrics, instruments } = options
-  const { logs, coordination, addStop } = options
-  const { values, nodeId: brokerId } = config
+  const { logs, threads, coordination, addStop } = options
+  const { nodeId: brokerId } = config
   const onChange = options.onChange ?? (() => undefined)
-  const waitPlatform = time === undefined ? platform : { ...platform, ...time.waits }
-  const windows = { count: values.replicationQuotaWindowNum, sizeMs: values.replicationQuotaWindowSizeSeconds * 1000 }
-  const quotas = new ReplicationQuotas(waitPlatform.clock, windows, metrics)
+  const waitPlatform = waitPlatformOf(platform, time)
   const security = interBrokerSecurity(config, certificates)
-  const replicas: ReplicaManager = new ReplicaManager({
-    platform: waitPlatform,
-    logger: logger.child({ part: 'replication' }),
-    localId: brokerId,
-    logs,
-    topicConfig: (topic, image) => topicConfigAt(dynamicConfig, topic, image),
-    brokerEpoch: () => coordination.brokerEpoch,
+  const assignments = new DirectoryAssignments({ coordination, brokerId, timers: platform.timers, logger })
+  const ports: ReplicaPorts = {
     askForIsrs: askForIsrs(coordination),
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
-    maxLagMs: values.replicaLagTimeMaxMs,
-    fetching: {
-      metrics,
-      listenerName: config.interBrokerListenerName,
-      security,
-      settings: {
-        maxWaitMs: values.replicaFetchWaitMaxMs,
-        minBytes: values.replicaFetchMinBytes,
-        maxPartitionBytes: values.replicaFetchMaxBytes,
-        maxBytes: values.replicaFetchResponseMaxBytes,
-        backoffMs: values.replicaFetchBackoffMs,
-        requestTimeoutMs: values.replicaSocketTimeoutMs,
-      },
+    // A broker with one directory fails as a whole, so report only to correct an existing assignment.
+    onPlaced: (topicId, partition, directoryId) => {
+      const known = coordination.image.topics.byId(topicId)?.partitions[partition]
+      const isAssigned = known !== undefined && directoryOf(known, brokerId) !== zeroUuid
+      if (config.logDirs.length > 1 || isAssigned) assignments.tell(topicId, partition, directoryId)
     },
-    quotas,
+  }
+  const own = createReplicas({
+    ...options,
+    ...ports,
+    platform: waitPlatform,
+    image: () => coordination.image,
+    brokerEpoch: () => coordination.brokerEpoch,
+    thread: threads?.loop,
   })
+  const replicas = own.manager
   addStop(async () => replicas.stop())
+  if (threads !== undefined) addStop(() => threads.stopReplicas())
+  const service = threads?.joinReplicas(own, ports, waitPlatform.clock) ?? replicas
+  if (threads !== undefined) coordination.onMetadata((delta, image) => threads.publish(delta, image))
   options.onAssembled?.({ coordination, replicas, logs })
   const groupSettings = groupSettingsFrom(
     (groupId) => coordination.image.configs.of('group', groupId),
@@ -89,6 +90,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     metrics,
     coordination,
     replicas,
+    service,
     waitTime: waitPlatform,
     brokerValues: () => dynamicConfig.at(coordination.image.configs).values,
     topicConfig: (topic) => topicConfigAt(dynamicConfig, topic, coordination.image),
@@ -100,10 +102,12 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   instruments.groups = groups
   instruments.share = share
   coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))
-  trackDirectories(options, replicas)
+  addStop(async () => assignments.stop())
+  coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))
   const keyRefreshes = new AbortController()
   addStop(async () => keyRefreshes.abort())
   const logins = { platform, logger, metrics, readUrl, signal: keyRefreshes.signal, image: () => coordination.image }
+  const allLogs = threads?.logs ?? logs
   const services = createApiServices({
     brokerId,
     clusterId: options.clusterId,
@@ -111,13 +115,19 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     dynamicConfig,
     groupSettings,
     authenticators: await openAuthenticators(config.saslListeners, logins),
-    replicas,
+    replicas: service,
     traffic: replicas.probe.topics,
     voterReach: options.voterReach,
-    certificates,
+    certificates: {
+      refusalOf: (keys, texts) => certificates.refusalOf(keys, texts),
+      reload: async () => {
+        await Promise.all([certificates.reload(), threads?.reloadCertificates()])
+      },
+    },
     logDirectories: {
-      all: () => logs.directories(),
-      move: (topic, partition, path) => logs.move(topic, partition, path),
+      all: () => allLogs.directories(),
+      gather: threads && (() => threads.logs.gather()),
+      move: (topic, partition, path) => allLogs.move(topic, partition, path),
       space: (path) => platform.files.space(path),
     },
     coordination,
@@ -129,13 +139,17 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     platform: waitPlatform,
     log: logger,
     metrics,
+    threads: threads?.loop.usage,
   })
+  const dispatcher = new Dispatcher(services, servedApis, options.interceptor)
+  await threads?.openDataPlanes(dispatcher)
   const listeners = new Listeners({
     config,
     platform,
     logger,
     metrics,
-    handler: new Dispatcher(services, servedApis, options.interceptor),
+    handler: dispatcher,
+    threads: threads?.listeners,
     certificates,
     maxConnections: options.maxConnections,
   })
@@ -143,46 +157,9 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   addStop(() => listeners.close({ drain: !options.hasFailed() }))
   const endpoints = await listeners.listen()
   coordination.onMetadata((_delta, image) => {
-    const current = dynamicConfig.at(image.configs)
-    quotas.leader.bytesPerSecond = current.values.leaderReplicationThrottledRate
-    quotas.follower.bytesPerSecond = current.values.followerReplicationThrottledRate
-    listeners.applyConfig(current, image)
-    logs.updateBrokerConfig(current.values)
-    certificates.applyConfig(image.configs.of('broker', String(brokerId)))
+    listeners.applyConfig(dynamicConfig.at(image.configs), image)
+    own.applyConfig(image)
     onChange()
   })
-  return { replicas, groups, transactions, share, listeners, endpoints, clientChecks: services }
-}
-
-/** A topic's settings in `image`: its overrides on top of the broker's dynamic settings. */
-export function topicConfigAt(dynamicConfig: DynamicConfig, topic: string, image: MetadataImage) {
-  return resolveTopicConfig(image.configs.of('topic', topic), dynamicConfig.at(image.configs))
-}
-
-/** Reports each replica's log directory to the controller, and reopens the replicas of a directory that returns. */
-function trackDirectories(options: DataPlaneOptions, replicas: ReplicaManager): void {
-  const { config, platform, logger, logs, coordination, addStop } = options
-  const brokerId = config.nodeId
-  const assignments = new DirectoryAssignments({
-    coordination,
-    brokerId,
-    timers: platform.timers,
-    logger,
-  })
-  addStop(async () => assignments.stop())
-  coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))
-  logs.setListener({
-    onDirectoryOffline: (path, error) => logger.error({ path, error: error.message }, 'log directory offline'),
-    onDirectoryOnline: (path) => {
-      logger.info({ path }, 'log directory online')
-      replicas.reopenFailed(coordination.image)
-      void replicas.deleteStrays()
-    },
-    // A broker with one directory fails as a whole, so report only to correct an existing assignment.
-    onPlaced: ({ topicId, partition }, directoryId) => {
-      const known = coordination.image.topics.byId(topicId)?.partitions[partition]
-      const isAssigned = known !== undefined && directoryOf(known, brokerId) !== zeroUuid
-      if (logs.directories().length > 1 || isAssigned) assignments.tell(topicId, partition, directoryId)
-    },
-  })
+  return { replicas, service, threads, groups, transactions, share, listeners, endpoints, clientChecks: services }
 }

@@ -3,6 +3,8 @@
  *
  *   start-node.ts         `startNode`: which part gets what, the order of start and stop
  *   data-plane.ts         the parts that serve Kafka requests: replicas, coordinators, API services, listeners
+ *   replicas.ts           the replica manager of one thread, with its quotas and log directories
+ *   threads/              data threads; loaded only if there are several. Read `data-threads.ts` first
  *   coordinators.ts       the coordinators, each with its internal topic
  *   listeners.ts          the Kafka listeners, which can be paused
  *   schema-registry.ts    the ports to the schema registry, and the mark on its topic
@@ -35,9 +37,11 @@ export type { BrokerAccess } from './broker-access.ts'
 export { BrokerLinks } from './broker-links.ts'
 export { credentialOf, parseUser, parseUserLines } from './first-users.ts'
 export type { HealthCheck, HealthReport } from './health.ts'
-export type { BrokerParts, NodeOptions, NodeParts, NodeTime, NodeView, RunningNode } from './running-node.ts'
+export type { NodeTime } from './node-time.ts'
+export type { BrokerParts, NodeOptions, NodeParts, NodeView, RunningNode } from './running-node.ts'
 export type { SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'
 export { startNode } from './start-node.ts'
+export type { InlineParts } from './threads/thread-calls.ts'
 export {
   createDeclaredTopics,
   parseTopicList,

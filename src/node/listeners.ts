@@ -1,8 +1,15 @@
 import { addressText, type Deferred, deferred, isEveryAddress } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
 import { type Endpoint, emptyImage, type MetadataImage } from '../metadata/index.ts'
-import { type ConnectionFacts, type Conversation, KafkaServer, type RequestHandler } from '../network/index.ts'
-import type { Platform } from '../platform/index.ts'
+import {
+  type ConnectionFacts,
+  type Conversation,
+  type Entrance,
+  KafkaServer,
+  type RequestHandler,
+  type ServerThreads,
+} from '../network/index.ts'
+import type { Platform, Socket } from '../platform/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { BrokerAccess } from './broker-access.ts'
 import { connectionLimitsOf } from './connection-limits.ts'
@@ -21,6 +28,15 @@ interface ListenersOptions {
   readonly certificates: ListenerCertificates
   /** The connections' share of the open-file limit. */
   readonly maxConnections: number
+  /** Wraps the handler outside of its pause. */
+  readonly guard?: (handler: RequestHandler) => RequestHandler
+  readonly threads?: ListenerThreads | undefined
+}
+
+/** The servers of the other threads. Only the first thread has the methods. */
+export interface ListenerThreads extends ServerThreads {
+  setPaused?(isPaused: boolean): void
+  close?(drain: boolean): Promise<void>
 }
 
 /** A broker's Kafka listeners. They start paused, because the broker must know its ports before it can register. */
@@ -37,11 +53,12 @@ export class Listeners {
     this.#handler = new PausableHandler(options.handler)
     this.#server = new KafkaServer({
       platform,
-      handler: this.#handler,
+      handler: options.guard?.(this.#handler) ?? this.#handler,
       log: logger.child({ part: 'network' }),
       metrics,
       maxRequestBytes: values.socketRequestMaxBytes,
       maxQueuedBytes: requestMemoryBytes,
+      threads: options.threads,
       maxIdleMs: values.connectionsMaxIdleMs,
       connectionLimits: connectionLimitsOf(options.config, emptyImage, options.maxConnections),
     })
@@ -75,10 +92,17 @@ export class Listeners {
   /** Holds new requests until `resume`. Connections are still accepted. */
   pause(): void {
     this.#handler.pause()
+    this.#options.threads?.setPaused?.(true)
   }
 
   resume(): void {
     this.#handler.resume()
+    this.#options.threads?.setPaused?.(false)
+  }
+
+  /** Serves a socket that the first thread accepted. */
+  adopt(socket: Socket, entrance: Entrance, onClosed: () => void): void {
+    this.#server.adopt(socket, entrance, onClosed)
   }
 
   applyConfig(config: ParsedConfig, image: MetadataImage): void {
@@ -86,8 +110,8 @@ export class Listeners {
   }
 
   /** With `drain`, requests in flight get some time to finish. */
-  close({ drain }: { readonly drain: boolean }): Promise<void> {
-    return this.#server.close(drain ? shutdownGraceMs : 0)
+  async close({ drain }: { readonly drain: boolean }): Promise<void> {
+    await Promise.all([this.#server.close(drain ? shutdownGraceMs : 0), this.#options.threads?.close?.(drain)])
   }
 }
 

@@ -6,6 +6,7 @@ const reserved = 100
 const minOpenFiles = 256
 /** Files of segments that stay open while nobody uses them, where the system allows many. */
 const maxIdleFiles = 2048
+const minFilesPerThread = 8
 /** A limit at least this high needs no warning. */
 const plenty = 16_384
 
@@ -38,6 +39,12 @@ export interface OpenFiles {
   readonly maxConnections: number
   /** The limit is low enough for a warning. */
   readonly isTight: boolean
+}
+
+/** The limits of one thread's `HandlePool`. */
+export function handleLimitsOf({ maxIdleFiles, maxBusyFiles, maxFiles }: OpenFiles, threadCount: number) {
+  const partOf = (count: number) => Math.max(minFilesPerThread, Math.floor(count / threadCount))
+  return { maxOpen: partOf(maxIdleFiles), maxBusy: partOf(maxBusyFiles), hardLimit: partOf(maxFiles) }
 }
 
 /**

@@ -11,9 +11,9 @@ import type {
 import type { GroupCoordinator } from '../group/index.ts'
 import type { LogManager, LogManagerOptions } from '../log/index.ts'
 import type { Endpoint, MetadataImage } from '../metadata/index.ts'
-import type { Platform, Threads, Time } from '../platform/index.ts'
+import type { Platform, ThreadGroups, Threads } from '../platform/index.ts'
 import type { RaftNode, RaftStorage } from '../raft/index.ts'
-import type { ReplicaManager } from '../replication/index.ts'
+import type { ReplicaManager, ReplicaService } from '../replication/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { TransactionCoordinator } from '../transaction/index.ts'
@@ -22,7 +22,9 @@ import type { FirstUser } from './first-users.ts'
 import type { HealthCheck, HealthOptions, HealthReport } from './health.ts'
 import type { Instruments } from './instruments.ts'
 import type { Listeners } from './listeners.ts'
+import type { NodeTime } from './node-time.ts'
 import type { ClientChecks, SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'
+import type { DataThreads } from './threads/data-threads.ts'
 
 export interface NodeOptions {
   readonly config: ParsedConfig
@@ -61,6 +63,8 @@ export interface NodeOptions {
    * the real disk and over gRPC, whatever `openRaftStorage` and `loadPeerServices` say.
    */
   readonly threads?: Threads
+  /** With a count above 1, a broker divides its connections and partitions among so many threads, this one included. */
+  readonly dataThreads?: { readonly count: number; readonly threads: ThreadGroups } | undefined
   /** `openLogManager` when left out. For tests that put something between the node and its logs. */
   readonly openLogs?: (options: LogManagerOptions) => Promise<LogManager>
   /** Called when its parts are made and before they start. For tests that look into a node. */
@@ -81,7 +85,12 @@ export interface NodeParts {
 
 /** The parts that serve Kafka requests. */
 export interface DataPlane {
+  /** The replicas of the first thread. */
   readonly replicas: ReplicaManager
+  /** The replicas of all threads. */
+  readonly service: ReplicaService
+  /** Undefined with one thread. */
+  readonly threads: DataThreads | undefined
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   readonly share: ShareService
@@ -94,13 +103,6 @@ export interface DataPlane {
 /** The parts of a started broker. */
 export interface BrokerParts extends NodeParts, DataPlane {
   readonly schemaRegistry: SchemaRegistry | undefined
-}
-
-export interface NodeTime {
-  /** Time for record ages and timestamps, retention, sessions, rebalances, and offset and producer expiration. */
-  readonly rules: Time
-  /** Long polls and other waits of clients, who measure them with their own clocks. */
-  readonly waits: Time
 }
 
 /** A node as its HTTP listener sees it. It also works while it starts and stops. */

@@ -18,14 +18,15 @@ import {
   FlushScheduler,
   HandlePool,
   type LogManager,
+  type LogManagerOptions,
   openLogManager,
   recoveryProgress,
 } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
-import type { Clock, Platform, Timer } from '../platform/index.ts'
+import type { Timer } from '../platform/index.ts'
 import { type LogFields, Metrics } from '../telemetry/index.ts'
 import { type BrokerAccess, restrictsClients } from './broker-access.ts'
-import { openDataPlane, topicConfigAt } from './data-plane.ts'
+import { openDataPlane } from './data-plane.ts'
 import { refusingCollisions } from './directory-collisions.ts'
 import { maybeUpgradeFeatures } from './feature-upgrades.ts'
 import { createFirstUsers } from './first-users.ts'
@@ -40,9 +41,13 @@ import {
 import { countElections, type Instruments } from './instruments.ts'
 import { ListenerCertificates } from './listener-certificates.ts'
 import { bootstrapServersOf } from './listeners.ts'
-import { shareOpenFiles } from './open-files.ts'
-import type { BrokerParts, DataPlane, NodeOptions, NodeTime, RunningNode } from './running-node.ts'
+import { logPlatformOf } from './node-time.ts'
+import { handleLimitsOf, shareOpenFiles } from './open-files.ts'
+import { topicConfigAt } from './replicas.ts'
+import type { BrokerParts, DataPlane, NodeOptions, RunningNode } from './running-node.ts'
 import { keepingSchemaStore, maybeReleaseSchemaStore, type SchemaRegistry } from './schema-registry.ts'
+import type { DataThreads } from './threads/data-threads.ts'
+import type { NodeLogs } from './threads/spread-logs.ts'
 import { createDeclaredTopics } from './topic-declarations.ts'
 
 /** Threads of libuv's pool where the program didn't say; syncs leave one of them to everything else. */
@@ -74,7 +79,9 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
 
 /** Parts common to all roles. */
 interface Parts {
-  readonly logs: LogManager
+  /** The logs of this thread. */
+  readonly ownLogs: LogManager
+  readonly logs: NodeLogs
   readonly control: ControlPlane
   readonly coordination: Coordination
   /** Id of this run of the process. */
@@ -97,6 +104,7 @@ class Node implements RunningNode {
   readonly #ended = deferred<void>()
   readonly #stops: Stop[] = []
   #control: ControlPlane | undefined
+  #threads: DataThreads | undefined
   #coordination: Coordination | undefined
   #openFiles = shareOpenFiles(Number.POSITIVE_INFINITY)
   /** Set once the broker serves. */
@@ -121,7 +129,7 @@ class Node implements RunningNode {
     this.#certificates = new ListenerCertificates(options.config, options.platform, options.logger)
     this.metrics = options.metrics ?? new Metrics()
     this.instruments = { metrics: this.metrics, files: options.platform.files, state: () => this.#state }
-    this.#scheduler = new FlushScheduler({ maxConcurrent: (options.poolThreads ?? defaultPoolThreads) - 1 })
+    this.#scheduler = new FlushScheduler({ maxConcurrent: this.#maxConcurrentSyncs })
     this.#ended.promise.catch(() => undefined) // the fault is logged even if nobody listens
   }
 
@@ -139,6 +147,15 @@ class Node implements RunningNode {
 
   get schemaRegistryUrl(): string | undefined {
     return this.#schemaRegistry?.urls[0]
+  }
+
+  get #threadCount(): number {
+    return this.#config.roles.broker ? (this.#options.dataThreads?.count ?? 1) : 1
+  }
+
+  /** For each data thread. They all share libuv's pool. */
+  get #maxConcurrentSyncs(): number {
+    return Math.max(1, Math.floor(((this.#options.poolThreads ?? defaultPoolThreads) - 1) / this.#threadCount))
   }
 
   get #hasSchemaRegistry(): boolean {
@@ -230,6 +247,7 @@ class Node implements RunningNode {
     // Before the control plane, which writes into a new metadata directory.
     const claims = await DirectoryClaims.take(this.#options)
     this.#stops.push(() => claims.release())
+    await this.#startDataThreads(incarnationId)
     const control = await this.#openControlPlane(incarnationId)
     this.#control = control
     this.instruments.control = control
@@ -242,12 +260,12 @@ class Node implements RunningNode {
     const reports = this.#reportRepeatedly('recovering logs', async () => ({
       ...recoveryProgress(this.metrics),
     }))
-    const logs = await this.#openLogs(claims, identity).finally(() => reports.stop())
+    const [ownLogs, logs] = await this.#openLogs(claims, identity).finally(() => reports.stop())
     this.#reached = 'joining'
     this.#checkGoesOn()
     const coordination = await this.#openCoordination(control, logs)
     this.#checkGoesOn()
-    const parts = { logs, control, coordination, incarnationId, endpoint: identity?.endpoint }
+    const parts = { ownLogs, logs, control, coordination, incarnationId, endpoint: identity?.endpoint }
     await (this.#config.roles.broker ? this.#startBroker(parts) : this.#startController(parts))
     this.#reached = 'running'
   }
@@ -261,7 +279,7 @@ class Node implements RunningNode {
     this.#options.logger.info({ nodeId: this.brokerId, clusterId: this.#clusterId, endpoint }, 'controller started')
   }
 
-  async #startBroker({ logs, control, coordination, incarnationId }: Parts): Promise<void> {
+  async #startBroker({ ownLogs, logs, control, coordination, incarnationId }: Parts): Promise<void> {
     const { logger, topics = [] } = this.#options
     const dataPlane = await openDataPlane({
       ...this.#options,
@@ -271,7 +289,8 @@ class Node implements RunningNode {
       certificates: this.#certificates,
       instruments: this.instruments,
       maxConnections: this.#openFiles.maxConnections - this.#registryConnections,
-      logs,
+      logs: ownLogs,
+      threads: this.#threads,
       coordination,
       voterReach: () => control.voterReach(),
       hasFailed: () => this.#fault !== undefined,
@@ -291,16 +310,17 @@ class Node implements RunningNode {
       previousBrokerEpoch: logs.cleanBrokerEpoch,
     })
     await started.finally(() => reports.stop())
-    await replicas.whenOpened()
+    const whenOpened = () => Promise.all([replicas.whenOpened(), this.#threads?.whenOpened()])
+    await whenOpened()
     this.#checkGoesOn()
-    await replicas.deleteStrays()
+    await Promise.all([replicas.deleteStrays(), this.#threads?.deleteStrays()])
     await maybeUpgradeFeatures(this.#config, coordination, logger)
     await createFirstUsers(coordination, this.#options)
     await createDeclaredTopics(coordination.admin, topics, logger)
-    await replicas.whenOpened()
+    await whenOpened()
     if (this.#hasSchemaRegistry) await this.#openSchemaRegistry(dataPlane, coordination)
     else await maybeReleaseSchemaStore(coordination, logger)
-    const parts = { ...dataPlane, coordination, logs, schemaRegistry: this.#schemaRegistry }
+    const parts = { ...dataPlane, coordination, logs: ownLogs, schemaRegistry: this.#schemaRegistry }
     await this.#options.beforeServing?.(parts)
     this.#serving = parts
     this.#stops.push(() => this.#maybeHandOver(coordination)) // first of all: everything else still serves
@@ -411,10 +431,30 @@ class Node implements RunningNode {
     return control
   }
 
-  async #openLogs(claims: DirectoryClaims, identity: StartingIdentity | undefined): Promise<LogManager> {
+  async #startDataThreads(incarnationId: Uuid): Promise<void> {
+    const { dataThreads, platform, logger } = this.#options
+    if (dataThreads === undefined || this.#threadCount === 1) return
+    const { DataThreads } = await import('./threads/data-threads.ts')
+    const threads = new DataThreads({
+      ...dataThreads,
+      config: this.#config,
+      platform,
+      logger,
+      incarnationId,
+      handleLimits: handleLimitsOf(this.#openFiles, this.#threadCount),
+      maxConcurrentSyncs: this.#maxConcurrentSyncs,
+      recordValidator: () => this.#schemaRegistry,
+      onFault: (error) => this.#fail(error),
+    })
+    this.#threads = threads
+    this.#stops.push(() => threads.stop())
+  }
+
+  /** Returns the logs of this thread, and those of the whole node. */
+  async #openLogs(claims: DirectoryClaims, identity: StartingIdentity | undefined): Promise<[LogManager, NodeLogs]> {
     const { platform, logger, openLogs = openLogManager, time } = this.#options
-    const logs = await openLogs({
-      platform: time === undefined ? platform : { ...platform, clock: stampingClock(time, platform) },
+    const options: LogManagerOptions = {
+      platform: logPlatformOf(platform, time),
       retentionTimers: time?.rules.timers,
       logger,
       metrics: this.metrics,
@@ -423,19 +463,17 @@ class Node implements RunningNode {
       claims,
       recordValidator: () => this.#schemaRegistry,
       ...(identity === undefined ? {} : { identity }),
-      handles: new HandlePool(platform.files, {
-        maxOpen: this.#openFiles.maxIdleFiles,
-        maxBusy: this.#openFiles.maxBusyFiles,
-        hardLimit: this.#openFiles.maxFiles,
-      }),
-    })
+      handles: new HandlePool(platform.files, handleLimitsOf(this.#openFiles, this.#threadCount)),
+    }
+    const own = await (this.#threads?.openLogs(openLogs, options, claims) ?? openLogs(options))
+    const logs = this.#threads?.logs ?? own
     this.#stops.push(() => logs.close(this.#coordination?.brokerEpoch, this.#reached === 'running'))
     this.#clusterId = logs.clusterId
     this.instruments.logs = logs
-    return logs
+    return [own, logs]
   }
 
-  async #openCoordination(control: ControlPlane, logs: LogManager): Promise<Coordination> {
+  async #openCoordination(control: ControlPlane, logs: NodeLogs): Promise<Coordination> {
     const { platform, logger } = this.#options
     const { values } = this.#config
     const { clusterId, metadataDirectory, metadataDirectoryId, isEmpty } = logs
@@ -467,7 +505,7 @@ class Node implements RunningNode {
     return coordination
   }
 
-  /** Handles a fatal quorum error. The node must stop now to keep its guarantees. */
+  /** Handles a fatal error of the quorum or of a data thread. The node must stop now to keep its guarantees. */
   #fail(error: Error): void {
     this.#fault ??= error
     this.#options.logger.error({ error: messageOf(error) }, 'stopping the node after a fatal error')
@@ -480,7 +518,7 @@ class Node implements RunningNode {
  * online: no other broker could take over, and it must lead to serve reads.
  */
 function directoryStates(
-  logs: LogManager,
+  logs: NodeLogs,
   isAlone: boolean,
 ): { readonly online: readonly Uuid[]; readonly offline: readonly Uuid[] } {
   const known = logs.directories().flatMap(({ directoryId, error }) => (directoryId ? [{ directoryId, error }] : []))
@@ -489,9 +527,4 @@ function directoryStates(
       .filter(({ error }) => (error === undefined || (isAlone && error.isDiskFull)) === isOnline)
       .map(({ directoryId }) => directoryId)
   return { online: idsOf(true), offline: idsOf(false) }
-}
-
-/** The logs' clock: rule time for ages and timestamps, and the platform's time for measuring the disk. */
-function stampingClock({ rules }: NodeTime, { clock }: Platform): Clock {
-  return { now: () => rules.clock.now(), monotonic: () => clock.monotonic() }
 }

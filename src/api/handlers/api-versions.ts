@@ -1,6 +1,6 @@
 import { supportedFeatures } from '../../metadata/index.ts'
 import { type ApiVersionsResponse, apis, ErrorCode, type MessageInput } from '../../protocol/index.ts'
-import { defineApi, type RequestContext, type ServedApi } from '../api.ts'
+import { type DataContext, defineApi, type ServedApi } from '../api.ts'
 
 /**
  * ApiVersions, 0 to 5.
@@ -21,7 +21,7 @@ export function apiVersions(served: () => readonly ServedApi[]): ServedApi {
     versions: { min: 0, max: 5 },
     access: { isPublic: true },
     brief: true,
-    handle(request, context) {
+    handle(request, context: DataContext) {
       const { clientSoftwareName: name, clientSoftwareVersion: version } = request
       if (context.apiVersion >= 3 && !(softwareText.test(name) && softwareText.test(version))) {
         return { body: { errorCode: ErrorCode.INVALID_REQUEST, apiKeys: [] } }
@@ -43,7 +43,7 @@ const softwareText = /^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$/
 /** A client that reached another node than it meant to has stale metadata. It names both ids or neither. */
 function addresseeError(
   { clusterId, nodeId }: { readonly clusterId: string | null; readonly nodeId: number },
-  { services }: RequestContext,
+  { services }: DataContext,
 ): ErrorCode | undefined {
   if ((clusterId === null) !== (nodeId === -1)) return ErrorCode.INVALID_REQUEST
   if (clusterId === null || (clusterId === services.clusterId && nodeId === services.brokerId)) return undefined
@@ -54,7 +54,7 @@ function rangeOf({ api, versions }: ServedApi) {
   return { apiKey: api.key, minVersion: versions.advertisedMin ?? versions.min, maxVersion: versions.max }
 }
 
-function features({ apiVersion, services }: RequestContext): Partial<Body> {
+function features({ apiVersion, services }: DataContext): Partial<Body> {
   const { image } = services.coordination
   // A reader of version 3 takes a lowest level of 0 for a fault.
   const told = supportedFeatures.filter(({ minLevel, maxLevel }) => (apiVersion >= 4 ? maxLevel : minLevel) > 0)

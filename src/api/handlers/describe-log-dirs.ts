@@ -26,7 +26,8 @@ export const describeLogDirs = defineApi({
   },
   async handle({ topics }, context) {
     const wanted = topics === null ? undefined : wantedPartitions(topics)
-    const directories = context.services.logDirectories.all()
+    const { logDirectories } = context.services
+    const directories = (await logDirectories.gather?.()) ?? logDirectories.all()
     return { body: { results: await Promise.all(directories.map((each) => describe(each, wanted, context))) } }
   },
   errorResponse(_request, errorCode, apiVersion) {

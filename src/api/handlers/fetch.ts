@@ -9,7 +9,7 @@ import type {
   FetchSessionId,
 } from '../../replication/index.ts'
 import { type Quota, unrestricted } from '../../security/index.ts'
-import { defineApi, type Reply, type RequestContext } from '../api.ts'
+import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { LeaderHints } from '../endpoints.ts'
 import { errorCodeOf } from '../errors.ts'
 import { PreferredReplicas } from '../preferred-replicas.ts'
@@ -43,7 +43,7 @@ export const fetch = defineApi({
     list: { kind: 'topic', requestFields: ['topics'], responseField: 'responses' },
     byHandler: 'sessions name more topics; followers need clusterAction',
   },
-  handle(request, context) {
+  handle(request, context: DataContext) {
     const { sessionId, sessionEpoch } = request
     const { fetchSessions } = context.services
     const isFull = sessionEpoch === initialEpoch || sessionEpoch === finalEpoch
@@ -63,7 +63,7 @@ type PartitionAnswer = Body['responses'][number]['partitions'][number]
 type RequestedPartition = FetchRequest['topics'][number]['partitions'][number]
 
 /** Answers for every requested partition, in order. With `wantsSession`, also stores them in a session. */
-async function answerFull(request: FetchRequest, context: RequestContext, wantsSession: boolean): Promise<Reply<Body>> {
+async function answerFull(request: FetchRequest, context: DataContext, wantsSession: boolean): Promise<Reply<Body>> {
   const { services, apiVersion } = context
   const { image } = services.coordination
   const topics = withoutRepeats(request.topics, usesTopicIds(context))
@@ -117,7 +117,7 @@ function withoutRepeats(topics: FetchRequest['topics'], byId: boolean): FetchReq
 
 function createSession(
   topics: FetchRequest['topics'],
-  context: RequestContext,
+  context: DataContext,
   names: readonly (string | undefined)[],
   deniedTopics: ReadonlySet<string> | undefined,
   answered: readonly FetchedPartition[],
@@ -136,7 +136,7 @@ function createSession(
 }
 
 /** An incremental fetch: request and answer hold only the changes since the session's last fetch. */
-function resumeSession(request: FetchRequest, context: RequestContext): Reply<Body> | Promise<Reply<Body>> {
+function resumeSession(request: FetchRequest, context: DataContext): Reply<Body> | Promise<Reply<Body>> {
   const { topics } = context.services.coordination.image
   const byId = usesTopicIds(context)
   const changed: AskedPartition[] = []
@@ -160,7 +160,7 @@ function resumeSession(request: FetchRequest, context: RequestContext): Reply<Bo
 
 async function answerIncremental(
   request: FetchRequest,
-  context: RequestContext,
+  context: DataContext,
   session: FetchSession,
   nextEpoch: number,
 ): Promise<Reply<Body>> {
@@ -213,10 +213,7 @@ const always = () => true
 const never = () => false
 
 /** A follower needs ClusterAction, and a consumer needs Read on each topic. */
-function readPermission(
-  request: FetchRequest,
-  { permissions, apiVersion }: RequestContext,
-): (topic: string) => boolean {
+function readPermission(request: FetchRequest, { permissions, apiVersion }: DataContext): (topic: string) => boolean {
   if (permissions === unrestricted) return always
   if (replicaOf(request, apiVersion) >= 0) return permissions.authorize('clusterAction', 'cluster') ? always : never
   // A session may have thousands of partitions of a few topics.
@@ -231,11 +228,11 @@ function readPermission(
 }
 
 /** Replication has throttles of its own. */
-function consumerQuota(request: FetchRequest, context: RequestContext): Quota | undefined {
+function consumerQuota(request: FetchRequest, context: DataContext): Quota | undefined {
   return replicaOf(request, context.apiVersion) < 0 ? quotaOf('fetch', context) : undefined
 }
 
-function isWithheld({ partitions }: FetchAnswer, quota: Quota | undefined, context: RequestContext): boolean {
+function isWithheld({ partitions }: FetchAnswer, quota: Quota | undefined, context: DataContext): boolean {
   if (quota === undefined) return false
   const bytes = partitions.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
   return !charge(quota, bytes, context)
@@ -251,14 +248,14 @@ interface TopicAnswer {
   readonly partitions: PartitionAnswer[]
 }
 
-function usesTopicIds({ apiVersion }: RequestContext): boolean {
+function usesTopicIds({ apiVersion }: DataContext): boolean {
   return apiVersion >= 13
 }
 
 /** `endsNow`: there is something to answer beside records, so nothing is waited for. */
 function readRequest(
   request: FetchRequest,
-  { services, connection, apiVersion }: RequestContext,
+  { services, connection, apiVersion }: DataContext,
   partitions: readonly FetchPartition[],
   endsNow: boolean,
   quota: Quota | undefined,
@@ -293,7 +290,7 @@ export function replicaOf({ replicaId, replicaState }: FetchRequest, apiVersion:
   return apiVersion >= 15 ? replicaState.replicaId : replicaId
 }
 
-function preferredReplicas(request: FetchRequest, context: RequestContext): PreferredReplicas | undefined {
+function preferredReplicas(request: FetchRequest, context: DataContext): PreferredReplicas | undefined {
   if (context.apiVersion < 11 || replicaOf(request, context.apiVersion) >= 0) return undefined
   return PreferredReplicas.of(request.rackId, context)
 }
@@ -331,9 +328,9 @@ class PartitionAnswers {
   readonly #hints: LeaderHints
   readonly #abortedTransactions: never[] | null
   readonly #isOfConsumer: boolean
-  readonly #traffic: RequestContext['services']['traffic']
+  readonly #traffic: DataContext['services']['traffic']
 
-  constructor(request: FetchRequest, context: RequestContext) {
+  constructor(request: FetchRequest, context: DataContext) {
     this.#apiVersion = context.apiVersion
     this.#isOfConsumer = !('follower' in readerOf(request, context.apiVersion))
     this.#traffic = context.services.traffic

@@ -8,7 +8,7 @@ import {
   type ProduceResponse,
 } from '../../protocol/index.ts'
 import { type AppendOutcome, addingProduceVersion, type TopicBatches } from '../../replication/index.ts'
-import { defineApi, type Reply, type RequestContext } from '../api.ts'
+import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { LeaderHints } from '../endpoints.ts'
 import { errorCodeOf, type Refusal } from '../errors.ts'
 import { charge, quotaOf } from '../throttling.ts'
@@ -39,7 +39,7 @@ export const produce = defineApi({
   },
   brief: true,
   overlaps: true, // appends keep their order, and one sync covers all that wait
-  handle(request, context) {
+  handle(request, context: DataContext) {
     const { acks } = request
     const quota = quotaOf('produce', context)
     if (quota !== undefined) charge(quota, context.requestBytes, context)
@@ -61,7 +61,7 @@ type PartitionAnswer = MessageInput<typeof ProduceResponse>['responses'][number]
 async function answer(
   request: ProduceRequest,
   acks: 0 | 1 | -1,
-  context: RequestContext,
+  context: DataContext,
 ): Promise<Reply<MessageInput<typeof ProduceResponse>>> {
   const { clientId, apiVersion, services } = context
   const topics = request.topicData.map((topic): TopicBatches | Refused => {
@@ -102,12 +102,12 @@ async function answer(
 /** Undefined if the request names the topic by an unknown id. */
 function topicNameOf(
   { name, topicId }: Omit<ProduceRequest['topicData'][number], 'partitionData'>,
-  { apiVersion, services }: RequestContext,
+  { apiVersion, services }: DataContext,
 ): string | undefined {
   return apiVersion >= 13 ? services.coordination.image.topics.byId(topicId)?.name : name
 }
 
-function isForbiddenCopy(name: string, topic: ProduceRequest['topicData'][number], context: RequestContext): boolean {
+function isForbiddenCopy(name: string, topic: ProduceRequest['topicData'][number], context: DataContext): boolean {
   const isCopy = topic.partitionData.some(({ mirrorSource }) => mirrorSource !== null)
   return isCopy && !context.permissions.authorize('alterConfigs', 'topic', name)
 }
@@ -121,7 +121,7 @@ function holdsTransaction({ topicData }: ProduceRequest): boolean {
 }
 
 /** An unknown partition takes precedence over invalid acks. */
-function invalidAcks(request: ProduceRequest, context: RequestContext): MessageInput<typeof ProduceResponse> {
+function invalidAcks(request: ProduceRequest, context: DataContext): MessageInput<typeof ProduceResponse> {
   const { topics } = context.services.coordination.image
   const responses = request.topicData.map(({ name, topicId, partitionData }) => ({
     name,

@@ -1,5 +1,5 @@
 import type { BrokerId, Uuid } from '../../base/index.ts'
-import type { LogFields, MetricValues } from '../../telemetry/index.ts'
+import type { MetricValues } from '../../telemetry/index.ts'
 import type { ControlConfig, NodeFolders } from '../control-plane.ts'
 import type { ControllerRequestKind } from '../controller-channel.ts'
 import type { VoterReach } from '../coordination.ts'
@@ -7,6 +7,7 @@ import type { QuorumState } from '../metadata-quorum.ts'
 import type { StartingIdentity } from '../peers/node-peers.ts'
 import type { SentEntries } from './sent-entries.ts'
 import type { SentError } from './sent-error.ts'
+import type { SentLogLine } from './sent-logs.ts'
 
 /** Start parameters of the control thread. */
 export interface ControlInput {
@@ -57,11 +58,3 @@ export type ControlMessage =
   | { readonly type: 'state'; readonly state: QuorumState }
   | { readonly type: 'fault'; readonly error: SentError }
   | ({ readonly type: 'log' } & SentLogLine)
-
-export interface SentLogLine {
-  readonly level: 'debug' | 'info' | 'warn' | 'error'
-  readonly fields: LogFields
-  /** Those of the fields that are errors. */
-  readonly errors: Readonly<Record<string, SentError>>
-  readonly message: string
-}

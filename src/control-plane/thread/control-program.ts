@@ -1,13 +1,13 @@
 import { assert } from '../../base/index.ts'
 import { createRealPlatform, type ThreadPort, type ThreadProgram } from '../../platform/index.ts'
-import type { LogFields, Logger } from '../../telemetry/index.ts'
 import { LocalControlPlane } from '../control-plane.ts'
 import type { ControllerRequests } from '../controller-channel.ts'
 import type { MetadataQuorum, QuorumState } from '../metadata-quorum.ts'
 import { raftStorageOnDisk } from '../raft/raft-storage.ts'
-import type { ControlCall, ControlCalls, ControlInput, ControlMessage, SentLogLine } from './control-messages.ts'
+import type { ControlCall, ControlCalls, ControlInput, ControlMessage } from './control-messages.ts'
 import { memoryOf, packEntries } from './sent-entries.ts'
 import { sentError } from './sent-error.ts'
+import { PostedLogger } from './sent-logs.ts'
 
 /**
  * A control plane in a thread of its own: its files, sockets and timers are the thread's. `ControlThread` is the other
@@ -110,43 +110,5 @@ class ControlHost {
 
   #post(message: ControlMessage, moved?: readonly ArrayBuffer[]): void {
     this.#port.post(message, moved)
-  }
-}
-
-/** Forwards log lines to the node's logger, which filters them by level. */
-class PostedLogger implements Logger {
-  readonly #post: (line: SentLogLine) => void
-  readonly #bindings: LogFields
-
-  constructor(post: (line: SentLogLine) => void, bindings: LogFields) {
-    this.#post = post
-    this.#bindings = bindings
-  }
-
-  child(fields: LogFields): Logger {
-    return new PostedLogger(this.#post, { ...this.#bindings, ...fields })
-  }
-
-  debug(fields: LogFields, message: string): void {
-    this.#write('debug', fields, message)
-  }
-
-  info(fields: LogFields, message: string): void {
-    this.#write('info', fields, message)
-  }
-
-  warn(fields: LogFields, message: string): void {
-    this.#write('warn', fields, message)
-  }
-
-  error(fields: LogFields, message: string): void {
-    this.#write('error', fields, message)
-  }
-
-  #write(level: SentLogLine['level'], fields: LogFields, message: string): void {
-    const all = Object.entries({ ...this.#bindings, ...fields })
-    const errors = all.flatMap(([key, value]) => (value instanceof Error ? [[key, sentError(value)] as const] : []))
-    const others = all.filter(([, value]) => !(value instanceof Error))
-    this.#post({ level, fields: Object.fromEntries(others), errors: Object.fromEntries(errors), message })
   }
 }

@@ -11,10 +11,11 @@ import { MetadataLoader } from '../metadata-loader.ts'
 import type { MetadataQuorum, QuorumListener, QuorumState } from '../metadata-quorum.ts'
 import type { StartingIdentity } from '../peers/node-peers.ts'
 import { loadEntries, loadSnapshot } from '../raft/entry-loading.ts'
-import type { ControlCall, ControlCalls, ControlMessage, SentLogLine } from './control-messages.ts'
+import type { ControlCall, ControlCalls, ControlMessage } from './control-messages.ts'
 import { controlProgram } from './control-program.ts'
 import { unpackEntries } from './sent-entries.ts'
 import { receivedError } from './sent-error.ts'
+import { writeSentLine } from './sent-logs.ts'
 
 export interface ControlThreadOptions {
   readonly config: ControlConfig
@@ -102,7 +103,7 @@ export class ControlThread implements ControlPlane {
   #receive(message: ControlMessage): void {
     if (message.type === 'answer') this.#take(message.id).resolve(message.result)
     else if (message.type === 'failure') this.#take(message.id).reject(receivedError(message.error))
-    else if (message.type === 'log') this.#write(message)
+    else if (message.type === 'log') writeSentLine(this.#logger, message)
     else this.#quorum?.receive(message)
   }
 
@@ -111,11 +112,6 @@ export class ControlThread implements ControlPlane {
     assert(answer !== undefined, 'each call is answered once')
     this.#waiting.delete(id)
     return answer
-  }
-
-  #write({ level, fields, errors, message }: SentLogLine): void {
-    const received = Object.entries(errors).map(([key, error]) => [key, receivedError(error)] as const)
-    this.#logger[level]({ ...fields, ...Object.fromEntries(received) }, message)
   }
 
   #onEnd(cause: Error | undefined): void {

@@ -1,0 +1,105 @@
+import type { BrokerEpoch, Uuid } from '../base/index.ts'
+import { type DynamicConfig, type ParsedConfig, resolveTopicConfig } from '../config/index.ts'
+import type { LogManager, StorageError } from '../log/index.ts'
+import type { MetadataImage } from '../metadata/index.ts'
+import type { Platform } from '../platform/index.ts'
+import { type AskForIsrs, ReplicaManager, ReplicationQuotas, type TransactionMembership } from '../replication/index.ts'
+import type { Logger, Metrics } from '../telemetry/index.ts'
+import { interBrokerSecurity, type ListenerCertificates } from './listener-certificates.ts'
+
+/** The parts that replicas need of the thread with the coordinators and the quorum. */
+export interface ReplicaPorts {
+  readonly askForIsrs: AskForIsrs
+  readonly membership: TransactionMembership
+  /** A replica's log was opened in this directory, or has moved there. */
+  readonly onPlaced: (topicId: Uuid, partition: number, directoryId: Uuid) => void
+}
+
+interface ReplicasOptions extends ReplicaPorts {
+  readonly config: ParsedConfig
+  readonly dynamicConfig: DynamicConfig
+  readonly certificates: ListenerCertificates
+  /** See `waitPlatformOf`. */
+  readonly platform: Platform
+  readonly logger: Logger
+  readonly metrics: Metrics
+  readonly logs: LogManager
+  readonly image: () => MetadataImage
+  readonly brokerEpoch: () => BrokerEpoch | undefined
+  /** Set if the broker has several data threads. */
+  readonly thread: ReplicasThread | undefined
+}
+
+export interface ReplicasThread {
+  owns(topic: string, partition: number): boolean
+  /** `error` is undefined when the directory is online again. */
+  onDirectoryChange(path: string, error: StorageError | undefined): void
+}
+
+/** The replicas of one thread. */
+export interface Replicas {
+  readonly manager: ReplicaManager
+  readonly quotas: ReplicationQuotas
+  /** Call after each change of the metadata. */
+  applyConfig(image: MetadataImage): void
+}
+
+export function createReplicas(options: ReplicasOptions): Replicas {
+  const { config, dynamicConfig, certificates, platform, logger, metrics, logs, thread } = options
+  const { values, nodeId } = config
+  const windows = { count: values.replicationQuotaWindowNum, sizeMs: values.replicationQuotaWindowSizeSeconds * 1000 }
+  const quotas = new ReplicationQuotas(platform.clock, windows, metrics)
+  const manager = new ReplicaManager({
+    platform,
+    logger: logger.child({ part: 'replication' }),
+    localId: nodeId,
+    logs,
+    topicConfig: (topic, image) => topicConfigAt(dynamicConfig, topic, image),
+    brokerEpoch: options.brokerEpoch,
+    askForIsrs: options.askForIsrs,
+    membership: options.membership,
+    owns: thread && ((topic, partition) => thread.owns(topic, partition)),
+    maxLagMs: values.replicaLagTimeMaxMs,
+    fetching: {
+      metrics,
+      listenerName: config.interBrokerListenerName,
+      security: interBrokerSecurity(config, certificates),
+      settings: {
+        maxWaitMs: values.replicaFetchWaitMaxMs,
+        minBytes: values.replicaFetchMinBytes,
+        maxPartitionBytes: values.replicaFetchMaxBytes,
+        maxBytes: values.replicaFetchResponseMaxBytes,
+        backoffMs: values.replicaFetchBackoffMs,
+        requestTimeoutMs: values.replicaSocketTimeoutMs,
+      },
+    },
+    quotas,
+  })
+  logs.setListener({
+    onDirectoryOffline: (path, error) => {
+      logger.error({ path, error: error.message }, 'log directory offline')
+      thread?.onDirectoryChange(path, error)
+    },
+    onDirectoryOnline: (path) => {
+      logger.info({ path }, 'log directory online')
+      manager.reopenFailed(options.image())
+      void manager.deleteStrays()
+      thread?.onDirectoryChange(path, undefined)
+    },
+    onPlaced: ({ topicId, partition }, directoryId) => options.onPlaced(topicId, partition, directoryId),
+  })
+  for (const { path, error } of logs.directories()) if (error !== undefined) thread?.onDirectoryChange(path, error)
+  const applyConfig = (image: MetadataImage): void => {
+    const current = dynamicConfig.at(image.configs).values
+    quotas.leader.bytesPerSecond = current.leaderReplicationThrottledRate
+    quotas.follower.bytesPerSecond = current.followerReplicationThrottledRate
+    logs.updateBrokerConfig(current)
+    certificates.applyConfig(image.configs.of('broker', String(nodeId)))
+  }
+  return { manager, quotas, applyConfig }
+}
+
+/** A topic's settings in `image`: its overrides on top of the broker's dynamic settings. */
+export function topicConfigAt(dynamicConfig: DynamicConfig, topic: string, image: MetadataImage) {
+  return resolveTopicConfig(image.configs.of('topic', topic), dynamicConfig.at(image.configs))
+}

@@ -1,0 +1,257 @@
+import { createDataServices, Dispatcher, servedApis } from '../../api/index.ts'
+import { assert, type BrokerEpoch, messageOf, ownCopy, type Remote } from '../../base/index.ts'
+import { DynamicConfig, type ParsedConfig, receivedConfig } from '../../config/index.ts'
+import { MetadataLoader, PostedLogger, receivedError, sentError } from '../../control-plane/index.ts'
+import {
+  DirectoryClaims,
+  type DirectoryFiles,
+  FlushScheduler,
+  HandlePool,
+  type LogManager,
+  openLogManager,
+  type StorageError,
+} from '../../log/index.ts'
+import { decodeRecords, emptyImage, type MetadataImage } from '../../metadata/index.ts'
+import { type GivenSocket, type GroupMember, type GroupProgram, readUrl } from '../../platform/index.ts'
+import { openAuthenticators } from '../../security/index.ts'
+import { type Logger, Metrics, silentLogger } from '../../telemetry/index.ts'
+import { ListenerCertificates } from '../listener-certificates.ts'
+import { Listeners } from '../listeners.ts'
+import { logPlatformOf, waitPlatformOf } from '../node-time.ts'
+import { createReplicas, type Replicas } from '../replicas.ts'
+import { forwardingTo } from './forwarded-requests.ts'
+import { Loop } from './loop.ts'
+import { StepGate } from './step-gate.ts'
+import type {
+  DataThreadCalls,
+  DataThreadInput,
+  FirstThreadCalls,
+  InlineParts,
+  OpenedLogs,
+  SocketNote,
+  Step,
+} from './thread-calls.ts'
+
+/** A data thread: its share of the logs and replicas, and a server for the connections that it is given. */
+export const dataProgram: GroupProgram<DataThreadInput> = {
+  module: import.meta.url,
+  name: 'dataProgram',
+  run: (member, input) => new DataThread(member, input).serve(),
+}
+
+interface DataPlane {
+  readonly replicas: Replicas
+  readonly listeners: Listeners
+  readonly loader: MetadataLoader
+}
+
+class DataThread {
+  readonly #member: GroupMember
+  readonly #input: DataThreadInput
+  readonly #inline: InlineParts
+  readonly #gate: StepGate
+  readonly #loop: Loop
+  readonly #first: Remote<FirstThreadCalls>
+  readonly #config: ParsedConfig
+  readonly #logger: Logger
+  readonly #metrics = new Metrics()
+  readonly #certificates: ListenerCertificates
+  readonly #keyRefreshes = new AbortController()
+  #logs: LogManager | undefined
+  #plane: DataPlane | undefined
+
+  constructor(member: GroupMember, input: DataThreadInput) {
+    const { index, ports, platform } = member
+    this.#member = member
+    this.#input = input
+    this.#inline = (member.shared ?? {}) as InlineParts
+    this.#gate = new StepGate(input.publishedSteps)
+    this.#loop = new Loop({
+      index,
+      ports,
+      arenas: input.arenas,
+      platform,
+      // The calls of the first thread are in order with its steps anyway.
+      admit: (sender, receive) => (sender === 0 ? receive() : this.#gate.admit(receive)),
+      filesOf: (path) => this.#filesOf(path),
+      onDirectoryChange: (path, error) => this.#first.tell('onDirectoryChange', path, error && sentError(error)),
+    })
+    this.#first = this.#loop.peers[0]!.as()
+    this.#config = receivedConfig(input.config, () => this.#first.call('interBrokerToken'))
+    this.#logger = new PostedLogger((line) => this.#first.tell('log', line), { thread: index })
+    // The first thread watches the same files, and logs what happens to them.
+    this.#certificates = new ListenerCertificates(this.#config, platform, silentLogger)
+  }
+
+  serve(): void {
+    this.#member.onSocket((socket, note) => void this.#adopt(socket, note as SocketNote))
+    this.#loop.peers[0]!.serve<DataThreadCalls>({
+      openLogs: (...input) => this.#openLogs(...input),
+      openDataPlane: () => this.#openDataPlane(),
+      applyStep: (step) => this.#applyStep(step),
+      whenOpened: () => this.#opened.replicas.manager.whenOpened(),
+      deleteStrays: () => this.#opened.replicas.manager.deleteStrays(),
+      describeDirectories: () => this.#describeDirectories(),
+      move: (...input) => this.#logs!.move(...input),
+      reloadCertificates: () => this.#certificates.reload(),
+      onThreadEnded: (index) => this.#loop.peers[index]?.end(new Error(`Data thread ${index} has ended`)),
+      closeListeners: async (drain) => {
+        await this.#plane?.listeners.close({ drain })
+        // Appends with acks=0 may still be on their way to other threads.
+        await this.#loop.whenDelivered()
+      },
+      stopReplicas: () => {
+        this.#keyRefreshes.abort()
+        this.#certificates.stop()
+        this.#plane?.replicas.manager.stop()
+      },
+      closeLogs: async (brokerEpoch, hasServed) => {
+        this.#loop.logs = undefined
+        await this.#logs?.close(brokerEpoch, hasServed)
+      },
+    })
+  }
+
+  get #opened(): DataPlane {
+    assert(this.#plane !== undefined, 'the data plane of the thread is open')
+    return this.#plane
+  }
+
+  get #image(): MetadataImage {
+    return this.#plane?.loader.image ?? emptyImage
+  }
+
+  /** Undefined until this run of the broker is registered. */
+  get #brokerEpoch(): BrokerEpoch | undefined {
+    const broker = this.#image.cluster.broker(this.#config.nodeId)
+    return broker?.incarnationId === this.#input.incarnationId ? broker.brokerEpoch : undefined
+  }
+
+  async #openLogs(...[labels, unopened]: Parameters<DataThreadCalls['openLogs']>): Promise<OpenedLogs> {
+    const { time, openLogs = openLogManager } = this.#inline
+    const { platform } = this.#member
+    const options = { platform: logPlatformOf(platform, time), logger: this.#logger, config: this.#config }
+    const errors = new Map([...unopened].map(([path, error]) => [path, receivedError(error) as StorageError]))
+    const logs = await openLogs({
+      ...options,
+      retentionTimers: time?.rules.timers,
+      metrics: this.#metrics,
+      claims: DirectoryClaims.borrow(options, labels, errors),
+      share: this.#loop.share,
+      scheduler: new FlushScheduler({ maxConcurrent: this.#input.maxConcurrentSyncs }),
+      handles: new HandlePool(platform.files, this.#input.handleLimits),
+      checkSchemas: (batch, topic, rules) =>
+        this.#first
+          .call('checkSchemas', ownCopy(batch), topic, rules)
+          .catch(
+            (error: unknown) => ({ ok: false, reason: 'schemas-unavailable', message: messageOf(error) }) as const,
+          ),
+    })
+    this.#logs = logs
+    this.#loop.logs = logs
+    return { directoryIds: logs.directoryIds, isEmpty: logs.isEmpty, cleanBrokerEpoch: logs.cleanBrokerEpoch }
+  }
+
+  #filesOf(path: string): DirectoryFiles {
+    const remote =
+      <Name extends keyof DirectoryFiles>(name: Name) =>
+      (...input: Parameters<DirectoryFiles[Name]>) =>
+        this.#first.call('directoryFiles', path, name, input) as ReturnType<DirectoryFiles[Name]>
+    return {
+      open: remote('open'),
+      markInUse: remote('markInUse'),
+      markClean: remote('markClean'),
+      markJournal: remote('markJournal'),
+      saveLines: remote('saveLines'),
+      // The first thread keeps it for all.
+      keepReserve: async () => undefined,
+      releaseReserve: remote('releaseReserve'),
+      hasRoom: remote('hasRoom'),
+    }
+  }
+
+  async #openDataPlane(): Promise<void> {
+    const { platform, index } = this.#member
+    const loop = this.#loop
+    const logs = this.#logs!
+    const first = this.#first
+    const image = () => this.#image
+    const parts = {
+      config: this.#config,
+      certificates: this.#certificates,
+      platform: waitPlatformOf(platform, this.#inline.time),
+      logger: this.#logger,
+      metrics: this.#metrics,
+    }
+    const { config, logger, metrics } = parts
+    await this.#certificates.start()
+    const logins = { platform, logger, metrics, readUrl, signal: this.#keyRefreshes.signal, image }
+    const authenticators = await openAuthenticators(config.saslListeners, logins)
+    const replicas = createReplicas({
+      ...parts,
+      dynamicConfig: new DynamicConfig(config),
+      logs,
+      image,
+      brokerEpoch: () => this.#brokerEpoch,
+      askForIsrs: (changes) => first.call('askForIsrs', changes),
+      membership: { confirm: (request) => first.call('confirmMembership', request) },
+      onPlaced: (...input) => first.tell('onPlaced', ...input),
+      thread: loop,
+    })
+    const loader = new MetadataLoader(logs.clusterId, (delta, next) => {
+      replicas.manager.applyDelta(delta, next)
+      replicas.applyConfig(next)
+    })
+    const services = createDataServices({
+      ...parts,
+      brokerId: config.nodeId,
+      clusterId: logs.clusterId,
+      authenticators,
+      replicas: loop.joinReplicas(replicas, parts.platform.clock),
+      traffic: replicas.manager.probe.topics,
+      coordination: loader,
+      log: logger,
+      threads: loop.usage,
+    })
+    const dispatcher = new Dispatcher(services, servedApis, this.#inline.interceptor, forwardingTo(first))
+    const listeners = new Listeners({
+      ...parts,
+      platform,
+      handler: dispatcher,
+      guard: (handler) => this.#gate.guard(handler),
+      // The first thread counts the connections.
+      maxConnections: Number.POSITIVE_INFINITY,
+      threads: { count: loop.threads.count, arena: loop.arena },
+    })
+    this.#plane = { replicas, listeners, loader }
+    this.#inline.onAssembled?.({ index, replicas: replicas.manager, logs })
+  }
+
+  #applyStep(step: Step): void {
+    const { listeners, loader } = this.#opened
+    if (step.kind === 'records') loader.onRecords(decodeRecords(step.payload), step.index, step.term)
+    else if (step.kind === 'snapshot') loader.onSnapshot(decodeRecords(step.payload), step.index, step.term)
+    else if (step.kind === 'pause') listeners.pause()
+    else listeners.resume()
+    this.#gate.onApplied()
+  }
+
+  async #adopt(given: GivenSocket, { socketId, entrance }: SocketNote): Promise<void> {
+    const socket = await given.open(this.#certificates.identityOf(entrance.name))
+    this.#opened.listeners.adopt(socket, entrance, () => this.#first.tell('onSocketClosed', socketId))
+  }
+
+  #describeDirectories(): ReturnType<DataThreadCalls['describeDirectories']> {
+    return this.#logs!.directories().map(({ path, partitions, copies }) => ({
+      path,
+      copies,
+      partitions: partitions.map(({ topic, partition, sizeBytes, highWatermark, logEndOffset }) => ({
+        topic,
+        partition,
+        sizeBytes,
+        highWatermark,
+        logEndOffset,
+      })),
+    }))
+  }
+}

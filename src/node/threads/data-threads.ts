@@ -1,0 +1,230 @@
+/**
+ * A broker on several event loops. docs/internals/threads.md has the design.
+ *
+ *   data-threads.ts        the first thread's side: it starts, feeds and stops the others
+ *   data-program.ts        a data thread
+ *   thread-calls.ts        the calls between them; `peer.ts` carries them
+ *   loop.ts                the part that all threads have
+ *   step-gate.ts           keeps a thread from serving with older metadata than a client has seen
+ *   forwarded-requests.ts  requests that only the first thread can answer
+ *   socket-dealer.ts       the thread of a new connection
+ *   spread-logs.ts         the log directories over all threads
+ *   shared-usage.ts        quotas and throttles over all threads
+ */
+import type { Dispatcher } from '../../api/index.ts'
+import { asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
+import { type ParsedConfig, sentConfig } from '../../config/index.ts'
+import { receivedError, sentError, writeSentLine } from '../../control-plane/index.ts'
+import {
+  DirectoryClaims,
+  type DirectoryFiles,
+  FlushScheduler,
+  type LogManager,
+  type LogManagerOptions,
+  SharedDirectory,
+  type StorageError,
+  schemaRefusalOf,
+} from '../../log/index.ts'
+import { encodeRecords, type MetadataDelta, type MetadataImage, snapshotRecords } from '../../metadata/index.ts'
+import type { Clock, GroupThread, Platform, ThreadGroups } from '../../platform/index.ts'
+import type { ReplicaService } from '../../replication/index.ts'
+import type { Logger } from '../../telemetry/index.ts'
+import type { ListenerThreads } from '../listeners.ts'
+import type { ReplicaPorts, Replicas } from '../replicas.ts'
+import { dataProgram } from './data-program.ts'
+import { forwardCalls } from './forwarded-requests.ts'
+import { Loop } from './loop.ts'
+import { SocketDealer } from './socket-dealer.ts'
+import { allFinished, SpreadLogs } from './spread-logs.ts'
+import type { DataThreadCalls, DataThreadInput, FirstThreadCalls, Step } from './thread-calls.ts'
+
+/** For each thread. It holds the frames in flight and the records that other threads have fetched. */
+const arenaBytes = 64 * 1024 * 1024
+
+interface DataThreadsOptions extends Pick<DataThreadInput, 'handleLimits' | 'maxConcurrentSyncs'> {
+  /** The first thread included. */
+  readonly count: number
+  readonly threads: ThreadGroups
+  readonly config: ParsedConfig
+  readonly platform: Platform
+  readonly logger: Logger
+  readonly incarnationId: Uuid
+  readonly recordValidator: LogManagerOptions['recordValidator']
+  /** A thread has ended by itself. The node must stop. */
+  readonly onFault: (error: Error) => void
+}
+
+export class DataThreadError extends RookeryError {
+  override readonly code = 'DATA_THREAD_ENDED'
+}
+
+/** The data threads of a broker, as its first thread sees them. The methods are in the order of a node's life. */
+export class DataThreads {
+  readonly loop: Loop
+  readonly listeners: ListenerThreads
+  readonly #options: DataThreadsOptions
+  readonly #threads: readonly GroupThread[]
+  readonly #others: readonly Remote<DataThreadCalls>[]
+  readonly #publishedSteps = new Int32Array(new SharedArrayBuffer(4))
+  /** By path. */
+  readonly #directories = new Map<string, SharedDirectory>()
+  #logs: SpreadLogs | undefined
+  #isStopping: boolean = false
+
+  constructor(options: DataThreadsOptions) {
+    const { count, config, platform, logger, incarnationId, handleLimits, maxConcurrentSyncs } = options
+    const arenas = Array.from({ length: count }, () => new SharedArrayBuffer(arenaBytes))
+    const publishedSteps = this.#publishedSteps
+    const input = {
+      config: sentConfig(config),
+      incarnationId,
+      arenas,
+      publishedSteps,
+      handleLimits,
+      maxConcurrentSyncs,
+    }
+    this.#options = options
+    this.#threads = options.threads.startGroup(dataProgram, count, input)
+    this.loop = new Loop({
+      index: 0,
+      ports: [undefined, ...this.#threads],
+      arenas,
+      platform,
+      admit: (_sender, receive) => receive(),
+      filesOf: (path) => this.#filesOf(path, 0),
+      onDirectoryChange: () => undefined,
+    })
+    this.#others = this.loop.others()
+    for (const [i, thread] of this.#threads.entries()) thread.onEnd((cause) => this.#onEnd(i + 1, cause))
+    const dealer = new SocketDealer(this.#threads, platform.random)
+    this.listeners = {
+      count,
+      arena: this.loop.arena,
+      deal: (...socket) => dealer.deal(...socket),
+      setPaused: (isPaused) => this.#publish({ kind: isPaused ? 'pause' : 'resume' }),
+      close: (drain) => this.#onEachAlive((other) => other.call('closeListeners', drain)),
+    }
+    this.#serve((thread) => ({
+      log: (line) => writeSentLine(logger, line),
+      interBrokerToken: () => {
+        assert(config.interBrokerLogin?.mechanism === 'OAUTHBEARER', 'only a login with OAuth needs a token')
+        return config.interBrokerLogin.token()
+      },
+      directoryFiles: (path, name, rest) => Reflect.apply(this.#filesOf(path, thread)[name], undefined, rest),
+      onDirectoryChange: (path, error) =>
+        this.logs.onDirectoryChange(thread, path, error && (receivedError(error) as StorageError)),
+      checkSchemas: (batch, topic, rules) => schemaRefusalOf(asBuffer(batch), topic, rules, options),
+      onSocketClosed: (socketId) => dealer.onClosed(socketId),
+    }))
+  }
+
+  /** Needs `openLogs` to have finished. */
+  get logs(): SpreadLogs {
+    assert(this.#logs !== undefined, 'the logs of all threads are open')
+    return this.#logs
+  }
+
+  /** Loads the logs on all threads, and returns those of this one. If any thread fails, none stays open. */
+  async openLogs(
+    open: (options: LogManagerOptions) => Promise<LogManager>,
+    options: LogManagerOptions,
+    claims: DirectoryClaims,
+  ): Promise<LogManager> {
+    const labels = await claims.label(options.identity)
+    const unopened = new Map([...claims.unopened].map(([path, error]) => [path, sentError(error)]))
+    const opening = this.#others.map((other) => other.call('openLogs', labels, unopened))
+    const { share } = this.loop
+    const openingOwn = open({ ...options, share, claims: DirectoryClaims.borrow(options, labels, claims.unopened) })
+    try {
+      await allFinished([openingOwn, ...opening])
+    } catch (error) {
+      const closing = this.#others.map((other) => other.call('closeLogs', undefined, false))
+      await Promise.allSettled([openingOwn.then((own) => own.close(undefined, false)), ...closing])
+      throw error
+    }
+    const own = await openingOwn
+    this.loop.logs = own
+    this.#logs = new SpreadLogs(this.loop, own, await Promise.all(opening))
+    return own
+  }
+
+  /** Returns the replicas of all threads. They can be used after `openDataPlanes`. */
+  joinReplicas(own: Replicas, ports: ReplicaPorts, clock: Clock): ReplicaService {
+    const { askForIsrs, onPlaced, membership } = ports
+    this.#serve(() => ({ askForIsrs, onPlaced, confirmMembership: (request) => membership.confirm(request) }))
+    return this.loop.joinReplicas(own, clock)
+  }
+
+  /** The threads get their replicas and servers. Requests wait until the listeners resume. */
+  async openDataPlanes(dispatcher: Dispatcher): Promise<void> {
+    this.#serve(() => forwardCalls((connection) => dispatcher.openForwarded(connection)))
+    await allFinished(this.#others.map((other) => other.call('openDataPlane')))
+  }
+
+  /** Call with every change of the metadata, before any response can show it. */
+  publish({ records }: MetadataDelta, image: MetadataImage): void {
+    const payload = encodeRecords(records ?? [...snapshotRecords(image)])
+    this.#publish({
+      kind: records === undefined ? 'snapshot' : 'records',
+      payload,
+      index: image.index,
+      term: image.term,
+    })
+  }
+
+  async whenOpened(): Promise<void> {
+    await Promise.all(this.#others.map((other) => other.call('whenOpened')))
+  }
+
+  async deleteStrays(): Promise<void> {
+    await Promise.all(this.#others.map((other) => other.call('deleteStrays')))
+  }
+
+  async reloadCertificates(): Promise<void> {
+    await Promise.all(this.#others.map((other) => other.call('reloadCertificates')))
+  }
+
+  stopReplicas(): Promise<void> {
+    return this.#onEachAlive((other) => other.call('stopReplicas'))
+  }
+
+  /** Ends the threads, whatever they are doing. */
+  async stop(): Promise<void> {
+    this.#isStopping = true
+    await Promise.all(this.#threads.map((thread) => thread.stop()))
+  }
+
+  #serve(callsFor: (thread: number) => Partial<FirstThreadCalls>): void {
+    for (const [thread, peer] of this.loop.peers.entries()) peer?.serve(callsFor(thread))
+  }
+
+  #publish(step: Step): void {
+    Atomics.add(this.#publishedSteps, 0, 1)
+    for (const other of this.#others) other.tell('applyStep', step)
+  }
+
+  /** For the steps of a stop. A thread that has ended was reported already. */
+  async #onEachAlive(call: (other: Remote<DataThreadCalls>) => Promise<void>): Promise<void> {
+    const unlessEnded = (error: unknown) => (error instanceof DataThreadError ? undefined : Promise.reject(error))
+    await allFinished(this.#others.map((other) => call(other).catch(unlessEnded)))
+  }
+
+  #filesOf(path: string, thread: number): DirectoryFiles {
+    const { platform, logger, count, maxConcurrentSyncs } = this.#options
+    if (!this.#directories.has(path)) {
+      // Only the replay of the journals syncs through this, and no thread does anything else meanwhile.
+      const scheduler = new FlushScheduler({ maxConcurrent: count * maxConcurrentSyncs })
+      this.#directories.set(path, new SharedDirectory({ platform, logger, scheduler }, path, this.loop.threads))
+    }
+    return this.#directories.get(path)!.filesOf(thread)
+  }
+
+  #onEnd(index: number, cause: Error | undefined): void {
+    const reason = cause === undefined ? '' : `: ${messageOf(cause)}`
+    const error = new DataThreadError(`Data thread ${index} has ended${reason}`, { cause })
+    this.loop.peers[index]!.end(error)
+    if (this.#isStopping) return
+    for (const other of this.#others) other.tell('onThreadEnded', index)
+    this.#options.onFault(error)
+  }
+}

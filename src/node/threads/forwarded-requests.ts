@@ -1,0 +1,98 @@
+/** The two ends of the way that a request takes from a data thread to the first thread. */
+import type { Forward, Forwarding } from '../../api/index.ts'
+import { asBuffer, copyBytes, ownCopy, type Remote } from '../../base/index.ts'
+import { receivedError, sentError } from '../../control-plane/index.ts'
+import type { Answer, ConnectionFacts } from '../../network/index.ts'
+import type { FirstThreadCalls, SentAnswer, SentFacts } from './thread-calls.ts'
+
+type ForwardCalls = Pick<FirstThreadCalls, 'forward' | 'endForwarding'>
+
+/** The data thread's end. */
+export function forwardingTo(first: Remote<ForwardCalls>): Forwarding {
+  let lastId = 0
+  return (connection) => {
+    const id = ++lastId
+    let isKnown = false
+    return async (frame, client) => {
+      const { peer, remoteAddress, localAddress, localPort, listenerName, signal } = connection
+      const facts = isKnown ? undefined : { peer, remoteAddress, localAddress, localPort, listenerName }
+      // The response counts against this thread's memory when it is here. Until then the loan only sizes it.
+      const loan = connection.lendResponseBytes(Number.MAX_SAFE_INTEGER)
+      loan.giveBack()
+      const answer = first.call('forward', id, facts, ownCopy(frame), client, loan.bytes)
+      const end = (): void => {
+        isKnown = false
+        first.tell('endForwarding', id)
+      }
+      // A request that waited for the metadata may begin after its connection has closed.
+      if (signal.aborted) end()
+      else if (!isKnown) {
+        isKnown = true
+        signal.addEventListener('abort', end, { once: true })
+      }
+      return receivedAnswer(await answer)
+    }
+  }
+}
+
+interface Forwarded {
+  readonly forward: Forward
+  readonly aborter: AbortController
+  loanBytes: number
+}
+
+/** The first thread's end, for one data thread. */
+export function forwardCalls(open: (connection: ConnectionFacts) => Forward): ForwardCalls {
+  const connections = new Map<number, Forwarded>()
+  const add = (id: number, facts: SentFacts): void => {
+    const aborter = new AbortController()
+    const forwarded: Forwarded = {
+      aborter,
+      loanBytes: 1,
+      forward: open({
+        ...facts,
+        signal: aborter.signal,
+        lendResponseBytes: (maxBytes) => ({
+          bytes: Math.max(1, Math.min(maxBytes, forwarded.loanBytes)),
+          giveBack: () => undefined,
+        }),
+        waitForResponseMemory: () => undefined,
+        // Only a login destroys its connection, and logins are not forwarded.
+        destroy: () => aborter.abort(),
+      }),
+    }
+    connections.set(id, forwarded)
+  }
+  return {
+    async forward(id, facts, frame, client, loanBytes) {
+      if (facts !== undefined) add(id, facts)
+      const forwarded = connections.get(id)!
+      forwarded.loanBytes = loanBytes
+      return sentAnswer(await forwarded.forward(asBuffer(frame), client))
+    },
+    endForwarding(id) {
+      connections.get(id)?.aborter.abort('The connection accepts no more requests')
+      connections.delete(id)
+    },
+  }
+}
+
+function sentAnswer(answer: Answer): SentAnswer {
+  if (answer === 'none') return answer
+  if ('close' in answer) return { ...answer, fault: answer.fault === undefined ? undefined : sentError(answer.fault) }
+  const bytes = Buffer.allocUnsafeSlow(answer.chunks.reduce((sum, { length }) => sum + length, 0))
+  let filled = 0
+  for (const chunk of answer.chunks) {
+    copyBytes(asBuffer(chunk), 0, chunk.length, bytes, filled)
+    filled += chunk.length
+  }
+  answer.release?.()
+  return { bytes, muteMs: answer.muteMs }
+}
+
+function receivedAnswer(sent: SentAnswer): Answer {
+  if (sent === 'none') return sent
+  if ('close' in sent) return { ...sent, fault: sent.fault && receivedError(sent.fault) }
+  const { bytes, muteMs } = sent
+  return muteMs === undefined ? { chunks: [bytes] } : { chunks: [bytes], muteMs }
+}

@@ -1,0 +1,112 @@
+import { type Remote, SharedArena } from '../../base/index.ts'
+import { receivedError, sentError } from '../../control-plane/index.ts'
+import type { DirectoryFiles, LogManager, LogShare, PacedIo, StorageError } from '../../log/index.ts'
+import type { Clock, ThreadPort, Time } from '../../platform/index.ts'
+import type { ReplicaService } from '../../replication/index.ts'
+import { PartitionThreads, type ReplicaCalls, replicaCalls, SpreadReplicas } from '../../replication/spread/index.ts'
+import type { Replicas, ReplicasThread } from '../replicas.ts'
+import { Peer } from './peer.ts'
+import { SharedUsage } from './shared-usage.ts'
+import type { LoopCalls } from './thread-calls.ts'
+
+interface LoopOptions {
+  readonly index: number
+  /** By thread; undefined for this one. */
+  readonly ports: readonly (ThreadPort | undefined)[]
+  readonly arenas: readonly SharedArrayBuffer[]
+  readonly platform: Time
+  /** Lets a message of thread `sender` in, now or later. */
+  readonly admit: (sender: number, receive: () => void) => void
+  readonly filesOf: (directory: string) => DirectoryFiles
+  /** Called for every change of a directory on this thread. */
+  readonly onDirectoryChange: ReplicasThread['onDirectoryChange']
+}
+
+/** The part that is the same on all threads of a broker: their links, and the logs and replicas that they divide. */
+export class Loop implements ReplicasThread {
+  readonly index: number
+  readonly threads: PartitionThreads
+  readonly arena: SharedArena
+  /** By thread; undefined for this one. */
+  readonly peers: readonly (Peer | undefined)[]
+  readonly usage: SharedUsage
+  readonly share: LogShare
+  readonly #options: LoopOptions
+  #logs: LogManager | undefined
+  /** True while a directory goes offline because it failed on another thread. */
+  #isFollowingFailure: boolean = false
+
+  constructor(options: LoopOptions) {
+    const { index, ports, platform } = options
+    const count = ports.length
+    this.#options = options
+    this.index = index
+    this.threads = new PartitionThreads(count)
+    this.arena = new SharedArena(options.arenas[index]!)
+    this.peers = ports.map((port, other) => port && new Peer(port, platform.timers, (run) => options.admit(other, run)))
+    this.usage = new SharedUsage(count, platform, (usage) => {
+      for (const other of this.others<LoopCalls>()) other.tell('countUsage', usage)
+    })
+    this.usage.listen('logs', (kind, bytes) => this.#logs?.countIo(kind as PacedIo, bytes))
+    this.share = {
+      index,
+      count,
+      threadOf: (topic, partition) => this.threads.threadOf(topic, partition),
+      filesOf: options.filesOf,
+      onIo: (kind, bytes) => this.usage.add('logs', kind, bytes),
+    }
+    const calls: LoopCalls = {
+      ping: () => undefined,
+      failDirectory: (path, error) => this.#followFailure(path, receivedError(error) as StorageError),
+      countUsage: (usage) => this.usage.receive(usage),
+    }
+    for (const peer of this.peers) peer?.serve(calls)
+  }
+
+  /** The other threads, in order. */
+  others<Calls>(): Remote<Calls>[] {
+    return this.peers.flatMap((peer) => peer?.as<Calls>() ?? [])
+  }
+
+  /** Resolves when the other threads have begun all calls of this one, or have ended. */
+  async whenDelivered(): Promise<void> {
+    await Promise.allSettled(this.others<LoopCalls>().map((other) => other.call('ping')))
+  }
+
+  owns(topic: string, partition: number): boolean {
+    return this.threads.threadOf(topic, partition) === this.index
+  }
+
+  /** Undefined once the logs are closing. */
+  set logs(logs: LogManager | undefined) {
+    this.#logs = logs
+  }
+
+  onDirectoryChange(path: string, error: StorageError | undefined): void {
+    this.#options.onDirectoryChange(path, error)
+    if (error === undefined || this.#isFollowingFailure) return
+    for (const other of this.others<LoopCalls>()) other.tell('failDirectory', path, sentError(error))
+  }
+
+  #followFailure(path: string, error: StorageError): void {
+    this.#isFollowingFailure = true
+    try {
+      this.#logs?.failDirectory(path, error)
+    } finally {
+      this.#isFollowingFailure = false
+    }
+  }
+
+  /** Offers this thread's replicas to the others, and returns the replicas of all. */
+  joinReplicas({ manager, quotas }: Replicas, clock: Clock): ReplicaService {
+    const { index, threads, arena, peers, usage } = this
+    const { arenas } = this.#options
+    for (const [other, peer] of peers.entries()) peer?.serve(replicaCalls(manager, arena, arenas[other]!))
+    for (const end of ['leader', 'follower'] as const) {
+      usage.listen(end, (_key, bytes) => quotas[end].count(bytes))
+      quotas[end].onRecord = (bytes) => usage.add(end, '', bytes)
+    }
+    const others = peers.map((peer) => peer?.as<ReplicaCalls>())
+    return new SpreadReplicas({ index, threads, own: manager, others, arenas, clock, leaderQuota: quotas.leader })
+  }
+}
