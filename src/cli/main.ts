@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import nodeModule from 'node:module'
+import { sizeThreadPool } from './thread-pool.ts'
 
 const [major = 0, minor = 0] = process.versions.node.split('.').map(Number)
 if (major < 22 || (major === 22 && minor < 22)) {
@@ -9,8 +10,8 @@ if (major < 22 || (major === 22 && minor < 22)) {
 }
 
 // Both before anything else is loaded: the thread pool takes its size when it is first used, and the compile cache helps
-// only with what comes after it. A pool of 4 would let slow disk syncs hold up every other file operation.
-process.env.UV_THREADPOOL_SIZE ??= '16'
+// only with what comes after it.
+sizeThreadPool(1)
 nodeModule.enableCompileCache()
 
 const { run } = await import('./program.ts')

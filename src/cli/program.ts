@@ -26,6 +26,7 @@ import { endWithReader, note } from './output.ts'
  * always loaded and imports little. Each command is implemented in `commands/`, and loaded when it is called.
  *
  *     main.ts        entry: what must be set before anything is loaded
+ *     thread-pool.ts the size of libuv's pool
  *     declarations/  arguments, options and help texts, one file for each family of commands
  *     commands/      the implementations
  *     options.ts     options and value parsers that several commands share

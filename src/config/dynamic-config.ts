@@ -83,7 +83,8 @@ function withDynamicTexts(
     if (entries.has(name)) continue
     entries.set(name, storedEntry(name, own.get(name) ?? null, clusterDefault.get(name) ?? null))
     if (listenerOfStoreKey(name) !== undefined) continue
-    warnings.push(`${shortened(name)} is stored, but has no effect in Rookery`)
+    const advice = /^num\.(io|network)\.threads$/.test(name) ? '; to use more cores, restart with data.threads' : ''
+    warnings.push(`${shortened(name)} is stored, but has no effect in Rookery${advice}`)
   }
   const topicDefaultTexts = inheritedTopicTexts(entries)
   return Object.freeze({

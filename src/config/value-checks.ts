@@ -78,6 +78,9 @@ export function warningsOf(values: BrokerValues, given: ReadonlyMap<string, Sett
     const effect = isAlone ? '. This node runs alone; controller.quorum.voters makes a cluster of several' : ''
     warnings.push(`zookeeper.connect is ignored, since Rookery needs no ZooKeeper${effect}`)
   }
+  if (given.has(brokerKeys.dataThreads.name) && !values.processRoles.includes('broker')) {
+    warnings.push(`data.threads=${values.dataThreads} is ignored: a node without the broker role has no data threads`)
+  }
   for (const name of ['offsetsTopicReplicationFactor', 'defaultReplicationFactor'] as const) {
     if (!isAlone || values[name] === 1) continue
     warnings.push(`${brokerKeys[name].name}=${values[name]} needs ${values[name]} brokers, and this node runs alone`)

@@ -120,6 +120,14 @@ function namingProblems(
   return [...problems, ...securityProblems(options.security), ...ofRegistry]
 }
 
+/** A warning, not an error, so that a test can use the settings of production. */
+export function warnOfDataThreads({ values: { dataThreads } }: ParsedConfig): void {
+  if (dataThreads === 1) return
+  process.emitWarning(`data.threads=${dataThreads} is ignored: an embedded broker runs on the caller's event loop`, {
+    code: 'ROOKERY_IGNORED_SETTING',
+  })
+}
+
 /** Settings in `config` must not undo the option `security` unnoticed. */
 export function checkProtocol({ listeners: [first] }: ParsedConfig, security: SecurityPlan | undefined): void {
   if (security === undefined || first === undefined) return

@@ -15,7 +15,7 @@ import { ObservedBroker } from './helpers/observed-broker.ts'
 import { type HelperBackend, testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
 import { createManualPlatform } from './manual-platform.ts'
-import { checkNode, checkOptions, checkProtocol, shown } from './option-checks.ts'
+import { checkNode, checkOptions, checkProtocol, shown, warnOfDataThreads } from './option-checks.ts'
 import { Resets, startStateOf } from './reset.ts'
 import {
   openSchemaRegistry,
@@ -72,6 +72,7 @@ export async function openBroker(
     )
   const checked = settings(folder.path)
   checkProtocol(checked, security)
+  warnOfDataThreads(checked)
   const groups = groupRequests(options.groups, checked.values)
   const requests = topicRequests(topics, 'topics')
   if (folder.isTemporary) folder.path = await platform.files.makeTemporaryDirectory('rookery-')

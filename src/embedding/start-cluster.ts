@@ -10,7 +10,7 @@ import { localBackend } from './helpers/local-backend.ts'
 import { waitForInSync, waitForLeader } from './helpers/replica-waits.ts'
 import { testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
-import { checkClusterOptions, checkNode, checkProtocol, shown } from './option-checks.ts'
+import { checkClusterOptions, checkNode, checkProtocol, shown, warnOfDataThreads } from './option-checks.ts'
 import type { WithSchemaRegistry } from './schema-registry.ts'
 import { planSecurity } from './security-plan.ts'
 
@@ -34,6 +34,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const settings = { ...counts, config: security?.config ?? config, security, hasSchemaRegistry }
   const checked = clusterNodeConfig(settings, 1, '/memory', 0) // refused before anything is made
   checkProtocol(checked, security)
+  warnOfDataThreads(checked)
   const cluster = await LocalCluster.start({
     ...settings,
     topics: topicRequests(topics, 'topics'),

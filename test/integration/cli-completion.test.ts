@@ -101,6 +101,7 @@ for (const [shell, complete] of shells) {
       expect(await at('rookery topics create x --part')).toEqual(['--partitions'])
       expect(await at('rookery produce orders --compression z')).toEqual(['zstd'])
       expect(await at('rookery produce orders -z s')).toEqual(['snappy'])
+      expect(await at('rookery start --threads a')).toEqual(['auto'])
     })
 
     test('offers the topics and groups of the cluster that the line names', async () => {

@@ -3,13 +3,14 @@ import { addressText } from '../../base/index.ts'
 import { type ParsedConfig, parseConfig } from '../../config/index.ts'
 import type { HttpListener } from '../../http/index.ts'
 import type { RunningNode } from '../../node/index.ts'
+import { threadBannerLines, wantedThreadCount } from '../start/data-threads.ts'
 import { httpBannerLines } from '../start/http.ts'
 import { exitDespiteUnreadOutput, logStyleOf, openLog, withQuietQuorum } from '../start/log-output.ts'
 import { portOverrides } from '../start/port.ts'
 import { showRecovery } from '../start/recovery-progress.ts'
-import { runNode } from '../start/run-node.ts'
 import { schemaRegistryBannerLines, schemaRegistryOverrides } from '../start/schema-registry.ts'
 import { ignoredBannerLines, logSettings, readSettings, type StartOptions } from '../start/settings.ts'
+import { sizeThreadPool } from '../thread-pool.ts'
 
 /**
  * Runs a broker until a signal or a fault ends it. Resolves when it has stopped cleanly, with the exit code set. Throws
@@ -22,6 +23,7 @@ export async function start(options: StartOptions): Promise<void> {
 async function serve(options: StartOptions): Promise<void> {
   const settings = await readSettings(options, (input) => {
     const parsed = parseConfig(input)
+    sizeThreadPool(wantedThreadCount(parsed))
     const ofFlags = [
       ...(options.port === undefined ? [] : portOverrides(parsed, options.port)),
       ...schemaRegistryOverrides(parsed, options.schemaRegistry),
@@ -34,16 +36,17 @@ async function serve(options: StartOptions): Promise<void> {
   logSettings(config, logger, style.format)
   let isStarting = true
   let endProgress: (() => void) | undefined
+  const { runNode } = await import('../start/run-node.ts') // only now that the pool has its size
   await runNode({
     ...settings,
     logger: style.format === 'human' ? withQuietQuorum(logger, () => isStarting) : logger,
     onStarting: (view) => {
       endProgress = showRecovery(view)
     },
-    onServing: (node, http) => {
+    onServing: (node, http, threadCount) => {
       endProgress?.()
       isStarting = false
-      if (style.format === 'human') process.stdout.write(banner(config, node, options.version, http))
+      if (style.format === 'human') process.stdout.write(banner(config, node, options.version, http, threadCount))
       else if (config.roles.broker) {
         logger.info(
           {
@@ -51,6 +54,7 @@ async function serve(options: StartOptions): Promise<void> {
             folders: foldersOf(config),
             http: http?.consoleUrl,
             schemaRegistry: node.schemaRegistryUrl,
+            ...(threadCount > 1 && { dataThreads: threadCount }),
           },
           'serving',
         )
@@ -65,6 +69,7 @@ function banner(
   node: Pick<RunningNode, 'bootstrapServers' | 'clusterId' | 'schemaRegistryUrl'>,
   version: string,
   http: HttpListener | undefined,
+  threadCount: number,
 ): string {
   const { roles } = config
   const lines = [
@@ -73,6 +78,7 @@ function banner(
       : `Rookery ${version} is a controller of the metadata quorum, and serves no clients`,
     `  Data     ${foldersOf(config).join(', ')} (cluster ${node.clusterId})`,
     ...quorumLines(config),
+    ...threadBannerLines(threadCount),
     ...schemaRegistryBannerLines([node.schemaRegistryUrl]),
     ...(http === undefined ? [] : httpBannerLines(http)),
     ...ignoredBannerLines(config),

@@ -49,7 +49,7 @@ export function complete(program: Command, typed: readonly string[]): Completion
   const candidates =
     awaitingValue === undefined
       ? nextWords(command, prefix, argumentCount)
-      : valuesOf(/<(\w+)/.exec(awaitingValue.flags)?.[1] ?? '', awaitingValue.argChoices)
+      : valuesOf(/<(\w+)/.exec(awaitingValue.flags)?.[1] ?? '', choicesOf(awaitingValue))
   return { candidates, prefix, bootstrapServer, commandConfig, profile, url }
 }
 
@@ -78,6 +78,11 @@ function optionsOf(command: Command): readonly Option[] {
 
 function flagsOf({ short, long }: Option): string[] {
   return [short, long].filter((flag) => flag !== undefined)
+}
+
+/** The declared choices, or the keyword in a placeholder such as `<count|auto>`. */
+function choicesOf({ argChoices, flags }: Option): readonly string[] | undefined {
+  return argChoices ?? /\|(\w+)>/.exec(flags)?.slice(1)
 }
 
 /** The placeholder in the help tells the kind: `<topics...>`, `<group>`, `<file>`. */

@@ -10,6 +10,11 @@ export function addStart(program: Command, version: string): void {
     .command('start')
     .description('run a broker in this terminal, until Ctrl-C')
     .option('--nodes <count>', 'run a local cluster of this many processes, with its data in ./data-cluster', nodeCount)
+    .option(
+      '--threads <count|auto>',
+      'the event loops of a broker; auto follows cores and memory; 1 by default',
+      threads,
+    )
     .option('-p, --port <port>', 'the port for Kafka clients; 9092 by default, 0 picks a free one', port)
     .option('--http-port <port>', 'port of the console, metrics and health checks; 9640 or a free one by default', port)
     .option('--schema-registry [port]', 'also serve a schema registry; on port 8081 by default', port)
@@ -42,6 +47,7 @@ export function addStart(program: Command, version: string): void {
 Examples:
   rookery start --port 19092 --topic orders:3
   rookery start --nodes 3
+  rookery start --threads auto
   rookery start --config server.properties --http-port 9644`,
     )
     .action(async (options: StartOptions) => {
@@ -89,6 +95,12 @@ Examples:
 function nodeCount(text: string): number {
   if (/^[1-9]$/.test(text)) return Number(text)
   throw new InvalidArgumentError('The number of nodes must be between 1 and 9.')
+}
+
+function threads(text: string): number | 'auto' {
+  if (text.toLowerCase() === 'auto') return 'auto'
+  if (/^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= 64) return Number(text)
+  throw new InvalidArgumentError('Expected a whole number from 1 to 64, or auto.')
 }
 
 function port(text: string): number {

@@ -5,6 +5,8 @@ import { type NodeOptions, type NodeView, type RunningNode, raftStorageOnDisk, s
 import { createRealPlatform, createRealThreads, type Platform } from '../../platform/index.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../exit.ts'
 import { note } from '../output.ts'
+import { threadPoolSize } from '../thread-pool.ts'
+import { usableThreadCount } from './data-threads.ts'
 import { openHttpListener } from './http.ts'
 
 /**
@@ -19,12 +21,21 @@ interface RunOptions extends Pick<NodeOptions, 'config' | 'logger' | 'topics' | 
   readonly clusterStop?: AbortSignal
   /** Called before the logs are recovered. */
   onStarting?(node: NodeView): void
-  onServing(node: RunningNode, http: HttpListener | undefined): void
+  onServing(node: RunningNode, http: HttpListener | undefined, threadCount: number): void
 }
 
 /** Runs a node in this process until it is stopped. Throws the error that kept it from starting, or that ended it. */
 export async function runNode({ clusterStop, onStarting, onServing, ...options }: RunOptions): Promise<void> {
   for (const flag of collectionFlags) setFlagsFromString(flag)
+  const threads = createRealThreads()
+  const count = usableThreadCount(options.config, threads, options.logger)
+  const poolThreads = threadPoolSize()
+  if (poolThreads < 2 * count) {
+    options.logger.warn(
+      { poolThreads, dataThreads: count, advice: `unset UV_THREADPOOL_SIZE, or set it to ${2 * count} or more` },
+      'the thread pool is too small: disk syncs will delay other file operations',
+    )
+  }
   let http: HttpListener | undefined
   const node = await startUnlessSignalled(
     {
@@ -37,14 +48,15 @@ export async function runNode({ clusterStop, onStarting, onServing, ...options }
         return http
       },
       openSchemaRegistry: async (host) => await (await import('../../http/registry/index.ts')).openSchemaRegistry(host),
-      poolThreads: poolThreads(process.env.UV_THREADPOOL_SIZE),
+      poolThreads,
       openRaftStorage: raftStorageOnDisk,
-      threads: createRealThreads(),
+      threads,
+      ...(count > 1 && { dataThreads: { count, threads } }),
     },
     clusterStop,
   )
   if (node === undefined) return
-  onServing(node, http)
+  onServing(node, http, count)
   try {
     await node.ended
   } catch (error) {
@@ -52,12 +64,6 @@ export async function runNode({ clusterStop, onStarting, onServing, ...options }
     await node.stop().catch(() => undefined)
     throw error
   }
-}
-
-/** The size of libuv's pool for this variable. At least 2: one thread syncs, one does everything else. */
-function poolThreads(variable: string | undefined): number {
-  const threads = Number.parseInt(variable ?? '', 10)
-  return Number.isNaN(threads) ? 4 : Math.min(Math.max(threads, 2), 1024)
 }
 
 /**

@@ -5,12 +5,13 @@ import {
   type ConfigProblem,
   type ParsedConfig,
 } from '../../config/index.ts'
-import { type NodeOptions, parseTopicList, parseTopicsFile, parseUser, parseUserLines } from '../../node/index.ts'
+import type { NodeOptions } from '../../node/index.ts'
 import type { Logger, LogLevel } from '../../telemetry/index.ts'
 import { configInputOf, readSettingsFile } from '../settings-files.ts'
 
 export interface StartOptions {
   readonly nodes?: number
+  readonly threads?: number | 'auto'
   readonly port?: number
   readonly httpPort?: number
   /** True stands for the default port. */
@@ -49,9 +50,15 @@ export async function readSettings<Config extends ParsedConfig>(
       return undefined
     }
   }
-  const { config: fileName, override = [], httpPort, topicsFile, topic: topicTexts = [] } = options
-  const overrides = httpPort === undefined ? override : [...override, `http.port=${httpPort}`]
+  const { config: fileName, override = [], httpPort, threads, topicsFile, topic: topicTexts = [] } = options
+  const overrides = [
+    ...override,
+    ...(httpPort === undefined ? [] : [`http.port=${httpPort}`]),
+    ...(threads === undefined ? [] : [`data.threads=${threads}`]),
+  ]
   const config = await collect(() => parse({ ...configInputOf(fileName), overrides }))
+  // Loaded after `parse`, which may size libuv's pool: see thread-pool.ts.
+  const { parseTopicList, parseTopicsFile, parseUser, parseUserLines } = await import('../../node/index.ts')
   const topics = [
     ...((await collect(() => topicsFile && parseTopicsFile(readSettingsFile(topicsFile), topicsFile))) || []),
     ...((await collect(() => parseTopicList(process.env.ROOKERY_TOPICS ?? '', 'ROOKERY_TOPICS'))) ?? []),
@@ -80,7 +87,10 @@ function lastByName<T extends { readonly name: string }>(declared: readonly T[])
 export function logSettings(config: ParsedConfig, logger: Logger, format: 'human' | 'json'): void {
   const { unused, controllerListeners, isAlone } = config
   for (const warning of config.warnings) logger.warn({ warning }, 'check this setting')
-  if (unused.length > 0 && format === 'json') logger.warn({ keys: unused }, 'these Kafka settings have no effect')
+  if (unused.length > 0 && format === 'json') {
+    const advice = threadAdviceOf(config)
+    logger.warn({ keys: unused, ...(advice && { advice }) }, 'these Kafka settings have no effect')
+  }
   if (controllerListeners.length > 0 && isAlone) {
     const listeners = controllerListeners.map(({ name }) => name)
     logger.info(
@@ -91,6 +101,15 @@ export function logSettings(config: ParsedConfig, logger: Logger, format: 'human
 }
 
 /** The banner's line about settings without effect, if there are any. */
-export function ignoredBannerLines({ unused }: ParsedConfig): string[] {
-  return unused.length === 0 ? [] : [`  Ignored  ${unused.join(', ')}: Rookery does not use these settings`]
+export function ignoredBannerLines(config: ParsedConfig): string[] {
+  if (config.unused.length === 0) return []
+  const advice = threadAdviceOf(config)
+  return [`  Ignored  ${config.unused.join(', ')}: Rookery does not use these settings${advice ? `; ${advice}` : ''}`]
+}
+
+/** Kafka's sample file sets these keys on any machine, so they say nothing about the number of threads that is wanted. */
+function threadAdviceOf({ unused, entries, roles }: ParsedConfig): string | undefined {
+  const setsKafkaThreads = unused.includes('num.network.threads') || unused.includes('num.io.threads')
+  const isRelevant = setsKafkaThreads && roles.broker && entries.get('data.threads')?.source === 'default'
+  return isRelevant ? 'to use more cores, set data.threads' : undefined
 }

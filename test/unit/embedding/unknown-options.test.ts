@@ -40,3 +40,10 @@ test('known options, and the test context that afterEach passes to broker.reset,
   const calls = () => Promise.all([broker.records('orders', { partition: 0 }), broker.reset(context as never)])
   expect(await warningsOf(calls)).toEqual([])
 })
+
+test('startBroker warns that it ignores data.threads, unless that is 1', async () => {
+  const start = async (threads: string) => await (await startBroker({ config: { 'data.threads': threads } })).stop()
+  expect(await warningsOf(() => start('4'))).toEqual([expect.stringMatching(/^data\.threads=4 is ignored: /)])
+  vi.restoreAllMocks()
+  expect(await warningsOf(() => start('1'))).toEqual([])
+})

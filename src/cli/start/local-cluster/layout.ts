@@ -17,6 +17,7 @@ import {
 import { createRealPlatform, NetworkError } from '../../../platform/index.ts'
 import { UsageError } from '../../exit.ts'
 import { readSettingsFile } from '../../settings-files.ts'
+import { wantedThreadCount } from '../data-threads.ts'
 import { schemaRegistryOverrides } from '../schema-registry.ts'
 import type { CommandLineInput } from '../settings.ts'
 
@@ -59,6 +60,8 @@ export interface ClusterLayout extends ParsedConfig {
   readonly directories: readonly string[]
   /** `http.port` as the user set it. The nodes themselves take free ports. */
   readonly consolePort: number | null
+  /** Data threads of each node. With `auto`, the nodes divide the machine among them. */
+  readonly threadCount: number
 }
 
 export class LocalClusterError extends RookeryError {
@@ -118,16 +121,19 @@ export async function planCluster(
   const registryOf = (own: readonly SchemaRegistryListener[]) =>
     own.length === 0 ? [] : [`${schemaRegistryListenersKey}=${own.map(schemaRegistryUrlOf).join(',')}`]
   const httpPort = `http.port=${consolePort === -1 ? -1 : 0}`
+  const threadCount = wantedThreadCount(first, count)
+  const threads = first.values.dataThreads === 'auto' ? [`data.threads=${threadCount}`] : []
   return {
     ...first,
     nodes: ports.map((each, i) => ({
       id: i + 1,
       ports: each,
       registries: registries[i]!,
-      input: inputOf(i + 1, httpPort, ...registryOf(registries[i]!)),
+      input: inputOf(i + 1, httpPort, ...threads, ...registryOf(registries[i]!)),
     })),
     directories: [...new Set([...first.logDirs, first.metadataLogDir].map((path) => dirname(resolve(path))))],
     consolePort,
+    threadCount,
   }
 }
 

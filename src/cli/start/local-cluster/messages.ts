@@ -28,6 +28,7 @@ export interface ServingMessage {
   readonly clusterId: string
   readonly bootstrapServers: string
   readonly schemaRegistryUrl: string | undefined
+  readonly threadCount: number
   readonly http: { readonly address: string; readonly port: number; readonly offReason: string | undefined } | undefined
 }
 

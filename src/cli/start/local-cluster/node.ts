@@ -53,11 +53,11 @@ async function serve({ input, users, logStyle }: StartMessage, clusterStop: Abor
     users,
     logger,
     clusterStop,
-    onServing: (node, listener) => {
+    onServing: (node, listener, threadCount) => {
       running = node
       const http = listener && { address: listener.address, port: listener.port, offReason: listener.offReason }
       const { clusterId, bootstrapServers, schemaRegistryUrl } = node
-      void send({ type: 'serving', clusterId, bootstrapServers, schemaRegistryUrl, http })
+      void send({ type: 'serving', clusterId, bootstrapServers, schemaRegistryUrl, threadCount, http })
     },
   })
 }

@@ -8,6 +8,8 @@
 import type { Logger } from '../../../telemetry/index.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../../exit.ts'
 import { note } from '../../output.ts'
+import { sizeThreadPool } from '../../thread-pool.ts'
+import { threadBannerLines } from '../data-threads.ts'
 import { httpBannerLines } from '../http.ts'
 import { exitDespiteUnreadOutput, type LogStyle, logStyleOf, openLog } from '../log-output.ts'
 import { schemaRegistryBannerLines } from '../schema-registry.ts'
@@ -52,6 +54,7 @@ class Supervisor {
     const proxy = await openConsoleProxy(layout, () => this.#httpPortOfRunningNode())
     try {
       claimDirectories(layout)
+      sizeThreadPool(layout.threadCount) // for the nodes, which inherit it
       logSettings(layout, this.#logger, this.#logStyle.format)
       for (const signal of endSignals) process.on(signal, () => this.#onEndSignal(signal))
       process.on('SIGUSR2', () => this.#restartEndedNodes())
@@ -86,6 +89,7 @@ class Supervisor {
         folders: this.#settings.config.directories,
         http: httpAddress && `http://${httpAddress}/`,
         schemaRegistry: serving[0]!.schemaRegistryUrl && serving.map((each) => each.schemaRegistryUrl).join(','),
+        ...(serving[0]!.threadCount > 1 && { dataThreads: serving[0]!.threadCount }),
         nodes: nodes.map(({ id, pid, addresses }) => ({ id, pid, http: addresses?.http?.address })),
       }
       this.#logger.info(fields, 'serving')
@@ -95,11 +99,12 @@ class Supervisor {
 
   #banner(nodes: readonly NodeProcess[], serving: readonly ServingMessage[], address: string | undefined): string {
     const layout = this.#settings.config
-    const { clusterId, http } = serving[0]!
+    const { clusterId, threadCount, http } = serving[0]!
     const lines = [
       `Rookery ${this.#version} serves Kafka clients on ${bootstrapServersOf(serving)}`,
       `  Data     ${layout.directories.join(', ')} (cluster ${clusterId})`,
       ...nodes.map(({ id, pid }, index) => `  Node ${id}   ${nodeText(pid, serving[index]!)}`),
+      ...threadBannerLines(threadCount, ' in each node'),
       ...schemaRegistryBannerLines(serving.map(({ schemaRegistryUrl }) => schemaRegistryUrl)),
       ...(address === undefined
         ? []
