@@ -89,13 +89,19 @@ async function serve(settings: BrokerSettings): Promise<void> {
   const { Heartbeats, startMember, timedServices } = await import('./raft-member.ts')
   const heartbeats = new Heartbeats()
   let coordination: Coordination | undefined
+  const config = parseConfig({ overrides })
+  const threads = createRealThreads()
+  const count = Number(config.values.dataThreads)
+  // The program would go on with one thread. Here its figures would stand under a wrong name.
+  if (count > 1 && !threads.canGiveSockets) throw new Error(`Node ${process.version} cannot pass sockets to threads`)
   const node = await startNode({
-    config: parseConfig({ overrides }),
+    config,
     platform,
     logger,
     openRaftStorage: raftStorageOnDisk,
     poolThreads: Number(process.env.UV_THREADPOOL_SIZE) - members.length, // each has syncs of its own
-    ...(inline ? {} : { threads: createRealThreads() }),
+    ...(inline ? {} : { threads }),
+    ...(count > 1 && { dataThreads: { count, threads } }),
     ...(watchesRaft ? { loadPeerServices: () => timedServices(heartbeats) } : {}),
     onAssembled: (parts) => {
       coordination = parts.coordination

@@ -1,13 +1,13 @@
 import { Load, type LoadJob, type LoadTotals } from './load.ts'
 
-/** Runs one load in a process of its own, for a benchmark whose own event loop has other work. See `runLoad`. */
+/** Runs loads in a process of its own, for a benchmark whose own event loop has other work. See `LoadProcess`. */
 export type LoadReport =
   | { readonly type: 'measuring' }
   | { readonly type: 'measured' }
   | { readonly type: 'done'; readonly totals: LoadTotals }
   | { readonly type: 'failed'; readonly message: string }
 
-process.once('message', (job: LoadJob) => {
+process.on('message', (job: LoadJob) => {
   new Load(job).run({ onStart: () => report({ type: 'measuring' }), onStop: () => report({ type: 'measured' }) }).then(
     (totals) => report({ type: 'done', totals }),
     (error: Error) => report({ type: 'failed', message: error.message }),

@@ -29,7 +29,7 @@ async function runAndSave(options: BenchOptions): Promise<void> {
   const company = meterCompany()
   await run(options, results)
   const storesItself =
-    options.compare || (['throughput', 'tls'].includes(options.name) && options.against === undefined)
+    options.compare || (['throughput', 'tls', 'cores'].includes(options.name) && options.against === undefined)
   if (options.save === undefined || storesItself) return
   const share = company()
   if (hadCompany(share)) {
@@ -58,6 +58,7 @@ function storedArguments(): string[] {
 async function run(options: BenchOptions, results: Results): Promise<void> {
   const { name, runs, against, full: isFull, rows, inline, profile: profileDirectory } = options
   const seconds = (standard: number) => options.seconds ?? standard
+  const file = options.save === undefined ? undefined : resultsFile(options.save)
   const parent = resolve(options.dir ?? tmpdir())
   await mkdir(parent, { recursive: true })
   const directory = await mkdtemp(join(parent, 'rookery-bench-'))
@@ -102,9 +103,12 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
       case 'tls':
       case 'throughput': {
         const { throughput } = await import('./throughput.ts')
-        const file = options.save === undefined ? undefined : resultsFile(options.save)
         const ownRows = name === 'tls' ? 'TLS' : options.rate ? 'latency' : rows
         return await throughput({ ...options, rows: ownRows }, directory, file, storedArguments())
+      }
+      case 'cores': {
+        const { cores } = await import('./cores.ts')
+        return await cores(options, directory, file, storedArguments())
       }
       case 'start': {
         const { start } = await import('./start.ts')

@@ -4,6 +4,7 @@ import { minStoredRuns } from './results.ts'
 export const help = `npm run bench                              one workload, two numbers
 npm run bench -- throughput [options]      records per second under six loads; with --full, also readers, latency and real clients
 npm run bench -- throughput --rate         only its latency row
+npm run bench -- cores [options]           one broker with 1, 2, 4 and 8 data threads: rate, processor time, memory
 npm run bench -- acls [options]            the produce rate with 1,000 ACLs and without an authorizer
 npm run bench -- transactions [options]    transactions a second, and the cost of read_committed
 npm run bench -- queues [options]          records per second that a share group receives and accepts
@@ -27,9 +28,11 @@ npm run bench -- compaction [options]      a log is compacted: how fast, and how
 
   --full             every row (throughput); 3 GB of load (start); four times the records (compaction)
   --rows TEXT        only rows with TEXT in their names (scale: 'partitions' or 'connections'; partitions: '1000' or '10000';
-                     throughput, start, failover, copy: several texts with | between them, in any letter case)
+                     throughput, cores, start, failover, copy: several texts with | between them, in any letter case)
   --columns TEXT     only these of defaults, neither and both, with | between them (throughput)
-  --runs N           of each row (throughput, transactions: 1 when left out; start: 5; failover: 20), or pairs with --against (20)
+  --threads N        Rookery's data.threads (throughput, tls); a list such as 1,2,4, to which 1 is added (cores)
+  --load-processes N processes that generate the load (cores); one for every three cores when left out
+  --runs N           of each row (throughput, transactions: 1 when left out; cores: 3; start: 5; failover: 20), or pairs with --against (20)
   --save NAME        store the figures in bench/results/NAME.json; needs 5 runs or more (most benchmarks)
                      and a machine that nothing else uses
   --resume           skip the cells that the file of --save has already (throughput)
@@ -37,9 +40,9 @@ npm run bench -- compaction [options]      a log is compacted: how fast, and how
   --peer-runs N      of each event with peers, whose runs take longer (failover); 3 when left out, 5 with --save
   --gigabytes N      the data to copy (copy); 1 when left out
   --seconds N        measured seconds for each row
-  --warm-up N        the longest warm-up for a row, in seconds (throughput: 120); the least for Kafka, of which
+  --warm-up N        the longest warm-up for a row, in seconds (throughput, cores: 120); the least for Kafka, of which
                      Rookery gets a quarter (transactions, queues, groups: 40)
-  --peer kafka       Apache Kafka beside Rookery, from scripts/kafka-jars.sh or --kafka-jars DIR (throughput, transactions, queues, groups, tls, failover);
+  --peer kafka       Apache Kafka beside Rookery, from scripts/kafka-jars.sh or --kafka-jars DIR (throughput, cores, transactions, queues, groups, tls, failover);
                      failover: with its own timeouts, and with Rookery's
   --peers-only       the peer without Rookery (failover)
   --quick            one SIGKILL of the controller for each system (failover --compare)
@@ -68,11 +71,13 @@ const optionsOf = {
     'columns',
     'resume',
     'warm-up',
+    'threads',
   ],
+  cores: ['threads', 'load-processes', 'rows', 'runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   transactions: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   queues: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   groups: ['runs', 'save', 'rows', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
-  tls: ['runs', 'save', 'columns', 'resume', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
+  tls: ['runs', 'save', 'threads', 'columns', 'resume', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   start: ['runs', 'save', 'rows', 'full', 'seconds', 'profile'],
   scale: ['full', 'seconds', 'rows', 'profile'],
   acls: ['runs', 'save', 'seconds'],
@@ -100,6 +105,9 @@ export interface BenchOptions {
   readonly rows: string | undefined
   readonly columns: string | undefined
   readonly resume: boolean
+  /** Values of `data.threads`. Only `cores` takes more than one. */
+  readonly threads: readonly number[] | undefined
+  readonly loadProcesses: number | undefined
   readonly runs: number
   readonly peerRuns: number
   readonly save: string | undefined
@@ -157,7 +165,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
   for (const needsPeer of ['peers-only', 'peer-runs', 'kafka-jars'] as const) {
     if (peer === undefined && values[needsPeer] !== undefined) throw new UsageError(`--${needsPeer} needs --peer kafka`)
   }
-  for (const other of ['peer', 'full', 'inline', 'profile', 'resume', 'warm-up'] as const) {
+  for (const other of ['peer', 'full', 'inline', 'profile', 'resume', 'warm-up', 'threads'] as const) {
     if (against !== undefined && values[other] !== undefined)
       throw new UsageError(`--against can't be used with --${other}`)
   }
@@ -173,6 +181,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
       ? {
           throughput: 1,
           tls: 1,
+          cores: 3,
           transactions: 1,
           queues: 1,
           groups: 5,
@@ -199,6 +208,8 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
     rows: values.rows,
     columns: values.columns,
     resume: values.resume ?? false,
+    threads: counts('threads', values.threads, 64, name === 'cores'),
+    loadProcesses: counts('load-processes', values['load-processes'], 16, false)?.[0],
     runs: runs('runs', values.runs, fewerRuns[name] ?? 20, least),
     peerRuns: runs('peer-runs', values['peer-runs'], 3, least),
     seconds: positive('seconds', values.seconds),
@@ -244,6 +255,8 @@ function parse(args: readonly string[]) {
         gigabytes: { type: 'string' },
         columns: { type: 'string' },
         resume: { type: 'boolean' },
+        threads: { type: 'string' },
+        'load-processes': { type: 'string' },
         rate: { type: 'boolean' },
         compare: { type: 'boolean' },
         quick: { type: 'boolean' },
@@ -277,6 +290,16 @@ function runs(option: string, text: string | undefined, standard: number, least:
   throw new UsageError(
     `--${option} ${text}: expected a whole number from ${least} to 1000${least > 1 ? ' with --save' : ''}`,
   )
+}
+
+function counts(option: string, text: string | undefined, max: number, isList: boolean): number[] | undefined {
+  if (text === undefined) return undefined
+  const given = (isList ? text.split(',') : [text]).map((each) => (/^\d+$/.test(each.trim()) ? Number(each) : 0))
+  if (given.every((count) => count >= 1 && count <= max)) return given
+  const allowed = isList
+    ? `whole numbers from 1 to ${max}, with commas between them`
+    : `a whole number from 1 to ${max}`
+  throw new UsageError(`--${option} ${text}: expected ${allowed}`)
 }
 
 function positive(option: string, text: string | undefined): number | undefined {

@@ -1,9 +1,10 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { dirname, join, resolve as resolvePath } from 'node:path'
+import { poolThreadsFor } from '../src/cli/thread-pool.ts'
 import { apis } from '../src/protocol/index.ts'
 import type { BrokerMessage, BrokerSettings, Usage } from './broker.ts'
-import type { LoadJob, LoadTotals } from './load.ts'
+import type { ClockListener, LoadJob, LoadTotals } from './load.ts'
 import type { LoadReport } from './load-process.ts'
 import { connect } from './requests.ts'
 
@@ -96,12 +97,9 @@ async function startFork(
   }
 }
 
-/** As the program sets it for itself. */
-const poolThreads = 16
-
 /** A broker's process. `serving` has its port; it ends with this process. */
 export function forkBroker(settings: BrokerSettings, execArgv: string[], checkout = ownCheckout) {
-  const threads = poolThreads + (settings.members?.length ?? 0)
+  const threads = poolThreadsFor(Number(settings.overrides['data.threads'] ?? 1)) + (settings.members?.length ?? 0)
   const child = forkOf(join(checkout, 'bench/broker.ts'), execArgv, { UV_THREADPOOL_SIZE: String(threads) })
   killedAtExit.add(child)
   const ended = new Promise<void>((resolve) => {
@@ -197,26 +195,40 @@ export interface LoadResult extends LoadTotals {
   readonly usage: Usage | undefined
 }
 
+/** A process that runs loads, one at a time. Its code stays compiled from one to the next. */
+export class LoadProcess implements Disposable {
+  readonly #child = forkOf('load-process.ts')
+
+  async run(job: LoadJob, listener: ClockListener): Promise<LoadTotals> {
+    const reports = Promise.all([
+      next<LoadReport, 'done'>(this.#child, 'done'),
+      next<LoadReport, 'measuring'>(this.#child, 'measuring').then(() => listener.onStart()),
+      next<LoadReport, 'measured'>(this.#child, 'measured').then(() => listener.onStop()),
+    ])
+    this.#child.send(job)
+    return (await reports)[0].totals
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#child.connected) this.#child.disconnect()
+  }
+}
+
 /** Runs a job in a process of its own, with the broker's usage over the measured part of it. */
 export async function runLoad(job: LoadJob, broker?: BrokerUnderTest): Promise<LoadResult> {
-  const child = forkOf('load-process.ts')
-  try {
-    // All three listen from the start, because a short run may be over before the broker has answered.
-    const started = next<LoadReport, 'measuring'>(child, 'measuring')
-    const stopped = next<LoadReport, 'measured'>(child, 'measured')
-    const done = next<LoadReport, 'done'>(child, 'done')
-    child.send(job)
-    const measureUsage = async () => {
-      await started
-      await broker?.begin()
-      await stopped
-      return await broker?.end()
-    }
-    const [usage, { totals }] = await Promise.all([measureUsage(), done, stopped])
-    return { ...totals, usage }
-  } finally {
-    if (child.connected) child.disconnect()
+  using child = new LoadProcess()
+  const [started, stopped] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
+  const measureUsage = async () => {
+    await started.promise
+    await broker?.begin()
+    await stopped.promise
+    return await broker?.end()
   }
+  const [usage, totals] = await Promise.all([
+    measureUsage(),
+    child.run(job, { onStart: started.resolve, onStop: stopped.resolve }),
+  ])
+  return { ...totals, usage }
 }
 
 /** A server that answers every request with `answerBytes` and looks at nothing; see sink.ts. */

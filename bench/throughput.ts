@@ -31,12 +31,7 @@ export async function throughput(
   const stored = file === undefined ? [] : readCells(file)
   const choices = plan(options, options.resume ? stored : [])
   const names: BrokerName[] = options.peer === undefined ? ['Rookery'] : ['Rookery', 'Kafka']
-  const origin = {
-    command: commandLine(args),
-    commit: commitOf(import.meta.dirname),
-    machine: machineText(),
-    kafkaVersion: options.peer === undefined ? undefined : findKafka(options.kafkaJars).version,
-  }
+  const origin = originOf(options, args)
   await using brokers = brokersFor(choices, directory, options)
   for (const [i, choice] of choices.entries()) {
     const { row } = choice
@@ -71,7 +66,17 @@ export async function throughput(
   }
 }
 
-const maxWarmUpSeconds = 120
+export const maxWarmUpSeconds = 120
+
+/** The facts that are stored with each result. */
+export function originOf(options: BenchOptions, args: readonly string[]) {
+  return {
+    command: commandLine(args),
+    commit: commitOf(import.meta.dirname),
+    machine: machineText(),
+    kafkaVersion: options.peer === undefined ? undefined : findKafka(options.kafkaJars).version,
+  }
+}
 
 /** The cells to measure, without those in `stored`. Beside a peer, a cell of Rookery alone is measured again. */
 export function plan(options: BenchOptions, stored: readonly Cell[]): Choice[] {
@@ -135,6 +140,7 @@ function brokersFor(choices: readonly Choice[], directory: string, options: Benc
     profileDirectory: options.profile,
     kafkaJars: () => findKafka(options.kafkaJars).jars,
     hasTls: choices.some(({ row }) => row.needs === 'tls'),
+    dataThreads: options.threads?.[0],
   })
 }
 

@@ -7,6 +7,8 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { filesOf, summaryIn } from '../bench/compare/outputs.ts'
 import { tablesOf } from '../bench/compare/report.ts'
+import { readCoresRows } from '../bench/cores/stored-rows.ts'
+import { coresTables } from '../bench/cores/tables.ts'
 import { readCells } from '../bench/throughput/cells.ts'
 import { throughputTables } from '../bench/throughput/tables.ts'
 import { servedApis } from '../src/api/index.ts'
@@ -20,7 +22,7 @@ const comparison = summaryIn(comparisonFolder)
 const throughput = throughputTables(readCells(join(import.meta.dirname, '../bench/results/throughput.json')))
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
-  'docs/benchmarks.md': throughputParts('rates', 'loads', 'origin'),
+  'docs/benchmarks.md': { ...throughputParts('rates', 'loads', 'origin'), cores },
   'docs/command-line.md': { commands },
   'docs/compatibility.md': { apis },
   'docs/configuration.md': { defaults },
@@ -52,6 +54,10 @@ function comparisonTables(...names: (keyof ReturnType<typeof tablesOf>)[]): Reco
 
 function throughputParts(...names: (keyof typeof throughput)[]): Record<string, () => string> {
   return Object.fromEntries(names.map((name) => [name, () => `${throughput[name]}\n`]))
+}
+
+function cores(): string {
+  return `${coresTables(readCoresRows(join(import.meta.dirname, '../bench/results/cores.json')))}\n`
 }
 
 function apis(): string {

@@ -19,6 +19,8 @@ export interface BrokersOptions {
   readonly kafkaJars: () => string
   /** Single nodes get a TLS listener. Needs openssl. */
   readonly hasTls: boolean
+  /** Rookery's `data.threads`; its default when left out. */
+  readonly dataThreads?: number | undefined
 }
 
 export interface Broker extends BrokerUnderTest {
@@ -44,6 +46,10 @@ export class Brokers implements AsyncDisposable {
 
   constructor(options: BrokersOptions) {
     this.#options = options
+  }
+
+  get dataThreads(): number | undefined {
+    return this.#options.dataThreads
   }
 
   async get(name: BrokerName, nodeCount: number): Promise<Broker> {
@@ -81,10 +87,11 @@ export class Brokers implements AsyncDisposable {
   }
 
   #starter(name: BrokerName, nodeCount: number): StartBroker {
-    const { checkout, profileDirectory, kafkaJars } = this.#options
+    const { checkout, profileDirectory, kafkaJars, dataThreads } = this.#options
     if (name === 'Kafka') return asBroker(startKafkaCluster(kafkaJars(), nodeCount, settings))
-    if (nodeCount === 1) return startRookery(profileDirectory, checkout, settings)
-    return asBroker(startRookeryCluster({ ...(checkout && { checkout }), profileDirectory, overrides: settings }))
+    const overrides = { ...settings, ...(dataThreads !== undefined && { 'data.threads': String(dataThreads) }) }
+    if (nodeCount === 1) return startRookery(profileDirectory, checkout, overrides)
+    return asBroker(startRookeryCluster({ ...(checkout && { checkout }), profileDirectory, overrides }))
   }
 }
 

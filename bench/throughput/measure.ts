@@ -100,6 +100,7 @@ async function runOnce(row: Row, side: Side, options: MeasureOptions, rate: numb
   }
 }
 
-function print({ name, mode }: Side, text: string): void {
-  console.log(`  ${`${name}, ${mode}:`.padEnd(17)} ${text}`)
+function print({ name, mode, brokers: { dataThreads } }: Side, text: string): void {
+  const threads = name === 'Rookery' && dataThreads !== undefined ? ` x${dataThreads}` : ''
+  console.log(`  ${`${name}${threads}, ${mode}:`.padEnd(17)} ${text}`)
 }

@@ -31,9 +31,9 @@ export interface Row {
 
 const pipelined = { acks: -1, connections: 4, inFlight: 5 }
 /** A producer that spreads keys over many partitions sends many small batches in each request. */
-const keyed = { ...pipelined, recordBytes: 1024, batchBytes: 1, isKeyed: true, partitionsPerRequest: 100 }
-const large = { ...pipelined, recordBytes: 1024, batchBytes: 128 * 1024 }
-const single = { acks: -1, connections: 1, inFlight: 1, recordBytes: 100, batchBytes: 1 }
+export const keyed = { ...pipelined, recordBytes: 1024, batchBytes: 1, isKeyed: true, partitionsPerRequest: 100 }
+export const large = { ...pipelined, recordBytes: 1024, batchBytes: 128 * 1024 }
+export const single = { acks: -1, connections: 1, inFlight: 1, recordBytes: 100, batchBytes: 1 }
 
 const other = { isMain: false, nodeCount: 1, runSeconds: 1, shown: ['records/s'], cost: 'CPU s/GB' } as const
 const main = { ...other, isMain: true, runSeconds: 2 }

@@ -4,6 +4,7 @@ import { type FetchLoad, Load, type LoadJob, type Measured, type ProduceLoad } f
 import { megabyte } from '../machine.ts'
 import { runScheduled } from '../scheduled-load.ts'
 import { percentile } from '../table.ts'
+import { meterBusiestThread } from '../thread-times.ts'
 import { asGroupMember, commitOffsets } from './groups.ts'
 import type { Side, Topic } from './side.ts'
 
@@ -13,16 +14,27 @@ export type Figures = Readonly<Record<string, number>>
 /** One run on one side. Only `scheduled` takes a rate; the others go as fast as the broker responds. */
 export type Workload = (side: Side, seconds: number, rate?: number) => Promise<Figures>
 
+type RunUsage = Usage & { readonly busiestThreadSeconds?: number | undefined }
+
 /** Each run begins with this much unmeasured load, which fills the connections and the broker's queues. */
 const leadInSeconds = 0.2
 
 /** The defaults of the Java consumer. */
 const consumerLimits = { connections: 1, maxBytes: 50 * 2 ** 20, partitionMaxBytes: 2 ** 20 }
 
-export function producing(partitions: number, produce: ProduceLoad, { overTls = false } = {}): Workload {
+export type RunnableLoad = Pick<Load, 'run'>
+
+interface ProducingOptions {
+  readonly overTls?: boolean
+  /** Makes the generator; one in this process when left out. */
+  readonly loadOf?: (job: LoadJob) => RunnableLoad
+}
+
+export function producing(partitions: number, produce: ProduceLoad, options: ProducingOptions = {}): Workload {
+  const { overTls = false, loadOf = (job) => new Load(job) } = options
   return async (side, seconds) => {
     const topic = await side.topic(partitions)
-    const load = new Load({ ...jobOf(topic, seconds), ...(overTls && side.broker.secure), produce })
+    const load = loadOf({ ...jobOf(topic, seconds), ...(overTls && side.broker.secure), produce })
     const { measured, usage } = await runAndConfirm(side, topic, load, produce)
     return figuresOf(measured, measured.produced, usage)
   }
@@ -147,13 +159,13 @@ function countsOf(rate: number, seconds: number) {
 }
 
 /** Runs a load, with the broker's usage over the measured time. */
-async function runMetered({ broker }: Side, load: Load) {
+async function runMetered({ broker }: Side, load: RunnableLoad) {
   const [started, stopped] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const measureUsage = async () => {
     await started.promise
-    await broker.begin()
-    await stopped.promise
-    return await broker.end()
+    const busiestThread = meterBusiestThread(broker.nodes.map(({ pid }) => pid))
+    const [busiestThreadSeconds] = await Promise.all([stopped.promise.then(busiestThread), broker.begin()])
+    return { ...(await broker.end()), busiestThreadSeconds }
   }
   const [totals, usage] = await Promise.all([
     load.run({ onStart: started.resolve, onStop: stopped.resolve }),
@@ -162,7 +174,7 @@ async function runMetered({ broker }: Side, load: Load) {
   return { ...totals, usage }
 }
 
-async function runAndConfirm(side: Side, topic: Topic, load: Load, { recordBytes }: ProduceLoad) {
+async function runAndConfirm(side: Side, topic: Topic, load: RunnableLoad, { recordBytes }: ProduceLoad) {
   const result = await runMetered(side, load)
   const acknowledged = result.acknowledged.reduce((sum, count) => sum + count, 0)
   await side.confirm(topic, acknowledged, recordBytes)
@@ -184,7 +196,7 @@ async function runClient(
   return { ...figures, ...usageFigures(usage, sent * recordBytes) }
 }
 
-function figuresOf({ seconds, latencyMs }: Measured, counted: Measured['produced'], usage: Usage): Figures {
+function figuresOf({ seconds, latencyMs }: Measured, counted: Measured['produced'], usage: RunUsage): Figures {
   return {
     'records/s': counted.records / seconds,
     'MB/s': counted.bytes / megabyte / seconds,
@@ -194,6 +206,10 @@ function figuresOf({ seconds, latencyMs }: Measured, counted: Measured['produced
   }
 }
 
-function usageFigures({ cpuSeconds, peakRssBytes }: Usage, bytes: number): Figures {
-  return { 'CPU s/GB': cpuSeconds / (bytes / 1e9), 'peak MB': peakRssBytes / megabyte }
+function usageFigures({ cpuSeconds, busiestThreadSeconds, peakRssBytes }: RunUsage, bytes: number): Figures {
+  return {
+    'CPU s/GB': cpuSeconds / (bytes / 1e9),
+    ...(busiestThreadSeconds !== undefined && { 'busiest thread s/GB': busiestThreadSeconds / (bytes / 1e9) }),
+    'peak MB': peakRssBytes / megabyte,
+  }
 }
