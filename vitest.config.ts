@@ -7,10 +7,11 @@ import { canShareProcess, testFilesOf, tiers } from './test/tiers.ts'
 /** Where `.ci/run` wants a report for programs, beside the one on the terminal. */
 const report = process.env.ROOKERY_TEST_REPORT
 const reporters = ['default', new SkippedTests()]
+const setupFiles = process.env.ROOKERY_TEST_THREADS ? ['test/support/test-threads.ts'] : []
 
 function project(name: string, include: string[], isolate = true): TestProjectInlineConfiguration {
   // What takes 3 s here takes ten times as long where four nodes share a processor that is busy already; only what hangs takes this long.
-  return { test: { name, include, isolate, pool: 'forks', testTimeout: 120_000, hookTimeout: 120_000 } }
+  return { test: { name, include, isolate, setupFiles, pool: 'forks', testTimeout: 120_000, hookTimeout: 120_000 } }
 }
 
 const { quick, ...slowTiers } = tiers

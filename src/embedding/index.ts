@@ -13,6 +13,7 @@
  *   fault-injection.ts   fails, delays or drops requests; injected-errors.ts puts the errors into answers
  *   manual-platform.ts   a platform with a clock that a test moves
  *   halting-platform.ts  a platform that a test pauses or kills like a process; turnstile.ts holds its events back
+ *   test-threads.ts      several data threads in an embedded node, for Rookery's own tests only
  *
  * Invariants:
  * - The helpers never poll: the nodes report each change. No helper hangs on a node that is killed or paused.

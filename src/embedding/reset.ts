@@ -145,7 +145,8 @@ const recordsAtOnce = 5000
  * in flight get retriable errors.
  */
 async function restore(observation: Observation, atStart: StartState, keepsOthers: boolean): Promise<void> {
-  const brokers = observation.brokers.map(({ parts }) => parts)
+  const observed = observation.brokers
+  const brokers = observed.map(({ parts }) => parts)
   // First, so that no marker arrives in an emptied topic.
   const aborted = await Promise.all(brokers.map(({ transactions }) => transactions.abortAll(timeoutMs)))
   if (aborted.includes(false)) throw new Error('its open transactions could not be aborted')
@@ -179,16 +180,16 @@ async function restore(observation: Observation, atStart: StartState, keepsOther
   const { index } = coordination.image
   const isKnownToAll = () => brokers.every((each) => each.coordination.image.index >= index) || undefined
   await observation.until(timeoutMs, isKnownToAll, () => 'a node has old metadata')
+  await Promise.all(observed.map((broker) => broker.whenCurrent()))
   // All replicas leave their logs in this one turn, so no follower copies a record from before the reset.
-  const emptying = brokers.map(async ({ coordination: { image }, replicas, groups, share }) => {
-    const opened = replicas.empty(
-      emptied.flatMap((topicId) => image.topics.byId(topicId) ?? []),
-      image,
-    )
+  const emptying = observed.map(async ({ parts: { coordination, groups, share }, managers }) => {
+    const { image } = coordination
+    const topics = emptied.flatMap((topicId) => image.topics.byId(topicId) ?? [])
+    const opened = [...managers.values()].map((replicas) => replicas.empty(topics, image))
     groups.forget()
     share.forgetAll()
-    await opened
-    await replicas.whenOpened()
+    await Promise.all(opened)
+    for (const replicas of managers.values()) await replicas.whenOpened()
   })
   await Promise.all(emptying)
   observation.onChange() // wakes waiters: their logs were replaced without a metadata change

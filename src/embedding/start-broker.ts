@@ -24,6 +24,7 @@ import {
   withSchemaRegistry,
 } from './schema-registry.ts'
 import { planSecurity } from './security-plan.ts'
+import { testThreadCount, testThreads } from './test-threads.ts'
 
 /**
  * Starts a broker that is a cluster of its own. Throws `ConfigError` for settings or topics that can't be used,
@@ -85,19 +86,21 @@ export async function openBroker(
     const brokers: ObservedBroker[] = []
     const observation = new Observation({ brokers: () => brokers, platform })
     let resets!: Resets
+    const { dataThreads, managers } = testThreads(testThreadCount(), platform, { time, interceptor: faults })
     const node = await startNode({
       config: parsed,
       platform,
       logger: loggerOf(options.logger, platform),
       topics: requests,
       interceptor: faults,
+      dataThreads,
       openSchemaRegistry,
       onChange: observation.onChange,
       beforeServing: async (parts) => {
         const { coordination, listeners } = parts
         if (security !== undefined) await createDeclaredSecurity(coordination.admin, security, platform)
         await setDeclaredGroups(coordination.admin, groups)
-        brokers.push(new ObservedBroker(parsed.nodeId, parts))
+        brokers.push(new ObservedBroker(parsed.nodeId, parts, managers))
         const atStart = startStateOf(coordination.image, [parsed.nodeId], requests)
         resets = new Resets({ subject: 'broker', requests: listeners, faults, observation, atStart })
       },

@@ -10,6 +10,7 @@ import type { Logger } from '../../telemetry/index.ts'
 import { createHaltingPlatform, type HaltingPlatform } from '../halting-platform.ts'
 import { ObservedBroker } from '../helpers/observed-broker.ts'
 import { openSchemaRegistry } from '../schema-registry.ts'
+import { testThreadCount, testThreads } from '../test-threads.ts'
 import { haltingInterceptor } from './client-requests.ts'
 import { LinkedNetwork, type Links } from './links.ts'
 import { SwitchedRpc } from './switched-rpc.ts'
@@ -62,6 +63,7 @@ export class LocalNode {
   readonly #options: LocalNodeOptions
   /** Replaces Level when the storage is in memory. */
   readonly #store = new MemoryStore()
+  readonly #threadCount = testThreadCount()
   #run: Run | undefined
   #running: RunningNode | undefined
   #isPaused = false
@@ -170,15 +172,19 @@ export class LocalNode {
       wayTo: (host) => links.between(id, Number(host.slice(nodeName(0).length - 1))),
       ports: controllerPorts,
     })
+    const linked = { ...platform, network: new LinkedNetwork({ network: platform.network, timers, wayTo }) }
+    const shared = { interceptor: haltingInterceptor(interceptor, turnstile) }
+    const { dataThreads, managers } = testThreads(this.#threadCount, linked, shared)
     const node = startNode({
       config: config(this.#port, Number(this.#schemaRegistryUrl?.split(':').at(-1) ?? 0)),
-      platform: { ...platform, network: new LinkedNetwork({ network: platform.network, timers, wayTo }) },
+      platform: linked,
       logger,
-      interceptor: haltingInterceptor(interceptor, turnstile),
+      ...shared,
+      dataThreads,
       onChange,
       openSchemaRegistry,
       beforeServing: async (parts) => {
-        run.broker = new ObservedBroker(id, parts)
+        run.broker = new ObservedBroker(id, parts, managers)
       },
       openRaftStorage: async (request) => halting.wrap(await this.#openRaftStorage(request)),
       loadPeerServices: async () => ({ network: rpc, messages }),

@@ -71,7 +71,9 @@ export class Observation {
   ): Promise<{ readonly broker: ObservedBroker; readonly replica: Partition } | undefined> {
     const broker = this.leaderOf(image)
     if (broker === undefined) return undefined
-    const { replicas } = broker.parts
+    const catchingUp = broker.whenCurrent()
+    if (catchingUp !== undefined) await catchingUp
+    const replicas = broker.managerOf(topic, image.partition)
     const find = () => replicas.led(topic, image.partition, image.leaderEpoch)
     if (find() === undefined) await broker.unlessHalted(replicas.whenOpened())
     const failure = replicas.hosted(topic, image.partition)?.failure

@@ -1,15 +1,29 @@
 import type { BrokerParts } from '../../node/index.ts'
+import type { ReplicaManager } from '../../replication/index.ts'
 
 /** One run of a broker, as the test helpers use it. */
 export class ObservedBroker {
   readonly id: number
   readonly parts: BrokerParts
+  /** By data thread. Only Rookery's own tests have more than one. */
+  readonly managers: ReadonlyMap<number, ReplicaManager>
   readonly #rejections = new Set<(error: Error) => void>()
   #isHalted = false
 
-  constructor(id: number, parts: BrokerParts) {
+  constructor(id: number, parts: BrokerParts, otherManagers: ReadonlyMap<number, ReplicaManager>) {
     this.id = id
     this.parts = parts
+    this.managers = new Map([[0, parts.replicas], ...otherManagers])
+  }
+
+  managerOf(topic: string, partition: number): ReplicaManager {
+    return this.managers.get(this.parts.threads?.loop.threads.threadOf(topic, partition) ?? 0)!
+  }
+
+  /** Resolves when all managers have the metadata that the broker has now. Undefined with one thread, which has it. */
+  whenCurrent(): Promise<void> | undefined {
+    const { threads } = this.parts
+    return threads && this.unlessHalted(threads.loop.whenDelivered())
   }
 
   /** A paused or killed node settles no promise. The result of this call rejects with `HaltedError` instead. */

@@ -143,10 +143,10 @@ async function appendBatch(
     })
     if (!leader) return undefined
     // The leader's own view: an attempt can end differently only after that has changed.
-    const { coordination, replicas } = leader.broker.parts
+    const { coordination, service } = leader.broker.parts
     const partitionEpoch = coordination.image.topics.byName(topic)?.partitions[partition]?.partitionEpoch ?? -1
     const { replica } = leader
-    const config = replicas.hosted(topic, partition)?.config
+    const config = leader.broker.managerOf(topic, partition).hosted(topic, partition)?.config
     const isUnchanged = attempt?.partitionEpoch === partitionEpoch && attempt.config === config
     if (attempt?.replica === replica && (outcome === undefined || isUnchanged)) return undefined
     count ??= fittingCount(entries, config?.maxMessageBytes ?? 0)
@@ -154,12 +154,13 @@ async function appendBatch(
     const started: Attempt = { replica, partitionEpoch, config }
     attempt = started
     obstacle = 'not all in-sync replicas have acknowledged them'
-    void replicas
+    void service
       .append({ topic, partition, records, requiredAcks: -1, timeoutMs, origin: 'client' })
       .then((result) => {
         started.outcome = result
         wake()
       })
+      .catch(() => undefined) // a data thread has ended, and the node with it
     return undefined
   }
   return await observation.until(timeoutMs, check, () => `${failed} within ${timeoutMs} ms: ${obstacle}`)
