@@ -4,7 +4,6 @@ import { type FetchLoad, Load, type LoadJob, type Measured, type ProduceLoad } f
 import { megabyte } from '../machine.ts'
 import { runScheduled } from '../scheduled-load.ts'
 import { percentile } from '../table.ts'
-import { meterBusiestThread } from '../thread-times.ts'
 import { asGroupMember, commitOffsets } from './groups.ts'
 import type { Side, Topic } from './side.ts'
 
@@ -13,8 +12,6 @@ export type Figures = Readonly<Record<string, number>>
 
 /** One run on one side. Only `scheduled` takes a rate; the others go as fast as the broker responds. */
 export type Workload = (side: Side, seconds: number, rate?: number) => Promise<Figures>
-
-type RunUsage = Usage & { readonly busiestThreadSeconds?: number | undefined }
 
 /** Each run begins with this much unmeasured load, which fills the connections and the broker's queues. */
 const leadInSeconds = 0.2
@@ -163,9 +160,9 @@ async function runMetered({ broker }: Side, load: RunnableLoad) {
   const [started, stopped] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
   const measureUsage = async () => {
     await started.promise
-    const busiestThread = meterBusiestThread(broker.nodes.map(({ pid }) => pid))
-    const [busiestThreadSeconds] = await Promise.all([stopped.promise.then(busiestThread), broker.begin()])
-    return { ...(await broker.end()), busiestThreadSeconds }
+    await broker.begin()
+    await stopped.promise
+    return await broker.end()
   }
   const [totals, usage] = await Promise.all([
     load.run({ onStart: started.resolve, onStop: stopped.resolve }),
@@ -196,7 +193,7 @@ async function runClient(
   return { ...figures, ...usageFigures(usage, sent * recordBytes) }
 }
 
-function figuresOf({ seconds, latencyMs }: Measured, counted: Measured['produced'], usage: RunUsage): Figures {
+function figuresOf({ seconds, latencyMs }: Measured, counted: Measured['produced'], usage: Usage): Figures {
   return {
     'records/s': counted.records / seconds,
     'MB/s': counted.bytes / megabyte / seconds,
@@ -206,10 +203,6 @@ function figuresOf({ seconds, latencyMs }: Measured, counted: Measured['produced
   }
 }
 
-function usageFigures({ cpuSeconds, busiestThreadSeconds, peakRssBytes }: RunUsage, bytes: number): Figures {
-  return {
-    'CPU s/GB': cpuSeconds / (bytes / 1e9),
-    ...(busiestThreadSeconds !== undefined && { 'busiest thread s/GB': busiestThreadSeconds / (bytes / 1e9) }),
-    'peak MB': peakRssBytes / megabyte,
-  }
+function usageFigures({ cpuSeconds, peakRssBytes }: Usage, bytes: number): Figures {
+  return { 'CPU s/GB': cpuSeconds / (bytes / 1e9), 'peak MB': peakRssBytes / megabyte }
 }
