@@ -5,38 +5,12 @@ import { DiskReserve } from './disk-reserve.ts'
 import type { LogEnvironment } from './environment.ts'
 import { refuseNewer } from './errors.ts'
 import { replayJournal } from './journal/replay.ts'
+import type { DirectoryFiles } from './log-share.ts'
 import { markJournal } from './meta-properties.ts'
 import { removeOwnFile } from './own-files.ts'
 
 /** Kafka's marker of a clean shutdown. It holds the broker epoch. */
 const cleanShutdownFile = '.kafka_cleanshutdown'
-
-/** A file with one line for each partition. A line begins with the topic and the partition. */
-export interface LinesFile {
-  readonly name: string
-  readonly version: number
-  readonly isRemovedIfEmpty: boolean
-}
-
-/**
- * The files of a log directory that belong to no single partition. Everything is durable when it resolves. Arguments and
- * results are plain data, because the files have one writer and the logs may be on several threads.
- */
-export interface DirectoryFiles {
-  /** Replays the journals of the previous run. Resolves with the marker of its clean shutdown, if there is one. */
-  open(): Promise<string | undefined>
-  /** Removes that marker. */
-  markInUse(): Promise<void>
-  markClean(marker: string): Promise<void>
-  /** See `markJournal` in meta-properties.ts. */
-  markJournal(hasJournal: boolean): Promise<void>
-  /** Replaces the lines of the caller's partitions. Calls for one file must not overlap. */
-  saveLines(file: LinesFile, lines: readonly string[]): Promise<void>
-  /** These three are those of `DiskReserve`. */
-  keepReserve(): Promise<void>
-  releaseReserve(): Promise<void>
-  hasRoom(pendingBytes: number): Promise<boolean>
-}
 
 /** The files of a directory whose logs are all on the caller's thread. */
 export function directoryFiles(

@@ -67,7 +67,6 @@ export {
   recoveryPointFile,
 } from './checkpoint-files.ts'
 export { DirectoryClaims, type DirectoryLabels } from './directory-claims.ts'
-export type { DirectoryFiles } from './directory-files.ts'
 export type { RecordValidator } from './environment.ts'
 export type { EpochEntry } from './epoch-cache.ts'
 export { ClusterIdMismatchError, DamagedSegmentError, StorageError } from './errors.ts'
@@ -78,7 +77,7 @@ export {
   type LogManagerSettings,
   openLogManager,
 } from './log-manager.ts'
-export type { LogShare, PacedIo } from './log-share.ts'
+export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
 export type { LogDirectoryStatus, LogManager, LogSpec, MoveAnswer } from './manager-types.ts'
 export { readMetaProperties } from './meta-properties.ts'
 export type { PartitionCopy } from './moving/log-moves.ts'

@@ -1,4 +1,3 @@
-import type { DirectoryFiles } from './directory-files.ts'
 import { parsePartitionName } from './own-files.ts'
 
 /** The part of a broker's logs that one thread has. Nothing on disk depends on it, so it may differ from run to run. */
@@ -13,6 +12,33 @@ export interface LogShare {
 }
 
 export type PacedIo = 'cleaning' | 'moving'
+
+/** A file with one line for each partition. A line begins with the topic and the partition. */
+export interface LinesFile {
+  readonly name: string
+  readonly version: number
+  readonly isRemovedIfEmpty: boolean
+}
+
+/**
+ * The files of a log directory that belong to no single partition. Everything is durable when it resolves. Arguments and
+ * results are plain data, because the files have one writer and the logs may be on several threads.
+ */
+export interface DirectoryFiles {
+  /** Replays the journals of the previous run. Resolves with the marker of its clean shutdown, if there is one. */
+  open(): Promise<string | undefined>
+  /** Removes that marker. */
+  markInUse(): Promise<void>
+  markClean(marker: string): Promise<void>
+  /** See `markJournal` in meta-properties.ts. */
+  markJournal(hasJournal: boolean): Promise<void>
+  /** Replaces the lines of the caller's partitions. Calls for one file must not overlap. */
+  saveLines(file: LinesFile, lines: readonly string[]): Promise<void>
+  /** These three are those of `DiskReserve`. */
+  keepReserve(): Promise<void>
+  releaseReserve(): Promise<void>
+  hasRoom(pendingBytes: number): Promise<boolean>
+}
 
 /** True if the thread looks after the entry `name` of a log directory. Entries of no partition belong to thread 0. */
 export function ownsEntry(share: LogShare | undefined, name: string): boolean {

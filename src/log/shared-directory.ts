@@ -1,8 +1,9 @@
 import { join } from 'node:path'
 import { readLines } from './checkpoint-files.ts'
 import { Coalesced } from './coalesced.ts'
-import { type DirectoryFiles, directoryFiles, type LinesFile } from './directory-files.ts'
+import { directoryFiles } from './directory-files.ts'
 import type { LogEnvironment } from './environment.ts'
+import type { DirectoryFiles, LinesFile } from './log-share.ts'
 import { Mutex } from './mutex.ts'
 
 type Environment = Pick<LogEnvironment, 'platform' | 'logger' | 'scheduler'>
