@@ -104,6 +104,7 @@ export type {
   LogListener,
   OffsetOutOfRange,
   PartitionLog,
+  ReadOptions,
   ReadResult,
   Refused,
 } from './types.ts'

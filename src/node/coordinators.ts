@@ -10,7 +10,7 @@ import type { Coordination } from '../control-plane/index.ts'
 import { GroupCoordinator } from '../group/index.ts'
 import type { ClientSecurity } from '../network/index.ts'
 import type { Platform, Time } from '../platform/index.ts'
-import type { ReplicaManager, ReplicaService } from '../replication/index.ts'
+import type { LedReplicas, ReplicaManager, ReplicaService } from '../replication/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { type Brokers, MarkerSender, Membership, TransactionCoordinator } from '../transaction/index.ts'
@@ -35,6 +35,8 @@ interface CoordinatorsOptions extends CurrentSettings {
   readonly replicas: ReplicaManager
   /** The replicas of all threads. */
   readonly service: ReplicaService
+  /** The leading replicas of all threads. */
+  readonly leaders: LedReplicas
   /** Called after a coordinator's state has changed. */
   readonly onChange: () => void
 }
@@ -94,7 +96,7 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     writeTimeoutMs: values.offsetsCommitTimeoutMs,
   })
   const membership = new Membership(brokers, transactions)
-  const share = createShareService({ ...options, brokers, store })
+  const share = createShareService({ ...options, replicas: options.leaders, brokers, store })
   const groups: GroupCoordinator = new GroupCoordinator({
     config: {
       minSessionTimeoutMs: values.groupMinSessionTimeoutMs,

@@ -91,6 +91,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     coordination,
     replicas,
     service,
+    leaders: threads?.joinLeaders(replicas, service, () => coordination.image) ?? replicas,
     waitTime: waitPlatform,
     brokerValues: () => dynamicConfig.at(coordination.image.configs).values,
     topicConfig: (topic) => topicConfigAt(dynamicConfig, topic, coordination.image),

@@ -37,6 +37,7 @@ export { type AskedPartition, FetchSession, type FetchSessionId } from './fetch-
 export { type FetchSessionRefusal, FetchSessions } from './fetch-sessions.ts'
 export type { IsrAnswer } from './in-sync-replicas.ts'
 export type { AskForIsrs, IsrChangeRequest } from './isr-changes.ts'
+export type { LedReplica, LedReplicas } from './led-replica.ts'
 export { Partition } from './partition.ts'
 export { effectiveMinIsr } from './partition-state.ts'
 export type { TopicTraffic } from './probe.ts'

@@ -4,6 +4,8 @@ import type { ReadLimit } from './readable-bytes.ts'
 export interface PartitionWatcher {
   /** More can be read, or the partition changed its role or went offline. Must not call `unwatch` itself. */
   onChanged(): void
+  /** Called only for watchers of 'committed'. */
+  onLogStartMoved?(): void
 }
 
 /** The watchers of one partition, by read limit. Arrays, because a long poll joins and leaves all its partitions. */
@@ -26,6 +28,10 @@ export class PartitionWatchers {
 
   wake(limit: ReadLimit): void {
     for (const watcher of this.#of(limit)) watcher.onChanged()
+  }
+
+  tellLogStartMoved(): void {
+    for (const watcher of this.#committed) watcher.onLogStartMoved?.()
   }
 
   #of(limit: ReadLimit): PartitionWatcher[] {

@@ -633,6 +633,7 @@ export class Partition implements LogListener {
   onLogStartMoved(logStartOffset: Offset): void {
     if (logStartOffset > this.#highWatermark) this.#moveHighWatermark(logStartOffset)
     else this.#countReadable()
+    this.#watchers.tellLogStartMoved()
   }
 
   #countedOffset(): Offset {

@@ -26,6 +26,7 @@ import type { FetchPart } from './fetch-part.ts'
 import { Fetchers, type FetchersOptions } from './fetchers.ts'
 import type { IsrAnswer, WantedIsr } from './in-sync-replicas.ts'
 import { type AskForIsrs, IsrChanges } from './isr-changes.ts'
+import type { LedReplica, LedReplicas } from './led-replica.ts'
 import { type Found, Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
 import { appendOne, PendingAppends } from './pending-appends.ts'
@@ -117,7 +118,7 @@ interface Hosted {
   failure: Error | undefined
 }
 
-export class ReplicaManager implements ReplicaService {
+export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly probe: ReplicaProbe = new ReplicaProbe()
   readonly #options: ReplicaManagerOptions
   readonly #hosted = new Map<string, Hosted>()
@@ -511,6 +512,10 @@ export class ReplicaManager implements ReplicaService {
   led(topic: string, partition: number, leaderEpoch: LeaderEpoch): Partition | undefined {
     const open = this.hosted(topic, partition)?.partition
     return open?.isLeader && open.leaderEpoch === leaderEpoch ? open : undefined
+  }
+
+  leads(replica: LedReplica, leaderEpoch: LeaderEpoch): boolean {
+    return this.led(replica.topic, replica.partition, leaderEpoch) === replica
   }
 
   appendAll(request: AppendAllRequest): Promise<readonly AppendOutcome[]> {

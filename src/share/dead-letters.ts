@@ -14,7 +14,7 @@ import {
   type RecordInput,
   readRecords,
 } from '../protocol/index.ts'
-import type { Partition } from '../replication/index.ts'
+import type { LedReplica } from '../replication/index.ts'
 import type { ShareOptions } from './options.ts'
 import { batchesOf } from './record-selection.ts'
 import type { DeadLetterRange, Offsets } from './share-partition.ts'
@@ -22,7 +22,7 @@ import type { DeadLetterRange, Offsets } from './share-partition.ts'
 /** The share partition that dead letters come from. */
 interface Source {
   readonly groupId: string
-  readonly replica: Partition
+  readonly replica: LedReplica
   /** `errors.deadletterqueue.copy.record.enable`. */
   readonly copies: boolean
 }
@@ -87,7 +87,7 @@ export class DeadLetters {
   }
 
   /** The wanted records that one read finds. One that is missing below `endOffset` was deleted, or cannot be unpacked. */
-  async #copy({ log, highWatermark }: Partition, wanted: ReadonlyMap<Offset, unknown>) {
+  async #copy({ log, highWatermark }: LedReplica, wanted: ReadonlyMap<Offset, unknown>) {
     const offsets = [...wanted.keys()]
     const fetchOffset = offsets[0]!
     const records = new Map<Offset, Pick<KafkaRecord, 'key' | 'value'>>()

@@ -4,7 +4,7 @@ import type { PartitionStore } from '../coordinator-runtime/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Platform, Time } from '../platform/index.ts'
 import type { Api, ApiMessage, MessageInput, MessageType } from '../protocol/index.ts'
-import type { ReplicaManager } from '../replication/index.ts'
+import type { LedReplicas } from '../replication/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 
 /** The parts of a node that share groups need. */
@@ -27,7 +27,7 @@ export interface ShareOptions {
       body: MessageInput<Request>,
     ): Promise<MessageType<Response>>
   }
-  readonly replicas: Pick<ReplicaManager, 'led' | 'listOffset' | 'append'>
+  readonly replicas: LedReplicas
   readonly store: PartitionStore
   readonly groupSettings: GroupSettingsOf
   /** Creates `__share_group_state` if it is missing. Resolves with false while it is on its way; rejects on a refusal. */

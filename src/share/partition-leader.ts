@@ -3,7 +3,7 @@ import type { ReadResult } from '../log/index.ts'
 import { shareVersion } from '../metadata/index.ts'
 import { nextTurn, pause, type Timer } from '../platform/index.ts'
 import { acknowledgeTypes, type ErrorName } from '../protocol/index.ts'
-import type { Partition } from '../replication/index.ts'
+import type { LedReplica } from '../replication/index.ts'
 import type { DeadLetters } from './dead-letters.ts'
 import type { ShareOptions } from './options.ts'
 import type { SharePartitionCounts, SharePartitionKey, ShareStateResult } from './ports.ts'
@@ -55,7 +55,7 @@ export class PartitionLeader {
   /** The fetches in progress, oldest first. */
   readonly takers = new Set<Taker>()
   readonly #parts: LeaderParts
-  readonly #replica: Partition
+  readonly #replica: LedReplica
   readonly #state: SharePartition
   /** The acknowledgements that wait, by write id. */
   readonly #writeWaiters = new Map<number, Deferred<ShareStateResult>>()
@@ -73,7 +73,7 @@ export class PartitionLeader {
   constructor(
     parts: LeaderParts,
     key: SharePartitionKey,
-    replica: Partition,
+    replica: LedReplica,
     stateEpoch: number,
     state: SharePartition,
   ) {
@@ -89,8 +89,7 @@ export class PartitionLeader {
   }
 
   get isOpen(): boolean {
-    const { topic, partition } = this.#replica
-    return !this.#isClosed && this.#parts.replicas.led(topic, partition, this.leaderEpoch) === this.#replica
+    return !this.#isClosed && this.#parts.replicas.leads(this.#replica, this.leaderEpoch)
   }
 
   get counts(): SharePartitionCounts {
@@ -359,6 +358,7 @@ type Read = ReadResult | ErrorName | undefined
 
 const readErrors: Readonly<Partial<Record<string, ErrorName>>> = {
   'corrupt-message': 'CORRUPT_MESSAGE',
+  'not-leader-or-follower': 'NOT_LEADER_OR_FOLLOWER',
   'storage-error': 'KAFKA_STORAGE_ERROR',
 }
 

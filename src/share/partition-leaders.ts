@@ -1,7 +1,7 @@
 import { type Offset, RepeatedLines } from '../base/index.ts'
 import { pause, type Timer } from '../platform/index.ts'
 import type { ErrorName } from '../protocol/index.ts'
-import type { Partition } from '../replication/index.ts'
+import type { LedReplica } from '../replication/index.ts'
 import { type LeaderParts, PartitionLeader } from './partition-leader.ts'
 import type { SharePartitionKey } from './ports.ts'
 import { coordinatorKeyOf } from './records.ts'
@@ -45,7 +45,7 @@ export class PartitionLeaders {
   }
 
   /** The replica, if this broker leads it. */
-  replicaOf({ topicId, partition }: SharePartitionKey): Partition | ErrorName {
+  replicaOf({ topicId, partition }: SharePartitionKey): LedReplica | ErrorName {
     const topic = this.#parts.brokers.image().topics.byId(topicId)
     const leaderEpoch = topic?.partitions[partition]?.leaderEpoch
     if (topic === undefined) return 'UNKNOWN_TOPIC_ID'
@@ -96,13 +96,14 @@ export class PartitionLeaders {
   }
 
   async #load(key: SharePartitionKey): Promise<Opened> {
-    const { states } = this.#parts
+    const { states, replicas } = this.#parts
     const generation = this.#generation
     const replica = this.replicaOf(key)
     if (typeof replica === 'string') return replica
     const { leaderEpoch } = replica
     const read = await states.call('read', key, { leaderEpoch })
     if (!read.ok) return this.#errorOfLoad(key, replica, read.error)
+    if (replica.refresh !== undefined && !(await replica.refresh())) return 'NOT_LEADER_OR_FOLLOWER'
     const { stateEpoch, stateBatches } = read
     const startOffset = read.startOffset < 0 ? await this.#firstOffset(key, replica) : read.startOffset
     if (startOffset === undefined || generation !== this.#generation) return undefined
@@ -114,14 +115,14 @@ export class PartitionLeaders {
       // An earlier attempt may have stored another offset.
       return await this.#load(key)
     }
-    if (this.replicaOf(key) !== replica || replica.leaderEpoch !== leaderEpoch) return undefined
+    if (!replicas.leads(replica, leaderEpoch)) return undefined
     return this.#add(
       new PartitionLeader(this.#parts, key, replica, stateEpoch, new SharePartition(startOffset, stateBatches)),
     )
   }
 
   /** Applies `share.auto.offset.reset`. Undefined while a new leader does not know the end of its log. */
-  async #firstOffset({ groupId }: SharePartitionKey, replica: Partition): Promise<Offset | undefined> {
+  async #firstOffset({ groupId }: SharePartitionKey, replica: LedReplica): Promise<Offset | undefined> {
     const { replicas, groupSettings, ruleTime } = this.#parts
     const { shareAutoOffsetReset: reset, shareIsolationLevel } = groupSettings(groupId)
     const { topic, partition, leaderEpoch: currentLeaderEpoch } = replica
@@ -136,7 +137,7 @@ export class PartitionLeaders {
   }
 
   /** Clients treat a coordinator's error in a fetch as fatal, so they only get errors that they retry. */
-  #errorOfLoad({ groupId }: SharePartitionKey, { topic, partition }: Partition, error: ErrorName): Opened {
+  #errorOfLoad({ groupId }: SharePartitionKey, { topic, partition }: LedReplica, error: ErrorName): Opened {
     if (error === 'FENCED_LEADER_EPOCH') return 'NOT_LEADER_OR_FOLLOWER'
     if (error === 'INVALID_REQUEST' || error === 'UNKNOWN_TOPIC_OR_PARTITION') return 'UNKNOWN_TOPIC_OR_PARTITION'
     if (error !== 'FENCED_STATE_EPOCH' && this.#warnings.admits(`${groupId} ${topic}`)) {

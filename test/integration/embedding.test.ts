@@ -200,9 +200,10 @@ describe.each(storages)('reset() in storage %s', (storage) => {
   test('tells those who wait, and starts requests that come meanwhile afterwards', async () => {
     const broker = await started({ storage, topics: ['orders'], config: longPolls })
     const [polling, joining, producing] = [await connected(broker), await connected(broker), await connected(broker)]
-    await produceBatch(polling, 'orders', 0, textBatch('a'))
+    // Two, so that the fetch is out of range even if it starts after the next batch.
+    for (const value of ['a', 'a']) await produceBatch(polling, 'orders', 0, textBatch(value))
     const { memberId } = await joinGroup(joining, 'readers', 10_000)
-    const ask = { partition: 0, fetchOffset: 1, partitionMaxBytes: 1000 }
+    const ask = { partition: 0, fetchOffset: 2, partitionMaxBytes: 1000 }
     const poll = polling.request(
       apis.Fetch,
       12,

@@ -13,6 +13,7 @@ import {
 } from '../../log/index.ts'
 import { decodeRecords, emptyImage, type MetadataImage } from '../../metadata/index.ts'
 import { type GivenSocket, type GroupMember, type GroupProgram, readUrl } from '../../platform/index.ts'
+import { leaderCalls } from '../../replication/spread/index.ts'
 import { openAuthenticators } from '../../security/index.ts'
 import { type Logger, Metrics, silentLogger } from '../../telemetry/index.ts'
 import { ListenerCertificates } from '../listener-certificates.ts'
@@ -198,6 +199,11 @@ class DataThread {
       onPlaced: (...input) => first.tell('onPlaced', ...input),
       thread: loop,
     })
+    loop.peers[0]!.serve(
+      leaderCalls(replicas.manager, loop.arena, platform.timers, {
+        onLeadersChanged: (ids) => first.tell('onLeadersChanged', ids),
+      }),
+    )
     const loader = new MetadataLoader(logs.clusterId, (delta, next) => {
       replicas.manager.applyDelta(delta, next)
       replicas.applyConfig(next)

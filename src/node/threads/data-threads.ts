@@ -27,7 +27,8 @@ import {
 } from '../../log/index.ts'
 import { encodeRecords, type MetadataDelta, type MetadataImage, snapshotRecords } from '../../metadata/index.ts'
 import type { Clock, GroupThread, Platform, ThreadGroups } from '../../platform/index.ts'
-import type { ReplicaService } from '../../replication/index.ts'
+import type { LedReplicas, ReplicaService } from '../../replication/index.ts'
+import { type LeaderCalls, SpreadLeaders } from '../../replication/spread/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { ListenerThreads } from '../listeners.ts'
 import type { ReplicaPorts, Replicas } from '../replicas.ts'
@@ -68,6 +69,7 @@ export class DataThreads {
   readonly #publishedSteps = new Int32Array(new SharedArrayBuffer(4))
   /** By path. */
   readonly #directories = new Map<string, SharedDirectory>()
+  readonly #arenas: readonly SharedArrayBuffer[]
   #logs: SpreadLogs | undefined
   #isStopping: boolean = false
 
@@ -84,6 +86,7 @@ export class DataThreads {
       maxConcurrentSyncs,
     }
     this.#options = options
+    this.#arenas = arenas
     this.#threads = options.threads.startGroup(dataProgram, count, input)
     this.loop = new Loop({
       index: 0,
@@ -153,6 +156,16 @@ export class DataThreads {
     const { askForIsrs, onPlaced, membership } = ports
     this.#serve(() => ({ askForIsrs, onPlaced, confirmMembership: (request) => membership.confirm(request) }))
     return this.loop.joinReplicas(own, clock)
+  }
+
+  /** Returns the leading replicas of all threads, for share groups. */
+  joinLeaders(own: LedReplicas, service: ReplicaService, image: () => MetadataImage): LedReplicas {
+    const { threads, peers } = this.loop
+    const others = peers.map((peer) => peer?.as<LeaderCalls>())
+    const localId = this.#options.config.nodeId
+    const leaders = new SpreadLeaders({ localId, image, threads, own, service, others, arenas: this.#arenas })
+    this.#serve(() => ({ onLeadersChanged: leaders.onLeadersChanged }))
+    return leaders
   }
 
   /** The threads get their replicas and servers. Requests wait until the listeners resume. */

@@ -1,4 +1,4 @@
-/** The calls between the threads of a broker. `ReplicaCalls` are among them too. */
+/** The calls between the threads of a broker. `ReplicaCalls` and `LeaderCalls` are among them too. */
 import type { ForwardedClient, Interceptor, LogDirectoryFacts } from '../../api/index.ts'
 import type { BrokerEpoch, Uuid } from '../../base/index.ts'
 import type { AppendRules, SentConfig } from '../../config/index.ts'
@@ -6,6 +6,7 @@ import type { SentError, SentLogLine } from '../../control-plane/index.ts'
 import type { DirectoryFiles, DirectoryLabels, LogManager, LogManagerOptions, Refused } from '../../log/index.ts'
 import type { CloseAnswer, ConnectionFacts, Entrance } from '../../network/index.ts'
 import type { AskForIsrs, ReplicaManager, TransactionMembership } from '../../replication/index.ts'
+import type { LeaderEvents } from '../../replication/spread/index.ts'
 import type { NodeTime } from '../node-time.ts'
 import type { handleLimitsOf } from '../open-files.ts'
 import type { ReplicaPorts } from '../replicas.ts'
@@ -42,7 +43,7 @@ export interface LoopCalls {
 }
 
 /** Served by the first thread. */
-export interface FirstThreadCalls extends Pick<ReplicaPorts, 'onPlaced'> {
+export interface FirstThreadCalls extends Pick<ReplicaPorts, 'onPlaced'>, LeaderEvents {
   log(line: SentLogLine): void
   interBrokerToken(): Promise<string>
   directoryFiles(path: string, name: keyof DirectoryFiles, input: readonly unknown[]): Promise<unknown>

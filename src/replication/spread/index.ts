@@ -4,12 +4,15 @@
  *
  * `PartitionThreads` says which thread has a partition. `SpreadReplicas` splits a request, and `replicaCalls` serves the parts
  * on their threads. `sent-appends.ts` and `sent-fetch.ts` have the messages. `spread-fetch.ts` runs a long poll over threads.
+ * `SpreadLeaders` lets share groups follow the partitions of other threads, which serve it with `leaderCalls`.
  *
  * Invariants:
  * - A request costs one call for each other thread that it touches. Calls keep their order, and so do a connection's appends.
  * - Record bytes lie in the sender's `SharedArena`, and a message has their positions. If the arena is full, they are cloned.
  * - Only the owner of an arena frees its memory: a frame after its response, a read after the other thread's next call.
  */
+export { type LeaderCalls, type LeaderEvents, leaderCalls } from './leader-calls.ts'
 export { PartitionThreads } from './partition-threads.ts'
 export { type ReplicaCalls, replicaCalls } from './replica-calls.ts'
+export { SpreadLeaders } from './spread-leaders.ts'
 export { SpreadReplicas } from './spread-replicas.ts'
