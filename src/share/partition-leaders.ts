@@ -100,6 +100,8 @@ export class PartitionLeaders {
     const generation = this.#generation
     const replica = this.replicaOf(key)
     if (typeof replica === 'string') return replica
+    // A replica in a failed directory must be refused at once, even if the coordinator is unavailable too.
+    if (replica.refresh !== undefined && !(await replica.refresh())) return 'NOT_LEADER_OR_FOLLOWER'
     const { leaderEpoch } = replica
     const read = await states.call('read', key, { leaderEpoch })
     if (!read.ok) return this.#errorOfLoad(key, replica, read.error)
