@@ -22,7 +22,7 @@ import { ControllerClient } from './controller-client.ts'
 import type { Coordination, CoordinationState, MetadataListener, Outage } from './coordination.ts'
 import { CoordinationError } from './coordination-error.ts'
 import { Gate } from './gate.ts'
-import { BrokerLifecycle, type DirectoryStates } from './lifecycle/broker-lifecycle.ts'
+import { BrokerLifecycle, type BrokerLifecycleOptions, type DirectoryStates } from './lifecycle/broker-lifecycle.ts'
 import type { MetadataQuorum } from './metadata-quorum.ts'
 
 export interface CoordinationOptions {
@@ -42,6 +42,7 @@ export interface CoordinationOptions {
   readonly waitsForQuorum?: boolean | undefined
   /** If omitted, the directories of the registration never change. */
   readonly logDirectories?: () => DirectoryStates
+  readonly hungThreads?: BrokerLifecycleOptions['hungThreads']
   /** Adds the node's own checks to `admin`. */
   readonly wrapAdmin?: (admin: Admin) => Admin
 }
@@ -166,6 +167,7 @@ class QuorumCoordination implements Coordination {
       heartbeatTimeoutMs: sessionTimeoutMs,
       appliedIndex: () => this.#quorum.image.index,
       logDirectories: logDirectories ?? (() => ({ online: registration.logDirs, offline: [] })),
+      hungThreads: this.#options.hungThreads,
       onFault: (error) => this.#onFault(error),
     })
     this.#lifecycle = lifecycle

@@ -99,7 +99,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   })
   addStop(async () => coordinators.stop())
   const { groups, transactions, share, producerIds } = coordinators
-  instruments.replicas = replicas
+  instruments.replicas = threads?.watch.viewWith(replicas) ?? replicas
   instruments.groups = groups
   instruments.share = share
   coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))

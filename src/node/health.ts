@@ -5,7 +5,7 @@ import type { RecoveryProgress } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 
 /**
- * `live`: the event loop answers. `ready`: the node serves. `rolling`: it is also in sync, and the cluster can spare
+ * `live`: every event loop answers. `ready`: the node serves. `rolling`: it is also in sync, and the cluster can spare
  * it.
  */
 export type HealthCheck = 'live' | 'ready' | 'rolling'
@@ -39,6 +39,8 @@ export interface HealthSubject extends HealthOptions {
   readonly recovery: RecoveryProgress
   /** Undefined until the logs are loaded. */
   readonly membership: Membership | undefined
+  /** The other data threads, if there are any. */
+  readonly threads?: { unresponsive(limitMs: number): Promise<readonly number[]> } | undefined
   minInSyncReplicas(topic: string, image: MetadataImage): number
 }
 
@@ -48,15 +50,19 @@ export interface Membership {
 }
 
 const controllerTimeoutMs = 2_000
+const threadTimeoutMs = 2_000
 const maxNamedPartitions = 5
 
-/** Only `rolling` asks another node, so the other checks answer at once. */
+/** Only `rolling` asks another node, so the other checks answer as soon as the data threads have. */
 export async function checkHealth(check: HealthCheck, node: HealthSubject): Promise<HealthReport> {
-  const { config, state, recovery, membership } = node
+  const { config, state, recovery, membership, threads } = node
+  // A thread that loads its code or recovers logs may take long to respond.
+  const hung = state === 'running' && threads !== undefined ? await threads.unresponsive(threadTimeoutMs) : []
+  const problems = hung.map((thread) => `Data thread ${thread} has not responded for ${threadTimeoutMs / 1000} s`)
   const problem = check === 'live' ? undefined : readinessProblem(node)
-  const problems = problem === undefined ? [] : [problem]
+  if (problem !== undefined) problems.push(problem)
   const warnings: string[] = []
-  if (check === 'rolling' && problem === undefined && membership !== undefined) {
+  if (check === 'rolling' && problems.length === 0 && membership !== undefined) {
     for (const found of [await askQuorum(config, membership), partitionFindings(node, membership.coordination.image)]) {
       problems.push(...found.problems)
       warnings.push(...found.warnings)

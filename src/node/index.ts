@@ -26,7 +26,7 @@
  * - The listeners are paused until the start has finished.
  * - A control plane is used only through `ControlPlane` and `MetadataQuorum`, never synchronously: it may be in another
  *   thread. It does not send the broker's heartbeats, so a node whose event loop hangs is fenced while its quorum goes
- *   on.
+ *   on. A heartbeat waits for all data threads, so the same holds for each of them.
  * - Stop: leaderships are handed over while everything serves, then the data plane ends, then the quorum's member and
  *   its log, then the folders' locks, then the thread.
  * - Two neighbours in one layer know each other only through what is passed in here.
@@ -37,6 +37,7 @@ export type { BrokerAccess } from './broker-access.ts'
 export { BrokerLinks } from './broker-links.ts'
 export { credentialOf, parseUser, parseUserLines } from './first-users.ts'
 export type { HealthCheck, HealthReport } from './health.ts'
+export type { ThreadReport } from './instruments.ts'
 export type { NodeTime } from './node-time.ts'
 export type { BrokerParts, NodeOptions, NodeParts, NodeView, RunningNode } from './running-node.ts'
 export type { SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'

@@ -20,6 +20,7 @@ import {
   type LogManager,
   type LogManagerOptions,
   openLogManager,
+  type RecoveryProgress,
   recoveryProgress,
 } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
@@ -128,7 +129,12 @@ class Node implements RunningNode {
     )
     this.#certificates = new ListenerCertificates(options.config, options.platform, options.logger)
     this.metrics = options.metrics ?? new Metrics()
-    this.instruments = { metrics: this.metrics, files: options.platform.files, state: () => this.#state }
+    this.instruments = {
+      metrics: this.metrics,
+      dataThreadCount: this.#threadCount,
+      files: options.platform.files,
+      state: () => this.#state,
+    }
     this.#scheduler = new FlushScheduler({ maxConcurrent: this.#maxConcurrentSyncs })
     this.#ended.promise.catch(() => undefined) // the fault is logged even if nobody listens
   }
@@ -199,6 +205,11 @@ class Node implements RunningNode {
     return this.#stopping === undefined && this.#fault === undefined ? this.#reached : 'stopping'
   }
 
+  get #recovery(): RecoveryProgress {
+    const own = recoveryProgress(this.metrics)
+    return this.#threads?.watch.recoveryWith(own) ?? own
+  }
+
   get #started(): Coordination {
     assert(this.#coordination !== undefined, 'the node was started')
     return this.#coordination
@@ -209,7 +220,8 @@ class Node implements RunningNode {
       ...options,
       config: this.#config,
       state: this.#state,
-      recovery: recoveryProgress(this.metrics),
+      recovery: this.#recovery,
+      threads: this.#threads?.watch,
       membership: this.#membership,
       minInSyncReplicas: (topic, image) => topicConfigAt(this.#dynamicConfig, topic, image).minInSyncReplicas,
     })
@@ -257,9 +269,7 @@ class Node implements RunningNode {
     const identity = await control.identify()
     this.#checkGoesOn()
     this.#reached = 'recovering'
-    const reports = this.#reportRepeatedly('recovering logs', async () => ({
-      ...recoveryProgress(this.metrics),
-    }))
+    const reports = this.#reportRepeatedly('recovering logs', async () => ({ ...this.#recovery }))
     const [ownLogs, logs] = await this.#openLogs(claims, identity).finally(() => reports.stop())
     this.#reached = 'joining'
     this.#checkGoesOn()
@@ -447,6 +457,7 @@ class Node implements RunningNode {
       onFault: (error) => this.#fail(error),
     })
     this.#threads = threads
+    this.instruments.threads = threads.watch
     this.#stops.push(() => threads.stop())
   }
 
@@ -478,6 +489,7 @@ class Node implements RunningNode {
     const { values } = this.#config
     const { clusterId, metadataDirectory, metadataDirectoryId, isEmpty } = logs
     const quorum = await control.open({ clusterId, metadataDirectory, metadataDirectoryId, areEmpty: isEmpty })
+    const watch = this.#threads?.watch
     const coordination = createCoordination({
       mode: values.coordination,
       quorum,
@@ -487,6 +499,7 @@ class Node implements RunningNode {
       heartbeatIntervalMs: values.brokerHeartbeatIntervalMs,
       sessionTimeoutMs: values.brokerSessionTimeoutMs,
       waitsForQuorum: this.#options.waitsForQuorum,
+      hungThreads: watch && ((limitMs) => watch.unresponsive(limitMs)),
       wrapAdmin: (admin) => {
         const image = () => quorum.image
         const guarded = this.#hasSchemaRegistry ? keepingSchemaStore(admin, image) : admin

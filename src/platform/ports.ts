@@ -284,6 +284,8 @@ export interface GroupMember {
   readonly ports: readonly (ThreadPort | undefined)[]
   /** Receives the sockets of `giveSocket`, in order with the messages of member 0. Call once, before any arrives. */
   onSocket(listener: (socket: GivenSocket, note: unknown) => void): void
+  /** The time that the member's event loop has been busy. Absent if it has no loop of its own. */
+  readonly busyMs?: () => number
   /** Set if the members share the event loop of member 0. Objects that cannot be cloned then reach them in it. */
   readonly shared?: unknown
 }

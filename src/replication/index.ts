@@ -40,11 +40,12 @@ export type { AskForIsrs, IsrChangeRequest } from './isr-changes.ts'
 export type { LedReplica, LedReplicas } from './led-replica.ts'
 export { Partition } from './partition.ts'
 export { effectiveMinIsr } from './partition-state.ts'
-export type { TopicTraffic } from './probe.ts'
+export type { TopicTraffic, TrafficCounts } from './probe.ts'
 export {
   type ReplicaLogs,
   ReplicaManager,
 } from './replica-manager.ts'
+export type { ReplicaView } from './replica-view.ts'
 export { ReplicationQuota, ReplicationQuotas } from './replication-quota.ts'
 export type {
   ActiveProducersOutcome,

@@ -48,6 +48,11 @@ const redirections: ReadonlySet<string> = new Set([
   'concurrent-transactions',
 ])
 
+/** The counters of a `TopicTraffic`. */
+export type TrafficCounts = {
+  readonly [Field in keyof TopicTraffic as TopicTraffic[Field] extends number ? Field : never]: number
+}
+
 /** Kafka's BrokerTopicMetrics. A request counts once for each partition. */
 export class TopicTraffic {
   messagesIn = 0

@@ -508,6 +508,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     return this.#hostedByTopic.get(topic, partition)
   }
 
+  allHosted(): Readonly<Pick<Hosted, 'topic' | 'image' | 'partition' | 'config' | 'failure'>>[] {
+    return [...this.#hosted.values()]
+  }
+
   /** A partition that this broker leads in `leaderEpoch`; undefined otherwise, also while its log opens. */
   led(topic: string, partition: number, leaderEpoch: LeaderEpoch): Partition | undefined {
     const open = this.hosted(topic, partition)?.partition

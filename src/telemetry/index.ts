@@ -15,7 +15,7 @@
  *
  * Everything runs on the event loop and is synchronous.
  */
-export { Histogram } from './histogram.ts'
+export { Histogram, type HistogramData } from './histogram.ts'
 export { LogLevels, rootLogger } from './log-levels.ts'
 export {
   createLogger,
@@ -26,4 +26,5 @@ export {
   type Threshold,
   thresholds,
 } from './logger.ts'
+export { probeLoopDelay } from './loop-delay.ts'
 export { type Counter, type Gauge, Metrics, type MetricValues } from './metrics.ts'

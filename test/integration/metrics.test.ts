@@ -21,6 +21,8 @@ import { initProducerId, produceBatch } from '../support/producing.ts'
 import { commitOffset, joinGroup } from '../support/raw-group.ts'
 import { Scraped } from '../support/scraped.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { testThreadCount } from '../support/test-threads.ts'
+import { inlineDataThreads } from '../support/threaded-node.ts'
 import { startMemoryEnsemble } from '../support/zookeeper/memory-ensemble.ts'
 
 const platform = createRealPlatform()
@@ -54,6 +56,7 @@ async function scrapedNode(settings: Record<string, string> = {}) {
     logger: silentLogger,
     openRaftStorage: raftStorageOnDisk,
     topics: parseTopicList('orders:2', 'the test'),
+    ...inlineDataThreads(testThreadCount),
     openConsole: async (node) => {
       const listener = await openConsole({ node, host: '127.0.0.1', port: 0, logger: silentLogger })
       address = listener.address

@@ -29,6 +29,11 @@ export interface BrokerLifecycleOptions {
   /** Last metadata entry that this broker's image holds. */
   readonly appliedIndex: () => number
   readonly logDirectories: () => DirectoryStates
+  /**
+   * Set if the broker has several data threads. Resolves when all have responded, or with those that have not for
+   * `limitMs`. Never rejects.
+   */
+  readonly hungThreads?: ((limitMs: number) => Promise<readonly number[]>) | undefined
   /** The broker can't be part of the cluster any more. */
   readonly onFault: (error: Error) => void
 }
@@ -54,6 +59,7 @@ export class BrokerLifecycle {
   /** Another heartbeat was requested while one, possibly with stale data, was in flight. */
   #isDueAgain = false
   #wantShutdown: boolean = false
+  #hasHungThread: boolean = false
   /** Log directories that the controller was told to be offline. */
   #reportedOffline: readonly Uuid[] = []
 
@@ -148,10 +154,13 @@ export class BrokerLifecycle {
   }
 
   async #beat(): Promise<void> {
-    const { platform, heartbeatTimeoutMs, logger, onFault } = this.#options
-    const deadlineMs = platform.clock.monotonic() + heartbeatTimeoutMs
+    const { platform, heartbeatTimeoutMs, logger, hungThreads, onFault } = this.#options
     this.#isBeating = true
     this.#isDueAgain = false
+    // A hung data thread holds the heartbeat back, as a hung event loop does.
+    if (hungThreads !== undefined) this.#noteHung(await hungThreads(heartbeatTimeoutMs))
+    if (this.#isStopped) return
+    const deadlineMs = platform.clock.monotonic() + heartbeatTimeoutMs
     try {
       const result = await this.#heartbeat(deadlineMs)
       // A broker that shuts down is fenced before it exits, and may be removed in that time.
@@ -169,6 +178,14 @@ export class BrokerLifecycle {
     this.beginHeartbeats()
   }
 
+  /** After a whole session the broker asks to be fenced, because ZooKeeper mode does not notice missing heartbeats. */
+  #noteHung(threads: readonly number[]): void {
+    const { logger } = this.#options
+    if (threads.length > 0 && !this.#hasHungThread) logger.warn({ threads }, 'data thread hangs, fencing the broker')
+    if (threads.length === 0 && this.#hasHungThread) logger.info({}, 'data threads respond again')
+    this.#hasHungThread = threads.length > 0
+  }
+
   get #hasDirectoryBack(): boolean {
     const { online } = this.#options.logDirectories()
     return this.#reportedOffline.some((directory) => online.includes(directory))
@@ -177,9 +194,10 @@ export class BrokerLifecycle {
   async #heartbeat(deadlineMs: number): Promise<BrokerHeartbeatResult> {
     const { ask, appliedIndex, logDirectories } = this.#options
     const wantShutdown = this.#wantShutdown
+    const wantFence = this.#hasHungThread
     const { offline } = logDirectories()
     const reported = offline.length === 0 ? {} : { offlineLogDirs: offline }
-    const heartbeat = { ...this.run, appliedIndex: appliedIndex(), wantFence: false, wantShutdown, ...reported }
+    const heartbeat = { ...this.run, appliedIndex: appliedIndex(), wantFence, wantShutdown, ...reported }
     const result = await ask('heartbeat', heartbeat, deadlineMs)
     if (result.ok) this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
     return result

@@ -88,3 +88,8 @@ export function rate(key: string, labels: readonly string[] = []): Source {
 export function idleShare(key: string): Source {
   return probed(key, [], ({ perSecond }) => Math.max(0, 1 - perSecond / 1000))
 }
+
+/** The largest value that any data thread has under `key`. */
+export function worstOf({ readings }: Scrape, key: string, read: (reading: Reading) => number): number {
+  return Math.max(0, ...(readings.get(key) ?? []).map(read))
+}

@@ -82,6 +82,7 @@ export class EndOffsets {
       left = isLocal ? left.filter((each) => !this.#readLocal(each)) : await this.#ask(leader, left)
       if (left.length === 0 || retries === maxRetries || this.#isStopped) return
       await pause(this.#platform.timers, retryDelayMs)
+      if (isLocal) await this.#node.instruments.replicas?.refresh?.()
     }
   }
 

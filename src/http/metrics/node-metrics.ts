@@ -1,4 +1,4 @@
-import { counter, gauge, listed, onBroker, probed, type Sections, summary, table } from './declare.ts'
+import { counter, gauge, listed, onBroker, probed, type Sections, single, summary, table, worstOf } from './declare.ts'
 import { labelText } from './text-format.ts'
 
 /** Kafka's BrokerState. */
@@ -7,7 +7,7 @@ const brokerStates = { starting: 1, joining: 1, recovering: 2, running: 3, stopp
 const directory = table(['directory'], ({ directories }) => directories)
 const seconds = (key: string) => probed(key, [], ({ value }) => value / 1e6)
 const loopDelay = (share: number) =>
-  probed('loop-delay-us', [], ({ recent }) => recent && recent.percentile(share) / 1e6)
+  single((scrape) => worstOf(scrape, 'loop-delay-us', ({ recent }) => recent!.percentile(share) / 1e6))
 
 const omitted = listed(['kind'], ({ partitions, groups }) =>
   Object.entries({
@@ -99,6 +99,16 @@ export const nodeMetrics: Sections = {
       'rookery_metrics_omitted',
       'Partitions, offsets, topics and groups that have no series because of a limit.',
       omitted,
+    ),
+    gauge(
+      'rookery_data_threads',
+      'Event loops that serve connections and partitions, the main thread included.',
+      onBroker(({ node }) => node.instruments.dataThreadCount),
+    ),
+    gauge(
+      'rookery_data_threads_late',
+      'Data threads that did not respond to this scrape in time.',
+      onBroker(({ lateThreads }) => lateThreads),
     ),
     counter('process_cpu_seconds_total', 'Processor time of all threads.', seconds('cpu-us')),
     counter('process_cpu_user_seconds_total', 'Processor time outside the kernel.', seconds('cpu-user-us')),

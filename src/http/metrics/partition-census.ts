@@ -1,7 +1,7 @@
 import { isUnderReplicated } from '../../base/index.ts'
 import { type MetadataImage, noLeader, type PartitionImage } from '../../metadata/index.ts'
 import type { NodeView } from '../../node/index.ts'
-import { effectiveMinIsr, type TopicTraffic } from '../../replication/index.ts'
+import { effectiveMinIsr, type TrafficCounts } from '../../replication/index.ts'
 import type { Pacer } from './pacer.ts'
 import { labelPair, partitionLabelText, type Row } from './text-format.ts'
 
@@ -19,7 +19,7 @@ export interface PartitionRow extends Row {
 }
 
 interface TopicRow extends Row {
-  readonly traffic: TopicTraffic | undefined
+  readonly traffic: TrafficCounts | undefined
   /** Set on the one node that reports the topic for the cluster. */
   readonly partitionCount?: number | undefined
   readonly sizeBytes?: number | undefined

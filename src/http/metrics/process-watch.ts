@@ -2,9 +2,7 @@ import { readdir, readFile } from 'node:fs/promises'
 import { constants, PerformanceObserver, performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
 import type { Platform, Timer } from '../../platform/index.ts'
-import { Metrics, type MetricValues } from '../../telemetry/index.ts'
-
-const delayProbeMs = 50
+import { Metrics, type MetricValues, probeLoopDelay } from '../../telemetry/index.ts'
 
 const collectionKinds: ReadonlyMap<number, string> = new Map([
   [constants.NODE_PERFORMANCE_GC_MINOR, 'minor'],
@@ -17,10 +15,9 @@ const collectionKinds: ReadonlyMap<number, string> = new Map([
 export class ProcessWatch {
   readonly #platform: Platform
   readonly #metrics = new Metrics()
-  readonly #delayUs = this.#metrics.histogram('loop-delay-us')
   readonly #collections: PerformanceObserver
   #maxOpenFiles: number | undefined
-  #timer: Timer | undefined
+  readonly #delayProbe: Timer
 
   constructor(platform: Platform) {
     this.#platform = platform
@@ -34,7 +31,7 @@ export class ProcessWatch {
       }
     })
     this.#collections.observe({ entryTypes: ['gc'] })
-    this.#probeDelay()
+    this.#delayProbe = probeLoopDelay(platform, this.#metrics)
   }
 
   /** Values that come from Linux's /proc are missing on other systems. */
@@ -72,17 +69,7 @@ export class ProcessWatch {
   }
 
   stop(): void {
-    this.#timer?.cancel()
+    this.#delayProbe.cancel()
     this.#collections.disconnect()
-  }
-
-  /** Node's `monitorEventLoopDelay` adds its own interval to each sample, and cannot report a sliding window. */
-  #probeDelay(): void {
-    const { clock, timers } = this.#platform
-    const dueMs = clock.monotonic() + delayProbeMs
-    this.#timer = timers.set(delayProbeMs, () => {
-      this.#delayUs.record((clock.monotonic() - dueMs) * 1000)
-      this.#probeDelay()
-    })
   }
 }

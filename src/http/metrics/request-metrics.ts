@@ -1,6 +1,12 @@
-import { counter, gauge, idleShare, probed, rate, type Sections, summary } from './declare.ts'
+import { counter, gauge, probed, rate, type Sections, single, summary, worstOf } from './declare.ts'
 
 const byListener = ['listener', 'networkProcessor']
+
+/** A thread that does not respond is not idle, whatever its last values say. */
+const idleShare = single((scrape) => {
+  const busyMsPerSecond = worstOf(scrape, 'loop-busy-ms', ({ perSecond }) => perSecond)
+  return scrape.lateThreads > 0 ? 0 : Math.max(0, 1 - busyMsPerSecond / 1000)
+})
 
 export const requestMetrics: Sections = {
   Requests: [
@@ -72,13 +78,13 @@ export const requestMetrics: Sections = {
     ),
     gauge(
       'kafka_network_socketserver_networkprocessoravgidlepercent',
-      'Recent idle share of the event loop, from 0 to 1.',
-      idleShare('loop-busy-ms'),
+      'Recent idle share of the busiest event loop, from 0 to 1.',
+      idleShare,
     ),
     gauge(
       'kafka_server_kafkarequesthandlerpool_requesthandleravgidlepercent_total',
-      'Recent idle share of the event loop, which also runs the handlers.',
-      idleShare('loop-busy-ms'),
+      'Recent idle share of the busiest event loop, which also runs the handlers.',
+      idleShare,
     ),
     gauge(
       'kafka_server_fetchsessioncache_numincrementalfetchsessions',

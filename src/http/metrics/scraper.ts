@@ -9,6 +9,7 @@ import { ProcessWatch } from './process-watch.ts'
 import { type QueueRow, queueLags, recordsInFlight } from './queue-census.ts'
 import { type Readings, RecentWindow } from './readings.ts'
 import { labelText, type Row } from './text-format.ts'
+import { withThreads } from './thread-values.ts'
 import { TimeLimit } from './time-limit.ts'
 
 /** Everything that the metrics are read from. */
@@ -17,6 +18,8 @@ export interface Scrape {
   readonly image: MetadataImage
   readonly isController: boolean
   readonly readings: Readings
+  /** Data threads that did not respond in time. */
+  readonly lateThreads: number
   readonly partitions: PartitionCensus
   readonly groups: GroupCensus
   readonly queues: { readonly lags: readonly QueueRow[]; readonly inFlight: readonly QueueRow[] }
@@ -53,8 +56,8 @@ export class Scraper {
   }
 
   async collect(): Promise<Scrape> {
-    const [readings, directories, censuses] = await Promise.all([this.#read(), this.#directories(), this.#censuses()])
-    return { node: this.#node, readings, directories, ...censuses }
+    const [read, directories, censuses] = await Promise.all([this.#read(), this.#directories(), this.#censuses()])
+    return { node: this.#node, ...read, directories, ...censuses }
   }
 
   stop(): void {
@@ -73,6 +76,7 @@ export class Scraper {
     const speaksForCluster = node.instruments.state() === 'running' && coordination?.outage?.cause !== 'no-controller'
     const partitions = new PartitionCensus()
     const groups = new GroupCensus()
+    await node.instruments.replicas?.refresh?.()
     await partitions.take(node, image, speaksForCluster, pacer)
     await groups.take(node, image, speaksForCluster, pacer)
     const ids = groups.shareGroups.map(({ groupId }) => groupId)
@@ -85,19 +89,20 @@ export class Scraper {
     return { image, isController, partitions, groups, queues: { lags, inFlight } }
   }
 
-  async #read(): Promise<Readings> {
-    const { metrics, control } = this.#node.instruments
-    const [ofControl, inFiles = []] = await Promise.all([
+  async #read(): Promise<Pick<Scrape, 'readings' | 'lateThreads'>> {
+    const { metrics, control, threads } = this.#node.instruments
+    const [ofControl, inFiles = [], reports = []] = await Promise.all([
       control && this.#limit.run('control', () => control.measure()),
       this.#limit.run('process', () => this.#process.valuesInFiles()),
+      threads?.measure(),
     ])
     const nowMs = this.#platform.clock.monotonic()
     const values = new Map([...metrics.values(), ...this.#process.valuesInMemory(), ...inFiles])
-    const readings = new Map(this.#window.read(values, nowMs))
+    const readings = new Map(this.#window.read(withThreads(values, reports), nowMs))
     for (const [name, more] of ofControl === undefined ? [] : this.#controlWindow.read(ofControl, nowMs)) {
       readings.set(name, [...(readings.get(name) ?? []), ...more])
     }
-    return readings
+    return { readings, lateThreads: reports.filter(({ isLate }) => isLate).length }
   }
 
   #directories(): Promise<DirectoryRow[]> {

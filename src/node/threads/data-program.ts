@@ -9,13 +9,14 @@ import {
   HandlePool,
   type LogManager,
   openLogManager,
+  recoveryProgress,
   type StorageError,
 } from '../../log/index.ts'
 import { decodeRecords, emptyImage, type MetadataImage } from '../../metadata/index.ts'
 import { type GivenSocket, type GroupMember, type GroupProgram, readUrl } from '../../platform/index.ts'
-import { leaderCalls } from '../../replication/spread/index.ts'
+import { leaderCalls, surveyReplicas } from '../../replication/spread/index.ts'
 import { openAuthenticators } from '../../security/index.ts'
-import { type Logger, Metrics, silentLogger } from '../../telemetry/index.ts'
+import { type Logger, Metrics, type MetricValues, probeLoopDelay, silentLogger } from '../../telemetry/index.ts'
 import { ListenerCertificates } from '../listener-certificates.ts'
 import { Listeners } from '../listeners.ts'
 import { logPlatformOf, waitPlatformOf } from '../node-time.ts'
@@ -40,6 +41,8 @@ export const dataProgram: GroupProgram<DataThreadInput> = {
   run: (member, input) => new DataThread(member, input).serve(),
 }
 
+const recoveryReportMs = 100
+
 interface DataPlane {
   readonly replicas: Replicas
   readonly listeners: Listeners
@@ -60,6 +63,7 @@ class DataThread {
   readonly #keyRefreshes = new AbortController()
   #logs: LogManager | undefined
   #plane: DataPlane | undefined
+  #isProbingLoop: boolean = false
 
   constructor(member: GroupMember, input: DataThreadInput) {
     const { index, ports, platform } = member
@@ -87,12 +91,14 @@ class DataThread {
   serve(): void {
     this.#member.onSocket((socket, note) => void this.#adopt(socket, note as SocketNote))
     this.#loop.peers[0]!.serve<DataThreadCalls>({
-      openLogs: (...input) => this.#openLogs(...input),
+      openLogs: (...input) => this.#reportRecovery(this.#openLogs(...input)),
       openDataPlane: () => this.#openDataPlane(),
       applyStep: (step) => this.#applyStep(step),
       whenOpened: () => this.#opened.replicas.manager.whenOpened(),
       deleteStrays: () => this.#opened.replicas.manager.deleteStrays(),
       describeDirectories: () => this.#describeDirectories(),
+      measure: () => this.#measure(),
+      surveyReplicas: () => this.#plane && surveyReplicas(this.#plane.replicas.manager, this.#member.platform.timers),
       move: (...input) => this.#logs!.move(...input),
       reloadCertificates: () => this.#certificates.reload(),
       onThreadEnded: (index) => this.#loop.peers[index]?.end(new Error(`Data thread ${index} has ended`)),
@@ -151,6 +157,32 @@ class DataThread {
     this.#logs = logs
     this.#loop.logs = logs
     return { directoryIds: logs.directoryIds, isEmpty: logs.isEmpty, cleanBrokerEpoch: logs.cleanBrokerEpoch }
+  }
+
+  /** A health check must not wait for a thread that recovers logs, so the thread sends its progress. */
+  #reportRecovery<T>(opening: Promise<T>): Promise<T> {
+    const { timers } = this.#member.platform
+    const report = () => this.#first.tell('onRecovery', recoveryProgress(this.#metrics))
+    const repeat = (): void => {
+      report()
+      timer = timers.set(recoveryReportMs, repeat)
+    }
+    let timer = timers.set(recoveryReportMs, repeat)
+    return opening.finally(() => {
+      timer.cancel()
+      report()
+    })
+  }
+
+  /** The event loop is measured from the first scrape on, until the thread ends. */
+  #measure(): MetricValues {
+    const { platform, busyMs } = this.#member
+    if (busyMs !== undefined && !this.#isProbingLoop) {
+      this.#isProbingLoop = true
+      this.#metrics.reading('loop-busy-ms', busyMs)
+      probeLoopDelay(platform, this.#metrics)
+    }
+    return this.#metrics.values()
   }
 
   #filesOf(path: string): DirectoryFiles {

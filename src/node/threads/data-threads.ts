@@ -10,6 +10,7 @@
  *   socket-dealer.ts       the thread of a new connection
  *   spread-logs.ts         the log directories over all threads
  *   shared-usage.ts        quotas and throttles over all threads
+ *   thread-watch.ts        metrics and health of all threads; `polled.ts` limits the wait for one
  */
 import type { Dispatcher } from '../../api/index.ts'
 import { asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
@@ -38,6 +39,7 @@ import { Loop } from './loop.ts'
 import { SocketDealer } from './socket-dealer.ts'
 import { allFinished, SpreadLogs } from './spread-logs.ts'
 import type { DataThreadCalls, DataThreadInput, FirstThreadCalls, Step } from './thread-calls.ts'
+import { ThreadWatch } from './thread-watch.ts'
 
 /** For each thread. It holds the frames in flight and the records that other threads have fetched. */
 const arenaBytes = 64 * 1024 * 1024
@@ -63,6 +65,7 @@ export class DataThreadError extends RookeryError {
 export class DataThreads {
   readonly loop: Loop
   readonly listeners: ListenerThreads
+  readonly watch: ThreadWatch
   readonly #options: DataThreadsOptions
   readonly #threads: readonly GroupThread[]
   readonly #others: readonly Remote<DataThreadCalls>[]
@@ -98,6 +101,7 @@ export class DataThreads {
       onDirectoryChange: () => undefined,
     })
     this.#others = this.loop.others()
+    this.watch = new ThreadWatch(this.loop, platform.timers)
     for (const [i, thread] of this.#threads.entries()) thread.onEnd((cause) => this.#onEnd(i + 1, cause))
     const dealer = new SocketDealer(this.#threads, platform.random)
     this.listeners = {
@@ -116,6 +120,7 @@ export class DataThreads {
       directoryFiles: (path, name, rest) => Reflect.apply(this.#filesOf(path, thread)[name], undefined, rest),
       onDirectoryChange: (path, error) =>
         this.logs.onDirectoryChange(thread, path, error && (receivedError(error) as StorageError)),
+      onRecovery: (progress) => this.watch.onRecovery(thread, progress),
       checkSchemas: (batch, topic, rules) => schemaRefusalOf(asBuffer(batch), topic, rules, options),
       onSocketClosed: (socketId) => dealer.onClosed(socketId),
     }))

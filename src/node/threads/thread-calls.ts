@@ -3,10 +3,18 @@ import type { ForwardedClient, Interceptor, LogDirectoryFacts } from '../../api/
 import type { BrokerEpoch, Uuid } from '../../base/index.ts'
 import type { AppendRules, SentConfig } from '../../config/index.ts'
 import type { SentError, SentLogLine } from '../../control-plane/index.ts'
-import type { DirectoryFiles, DirectoryLabels, LogManager, LogManagerOptions, Refused } from '../../log/index.ts'
+import type {
+  DirectoryFiles,
+  DirectoryLabels,
+  LogManager,
+  LogManagerOptions,
+  RecoveryProgress,
+  Refused,
+} from '../../log/index.ts'
 import type { CloseAnswer, ConnectionFacts, Entrance } from '../../network/index.ts'
 import type { AskForIsrs, ReplicaManager, TransactionMembership } from '../../replication/index.ts'
-import type { LeaderEvents } from '../../replication/spread/index.ts'
+import type { LeaderEvents, SentSurvey } from '../../replication/spread/index.ts'
+import type { MetricValues } from '../../telemetry/index.ts'
 import type { NodeTime } from '../node-time.ts'
 import type { handleLimitsOf } from '../open-files.ts'
 import type { ReplicaPorts } from '../replicas.ts'
@@ -49,6 +57,8 @@ export interface FirstThreadCalls extends Pick<ReplicaPorts, 'onPlaced'>, Leader
   directoryFiles(path: string, name: keyof DirectoryFiles, input: readonly unknown[]): Promise<unknown>
   /** `error` is undefined when the directory is online again on the calling thread. */
   onDirectoryChange(path: string, error: SentError | undefined): void
+  /** Called repeatedly while the calling thread loads its logs. */
+  onRecovery(progress: RecoveryProgress): void
   checkSchemas(batch: Uint8Array, topic: string, rules: AppendRules): Promise<Refused | undefined>
   readonly askForIsrs: AskForIsrs
   readonly confirmMembership: TransactionMembership['confirm']
@@ -72,6 +82,9 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 'de
   openDataPlane(): Promise<void>
   applyStep(step: Step): void
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
+  measure(): MetricValues
+  /** Undefined before `openDataPlane`. */
+  surveyReplicas(): Promise<SentSurvey> | undefined
   readonly move: LogManager['move']
   reloadCertificates(): Promise<void>
   onThreadEnded(index: number): void

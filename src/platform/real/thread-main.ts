@@ -1,4 +1,5 @@
 import nodeModule from 'node:module'
+import { performance } from 'node:perf_hooks'
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/index.ts'
 import type { GroupMember, GroupProgram, ThreadPort, ThreadProgram } from '../ports.ts'
@@ -47,6 +48,7 @@ async function memberOf(
   return {
     index,
     platform: createRealPlatform(),
+    busyMs: () => performance.eventLoopUtilization().active,
     ports: [toParent, ...ports.slice(1).map((each) => each && portOf(each))],
     onSocket: (listener) => {
       onSocket = listener

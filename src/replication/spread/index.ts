@@ -5,6 +5,7 @@
  * `PartitionThreads` says which thread has a partition. `SpreadReplicas` splits a request, and `replicaCalls` serves the parts
  * on their threads. `sent-appends.ts` and `sent-fetch.ts` have the messages. `spread-fetch.ts` runs a long poll over threads.
  * `SpreadLeaders` lets share groups follow the partitions of other threads, which serve it with `leaderCalls`.
+ * `replica-survey.ts` has the replicas of all threads for metrics and the console.
  *
  * Invariants:
  * - A request costs one call for each other thread that it touches. Calls keep their order, and so do a connection's appends.
@@ -14,5 +15,6 @@
 export { type LeaderCalls, type LeaderEvents, leaderCalls } from './leader-calls.ts'
 export { PartitionThreads } from './partition-threads.ts'
 export { type ReplicaCalls, replicaCalls } from './replica-calls.ts'
+export { type SentSurvey, Survey, spreadView, surveyReplicas } from './replica-survey.ts'
 export { SpreadLeaders } from './spread-leaders.ts'
 export { SpreadReplicas } from './spread-replicas.ts'

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import type { BrokerEpoch, Uuid } from '../../../src/base/index.ts'
+import { type BrokerEpoch, deferred, type Uuid } from '../../../src/base/index.ts'
 import { CoordinationError, type CoordinationFailure } from '../../../src/control-plane/coordination-error.ts'
 import { type AskController, BrokerLifecycle } from '../../../src/control-plane/lifecycle/broker-lifecycle.ts'
 import type { BrokerHeartbeat, BrokerRegistration } from '../../../src/controller/index.ts'
@@ -10,7 +10,7 @@ import { newRun } from './support.ts'
 const intervalMs = 1000
 
 /** A broker and a controller that answers what the test says: the next of its answers, and the last one for good. */
-function setUp(answers: { registerBroker?: unknown[]; heartbeat?: unknown[] }) {
+function setUp(answers: { registerBroker?: unknown[]; heartbeat?: unknown[] }, hungThreads?: () => Promise<number[]>) {
   const simulation = createSimulation({ seed: 1 })
   const { platform } = simulation.host('a')
   const asked: string[] = []
@@ -40,6 +40,7 @@ function setUp(answers: { registerBroker?: unknown[]; heartbeat?: unknown[] }) {
     heartbeatTimeoutMs: 500,
     appliedIndex: () => 42,
     logDirectories: () => directories,
+    hungThreads,
     onFault: (error) => faults.push(error),
   })
   return { simulation, lifecycle, asked, faults, heartbeats, directories, registrations }
@@ -69,6 +70,20 @@ describe('BrokerLifecycle', () => {
     lifecycle.stop()
     await simulation.runFor(10 * intervalMs)
     expect(heartbeats).toHaveLength(12)
+  })
+
+  test('holds a heartbeat until the data threads respond, and asks to be fenced while one hangs', async () => {
+    let hung = deferred<number[]>()
+    const { simulation, lifecycle, heartbeats } = setUp({}, () => hung.promise)
+    await simulation.run(lifecycle.register(60_000))
+    lifecycle.beginHeartbeats()
+    for (const threads of [[], [2], []]) {
+      await simulation.runFor(3 * intervalMs)
+      hung.resolve(threads)
+      hung = deferred()
+    }
+    await simulation.runFor(3 * intervalMs)
+    expect(heartbeats.map(({ wantFence }) => wantFence)).toEqual([false, true, false])
   })
 
   test('says at once what somebody waits for, and again where one was under way', async () => {

@@ -25,6 +25,7 @@ export function traffic(input: Input, context: CallContext): Promise<Traffic> {
     const sums = [...(await measureOffsets(topics, context)).values()]
     const sumOf = (field: 'written' | 'partitionCount') => sums.reduce((sum, each) => sum + each[field], 0)
     const { nodeId } = node.config
+    // `measureOffsets` has refreshed the counters of the other data threads.
     const probe = node.instruments.replicas?.probe
     const counters = topic ? probe?.topics.get(topic.name) : probe?.allTopics
     return {

@@ -32,6 +32,7 @@ export async function measureOffsets(
 ): Promise<ReadonlyMap<string, Offsets>> {
   const sums = new Map<string, Offsets>()
   const asked: Place[] = []
+  await node.instruments.replicas?.refresh?.()
   const pacer = new Pacer(platform)
   for (const { name: topic, partitions } of topics) {
     const sum = { partitionCount: 0, messages: 0, written: 0 }
@@ -73,6 +74,7 @@ export class TopicSizes {
     const sizes = new TopicSizes()
     const image = imageOf(node)
     const asked = new Map<number, Place[]>()
+    await node.instruments.replicas?.refresh?.()
     const pacer = new Pacer(platform)
     for (const { name: topic, partitions } of topics) {
       for (const { partition, replicas } of partitions) {
