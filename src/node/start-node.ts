@@ -49,6 +49,7 @@ import type { BrokerParts, DataPlane, NodeOptions, RunningNode } from './running
 import { keepingSchemaStore, maybeReleaseSchemaStore, type SchemaRegistry } from './schema-registry.ts'
 import type { DataThreads } from './threads/data-threads.ts'
 import type { NodeLogs } from './threads/spread-logs.ts'
+import { loadDataThreads } from './threads-loading.ts'
 import { createDeclaredTopics } from './topic-declarations.ts'
 
 /** Threads of libuv's pool where the program didn't say; syncs leave one of them to everything else. */
@@ -444,7 +445,7 @@ class Node implements RunningNode {
   async #startDataThreads(incarnationId: Uuid): Promise<void> {
     const { dataThreads, platform, logger } = this.#options
     if (dataThreads === undefined || this.#threadCount === 1) return
-    const { DataThreads } = await import('./threads/data-threads.ts')
+    const { DataThreads } = await loadDataThreads()
     const threads = new DataThreads({
       ...dataThreads,
       config: this.#config,

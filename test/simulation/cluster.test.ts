@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { PropertyViolation } from './checkers/checker.ts'
 import { clusterBugs } from './cluster/bugs.ts'
 import { type ClusterRunOptions, type ClusterRunResult, runCluster } from './cluster/run.ts'
+import { hasThreads } from './node/threads.ts'
 
 /** Seeds from 1 on; CI runs more. */
 const seedCount = Number(process.env.ROOKERY_CLUSTER_SEEDS ?? 6)
@@ -10,11 +11,12 @@ const separateSeedCount = Math.ceil(seedCount / 2)
 const seedsForABug = 120
 
 async function run(options: ClusterRunOptions): Promise<ClusterRunResult> {
+  const threads = hasThreads(options.seed)
   try {
-    return await runCluster(options)
+    return await runCluster({ ...options, threads })
   } catch (cause) {
     const roles = options.separateRoles ? ' --separate-roles' : ''
-    const replay = `npm run simulate -- --cluster${roles} --seeds 1 --from ${options.seed}`
+    const replay = `npm run simulate -- --cluster${roles}${threads ? ' --threads' : ''} --seeds 1 --from ${options.seed}`
     throw new Error(`Seed ${options.seed} failed: ${(cause as Error).message}\nReplay it alone: ${replay}`, { cause })
   }
 }
@@ -38,9 +40,9 @@ describe('a simulated cluster', () => {
     expect(results.reduce((sum, { acked }) => sum + acked, 0)).toBeGreaterThan(separateSeedCount * 50)
   })
 
-  test('does the same again for the same seed', async () => {
-    const first = await run({ seed: 3, recordTrace: true })
-    const second = await run({ seed: 3, recordTrace: true })
+  test('does the same again for the same seed, also with data threads', async () => {
+    const first = await run({ seed: 4, recordTrace: true })
+    const second = await run({ seed: 4, recordTrace: true })
     const at = first.traceLines.findIndex((line, i) => line !== second.traceLines[i])
     expect(second.traceLines[at], `the first call that differs, ${at}`).toBe(first.traceLines[at])
     expect({ ...second, traceLines: [] }).toEqual({ ...first, traceLines: [] })

@@ -7,6 +7,7 @@ import { replacing } from './cluster/replacing.ts'
 import { runCluster } from './cluster/run.ts'
 import { nodeIdOf } from './cluster/world.ts'
 import { Client } from './node/client.ts'
+import { hasThreads } from './node/threads.ts'
 import { createTable, simulatedTransport, transactionSettings } from './transactions/workload.ts'
 
 const timeout = 600_000
@@ -107,8 +108,9 @@ describe('a replica that missed tombstones and transaction markers of a compacte
 
 test('replicas of a compacted topic show the same records under random faults', { timeout }, async () => {
   for (const seed of [1, 2]) {
-    await runCluster({ seed, compaction: true }).catch((cause: Error) => {
-      const replay = `npm run simulate -- --compaction --seeds 1 --from ${seed}`
+    const threads = hasThreads(seed)
+    await runCluster({ seed, compaction: true, threads }).catch((cause: Error) => {
+      const replay = `npm run simulate -- --compaction${threads ? ' --threads' : ''} --seeds 1 --from ${seed}`
       throw new Error(`Seed ${seed} failed: ${cause.message}\nReplay it alone: ${replay}`, { cause })
     })
   }

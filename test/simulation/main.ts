@@ -1,7 +1,7 @@
 /**
  * Runs simulated nodes, or clusters of them, from seeds until one breaks a promise, or all are done.
  *
- *     npm run simulate -- --seeds 1000 --from 1 [--cluster [--separate-roles] [--transactions] [--compaction] [--consumer-groups] [--zookeeper]] [--queues] [--power-losses] [--keep-going] [--state FILE] [--twice] [--log]
+ *     npm run simulate -- --seeds 1000 --from 1 [--cluster [--separate-roles] [--transactions] [--compaction] [--consumer-groups] [--zookeeper]] [--queues] [--threads] [--power-losses] [--keep-going] [--state FILE] [--twice] [--log]
  *
  * `--cluster`: three nodes, and in a tenth of the seeds three brokers and three controllers; `--separate-roles`: in all. `--power-losses`: every fault is a
  * power loss (of one node). `--keep-going`: doesn't end at the first failure. `--state`: how far it came is kept there, and the same command
@@ -10,6 +10,7 @@
  * them after the seed that runs. `--transactions` adds transactional clients, and implies `--cluster`.
  * `--compaction` adds tombstones and transactions in a topic that is compacted all the time, and implies it too.
  * `--consumer-groups` adds members with the consumer protocol, and implies it too.
+ * `--threads` gives each start of a broker 1 to 4 data threads, with late messages between them.
  * `--queues` runs a cluster whose only clients are those of a share group.
  * `--zookeeper` also implies it, and runs ZooKeeper mode with faults of the ensemble.
  */
@@ -33,6 +34,7 @@ const { values } = parseArgs({
     'consumer-groups': { type: 'boolean', default: false },
     zookeeper: { type: 'boolean', default: false },
     queues: { type: 'boolean', default: false },
+    threads: { type: 'boolean', default: false },
     twice: { type: 'boolean', default: false },
     log: { type: 'boolean', default: false },
     'keep-going': { type: 'boolean', default: false },
@@ -64,6 +66,7 @@ const flags = [
   'consumer-groups',
   'zookeeper',
   'queues',
+  'threads',
   'power-losses',
   'twice',
 ] as const
@@ -109,13 +112,15 @@ if (progress.next < first + count)
 console.log(summary(progress))
 
 async function run(seed: number): Promise<Result> {
-  const recordTrace = values.twice
+  const { threads, twice: recordTrace } = values
   const logger = (name: string, clock: Pick<Clock, 'now'>) =>
     createLogger({ level: 'info', destination: process.stdout, format: 'human', name, clock }).child({ node: name })
-  if (values.queues) return await runQueue({ seed, recordTrace, ...(values.log ? { createLogger: logger } : {}) })
+  if (values.queues)
+    return await runQueue({ seed, threads, recordTrace, ...(values.log ? { createLogger: logger } : {}) })
   if (values.cluster || values.transactions || values.compaction || values['consumer-groups'] || values.zookeeper) {
     const result = await runCluster({
       seed,
+      threads,
       recordTrace,
       transactions: values.transactions,
       compaction: values.compaction,
@@ -130,6 +135,7 @@ async function run(seed: number): Promise<Result> {
   const createNodeLogger = (clock: Pick<Clock, 'now'>) => logger('node', clock)
   const result = await runNode({
     seed,
+    threads,
     powerLossesOnly,
     recordTrace,
     ...(values.log ? { createLogger: createNodeLogger } : {}),

@@ -1,7 +1,9 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { PropertyViolation } from './checkers/checker.ts'
 import { bugs } from './node/bugs.ts'
 import { type RunOptions, type RunResult, runNode } from './node/run.ts'
+import { threadBugs } from './node/thread-bugs.ts'
+import { hasThreads } from './node/threads.ts'
 
 /** Seeds with all kinds of faults, from 1 on; CI runs more. */
 const seedCount = Number(process.env.ROOKERY_NODE_SEEDS ?? 8)
@@ -11,10 +13,11 @@ const powerLossCount = Number(process.env.ROOKERY_POWER_LOSSES ?? 50)
 const seedsForABug = 60
 
 async function run(options: RunOptions): Promise<RunResult> {
+  const threads = hasThreads(options.seed)
   try {
-    return await runNode(options)
+    return await runNode({ ...options, threads })
   } catch (cause) {
-    const flag = options.powerLossesOnly === true ? ' --power-losses' : ''
+    const flag = `${options.powerLossesOnly === true ? ' --power-losses' : ''}${threads ? ' --threads' : ''}`
     const replay = `npm run simulate -- --seeds 1 --from ${options.seed}${flag}`
     throw new Error(`Seed ${options.seed} failed: ${(cause as Error).message}\nReplay it alone: ${replay}`, { cause })
   }
@@ -42,7 +45,7 @@ describe('a simulated node', () => {
     }
   })
 
-  test('does the same again for the same seed', async () => {
+  test('does the same again for the same seed, with one thread and with several', async () => {
     for (const seed of [2, 5]) {
       const first = await run({ seed, recordTrace: true })
       const second = await run({ seed, recordTrace: true })
@@ -65,5 +68,13 @@ describe('the simulation finds the bug when', () => {
       }
     }
     expect.fail(`not within ${seedsForABug} seeds`)
+  })
+
+  test.each(Object.entries(threadBugs))('%s', { timeout: 300_000 }, async (_name, bug) => {
+    onTestFinished(bug.install())
+    const search = async () => {
+      for (let seed = 1; seed <= seedsForABug; seed++) await runNode({ seed, threads: true })
+    }
+    await expect(search()).rejects.toThrow(`${bug.property}: `)
   })
 })

@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { runCluster } from './cluster/run.ts'
 import { nodeNames } from './cluster/world.ts'
+import { hasThreads } from './node/threads.ts'
 import { transactionBugs } from './transactions/bugs.ts'
 import { roles, Stage } from './transactions/stage.ts'
 import { runToStep, type Step, steps } from './transactions/steps.ts'
@@ -15,8 +16,10 @@ const cases = (['coordinator', 'partition', 'group'] as const).flatMap((role) =>
 )
 
 describe.each(Object.keys(steps) as Step[])('a transaction at the step "%s"', { timeout }, (step) => {
+  const index = Object.keys(steps).indexOf(step)
+
   test('ends as its client asks when a leader is killed', async () => {
-    const stage = await Stage.start({ seed, separateRoles: false })
+    const stage = await Stage.start({ seed, separateRoles: false, threads: hasThreads(index) })
     for (const { role, version, result } of cases) {
       const { ended } = await runToStep(stage, step, version, result)
       const losesPower = stage.world.random.float() < 0.5
@@ -62,8 +65,9 @@ describe.each(Object.entries(transactionBugs))('the script for "%s"', { timeout 
 test('transactions are atomic and end under random faults', { timeout }, async () => {
   const totals = { transactionsCommitted: 0, transactionsAborted: 0, zombies: 0 }
   for (let each = seed; each < seed + randomSeedCount; each++) {
-    const result = await runCluster({ seed: each, transactions: true }).catch((cause: Error) => {
-      const replay = `npm run simulate -- --transactions --seeds 1 --from ${each}`
+    const threads = hasThreads(each)
+    const result = await runCluster({ seed: each, transactions: true, threads }).catch((cause: Error) => {
+      const replay = `npm run simulate -- --transactions${threads ? ' --threads' : ''} --seeds 1 --from ${each}`
       throw new Error(`Seed ${each} failed: ${cause.message}\nReplay it alone: ${replay}`, { cause })
     })
     for (const key of Object.keys(totals) as (keyof typeof totals)[]) totals[key] += result[key]

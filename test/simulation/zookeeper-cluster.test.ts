@@ -2,13 +2,14 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { FencedWriter } from '../../src/control-plane/zookeeper/fenced-writer.ts'
 import { replacing } from './cluster/replacing.ts'
 import { runCluster } from './cluster/run.ts'
+import { hasThreads } from './node/threads.ts'
 
 const seedCount = Number(process.env.ROOKERY_ZOOKEEPER_SEEDS ?? 5)
 
 describe('a simulated cluster with ZooKeeper', () => {
-  // Replay: npm run simulate -- --zookeeper --seeds 1 --from SEED
+  // Replay: npm run simulate -- --zookeeper --seeds 1 --from SEED, with --threads for an even seed
   test.each(Array.from({ length: seedCount }, (_, i) => i + 1))('loses nothing under faults, seed %i', async (seed) => {
-    const { acked } = await runCluster({ seed, zookeeper: true })
+    const { acked } = await runCluster({ seed, zookeeper: true, threads: hasThreads(seed) })
     expect(acked).toBeGreaterThan(0)
   })
 

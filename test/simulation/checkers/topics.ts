@@ -19,6 +19,13 @@ export class Topics implements Checker {
       case 'topic-deleted':
         this.#deleted.set(event.topicId, now)
         break
+      case 'topic-unknown': {
+        const created = this.#created.get(event.topicId)
+        if (created !== undefined && created.at <= event.sentAt && !this.#deletionSent.has(event.topicId)) {
+          fail(`${created.name} (${event.topicId}) was created and is unknown to a later request`)
+        }
+        break
+      }
       case 'topics-listed':
         this.#check(event)
         break

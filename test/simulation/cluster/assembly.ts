@@ -1,4 +1,5 @@
 import type { LogManager, LogManagerOptions } from '../../../src/log/index.ts'
+import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import type { Clock, Platform } from '../../../src/platform/index.ts'
 import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
@@ -7,6 +8,7 @@ import { clusterCheckers } from '../checkers/all.ts'
 import { type Checker, PropertyViolation } from '../checkers/checker.ts'
 import { History } from '../node/history.ts'
 import { Server, serverPort } from '../node/server.ts'
+import { ThreadDraws } from '../node/threads.ts'
 import { type ClientWorld, Pace, sleep } from '../node/world.ts'
 import { createSimulation, SimulationStuckError } from '../platform/index.ts'
 import { routersOf } from './cluster-router.ts'
@@ -22,6 +24,8 @@ export interface ClusterOptions {
   readonly separateRoles?: boolean
   /** Three brokers with `coordination=zookeeper`. */
   readonly zookeeper?: boolean
+  /** Each start of a broker has 1 to 4 data threads, with late messages between them. */
+  readonly threads?: boolean
   /** The only faults, instead of those that the seed draws. */
   readonly faults?: readonly ClusterFault[]
   /** Beside those that the seed draws. */
@@ -43,6 +47,7 @@ const patienceMs = 5000
 export async function assembleCluster(options: ClusterOptions) {
   const { seed } = options
   const messages = await loadNodeMessages()
+  if (options.threads) await loadDataThreads()
   const simulation = createSimulation({ seed, tracing: options.recordTrace === true ? 'lines' : 'none' })
   const observer = simulation.host('observer').platform
   const zookeeper = options.zookeeper ? await SimulatedZooKeeper.start(simulation) : undefined
@@ -90,6 +95,8 @@ export async function assembleCluster(options: ClusterOptions) {
         ],
         logger: options.createLogger?.(name, { now: () => Math.floor(simulation.nowMs) }) ?? silentLogger,
         mayFailToStart: true,
+        threads: options.threads ? new ThreadDraws(seed, name) : undefined,
+        onThreadAssembled: (parts) => watch.onThreadAssembled(name, parts),
         moreOptions: (platform) => ({
           loadPeerServices: () => Promise.resolve({ network: createSocketRpc(platform), messages }),
           onAssembled: (parts) => watch.onAssembled(name, parts),

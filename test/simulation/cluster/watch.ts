@@ -16,10 +16,14 @@ import { nodeIdOf, nodeName, nodeNames } from './world.ts'
 const eventsPerLook = 16
 const readBytes = 1 << 20
 
+type ThreadParts = Pick<NodeParts, 'replicas' | 'logs'>
+
 interface Watched {
   readonly node: string
   readonly nodeId: BrokerId
   readonly parts: NodeParts
+  /** The first thread included. */
+  readonly threads: ThreadParts[]
   image: MetadataImage | undefined
 }
 
@@ -64,13 +68,36 @@ export class ClusterWatch {
 
   /** A node's parts are made, before it starts. */
   onAssembled(node: string, parts: NodeParts): void {
-    this.#watched.set(node, { node, nodeId: nodeIdOf(node) as BrokerId, parts, image: undefined })
+    this.#watched.set(node, { node, nodeId: nodeIdOf(node) as BrokerId, parts, threads: [parts], image: undefined })
+  }
+
+  /** Call after `onAssembled`, for each further data thread. */
+  onThreadAssembled(node: string, parts: ThreadParts): void {
+    this.#watched.get(node)!.threads.push(parts)
+  }
+
+  #logAt(node: string, topic: string, partition: number): PartitionLog | undefined {
+    let found: PartitionLog | undefined
+    for (const { logs } of this.#watched.get(node)?.threads ?? []) {
+      const log = logs.get(topic, partition)
+      if (log && found) fail('a partition has one thread', `Two threads of ${node} have ${topic}-${partition}`)
+      found ??= log
+    }
+    return found
+  }
+
+  #ledAt(node: string, topic: string, { partition, leaderEpoch }: PartitionImage): Partition | undefined {
+    for (const { replicas } of this.#watched.get(node)?.threads ?? []) {
+      const led = replicas.led(topic, partition, leaderEpoch)
+      if (led !== undefined) return led
+    }
+    return undefined
   }
 
   /** The leading replica, by the newest metadata. Undefined until its node has taken the role. */
   leaderOf({ topic, partition }: TopicPartition): Partition | undefined {
     const image = this.#newest?.topics.byName(topic)?.partitions[partition]
-    return image && this.#watched.get(nodeName(image.leader))?.parts.replicas.led(topic, partition, image.leaderEpoch)
+    return image && this.#ledAt(nodeName(image.leader), topic, image)
   }
 
   /** Its process ended. */
@@ -161,10 +188,9 @@ export class ClusterWatch {
   /** Logs begin where the leader's does, or, by their own retention, later; who is no replica any more has none. */
   #misplaced(topic: TopicImage, { partition, leader, replicas }: PartitionImage): string | undefined {
     const name = `${topic.name}-${partition}`
-    const logOf = (nodeId: number) => this.#watched.get(nodeName(nodeId))?.parts.logs.get(topic.name, partition)
-    const start = logOf(leader)?.logStartOffset ?? 0
-    for (const { node, nodeId, parts } of this.#watched.values()) {
-      const log = parts.logs.get(topic.name, partition)
+    const start = this.#logAt(nodeName(leader), topic.name, partition)?.logStartOffset ?? 0
+    for (const { node, nodeId } of this.#watched.values()) {
+      const log = this.#logAt(node, topic.name, partition)
       const isReplica = replicas.includes(nodeId as BrokerId)
       if (isReplica !== (log !== undefined)) return `${name} is ${isReplica ? 'not' : 'still'} at ${node}`
       if (log === undefined) continue
@@ -184,7 +210,7 @@ export class ClusterWatch {
       const { committed } = this.#knownOf(key)
       const replicas = image.replicas.map((nodeId) => {
         const node = nodeName(nodeId)
-        const log = this.#watched.get(node)?.parts.logs.get(topic.name, image.partition)
+        const log = this.#logAt(node, topic.name, image.partition)
         if (log === undefined) fail('replicas are equal', `${node} has no log of ${name}`)
         return { node, log }
       })
@@ -205,7 +231,7 @@ export class ClusterWatch {
   #committedBehind(topic: TopicImage, { partition, replicas }: PartitionImage, key: string): boolean {
     const known = this.#known.get(key)?.committed ?? 0
     for (const nodeId of replicas) {
-      const log = this.#watched.get(nodeName(nodeId))?.parts.logs.get(topic.name, partition)
+      const log = this.#logAt(nodeName(nodeId), topic.name, partition)
       if (log === undefined || countedEnd(log) < known || log.logEndOffset > known) return true
     }
     return false
@@ -231,10 +257,10 @@ export class ClusterWatch {
     }
   }
 
-  #lookAtLeaderships({ node, nodeId, parts }: Watched, image: MetadataImage): void {
+  #lookAtLeaderships({ node, nodeId }: Watched, image: MetadataImage): void {
     for (const { topic, partition, key } of placesOf(image)) {
       if (partition.leader !== nodeId) continue
-      const led = parts.replicas.led(topic.name, partition.partition, partition.leaderEpoch)
+      const led = this.#ledAt(node, topic.name, partition)
       if (led?.log.topicId !== topic.topicId) continue
       const known = this.#knownOf(key)
       const leader = known.leaders.get(partition.leaderEpoch)
@@ -279,7 +305,7 @@ export class ClusterWatch {
       for (const { node, nodeId, parts } of this.#watched.values()) {
         const isCandidate = partition.isr.includes(nodeId) || partition.elr.includes(nodeId)
         if (!isCandidate) continue
-        const log = parts.logs.get(topic.name, partition.partition)
+        const log = this.#logAt(node, topic.name, partition.partition)
         if (log?.topicId !== topic.topicId || !log.isOnline) continue
         // A run that lost what it did not sync is not in the ISR; that the run before it was, the controller knows at its registration.
         const registered = this.#brokerEpochOf(node)

@@ -102,6 +102,8 @@ export type HistoryEvent =
       readonly lowWatermark: number
     }
   | { readonly kind: 'topic-created'; readonly name: string; readonly topicId: string }
+  /** A Produce or a Fetch was refused because the node does not know the topic. */
+  | { readonly kind: 'topic-unknown'; readonly topicId: string; readonly sentAt: number }
   | { readonly kind: 'partition-moved' }
   | { readonly kind: 'move-cancelled' }
   | { readonly kind: 'topic-deletion-sent'; readonly topicId: string }

@@ -103,6 +103,11 @@ export class Nemesis {
         server.start()
         break
       case 'stop':
+        // Threads close their logs one after the other, so a stop can be cut short between them.
+        if (server.hasThreads && random.float() < 0.5) {
+          await Promise.all([server.stop(), this.#powerLossWithin(eventsOfStart)])
+          break
+        }
         await server.stop()
         await this.#pass(1, 50)
         if (!host.isUp) server.start()

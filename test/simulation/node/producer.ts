@@ -191,6 +191,9 @@ export class Producer {
     if (partition?.errorCode !== ErrorCode.NONE) client.onRefused(subject)
     if (partition === undefined) return undefined
     const { errorCode, baseOffset } = partition
+    if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
+      history.add({ kind: 'topic-unknown', topicId: batch.topic.topicId, sentAt })
+    }
     if (errorCode === ErrorCode.NONE) {
       if (!outgoing.isAcked) history.add({ kind: 'batch-acked', batch, baseOffset, sentAt, isOvertaking: isCopy })
       outgoing.isAcked = true

@@ -65,6 +65,7 @@ export async function fetchOnce(
     const position = positions[i]!
     const { topic, partition, offset } = position
     const { errorCode, highWatermark, logStartOffset, records: bytes } = partitions[0]!
+    if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID) history.add({ kind: 'topic-unknown', topicId: topic.topicId, sentAt })
     if (errorCode !== ErrorCode.NONE) {
       client.onRefused(subjectOf(position))
       return { position, errorCode, records: [], highWatermark, logStartOffset }

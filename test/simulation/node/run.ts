@@ -1,4 +1,5 @@
 import type { LogManager, LogManagerOptions } from '../../../src/log/index.ts'
+import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import type { Clock, Platform } from '../../../src/platform/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import { allCheckers } from '../checkers/all.ts'
@@ -16,13 +17,16 @@ import { readAll } from './reading.ts'
 import { named, numbered, runAll } from './run-clients.ts'
 import { drawScenario } from './scenario.ts'
 import { Server, serverName, serverPort } from './server.ts'
-import { TopicChurn } from './topic-churn.ts'
+import { ThreadDraws } from './threads.ts'
+import { churnTopic, TopicChurn } from './topic-churn.ts'
 import { Pace, type Router, sleep, type World } from './world.ts'
 
 export interface RunOptions {
   readonly seed: number
   /** Every fault is a power loss. */
   readonly powerLossesOnly?: boolean
+  /** Each start of the node has 1 to 4 data threads, with late messages between them. */
+  readonly threads?: boolean
   readonly recordTrace?: boolean
   /** Makes the node's logger, over virtual time; it says nothing when left out. */
   readonly createLogger?: (clock: Pick<Clock, 'now'>) => Logger
@@ -65,6 +69,7 @@ const onlyNode: Router = {
  */
 export async function runNode(options: RunOptions): Promise<RunResult> {
   const { seed } = options
+  if (options.threads) await loadDataThreads()
   const simulation = createSimulation({ seed, tracing: options.recordTrace === true ? 'lines' : 'hash' })
   const observer = simulation.host('observer').platform
   const scenario = drawScenario(observer.random, options.powerLossesOnly ?? false)
@@ -79,6 +84,8 @@ export async function runNode(options: RunOptions): Promise<RunResult> {
   const server: Server = new Server(simulation.host(serverName), () => world, {
     settings: [`listeners=PLAINTEXT://${serverName}:${serverPort}`, ...scenario.settings],
     logger: options.createLogger?.({ now: () => Math.floor(simulation.nowMs) }) ?? silentLogger,
+    threads: options.threads ? new ThreadDraws(seed, serverName) : undefined,
+    isLasting: (topic) => topic !== churnTopic,
     ...(options.wrapPlatform === undefined ? {} : { wrapPlatform: options.wrapPlatform }),
     ...(options.openLogs === undefined ? {} : { openLogs: options.openLogs }),
   })

@@ -2,15 +2,17 @@ import { deferred } from '../../../src/base/index.ts'
 import { type ParsedConfig, parseConfig } from '../../../src/config/index.ts'
 import { CoordinationError } from '../../../src/control-plane/index.ts'
 import { type LogManager, type LogManagerOptions, openLogManager } from '../../../src/log/index.ts'
-import { type NodeOptions, type RunningNode, startNode } from '../../../src/node/index.ts'
+import { type InlineParts, type NodeOptions, type RunningNode, startNode } from '../../../src/node/index.ts'
 import type { Files, Platform, Timers } from '../../../src/platform/index.ts'
 import type { Logger } from '../../../src/telemetry/index.ts'
 import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
 import { smallJournal } from '../../support/small-journal.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { SimulatedHost, Simulation } from '../platform/index.ts'
+import { DirectoryWatch, logDirectory } from './directory-watch.ts'
 import type { History } from './history.ts'
 import { overriding } from './overriding.ts'
+import type { ThreadDraws } from './threads.ts'
 import { sleep } from './world.ts'
 
 export const serverName = 'broker'
@@ -41,6 +43,11 @@ export interface ServerOptions {
   readonly wrapPlatform?: (platform: Platform) => Platform
   /** Puts something between the node and its logs. */
   readonly openLogs?: (options: LogManagerOptions) => Promise<LogManager>
+  /** Gives each run of the node its data threads. Await `loadDataThreads` before the simulation runs. */
+  readonly threads?: ThreadDraws | undefined
+  readonly onThreadAssembled?: InlineParts['onAssembled']
+  /** True for topics whose partitions never leave the node; none by default. */
+  readonly isLasting?: (topic: string) => boolean
 }
 
 /** The node under test on its machine, and the service manager that starts it again. */
@@ -56,6 +63,7 @@ export class Server {
   mustLosePower = false
   /** Frozen, and the same for each run of the node. */
   readonly #config: ParsedConfig
+  readonly #directory: DirectoryWatch
   #node: RunningNode | undefined
   #incarnation = 0
   #onEnd: () => void = () => undefined
@@ -64,12 +72,17 @@ export class Server {
     this.host = host
     this.#world = world
     this.#options = options
-    this.#config = parseConfig({ overrides: ['log.dirs=/data/kafka', ...options.settings] })
+    this.#config = parseConfig({ overrides: [`log.dirs=${logDirectory}`, ...options.settings] })
+    this.#directory = new DirectoryWatch(host.disk, options.isLasting ?? (() => false))
   }
 
   /** Counts the runs of the node, from 1. */
   get incarnation(): number {
     return this.#incarnation
+  }
+
+  get hasThreads(): boolean {
+    return this.#options.threads !== undefined
   }
 
   get isUp(): boolean {
@@ -82,6 +95,7 @@ export class Server {
     const platform = this.host.isUp ? this.host.platform : this.host.restart()
     const incarnation = ++this.#incarnation
     const isCurrent = () => this.#incarnation === incarnation && this.host.isUp
+    this.#check(() => this.#directory.onStart())
     startNode(this.#nodeOptions(platform)).then(
       (node) => {
         if (!isCurrent()) return
@@ -165,13 +179,25 @@ export class Server {
     const platform = this.#options.wrapPlatform?.(counted) ?? counted
     // A run writes too little to reach a checkpoint with the default limits.
     const journal = real.random.int(2) === 0 ? {} : { ...smallJournal, minFileBytes: 100_000, maxFileBytes: 200_000 }
+    const { threads, onThreadAssembled = () => undefined } = this.#options
+    const openLogs = (options: LogManagerOptions) =>
+      (this.#options.openLogs ?? openLogManager)({ ...options, settings: { journal } })
     return {
       config: this.#config,
       platform,
       logger: this.#options.logger,
-      openLogs: (options) => (this.#options.openLogs ?? openLogManager)({ ...options, settings: { journal } }),
+      openLogs,
+      dataThreads: threads?.next(platform, { openLogs, onAssembled: onThreadAssembled }),
       openRaftStorage: openSimulatedRaftStorage,
       ...this.#options.moreOptions?.(platform),
+    }
+  }
+
+  #check(look: () => void): void {
+    try {
+      look()
+    } catch (error) {
+      this.#world().history.fail(error as Error)
     }
   }
 
@@ -180,7 +206,12 @@ export class Server {
     return overriding(files, {
       rename: (from, to) => {
         this.onFileCall?.('rename')
-        return files.rename(from, to)
+        const renamed = files.rename(from, to)
+        renamed.then(
+          () => this.#check(() => this.#directory.onReplaced(to)),
+          () => undefined,
+        )
+        return renamed
       },
       syncDirectory: (path) => {
         this.onFileCall?.('syncDirectory')

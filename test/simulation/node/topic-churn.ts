@@ -6,8 +6,10 @@ import { fetchOnce } from './reading.ts'
 import type { TopicPlan } from './scenario.ts'
 import type { ClientWorld } from './world.ts'
 
+export const churnTopic = 'short-lived'
+
 const plan: TopicPlan = {
-  name: 'short-lived',
+  name: churnTopic,
   partitionCount: 2,
   isDurable: true,
   hasRetention: false,

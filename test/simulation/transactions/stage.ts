@@ -57,7 +57,7 @@ export class Stage {
   }
 
   /** With `separateRoles`, cutting the links between brokers leaves the controllers at work. */
-  static async start(options: Pick<ClusterOptions, 'seed' | 'separateRoles'>): Promise<Stage> {
+  static async start(options: Pick<ClusterOptions, 'seed' | 'separateRoles' | 'threads'>): Promise<Stage> {
     const { world } = await assembleCluster({ ...options, faults: [], settings })
     const stage = new Stage(world)
     for (const server of world.servers) server.start()
