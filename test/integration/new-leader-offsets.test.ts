@@ -3,7 +3,7 @@ import { Cluster, latest, listOffsets, probeOffsets } from '../../src/client/ind
 import { parseConfig } from '../../src/config/index.ts'
 import { createHaltingPlatform } from '../../src/embedding/halting-platform.ts'
 import { openConsole } from '../../src/http/index.ts'
-import { raftStorageOnDisk, startNode } from '../../src/node/index.ts'
+import { raftStorageOnDisk } from '../../src/node/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
 import { silentLogger } from '../../src/telemetry/index.ts'
@@ -12,6 +12,7 @@ import { connect } from '../support/kafka-connection.ts'
 import { produceBatch } from '../support/producing.ts'
 import { commitOffset } from '../support/raw-group.ts'
 import { Scraped } from '../support/scraped.ts'
+import { startNode } from '../support/start-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const eventually = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 60_000 })

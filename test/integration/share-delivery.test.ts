@@ -3,7 +3,7 @@ import type { Uuid } from '../../src/base/index.ts'
 import { parseConfig } from '../../src/config/index.ts'
 import { type BrokerOptions, type BrokerWithClock, startBroker } from '../../src/index.ts'
 import type { KafkaClient } from '../../src/network/index.ts'
-import { type BrokerParts, parseTopicList, raftStorageOnDisk, startNode } from '../../src/node/index.ts'
+import { type BrokerParts, parseTopicList, raftStorageOnDisk } from '../../src/node/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 import {
   apis,
@@ -20,6 +20,7 @@ import { connect, readPartition } from '../support/kafka-connection.ts'
 import { startLoggedBroker } from '../support/logged-broker.ts'
 import { produceBatch } from '../support/producing.ts'
 import { all, batchesFor, type Delivered, deliveredIn, ShareMember, type Verdicts } from '../support/share-member.ts'
+import { startNode } from '../support/start-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const groupId = 'workers'

@@ -2,11 +2,12 @@ import { mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { parseConfig } from '../../src/config/index.ts'
-import { raftStorageOnDisk, startNode } from '../../src/node/index.ts'
+import { raftStorageOnDisk } from '../../src/node/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 import { silentLogger } from '../../src/telemetry/index.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { freePorts } from '../support/free-ports.ts'
+import { startNode } from '../support/start-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 type Texts = Readonly<Record<string, string>>

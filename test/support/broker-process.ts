@@ -39,7 +39,9 @@ export class BrokerProcess implements AsyncDisposable {
     const program = existsSync(`${main}.ts`) ? `${main}.ts` : `${main}.js`
     const node = [process.execPath, ...nodeOptions, program, 'start', '--log-format', 'json', ...overrides]
     const [command = '', ...args] = [...within, ...limit, ...node, ...(options.args ?? [])]
-    this.program = startProgram(command, args, { env })
+    // Earlier releases have no data threads.
+    const unset = options.checkout === undefined ? {} : { ROOKERY_DATA_THREADS: undefined }
+    this.program = startProgram(command, args, { env: { ...unset, ...env } })
   }
 
   static async start(options: BrokerProcessOptions): Promise<BrokerProcess> {

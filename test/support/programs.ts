@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises'
 import type { Readable } from 'node:stream'
 import { until } from './condition.ts'
 import type { Peer } from './peers.ts'
+import { threadVariables } from './test-threads.ts'
 
 /** What a program left when it ended. */
 export interface Outcome {
@@ -16,7 +17,7 @@ export interface Outcome {
 }
 
 export interface StartOptions {
-  readonly env?: Readonly<Record<string, string>> | undefined
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined
   readonly cwd?: string | undefined
 }
 
@@ -59,14 +60,15 @@ export interface RunningProgram {
   until(isTrue: (program: RunningProgram) => boolean, what: string, timeoutMs?: number): Promise<void>
 }
 
-/** Starts a program; the test ends it. It does not inherit `ROOKERY_` and `KAFKA_` variables. */
+/** Starts a program; the test ends it. It does not inherit `ROOKERY_` and `KAFKA_` variables, except for `threadVariables`. */
 export function startProgram(
   command: string,
   args: readonly string[],
   { env = {}, cwd }: StartOptions = {},
 ): RunningProgram {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(ROOKERY|KAFKA)_/.test(name))
-  const child = spawn(command, args, { env: { ...Object.fromEntries(inherited), ...env }, cwd, stdio: 'pipe' })
+  const variables = { ...Object.fromEntries(inherited), ...threadVariables, ...env }
+  const child = spawn(command, args, { env: variables, cwd, stdio: 'pipe' })
   const collected = { stdout: '', stderr: '' }
   collect(child.stdout, (text) => (collected.stdout += text))
   collect(child.stderr, (text) => (collected.stderr += text))

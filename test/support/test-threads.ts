@@ -1,13 +1,22 @@
-/** Runs the nodes of `startBroker` and `startCluster` with several data threads, all on the test's event loop. */
+/**
+ * `ROOKERY_TEST_THREADS` gives the nodes of a test several data threads. A child process gets real threads. The nodes of
+ * `startBroker`, `startCluster` and start-node.ts run theirs on the test's event loop.
+ */
 
 const countKey = Symbol.for('rookery.test.dataThreads')
 const globals = globalThis as { [countKey]?: number }
 
-/** The number of data threads that `ROOKERY_TEST_THREADS` gives every embedded node. */
+/** The number of data threads that `ROOKERY_TEST_THREADS` gives every node. */
 export const testThreadCount = Number(process.env.ROOKERY_TEST_THREADS || 1)
 if (!Number.isInteger(testThreadCount) || testThreadCount < 1) {
   throw new Error(`ROOKERY_TEST_THREADS=${process.env.ROOKERY_TEST_THREADS}: expected a number from 1`)
 }
+
+/** For the environment of a child process. It may be a node, or a program that starts nodes. */
+export const threadVariables =
+  testThreadCount === 1
+    ? {}
+    : { ROOKERY_TEST_THREADS: String(testThreadCount), ROOKERY_DATA_THREADS: String(testThreadCount) }
 
 // vitest.config.ts makes this file a setup file when the variable is set.
 globals[countKey] = testThreadCount

@@ -3,10 +3,11 @@ import { expect, vi } from 'vitest'
 import type { BrokerId } from '../../../src/base/index.ts'
 import { parseConfig } from '../../../src/config/index.ts'
 import type { Coordination } from '../../../src/control-plane/index.ts'
-import { type RunningNode, raftStorageOnDisk, startNode } from '../../../src/node/index.ts'
+import { type RunningNode, raftStorageOnDisk } from '../../../src/node/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
 import { portsOfNodes, votersOf } from '../../support/cluster-processes.ts'
+import { startNode } from '../../support/start-node.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 export const patience = { timeout: 60_000, interval: 20 }
