@@ -1,11 +1,11 @@
 /**
- * Copies the bytes of `source` from `start` to `end` into `target`. V8 copies a whole view of shared memory byte by byte,
- * which is about 20 times slower, and `Buffer.copy` leaves whole buffers to V8.
+ * Copies the bytes of `source` from `start` to `end` into `target`, either of which may be shared memory. V8 copies a whole
+ * view of shared memory byte by byte, which is about 20 times slower, and `Buffer.copy` leaves whole buffers to V8.
  */
 export function copyBytes(source: Buffer, start: number, end: number, target: Buffer, at: number): void {
   if (start > 0 || end < source.length || end === 0) source.copy(target, at, start, end)
-  else if (source.buffer instanceof SharedArrayBuffer || target.buffer instanceof SharedArrayBuffer) {
+  else {
     target[at] = source[0]!
     source.copy(target, at + 1, 1, end)
-  } else target.set(source, at)
+  }
 }

@@ -92,7 +92,7 @@ export interface LogManagerOptions {
 export async function openLogManager(options: LogManagerOptions): Promise<LogManager> {
   const { platform, logger, config, share } = options
   const settings = { ...defaultSettingsFor(share?.count ?? 1), ...options.settings }
-  const tailCache = new TailCache({ budgetBytes: settings.tailCacheBytes })
+  const tailCache = new TailCache({ budgetBytes: settings.tailCacheBytes, mayGetSharedMemory: share !== undefined })
   const environment: LogEnvironment = {
     platform,
     logger,

@@ -22,6 +22,8 @@ const maxUnreadBytes = 8 * 1024 * 1024
  */
 export class TailCache {
   readonly maxArenas: number
+  /** True if batches may lie in the memory of another thread. Asking each batch would cost more than its copy. */
+  readonly mayGetSharedMemory: boolean
   /** Counts the arenas that were begun. */
   arenaNumber = 0
   onNewArena: (() => void) | undefined
@@ -34,7 +36,12 @@ export class TailCache {
   #heldCount = 0
 
   /** `budgetBytes`: the size of the ring, 0 for no cache. Slow readers may hold as much again. */
-  constructor(options: { readonly budgetBytes: number; readonly arenaBytes?: number }) {
+  constructor(options: {
+    readonly budgetBytes: number
+    readonly arenaBytes?: number
+    readonly mayGetSharedMemory?: boolean
+  }) {
+    this.mayGetSharedMemory = options.mayGetSharedMemory === true
     this.#arenaBytes = Math.min(options.arenaBytes ?? defaultArenaBytes, Math.floor(options.budgetBytes / 4))
     this.maxArenas = this.#arenaBytes < 1024 ? 0 : Math.floor(options.budgetBytes / this.#arenaBytes)
   }
@@ -207,7 +214,8 @@ export class LogTail {
       run = this.#beginRun(run, batch.length, firstOffset)
       if (run === undefined) return undefined
     }
-    copyBytes(batch, 0, batch.length, run.arena.buffer, run.end)
+    if (this.#cache.mayGetSharedMemory) copyBytes(batch, 0, batch.length, run.arena.buffer, run.end)
+    else run.arena.buffer.set(batch, run.end)
     run.end += batch.length
     run.endOffset = endOffset
     return run
