@@ -8,13 +8,10 @@ const slackBytes = 4 * 1024
 /** A smaller frame is mostly no Produce request, and is cheap to copy if it is. */
 const minSharedBytes = 2048
 
-/** Sizes that are kept, and how many free buffers of each: 16 MiB in all. */
-const classes = [
-  { sizeBytes: 16 * 1024 + slackBytes, maxFree: 32 },
-  { sizeBytes: 64 * 1024 + slackBytes, maxFree: 32 },
-  { sizeBytes: 256 * 1024 + slackBytes, maxFree: 16 },
-  { sizeBytes: 1024 * 1024 + slackBytes, maxFree: 9 },
-] as const
+/** Sizes that are kept. */
+const classes = [16, 64, 256, 1024].map((kibibytes) => kibibytes * 1024 + slackBytes)
+/** For all sizes together, because a load mostly has one. */
+const maxFreeBytes = 32 * 1024 * 1024
 
 /**
  * Buffers that frames are collected in, used again and again: a fresh megabyte costs ten times what copying into it
@@ -27,6 +24,7 @@ export class FramePool {
   readonly #maxLentBytes: number
   readonly #arena: SharedArena | undefined
   #lentBytes = 0
+  #freeBytes = 0
 
   /**
    * With more than `maxLentBytes` in use, new buffers have the exact size: rounding up thousands of them wastes too
@@ -41,10 +39,10 @@ export class FramePool {
   take(sizeBytes: number): Buffer {
     const shared = sizeBytes > minSharedBytes ? this.#arena?.take(sizeBytes) : undefined
     if (shared !== undefined) return shared
-    const index = sizeBytes <= Buffer.poolSize ? -1 : classes.findIndex((each) => sizeBytes <= each.sizeBytes)
+    const index = sizeBytes <= Buffer.poolSize ? -1 : classes.findIndex((each) => sizeBytes <= each)
     if (index < 0) return Buffer.allocUnsafe(sizeBytes)
     if (this.#lentBytes > this.#maxLentBytes) return Buffer.allocUnsafeSlow(sizeBytes)
-    const buffer = this.#free[index]!.pop() ?? Buffer.allocUnsafeSlow(classes[index]!.sizeBytes)
+    const buffer = this.#takeFree(index) ?? Buffer.allocUnsafeSlow(classes[index]!)
     this.#lent.set(buffer.buffer, index)
     this.#lentBytes += buffer.length
     return buffer
@@ -56,9 +54,20 @@ export class FramePool {
     const index = this.#lent.get(buffer.buffer)
     if (index === undefined) return
     this.#lent.delete(buffer.buffer)
-    const free = this.#free[index]!
-    const { sizeBytes, maxFree } = classes[index]!
+    const sizeBytes = classes[index]!
     this.#lentBytes -= sizeBytes
-    if (free.length < maxFree) free.push(Buffer.from(buffer.buffer, 0, sizeBytes))
+    // Buffers of other sizes make room, or those of an earlier load would fill the pool forever.
+    for (let other = 0; other < classes.length && this.#freeBytes + sizeBytes > maxFreeBytes; ) {
+      if (other === index || this.#takeFree(other) === undefined) other++
+    }
+    if (this.#freeBytes + sizeBytes > maxFreeBytes) return
+    this.#freeBytes += sizeBytes
+    this.#free[index]!.push(Buffer.from(buffer.buffer, 0, sizeBytes))
+  }
+
+  #takeFree(index: number): Buffer | undefined {
+    const buffer = this.#free[index]!.pop()
+    this.#freeBytes -= buffer?.length ?? 0
+    return buffer
   }
 }

@@ -60,3 +60,16 @@ test('a reader that stops gives back what it was collecting in', () => {
   again.push(frameOf(Buffer.alloc(200_000)))
   expect(again.next()).toHaveLength(200_000)
 })
+
+test('the frames of 16 busy producers are all used again, also after a load with other sizes', () => {
+  const pool = new FramePool()
+  const takeAll = (count: number, sizeBytes: number) => {
+    const buffers = Array.from({ length: count }, () => pool.take(sizeBytes))
+    for (const buffer of buffers) pool.giveBack(buffer)
+    return buffers.map(({ buffer }) => buffer)
+  }
+  const large = takeAll(40, 1_000_000)
+  expect(new Set([...takeAll(80, 131_000), ...takeAll(80, 131_000)]).size).toBe(80)
+  const keptCount = takeAll(40, 1_000_000).filter((buffer) => large.includes(buffer)).length
+  expect(keptCount).toBe(11)
+})
