@@ -283,6 +283,15 @@ describe('profiles', () => {
     expect(await readFile(target, 'utf8')).toBe(text)
   })
 
+  test('a change keeps a Latin-1 file in Latin-1, which is how Java reads it', async () => {
+    const kept = '# für Java\nclient.id=büro\n'
+    await writeFile(path('latin'), kept, 'latin1')
+    expect((await rookery(`profiles set latin -b ${broker.bootstrapServers}`)).code).toBe(0)
+    const text = await readFile(path('latin'), 'latin1')
+    await rookery('profiles delete latin')
+    expect(text.slice(0, kept.length)).toBe(kept)
+  })
+
   test.each([
     ['profiles set ../escape -b localhost:1', 'expected up to 64 letters'],
     ['profiles set new', 'needs an address'],

@@ -8,7 +8,7 @@ import { targetOf } from '../client-settings.ts'
 import { UsageError } from '../exit.ts'
 import { confirmed, type OutputOptions, show, table } from '../output.ts'
 import { readPassword } from '../password-input.ts'
-import { removePrivateFile, writePrivateFile } from '../profile-files.ts'
+import { readIfLatin1, removePrivateFile, writePrivateFile } from '../profile-files.ts'
 import { currentProfile, currentProfileFile, existingProfilePath, profileNames, profilePath } from '../profiles.ts'
 import { type Properties, parseSettings, readProperties } from '../settings.ts'
 import { readSettingsFile } from '../settings-files.ts'
@@ -90,7 +90,8 @@ export async function set(name: string, options: SetOptions): Promise<void> {
   if (!addresses) throw new UsageError(`Profile ${name} needs an address: use --bootstrap-server`)
   // Throws what a command with this profile would throw before it connects.
   parseBootstrapServers((await targetOf({ clientProperties: after })).bootstrapServers)
-  const editor = new PropertiesEditor(isNew ? '' : readSettingsFile(path))
+  const latin1 = isNew ? undefined : await readIfLatin1(path)
+  const editor = new PropertiesEditor(latin1 ?? (isNew ? '' : readSettingsFile(path)))
   for (const [key, value] of after) {
     // Java reads client settings as Latin-1.
     if (before.get(key) !== value) editor.upsert(key, value, { escapeUnicode: true })
@@ -98,7 +99,8 @@ export async function set(name: string, options: SetOptions): Promise<void> {
   for (const key of before.keys()) {
     if (!after.has(key)) while (editor.delete(key, { deleteLeadingNodes: false }) !== undefined);
   }
-  await writePrivateFile(path, editor.format().replace(/(?<!\n)$/, '\n'))
+  const text = editor.format().replace(/(?<!\n)$/, '\n')
+  await writePrivateFile(path, Buffer.from(text, latin1 === undefined ? 'utf8' : 'latin1'))
   await show(options, { name, path, created: isNew }, () => {
     const hint = isNew ? `. Use it with --profile ${name}, or make it the default: rookery profiles use ${name}` : ''
     return `Profile ${name} ${isNew ? 'created' : 'changed'}${hint}\n`
