@@ -6,8 +6,10 @@
 export { addressText, isEveryAddress } from './address.ts'
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { forEachBounded } from './bounded.ts'
+export { chunksOf } from './chunks.ts'
 export { copyBytes } from './copy-bytes.ts'
 export { Deque } from './deque.ts'
+export { parseDuration } from './duration.ts'
 export { errorOf, messageOf, RookeryError, UsageError } from './errors.ts'
 export { parseExactJson, plainJsonValue } from './exact-json.ts'
 export {

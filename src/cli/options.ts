@@ -1,6 +1,6 @@
 /** Options and value parsers that several commands share. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { isUuid, type Uuid } from '../base/index.ts'
+import { isUuid, parseDuration, type Uuid } from '../base/index.ts'
 
 /** Help text for the syntax of `parseFroms`. */
 export const placesOption =
@@ -112,11 +112,9 @@ export function metricsAddress(): Option {
   })
 }
 
-const durationFactors: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
-
 /** Milliseconds, of `90s`, `5m`, `12h`, `7d`. */
 export function duration(text: string): number {
-  const [, digits, unit = ''] = /^(\d{1,6})([smhd])$/.exec(text) ?? []
-  if (digits !== undefined) return Number(digits) * durationFactors[unit]!
+  const ms = parseDuration(text)
+  if (ms !== undefined) return ms
   throw new InvalidArgumentError('Expected a duration such as 90s, 5m, 12h or 7d.')
 }

@@ -1,3 +1,4 @@
+import { chunksOf } from '../base/index.ts'
 import { apis, configOperations, ErrorCode, resourceTypes } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import type { BrokerConnection } from './connection.ts'
@@ -92,6 +93,64 @@ export async function alterConfigs(
   if (refused === undefined) return undefined
   if (isUnknownTopic(resource, refused.errorCode)) return await cluster.unknownTopic(resource.name)
   return new RequestRefusedError(`Settings of ${titleOf(resource)}`, refused.errorCode, refused.errorMessage)
+}
+
+/** A broker's result for one of many topics. The caller decides what an error means. */
+export interface TopicResult {
+  readonly topic: string
+  readonly errorCode: number
+  readonly errorMessage: string | null
+}
+
+interface TopicSettings extends TopicResult {
+  /** The values that count, by key. */
+  readonly effective: ReadonlyMap<string, string>
+  /** The topic's own settings. */
+  readonly own: ReadonlyMap<string, string>
+}
+
+export const topicsPerRequest = 500
+
+/** The settings of many topics: those of `keys`, or all for null. It does not retry. */
+export async function describeTopicSettings(
+  cluster: Cluster,
+  topics: readonly string[],
+  keys: readonly string[] | null,
+): Promise<TopicSettings[]> {
+  const described: TopicSettings[] = []
+  for (const names of chunksOf(topics, topicsPerRequest)) {
+    const resources = names.map((name) => ({ ...protocolName({ kind: 'topic', name }), configurationKeys: keys }))
+    const { results } = await (await cluster.any()).call(apis.DescribeConfigs, { resources })
+    for (const { resourceName: topic, errorCode, errorMessage, configs } of results) {
+      const valuesOf = (entries: typeof configs) =>
+        new Map(entries.flatMap(({ name, value }) => (value === null ? [] : [[name, value] as const])))
+      const own = valuesOf(configs.filter(({ configSource }) => sourceOf(configSource) === 'topic'))
+      described.push({ topic, errorCode, errorMessage, effective: valuesOf(configs), own })
+    }
+  }
+  return described
+}
+
+/** Sets keys of many topics in one request; null deletes a key. It is retried if `check` throws a retriable error. */
+export async function alterTopicSettings(
+  cluster: Cluster,
+  changes: ReadonlyMap<string, ReadonlyMap<string, string | null>>,
+  check: (result: TopicResult) => void,
+  validateOnly = false,
+): Promise<void> {
+  if (changes.size === 0) return
+  const resources = [...changes].map(([topic, values]) => ({
+    ...protocolName({ kind: 'topic', name: topic }),
+    configs: [...values].map(([name, value]) => ({
+      name,
+      value,
+      configOperation: value === null ? configOperations.delete : configOperations.set,
+    })),
+  }))
+  await cluster.retrying(async () => {
+    const { responses } = await (await cluster.any()).call(apis.IncrementalAlterConfigs, { resources, validateOnly })
+    for (const { resourceName: topic, errorCode, errorMessage } of responses) check({ topic, errorCode, errorMessage })
+  })
 }
 
 /** The ids of the groups that have settings of their own, whether or not the groups exist. */

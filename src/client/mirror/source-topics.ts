@@ -1,8 +1,9 @@
 /** The topics of a source, and the settings that their copies get. */
 import type { Uuid } from '../../base/index.ts'
 import { validateTopicOverrides } from '../../config/index.ts'
-import { apis, ErrorCode, resourceTypes } from '../../protocol/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
+import { describeTopicSettings } from '../configs.ts'
 import { expectNoError } from '../errors.ts'
 import { topicMatcher } from '../topics.ts'
 import { MirrorError } from './errors.ts'
@@ -40,9 +41,7 @@ const inheritedKeys = [
 ]
 /** These describe the source's brokers, not the data. */
 const localKeys = /^(?:min\.insync\.replicas$|remote\.|local\.retention\.|(?:leader|follower)\.replication\.throttled)/
-const topicSource = 1
 const readOperation = 1 << 3
-const topicsPerRequest = 500
 
 /** Matches names and patterns. Without any, it matches all topics whose names don't begin with two underscores. */
 export function selectorOf(patterns: readonly string[]): (name: string) => boolean {
@@ -61,28 +60,18 @@ export async function describeTopics(
 ): Promise<Described<DescribedTopic>> {
   return await cluster.retrying(async () => {
     const metadata = await cluster.refresh(null)
-    const selected = metadata.topics
-      .flatMap(({ name, ...rest }) => (name === null || rest.isInternal || !isSelected(name) ? [] : { name, ...rest }))
-      .sort((left, right) => (left.name < right.name ? -1 : 1))
-    const topics: DescribedTopic[] = []
-    for (let from = 0; from < selected.length; from += topicsPerRequest) {
-      const some = new Map(selected.slice(from, from + topicsPerRequest).map((topic) => [topic.name, topic]))
-      const resources = [...some.keys()].map((resourceName) => ({
-        resourceType: resourceTypes.topic,
-        resourceName,
-        configurationKeys: null,
-      }))
-      const { results } = await (await cluster.any()).call(apis.DescribeConfigs, { resources })
-      for (const { resourceName: name, errorCode, errorMessage, configs } of results) {
-        const { topicId, partitions, errorCode: metadataError } = some.get(name)!
-        expectNoError(`Topic ${name}`, metadataError)
-        expectNoError(`Settings of topic ${name}`, errorCode, errorMessage)
-        const valuesOf = (entries: typeof configs) =>
-          new Map(entries.flatMap(({ name: key, value }) => (value === null ? [] : [[key, value] as const])))
-        const own = valuesOf(configs.filter(({ configSource }) => configSource === topicSource))
-        topics.push({ name, topicId, partitionCount: partitions.length, effective: valuesOf(configs), own })
-      }
-    }
+    const selected = new Map(
+      metadata.topics.flatMap((topic) =>
+        topic.name === null || topic.isInternal || !isSelected(topic.name) ? [] : [[topic.name, topic] as const],
+      ),
+    )
+    const described = await describeTopicSettings(cluster, [...selected.keys()], null)
+    const topics = described.map(({ topic: name, errorCode, errorMessage, effective, own }) => {
+      const { topicId, partitions, errorCode: metadataError } = selected.get(name)!
+      expectNoError(`Topic ${name}`, metadataError)
+      expectNoError(`Settings of topic ${name}`, errorCode, errorMessage)
+      return { name, topicId, partitionCount: partitions.length, effective, own }
+    })
     return { clusterId: metadata.clusterId ?? '', topics: topics.sort((a, b) => (a.name < b.name ? -1 : 1)) }
   })
 }

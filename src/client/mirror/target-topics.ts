@@ -2,8 +2,9 @@
 import type { Offset } from '../../base/index.ts'
 import { type MirrorState, mirrorTopicKeys } from '../../config/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
-import { apis, configOperations, ErrorCode, resourceTypes } from '../../protocol/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
+import { alterTopicSettings, type TopicResult } from '../configs.ts'
 import { expectNoError } from '../errors.ts'
 import { listFeatures } from '../features.ts'
 import type { Place } from '../offsets.ts'
@@ -147,22 +148,11 @@ export async function setTopicSettings(
   changes: ReadonlyMap<string, ReadonlyMap<string, string>>,
   validateOnly = false,
 ): Promise<void> {
-  if (changes.size === 0) return
-  const resources = [...changes].map(([resourceName, settings]) => ({
-    resourceType: resourceTypes.topic,
-    resourceName,
-    configs: [...settings].map(([name, value]) => ({ name, value, configOperation: configOperations.set })),
-  }))
-  await target.retrying(async () => {
-    const { responses } = await (await target.any()).call(apis.IncrementalAlterConfigs, {
-      resources,
-      validateOnly,
-    })
-    for (const { resourceName, errorCode, errorMessage } of responses) {
-      if (isUnknownMirrorKey(errorCode, errorMessage)) throw notRookery()
-      expectNoError(`Settings of topic ${resourceName}`, errorCode, errorMessage)
-    }
-  })
+  const check = ({ topic, errorCode, errorMessage }: TopicResult): void => {
+    if (isUnknownMirrorKey(errorCode, errorMessage)) throw notRookery()
+    expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
+  }
+  await alterTopicSettings(target, changes, check, validateOnly)
 }
 
 export function setMirrorState(

@@ -1,15 +1,19 @@
-import { apis, configOperations, ErrorCode, resourceTypes } from '../../protocol/index.ts'
+import { chunksOf } from '../../base/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { describeConfigs } from '../configs.ts'
+import {
+  alterTopicSettings,
+  describeConfigs,
+  describeTopicSettings,
+  type TopicResult,
+  topicsPerRequest,
+} from '../configs.ts'
 import { expectNoError, isPermissionFault, UnknownBrokerError } from '../errors.ts'
 import { listReassignments } from '../reassignments.ts'
 import { alterRates, followerReplicasKey, leaderReplicasKey, rateKeys, throttleOf } from '../replication-throttle.ts'
 import type { Move } from './move-plan.ts'
 
 const listKeys = [leaderReplicasKey, followerReplicasKey]
-/** Kafka's number for a topic's own setting. */
-const topicSource = 1
-const topicsPerRequest = 1000
 
 /** Values by key, by topic or broker. */
 type Settings<Name> = Map<Name, Map<string, string>>
@@ -83,21 +87,11 @@ export class BatchThrottle {
 
   async #readLists(): Promise<void> {
     const cluster = this.#cluster
-    for (const topics of chunksOf(await cluster.retrying(() => cluster.allTopics()), topicsPerRequest)) {
-      const resources = topics.map(({ name }) => ({
-        resourceType: resourceTypes.topic,
-        resourceName: name,
-        configurationKeys: listKeys,
-      }))
-      const { results } = await cluster.retrying(async () =>
-        (await cluster.any()).call(apis.DescribeConfigs, { resources }),
-      )
-      for (const { resourceName: topic, configs } of results) {
-        for (const { name, value, configSource } of configs) {
-          if (configSource !== topicSource || !value) continue
-          if (value.trim() === '*') this.#wildcards.add(`${topic} ${name}`)
-          else this.#lists.set(topic, (this.#lists.get(topic) ?? new Map()).set(name, value))
-        }
+    const names = (await cluster.retrying(() => cluster.allTopics())).map(({ name }) => name)
+    for (const { topic, own } of await cluster.retrying(() => describeTopicSettings(cluster, names, listKeys))) {
+      for (const [key, value] of own) {
+        if (value.trim() === '*') this.#wildcards.add(`${topic} ${key}`)
+        else if (value !== '') this.#lists.set(topic, (this.#lists.get(topic) ?? new Map()).set(key, value))
       }
     }
   }
@@ -121,33 +115,18 @@ export class BatchThrottle {
 
   /** Replaces all lists of single replicas. */
   async #writeLists(lists: Settings<string>): Promise<void> {
-    const cluster = this.#cluster
-    const changed = new Map<string, Set<string>>()
+    const changes = new Map<string, Map<string, string | null>>()
     for (const [topic, values] of [...this.#lists, ...lists]) {
-      for (const key of values.keys()) changed.set(topic, (changed.get(topic) ?? new Set()).add(key))
+      for (const key of values.keys()) {
+        changes.set(topic, (changes.get(topic) ?? new Map()).set(key, lists.get(topic)?.get(key) ?? null))
+      }
     }
-    for (const topics of chunksOf([...changed], topicsPerRequest)) {
-      const resources = topics.map(([topic, keys]) => ({
-        resourceType: resourceTypes.topic,
-        resourceName: topic,
-        configs: [...keys].map((name) => {
-          const value = lists.get(topic)?.get(name) ?? null
-          return { name, value, configOperation: value === null ? configOperations.delete : configOperations.set }
-        }),
-      }))
-      await cluster.retrying(async () => {
-        const connection = await cluster.any()
-        const { responses } = await connection.call(apis.IncrementalAlterConfigs, { resources, validateOnly: false })
-        for (const { resourceName, errorCode, errorMessage } of responses) {
-          if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) continue // deleted meanwhile
-          expectNoError(`Throttle of topic ${resourceName}`, errorCode, errorMessage)
-        }
-      })
+    const check = ({ topic, errorCode, errorMessage }: TopicResult): void => {
+      if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return // deleted meanwhile
+      expectNoError(`Throttle of topic ${topic}`, errorCode, errorMessage)
     }
+    for (const some of chunksOf([...changes], topicsPerRequest))
+      await alterTopicSettings(this.#cluster, new Map(some), check)
     this.#lists = lists
   }
-}
-
-export function chunksOf<Item>(items: readonly Item[], size: number): Item[][] {
-  return Array.from({ length: Math.ceil(items.length / size) }, (_, i) => items.slice(i * size, (i + 1) * size))
 }

@@ -1,11 +1,11 @@
-import { RookeryError } from '../../base/index.ts'
+import { chunksOf, RookeryError } from '../../base/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { placeName } from '../offsets.ts'
 import { alterReassignments, electLeaders, listReassignments } from '../reassignments.ts'
 import { copiedBytes } from '../replica-sizes.ts'
-import { BatchThrottle, chunksOf } from './batch-throttle.ts'
+import { BatchThrottle } from './batch-throttle.ts'
 import { addedReplicas, changesReplicas, type Move } from './move-plan.ts'
 
 export interface RunOptions {
