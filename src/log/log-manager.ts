@@ -398,7 +398,9 @@ class DirectoryLogManager implements LogManager {
 
   #emptiest(candidates: readonly LogDirectory[]): LogDirectory {
     let emptiest: LogDirectory | undefined
-    for (const directory of candidates) {
+    // A thread counts only its own partitions. If all broke ties alike, small topics would fill the first directory.
+    const first = (this.#environment.share?.index ?? 0) % candidates.length
+    for (const directory of [...candidates.slice(first), ...candidates.slice(0, first)]) {
       if (!directory.isOnline) continue
       if (emptiest === undefined || directory.partitionCount < emptiest.partitionCount) emptiest = directory
     }
