@@ -6,7 +6,7 @@ import { apis, buildBatch } from '../../src/protocol/index.ts'
 import { connect } from '../support/kafka-connection.ts'
 import { initProducerId, produceBatch } from '../support/producing.ts'
 import { recordsOfAnyAge } from '../support/records-of-any-age.ts'
-import { rookery } from '../support/rookery-process.ts'
+import { rookeryAnywhere as rookery } from '../support/rookery-in-process.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 /** A data folder that a broker left in order: `orders-0` has several segments, `__consumer_offsets` a commit. */

@@ -6,7 +6,7 @@ import { ClusterProcesses } from '../support/cluster-processes.ts'
 import { until } from '../support/condition.ts'
 import { readPartition } from '../support/kafka-connection.ts'
 import { produceBatch } from '../support/producing.ts'
-import { rookery } from '../support/rookery-process.ts'
+import { rookeryAnywhere as rookery } from '../support/rookery-in-process.ts'
 
 /** `rookery reassign` and `rookery leaders` against three nodes. The tests build on each other. */
 let cluster: ClusterProcesses

@@ -5,7 +5,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../src/index.ts'
 import { until } from '../support/condition.ts'
 import { recordsOfAnyAge } from '../support/records-of-any-age.ts'
-import { RookeryProcess, type RunOptions, rookery } from '../support/rookery-process.ts'
+import { rookeryAnywhere as rookery } from '../support/rookery-in-process.ts'
+import { RookeryProcess, type RunOptions } from '../support/rookery-process.ts'
 
 const main = join(import.meta.dirname, '../../src/cli/main.ts')
 
