@@ -10,6 +10,7 @@ import { connect, readPartition } from '../support/kafka-connection.ts'
 import { ProduceError, produceBatch } from '../support/producing.ts'
 import { commitOffset, committedOffset } from '../support/raw-group.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { testThreadCount } from '../support/test-threads.ts'
 
 const partitions = [0, 1, 2, 3]
 /** Of two partitions, each in a directory of its own. */
@@ -26,7 +27,14 @@ async function takeAway(directory: string): Promise<() => Promise<void>> {
   }
 }
 
+/** Each data thread divides its own partitions evenly, and may have an odd number of them. */
+function expectAboutHalf(count: number, total: number): void {
+  expect(Math.abs(count - total / 2)).toBeLessThanOrEqual(Math.floor(testThreadCount / 2))
+}
+
 describe('a node without one of its log directories', () => {
+  /** Of four. Only one of them has files. */
+  const offsetsPartitionsAway = 2
   const config = (folder: string, dirs: readonly string[]) => ({
     'log.dirs': dirs.join(),
     'metadata.log.dir': folder,
@@ -50,7 +58,8 @@ describe('a node without one of its log directories', () => {
     await filled(folder, dirs)
     const inOther = new Set(await readdir(other))
     const isThere = (name: string) => !inOther.has(name)
-    expect(partitions.filter((partition) => isThere(`orders-${partition}`))).toHaveLength(2)
+    const awayCount = partitions.filter((partition) => !isThere(`orders-${partition}`)).length
+    expectAboutHalf(awayCount, partitions.length)
     expect([...inOther].filter((name) => name.startsWith('__consumer_offsets-'))).toHaveLength(1)
     const putBack = await takeAway(other)
     const served = new Set<string>()
@@ -67,7 +76,7 @@ describe('a node without one of its log directories', () => {
       const faults = node
         .logLines()
         .flatMap(({ partition, error, level }) => (partition && level === 'error' ? [`${error}`] : []))
-      expect(faults).toHaveLength(4)
+      expect(faults).toHaveLength(awayCount + offsetsPartitionsAway)
       for (const fault of faults) {
         const words =
           /^Partition \S+-\d may be in a log directory that cannot be opened, (\S+): .+ removed from log\.dirs$/
@@ -110,7 +119,8 @@ describe('a node without one of its log directories', () => {
       }
       for (const group of groups) await until(() => commits(client, group, 8), `${group} has a coordinator`)
       const empty = node.logLines().filter(({ msg }) => `${msg}`.startsWith('partition starts empty'))
-      expect(empty).toHaveLength(run === 1 ? 4 : 0)
+      const awayCount = partitions.filter((partition) => inOther.has(`orders-${partition}`)).length
+      expect(empty).toHaveLength(run === 1 ? awayCount + offsetsPartitionsAway : 0)
       client.close()
       await node.stop()
     }
@@ -148,7 +158,7 @@ test('a broker fetches no replica anew that is in a missing log directory', asyn
   expect(await fill()).toEqual([])
   await cluster.untilInSync(['orders'])
   const inOther = new Set((await readdir(other)).filter((name) => /-\d$/.test(name)))
-  expect(inOther.size).toBe(3)
+  expectAboutHalf(inOther.size, partitions.length + 2)
   await cluster.node(3).stop()
   const putBack = await takeAway(other)
   await launch().whenServing()
@@ -156,7 +166,7 @@ test('a broker fetches no replica anew that is in a missing log directory', asyn
     const views = await Promise.all(['orders', 'alone'].map((topic) => viewOf(cluster, topic)))
     return views.flat().filter(({ isr, offline, leader }) => leader === -1 || !isr.includes(3) || offline.includes(3))
   }
-  await until(async () => (await offline()).length === 3, 'all but those in the missing directory are in sync')
+  await until(async () => (await offline()).length === inOther.size, 'all but those in the missing directory are in sync')
   const isMissing = ({ topic, partition }: View) => inOther.has(`${topic}-${partition}`)
   expect((await offline()).every(isMissing)).toBe(true)
   expect(await fill()).toEqual(['alone-0', 'alone-1'].filter((name) => inOther.has(name)))

@@ -12,6 +12,7 @@ import { startLoggedBroker } from '../support/logged-broker.ts'
 import { describeWithPeer } from '../support/peers.ts'
 import { produceBatch } from '../support/producing.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { testThreadCount } from '../support/test-threads.ts'
 
 const host = '127.0.0.1'
 
@@ -82,7 +83,8 @@ describeWithPeer('openssl', 'a listener with TLS', () => {
     await once(connectTcp({ host, port }).resume().end(), 'close')
     for (const identity of [...clients, ...clients]) await expect(open(identity)).rejects.toThrow()
     await open(app)
-    expect(reasons()).toEqual([
+    // Each data thread keeps its own record of what it has logged.
+    expect(testThreadCount === 1 ? reasons() : [...new Set(reasons())]).toEqual([
       'A client speaks plain text on a port that has TLS: set security.protocol=SSL',
       'The client sent no certificate, but ssl.client.auth=required',
       "The client's certificate, CN=stranger, is not accepted: it was not issued by a CA in the trust store",

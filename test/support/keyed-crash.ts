@@ -4,6 +4,7 @@ import { readJournal } from '../../src/log/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 import { BrokerProcess } from './broker-process.ts'
 import { temporaryFolder } from './temporary-folder.ts'
+import { testThreadCount } from './test-threads.ts'
 
 /** A real client's ways to write and read the topic `orders`. A record is `key:value`. */
 export interface KeyedClient {
@@ -20,7 +21,7 @@ export async function expectKeyedRecordsSurviveKill(client: KeyedClient): Promis
   await using killed = await BrokerProcess.start(options)
   await client.produce(killed.bootstrapServers, records)
   await killed.kill()
-  expect((await readdir(folder.path)).filter((name) => name.endsWith('.wal'))).toHaveLength(2)
+  expect((await readdir(folder.path)).filter((name) => name.endsWith('.wal'))).toHaveLength(2 * testThreadCount)
   expect((await readJournal(createRealPlatform().files, folder.path)).length).toBeGreaterThan(0)
 
   await using restarted = await BrokerProcess.start(options)
