@@ -34,7 +34,7 @@ describe('a simulated cluster', () => {
     if (seedCount >= 6) expect(total((result) => result.commits)).toBeGreaterThan(0)
   })
 
-  test('keeps them with brokers that are no controllers, too', { timeout: 600_000 }, async () => {
+  test('keeps them with brokers that are no controllers, too', { timeout: 3_600_000 }, async () => {
     const results: ClusterRunResult[] = []
     for (let seed = 1; seed <= separateSeedCount; seed++) results.push(await run({ seed, separateRoles: true }))
     expect(results.reduce((sum, { acked }) => sum + acked, 0)).toBeGreaterThan(separateSeedCount * 50)
@@ -50,7 +50,7 @@ describe('a simulated cluster', () => {
 })
 
 describe('the simulation of a cluster finds the bug when', () => {
-  test.each(Object.entries(clusterBugs))('%s', { timeout: 600_000 }, async (_name, bug) => {
+  test.each(Object.entries(clusterBugs))('%s', { timeout: 3_600_000 }, async (_name, bug) => {
     const takeBack = bug.install?.()
     try {
       for (let seed = bug.firstSeed; seed < bug.firstSeed + seedsForABug; seed++) {

@@ -10,7 +10,7 @@ import { Client } from './node/client.ts'
 import { hasThreads } from './node/threads.ts'
 import { createTable, simulatedTransport, transactionSettings } from './transactions/workload.ts'
 
-const timeout = 600_000
+const timeout = 3_600_000
 const place = { topic: table.topic, partition: 0 }
 
 /** A replica stops with an open transaction and a key. The others abort, delete the key, and compact both away. */

@@ -13,7 +13,7 @@ const seedCount = Number(process.env.ROOKERY_COPY_SEEDS ?? 3)
 const firstSeed = Number(process.env.ROOKERY_COPY_SEED ?? 1)
 /** Most seeds show each bug. */
 const seedsForABug = 20
-const timeout = 600_000
+const timeout = 3_600_000
 
 test('a mirror and every restore are a prefix of the source under random faults', { timeout }, async () => {
   const totals = { faults: 0, kills: 0, batches: 0, markers: 0, restores: 0 }

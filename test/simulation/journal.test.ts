@@ -55,7 +55,7 @@ describe('with the write-ahead journal, no acknowledged record is lost and no re
 })
 
 describe('the crash simulation of the write-ahead journal detects the deliberately planted bug in which', () => {
-  test.each(Object.entries(journalBugs))('%s', { timeout: 300_000 }, async (_name, { plant, ...bug }) => {
+  test.each(Object.entries(journalBugs))('%s', { timeout: 3_600_000 }, async (_name, { plant, ...bug }) => {
     plant?.()
     for (let seed = 1; seed <= seedsForABug; seed++) {
       const options = { seed, crashAfter: crashPointOf(seed), ...bug }

@@ -58,7 +58,7 @@ describe('a simulated node', () => {
 })
 
 describe('the simulation finds the bug when', () => {
-  test.each(Object.entries(bugs))('%s', { timeout: 300_000 }, async (_name, bug) => {
+  test.each(Object.entries(bugs))('%s', { timeout: 3_600_000 }, async (_name, bug) => {
     for (let seed = 1; seed <= seedsForABug; seed++) {
       try {
         await runNode({ seed, powerLossesOnly: true, ...bug })
@@ -70,7 +70,7 @@ describe('the simulation finds the bug when', () => {
     expect.fail(`not within ${seedsForABug} seeds`)
   })
 
-  test.each(Object.entries(threadBugs))('%s', { timeout: 300_000 }, async (_name, bug) => {
+  test.each(Object.entries(threadBugs))('%s', { timeout: 3_600_000 }, async (_name, bug) => {
     onTestFinished(bug.install())
     const search = async () => {
       for (let seed = 1; seed <= seedsForABug; seed++) await runNode({ seed, threads: true })

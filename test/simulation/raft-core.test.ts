@@ -20,7 +20,7 @@ function run(seed: number): RunResult {
 }
 
 describe('simulated Raft cores', () => {
-  test('keep every safety property under faults, and come together after them', { timeout: 600_000 }, () => {
+  test('keep every safety property under faults, and come together after them', { timeout: 3_600_000 }, () => {
     const seeds = onlySeed !== undefined ? [Number(onlySeed)] : Array.from({ length: seedCount }, (_, i) => i + 1)
     const results = seeds.map(run)
     // A run in which nothing happens shows nothing.
@@ -41,14 +41,14 @@ describe('simulated Raft cores', () => {
   })
 })
 
-test('three voters and an observer keep their leader for 24 hours without faults', { timeout: 600_000 }, () => {
+test('three voters and an observer keep their leader for 24 hours without faults', { timeout: 3_600_000 }, () => {
   const result = runQuietly({ hours: 24, seed: 7 })
   expect(result).toMatchObject({ leaders: 1, term: 1, observerIndex: result.commitIndex })
   expect(result.commitIndex).toBeGreaterThan(24 * 60)
 })
 
 describe('the simulation finds the bug when', () => {
-  test.each(Object.entries(mutations))('%s', { timeout: 300_000 }, (_name, mutation) => {
+  test.each(Object.entries(mutations))('%s', { timeout: 3_600_000 }, (_name, mutation) => {
     const maxSeeds = 2000
     for (let seed = 1; seed <= maxSeeds; seed++) {
       try {

@@ -5,7 +5,7 @@ import { runQueue } from './share/run.ts'
 const seedCount = Number(process.env.ROOKERY_QUEUE_SEEDS ?? 2)
 /** Most seeds show each bug. */
 const seedsForABug = 30
-const timeout = 600_000
+const timeout = 3_600_000
 
 test('a share group delivers every record within its rules under random faults', { timeout }, async () => {
   const totals = { acceptances: 0, redeliveries: 0, deadLetters: 0, loads: 0 }

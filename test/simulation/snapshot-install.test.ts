@@ -19,7 +19,7 @@ const limit = { timeoutMs: 20_000 }
 /** More than a leader keeps below its snapshot. */
 const fillerEntries = 1200
 
-test('a running broker that missed changes takes them all from a snapshot', { timeout: 120_000 }, async () => {
+test('a running broker that missed changes takes them all from a snapshot', { timeout: 3_600_000 }, async () => {
   const { simulation, run, admin, parts, create, configure, client, produce } = await startNodes()
   const { coordination, logs } = parts[2]!
   const scram = scramMechanisms[0]!

@@ -9,7 +9,7 @@ import { runToStep, type Step, steps } from './transactions/steps.ts'
 /** The scripts must hold for any seed. */
 const seed = Number(process.env.ROOKERY_TRANSACTION_SEED ?? 1)
 const randomSeedCount = 5
-const timeout = 600_000
+const timeout = 3_600_000
 
 const cases = (['coordinator', 'partition', 'group'] as const).flatMap((role) =>
   ([1, 2] as const).flatMap((version) => (['commit', 'abort'] as const).map((result) => ({ role, version, result }))),

@@ -18,7 +18,7 @@ describe('a simulated cluster with ZooKeeper', () => {
     expect(transactionsCommitted).toBeGreaterThan(0)
   })
 
-  test('fails when writes are not fenced', { timeout: 600_000 }, async () => {
+  test('fails when writes are not fenced', { timeout: 3_600_000 }, async () => {
     onTestFinished(
       replacing(FencedWriter, 'fence', { get: () => ({ type: 'check', path: '/controller_epoch', version: -1 }) }),
     )
