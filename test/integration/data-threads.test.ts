@@ -11,9 +11,10 @@ import { silentLogger } from '../../src/telemetry/index.ts'
 import { BrokerProcess, type BrokerProcessOptions } from '../support/broker-process.ts'
 import { until } from '../support/condition.ts'
 import { connect, readPartition } from '../support/kafka-connection.ts'
+import { produceBatch } from '../support/producing.ts'
 import { startNode } from '../support/start-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
-import { testThreadCount } from '../support/test-threads.ts'
+import { testThreadCount, withThreads } from '../support/test-threads.ts'
 
 const partitions = Array.from({ length: 12 }, (_, partition) => partition)
 const topic = `orders:${partitions.length}`
@@ -128,10 +129,30 @@ test.each([
   await load.expectAllAt(embedded.bootstrapServers)
 })
 
+test('a fetch over several threads fills its size limit with whole batches, in the order of the request', async () => {
+  await using broker = await withThreads(3, () => startBroker({ topics: [{ name: 'orders', partitions: 3 }] }))
+  const client = await connect(broker.bootstrapServers)
+  onTestFinished(() => client.close())
+  const batch = { records: [{ timestamp: Date.now(), value: Buffer.from('order') }] }
+  const batchBytes = buildBatch(batch).length
+  for (const partition of [0, 0, 1, 1, 1, 2]) await produceBatch(client, 'orders', partition, batch)
+  const asked = [0, 1, 2].map((partition) => ({ partition, fetchOffset: 0, partitionMaxBytes: 100_000 }))
+  const { responses } = await client.request(apis.Fetch, 12, {
+    maxWaitMs: 0,
+    minBytes: 0,
+    maxBytes: 4 * batchBytes + 10,
+    topics: [{ topic: 'orders', partitions: asked }],
+    forgottenTopicsData: [],
+    rackId: '',
+  })
+  expect(responses[0]!.partitions.map(({ records }) => (records?.length ?? 0) / batchBytes)).toEqual([2, 2, 0])
+})
+
 describe(`ROOKERY_TEST_THREADS gives ${testThreadCount} data threads to`, () => {
   const starts = {
     'a node in a child process': (folder: string) => BrokerProcess.start({ folder, args: ['--topic', topic] }),
-    'an embedded broker': (storage: string) => startBroker({ storage, topics: [{ name: 'orders', partitions: partitions.length }] }),
+    'an embedded broker': (storage: string) =>
+      startBroker({ storage, topics: [{ name: 'orders', partitions: partitions.length }] }),
     'a node that a test starts with startNode': (folder: string) =>
       startNode({
         config: parseConfig({ overrides: { 'log.dirs': folder, listeners: 'PLAINTEXT://127.0.0.1:0' } }),

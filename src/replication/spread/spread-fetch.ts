@@ -1,4 +1,5 @@
 import type { Clock } from '../../platform/index.ts'
+import { BatchView } from '../../protocol/index.ts'
 import type { FetchPart, PartRead } from '../fetch-part.ts'
 import type { ReplicationQuota } from '../replication-quota.ts'
 import type { FetchAnswer, FetchedPartition, FetchRequest } from '../service.ts'
@@ -94,8 +95,32 @@ function merged(
     const fetched = partitions[i]!
     if (fetched.sizeBytes === 0) continue
     const maxBytes = Math.min(request.partitions[i]!.maxBytes, limitBytes - sizeBytes)
-    if (sizeBytes === 0 || fetched.sizeBytes <= maxBytes) sizeBytes += fetched.sizeBytes
-    else partitions[i] = { ...fetched, abortedTransactions: undefined, chunks: [], sizeBytes: 0 }
+    if (sizeBytes > 0 && fetched.sizeBytes > maxBytes) partitions[i] = cutTo(fetched, maxBytes)
+    sizeBytes += partitions[i]!.sizeBytes
   }
   return partitions
+}
+
+/** Keeps the whole batches that fit. Clients ignore an aborted transaction that begins after the last of them. */
+function cutTo(fetched: FetchedPartition, maxBytes: number): FetchedPartition {
+  const chunks: Buffer[] = []
+  let sizeBytes = 0
+  for (const chunk of fetched.chunks) {
+    const batch = new BatchView(chunk)
+    let end = 0
+    while (end < chunk.length) {
+      const next = end + batch.moveTo(chunk, end).sizeBytes
+      if (sizeBytes + next > maxBytes) break
+      end = next
+    }
+    if (end > 0) chunks.push(chunk.subarray(0, end))
+    sizeBytes += end
+    if (end < chunk.length) break
+  }
+  return {
+    ...fetched,
+    chunks,
+    sizeBytes,
+    abortedTransactions: sizeBytes === 0 ? undefined : fetched.abortedTransactions,
+  }
 }
