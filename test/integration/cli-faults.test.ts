@@ -86,12 +86,13 @@ describe('a partition whose log is damaged', () => {
     expect(JSON.parse(stdout)[0]).toMatchObject({ groupId: 'half', offsets })
   })
 
-  test.each([
+  // These mostly wait for the commands to give up.
+  test.concurrent.for([
     ['consume', ['consume', 'hurt', '--exit']],
     ['consume in a group', ['consume', 'hurt', '--exit', '--group', 'g']],
     ['produce', ['produce', 'hurt', '--partition', '1']],
     ['offsets', ['offsets', 'hurt']],
-  ])('%s ends soon, with one line', async (_name, args) => {
+  ] as const)('%s ends soon, with one line', async ([, args], { expect }) => {
     const startMs = performance.now()
     const { code, stderr } = await run([...args, '--timeout', '300'], { input: 'c\n' })
     const errors = linesOf(stderr).filter((line) => line.startsWith('rookery:'))

@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { createConnection, createServer, type Server } from 'node:net'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { BrokerProcess } from '../support/broker-process.ts'
 import { ClusterProcesses, portsOfNodes, votersOf } from '../support/cluster-processes.ts'
 import { until } from '../support/condition.ts'
@@ -110,8 +110,14 @@ describe('a cluster that is not formed yet', () => {
 })
 
 describe('a cluster that serves', () => {
+  // Each test but the last leaves it with three voters that serve.
+  let cluster: ClusterProcesses
+  beforeAll(async () => {
+    cluster = await ClusterProcesses.start()
+  })
+  afterAll(() => cluster?.[Symbol.asyncDispose]())
+
   test('refuses a second process with the id of one that lives, at both sides, and goes on', async () => {
-    await using cluster = await ClusterProcesses.start()
     const [other] = await portsOfNodes(1)
     await using second = cluster.launchBeside(2, other!)
     const { exitCode, output } = await second.program.ended()
@@ -120,6 +126,42 @@ describe('a cluster that serves', () => {
     expect(await cluster.controller(1)).toBeGreaterThan(0)
   })
 
+  test('goes on when somebody sends garbage to a CONTROLLER listener', async () => {
+    for (const bytes of [Buffer.from('GET / HTTP/1.1\r\n\r\n'), Buffer.alloc(100_000, 0xff)]) {
+      for (const { controller } of cluster.ports) {
+        const socket = createConnection({ host: '127.0.0.1', port: controller })
+        socket.on('error', () => undefined)
+        socket.resume()
+        socket.end(bytes)
+        await new Promise((closed) => socket.once('close', closed))
+      }
+    }
+    expect(await cluster.controller(1)).toBeGreaterThan(0)
+  })
+
+  test('refuses to start with other voters than the cluster was formed with', async () => {
+    const [other] = await portsOfNodes(1)
+    await cluster.node(3).stop()
+    const changed = cluster.launch(3, { 'controller.quorum.voters': votersOf([...cluster.ports, other!]) })
+    const { exitCode, output } = await changed.program.ended()
+    expect(exitCode, output).toBe(1)
+    expect(output).toContain('controller.quorum.voters')
+    expect(output).toContain('1, 2, 3')
+    await cluster.launch(3).whenServing()
+  })
+
+  test('refuses an empty folder in the place of one that was lost: it follows without a vote', async () => {
+    await cluster.node(3).stop()
+    const empty = join(cluster.folder, 'empty')
+    await mkdir(empty)
+    await writeFile(join(empty, '.keep'), '')
+    const node = cluster.launch(3, { 'log.dirs': empty })
+    await untilLogs(node, 'as an observer')
+    await node.whenServing()
+  })
+})
+
+describe('a cluster that was formed', () => {
   test('refuses a node of another cluster, at both sides, and takes the right one afterwards', async () => {
     await using cluster = await ClusterProcesses.start()
     await using strangers = await ClusterProcesses.start()
@@ -134,20 +176,6 @@ describe('a cluster that serves', () => {
     }
     expect(await shortestMs(promptMs, endMs)).toBeLessThan(promptMs)
     await cluster.launch(3).whenServing()
-  })
-
-  test('goes on when somebody sends garbage to a CONTROLLER listener', async () => {
-    await using cluster = await ClusterProcesses.start()
-    for (const bytes of [Buffer.from('GET / HTTP/1.1\r\n\r\n'), Buffer.alloc(100_000, 0xff)]) {
-      for (const { controller } of cluster.ports) {
-        const socket = createConnection({ host: '127.0.0.1', port: controller })
-        socket.on('error', () => undefined)
-        socket.resume()
-        socket.end(bytes)
-        await new Promise((closed) => socket.once('close', closed))
-      }
-    }
-    expect(await cluster.controller(1)).toBeGreaterThan(0)
   })
 
   test('comes back when all its nodes were away, and ends within seconds when its quorum is gone', async () => {
@@ -171,28 +199,5 @@ describe('a cluster that serves', () => {
     }
     expect(await shortestMs(promptMs, loneEndMs)).toBeLessThan(promptMs)
     await startAll()
-  })
-
-  test('refuses to start with other voters than the cluster was formed with', async () => {
-    await using cluster = await ClusterProcesses.start()
-    const [other] = await portsOfNodes(1)
-    await cluster.node(3).stop()
-    const changed = cluster.launch(3, { 'controller.quorum.voters': votersOf([...cluster.ports, other!]) })
-    const { exitCode, output } = await changed.program.ended()
-    expect(exitCode, output).toBe(1)
-    expect(output).toContain('controller.quorum.voters')
-    expect(output).toContain('1, 2, 3')
-    await cluster.launch(3).whenServing()
-  })
-
-  test('refuses an empty folder in the place of one that was lost: it follows without a vote', async () => {
-    await using cluster = await ClusterProcesses.start()
-    await cluster.node(3).stop()
-    const empty = join(cluster.folder, 'empty')
-    await mkdir(empty)
-    await writeFile(join(empty, '.keep'), '')
-    const node = cluster.launch(3, { 'log.dirs': empty })
-    await untilLogs(node, 'as an observer')
-    await node.whenServing()
   })
 })

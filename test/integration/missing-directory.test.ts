@@ -166,7 +166,10 @@ test('a broker fetches no replica anew that is in a missing log directory', asyn
     const views = await Promise.all(['orders', 'alone'].map((topic) => viewOf(cluster, topic)))
     return views.flat().filter(({ isr, offline, leader }) => leader === -1 || !isr.includes(3) || offline.includes(3))
   }
-  await until(async () => (await offline()).length === inOther.size, 'all but those in the missing directory are in sync')
+  await until(
+    async () => (await offline()).length === inOther.size,
+    'all but those in the missing directory are in sync',
+  )
   const isMissing = ({ topic, partition }: View) => inOther.has(`${topic}-${partition}`)
   expect((await offline()).every(isMissing)).toBe(true)
   expect(await fill()).toEqual(['alone-0', 'alone-1'].filter((name) => inOther.has(name)))

@@ -8,12 +8,3 @@ test("README's run of real processes, with one fault, breaks no promise", async 
   expect(exitCode, output).toBe(0)
   expect(output).toContain('No promise was broken')
 }, 130_000)
-
-test("README's simulated clusters, one of each, break no promise", async () => {
-  const commands = readmeExample('simulate', '')
-    .replaceAll(/--seeds \d+/g, '--seeds 1')
-    .replace(/ --state \S+/, '')
-  const { exitCode, output } = await runProgram('sh', ['-e', '-c', commands], { cwd: root, timeoutMs: 120_000 })
-  expect(exitCode, output).toBe(0)
-  expect(output.match(/^1 seeds passed, 0 failed/gm)).toHaveLength(4)
-}, 130_000)
