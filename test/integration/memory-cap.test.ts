@@ -11,6 +11,7 @@ import { connect } from '../support/kafka-connection.ts'
 import { produceBatch } from '../support/producing.ts'
 import { peakResidentBytes } from '../support/programs.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { testThreadCount } from '../support/test-threads.ts'
 
 const mebibyte = 1024 * 1024
 const requestMaxBytes = 16 * mebibyte
@@ -21,7 +22,8 @@ const maxResidentBytes = 640 * mebibyte
 /** Partitions that are made and deleted, so many times, take some 400 MB together, and 10 MB at a time. */
 const churnPartitions = 2000
 const churnRounds = 40
-const maxChurnedBytes = 340 * mebibyte
+/** A further data thread has its own copy of the code and of the metadata. */
+const maxChurnedBytes = (340 + 90 * (testThreadCount - 1)) * mebibyte
 
 test('memory stays under its cap, and a neighbour is served, whatever is claimed, held back or packed', async () => {
   await using folder = await temporaryFolder()
