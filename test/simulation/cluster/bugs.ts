@@ -162,7 +162,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'an answer comes before the sync': {
-    firstSeed: 1,
+    firstSeed: 26,
     options: { faults: ['power-loss-of-all'], ...nodeBugs['an answer comes before the sync']! },
   },
 }
