@@ -17,6 +17,7 @@ import { connect } from '../support/kafka-connection.ts'
 import { startLoggedBroker } from '../support/logged-broker.ts'
 import { produceBatch } from '../support/producing.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { testThreadCount } from '../support/test-threads.ts'
 
 function put(root: string, names: string[]) {
   for (const name of names) {
@@ -46,7 +47,10 @@ test('a starting broker leaves files and directories that it did not create alon
   for (let start = 0; start < 2; start++) {
     await using logged = await startLoggedBroker({ storage: folder.path, topics: ['orders'] })
     expect(names.map((name) => readFileSync(join(folder.path, name), 'utf8'))).toEqual(names)
-    expect(logged.complaints()).toMatchObject([{ fields: { entries: names.map((name) => name.split('/')[0]) } }])
+    // Each data thread warns of the entries that have the names of its partitions.
+    const warned = logged.complaints().map(({ fields }) => fields.entries as string[])
+    expect(warned.length).toBeLessThanOrEqual(testThreadCount)
+    expect(warned.flat().sort()).toEqual(names.map((name) => name.split('/')[0]))
   }
 })
 
