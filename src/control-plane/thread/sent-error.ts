@@ -1,6 +1,6 @@
 import { AssertionError, messageOf } from '../../base/index.ts'
 import { ConfigError } from '../../config/index.ts'
-import { ClusterIdMismatchError, StorageError } from '../../log/index.ts'
+import { ClusterIdMismatchError, DamagedSegmentError, StorageError } from '../../log/index.ts'
 import { MetadataFormatError } from '../../metadata/index.ts'
 import { DirectoryLockedError, FileError, NetworkError, UnsupportedSystemError } from '../../platform/index.ts'
 import { RaftStorageError } from '../../raft/index.ts'
@@ -24,6 +24,7 @@ const classes: ReadonlyMap<string, { readonly prototype: Error }> = new Map(
     ClusterIdMismatchError,
     ConfigError,
     CoordinationError,
+    DamagedSegmentError,
     DirectoryLockedError,
     FileError,
     MetadataFormatError,

@@ -4,7 +4,7 @@ import { reportOf } from '../../../../src/cli/fault-report.ts'
 import { ConfigError } from '../../../../src/config/index.ts'
 import { CoordinationError } from '../../../../src/control-plane/index.ts'
 import { receivedError, type SentError, sentError } from '../../../../src/control-plane/thread/sent-error.ts'
-import { ClusterIdMismatchError, StorageError } from '../../../../src/log/index.ts'
+import { ClusterIdMismatchError, DamagedSegmentError, StorageError } from '../../../../src/log/index.ts'
 import { MetadataFormatError } from '../../../../src/metadata/index.ts'
 import { DirectoryLockedError, FileError, NetworkError } from '../../../../src/platform/index.ts'
 import { RaftStorageError } from '../../../../src/raft/index.ts'
@@ -21,6 +21,7 @@ describe('an error that is sent', () => {
       { key: 'ssl.keystore.type', message: 'Unknown' },
     ]),
     new CoordinationError('wrong-cluster', 'Another cluster'),
+    new DamagedSegmentError('/data/orders-0/0.log', 61, 'its checksum is wrong'),
     new DirectoryLockedError('/data', 7, false),
     new FileError('write', '/data/log', 'ENOSPC'),
     new MetadataFormatError('Too new'),
