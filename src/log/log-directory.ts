@@ -103,7 +103,7 @@ export class LogDirectory implements LogHost {
   readonly #deletions: Coalesced
   readonly #removals: Removals
   #error: StorageError | undefined
-  #syncFailed = false
+  #needsRestart = false
   #wasClean = false
   #savedRecoverySum = 0
   #savedWatermarkSum = 0
@@ -376,6 +376,12 @@ export class LogDirectory implements LogHost {
     this.#events.onOffline(this, error)
   }
 
+  /** The directory failed on another thread. If that one can't reopen it, this one must not either. */
+  followFailure(error: StorageError): void {
+    if (!error.isDiskFull && !error.isOutOfFiles) this.#needsRestart = true
+    this.fail(error)
+  }
+
   /** Goes offline, and returns true, if `error` is a disk fault in this directory. */
   failIfAtFault(error: unknown): boolean {
     const isHere = error instanceof FileError && `${error.path}${sep}`.startsWith(`${this.path}${sep}`)
@@ -480,13 +486,13 @@ export class LogDirectory implements LogHost {
   get canReopen(): boolean {
     return (
       (this.#error?.isDiskFull === true || this.#error?.isOutOfFiles === true) &&
-      !this.#syncFailed &&
+      !this.#needsRestart &&
       ![...this.logs.values()].some((log) => log.syncFailed)
     )
   }
 
   #noteFault({ cause }: StorageError): void {
-    if (cause instanceof FileError && cause.operation === 'sync' && !isOutOfFiles(cause)) this.#syncFailed = true
+    if (cause instanceof FileError && cause.operation === 'sync' && !isOutOfFiles(cause)) this.#needsRestart = true
   }
 
   /** True while the partition is being reopened. It may be missing from `logs` and `faults` meanwhile. */

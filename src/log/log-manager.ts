@@ -440,7 +440,7 @@ class DirectoryLogManager implements LogManager {
   }
 
   failDirectory(path: string, error: StorageError): void {
-    this.#directories.find((directory) => directory.path === path)?.fail(error)
+    this.#directories.find((directory) => directory.path === path)?.followFailure(error)
   }
 
   countIo(kind: PacedIo, bytes: number): void {

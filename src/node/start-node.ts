@@ -114,6 +114,8 @@ class Node implements RunningNode {
   #schemaRegistry: SchemaRegistry | undefined
   /** The fatal error, if any. */
   #fault: Error | undefined
+  /** Set if a data thread ended during the start. */
+  #threadFault: Error | undefined
   #membership: Membership | undefined
   /** The step that the start has reached. */
   #reached: Exclude<NodeState, 'stopping'> = 'starting'
@@ -230,20 +232,26 @@ class Node implements RunningNode {
 
   async start(): Promise<void> {
     const { signal } = this.#options
-    const giveUp = () => {
-      this.#control?.giveUp()
-      this.#coordination?.giveUp()
-    }
+    const giveUp = () => this.#giveUp()
     signal?.addEventListener('abort', giveUp)
     try {
       await this.#start()
+    } catch (error) {
+      throw this.#threadFault ?? error
     } finally {
       signal?.removeEventListener('abort', giveUp)
     }
   }
 
-  /** Throws if the start was aborted. Called between its steps. */
+  /** Ends the start's wait for a controller. */
+  #giveUp(): void {
+    this.#control?.giveUp()
+    this.#coordination?.giveUp()
+  }
+
+  /** Throws if the start was aborted, or has lost a data thread. Called between its steps. */
   #checkGoesOn(): void {
+    if (this.#threadFault !== undefined) throw this.#threadFault
     if (this.#options.signal?.aborted) throw new CoordinationError('stopped', 'The node was stopped while it started')
   }
 
@@ -333,6 +341,7 @@ class Node implements RunningNode {
     else await maybeReleaseSchemaStore(coordination, logger)
     const parts = { ...dataPlane, coordination, logs: ownLogs, schemaRegistry: this.#schemaRegistry }
     await this.#options.beforeServing?.(parts)
+    if (this.#threadFault !== undefined) throw this.#threadFault
     this.#serving = parts
     this.#stops.push(() => this.#maybeHandOver(coordination)) // first of all: everything else still serves
     listeners.resume()
@@ -455,7 +464,12 @@ class Node implements RunningNode {
       handleLimits: handleLimitsOf(this.#openFiles, this.#threadCount),
       maxConcurrentSyncs: this.#maxConcurrentSyncs,
       recordValidator: () => this.#schemaRegistry,
-      onFault: (error) => this.#fail(error),
+      onFault: (error) => {
+        this.#fail(error)
+        if (this.#reached === 'running') return
+        this.#threadFault ??= error
+        this.#giveUp()
+      },
     })
     this.#threads = threads
     this.instruments.threads = threads.watch

@@ -1,6 +1,6 @@
 import { type Remote, SharedArena } from '../../base/index.ts'
 import { receivedError, sentError } from '../../control-plane/index.ts'
-import type { DirectoryFiles, LogManager, LogShare, PacedIo, StorageError } from '../../log/index.ts'
+import { type DirectoryFiles, type LogManager, type LogShare, type PacedIo, StorageError } from '../../log/index.ts'
 import type { Clock, ThreadPort, Time } from '../../platform/index.ts'
 import type { ReplicaService } from '../../replication/index.ts'
 import { PartitionThreads, type ReplicaCalls, replicaCalls, SpreadReplicas } from '../../replication/spread/index.ts'
@@ -85,7 +85,10 @@ export class Loop implements ReplicasThread {
   onDirectoryChange(path: string, error: StorageError | undefined): void {
     this.#options.onDirectoryChange(path, error)
     if (error === undefined || this.#isFollowingFailure) return
-    for (const other of this.others<LoopCalls>()) other.tell('failDirectory', path, sentError(error))
+    // A directory that could not be opened is not registered. Without its cause, the error is one that needs a restart.
+    const isUnopened = this.#logs?.directories().some((each) => each.path === path && each.directoryId === undefined)
+    const sent = sentError(isUnopened === true ? new StorageError(error.message, error.path) : error)
+    for (const other of this.others<LoopCalls>()) other.tell('failDirectory', path, sent)
   }
 
   #followFailure(path: string, error: StorageError): void {
