@@ -116,7 +116,7 @@ test.each([
 ])('a data thread that ends by an %s stops the node with an error, and loses no record', async (way, message) => {
   await using directory = await temporaryFolder()
   const folder = directory.path
-  const nodeOptions = ['--import', join(import.meta.dirname, '../support/end-thread-on-signal.ts')]
+  const nodeOptions = ['--import', new URL('../support/end-thread-on-signal.ts', import.meta.url).href]
   await using broker = await startWith(3, { folder, nodeOptions, env: { ROOKERY_TEST_THREAD_END: way } })
   const load = new Load()
   await load.runUntil(broker.bootstrapServers, folder, 3, async () => broker.program.kill('SIGUSR2'))
