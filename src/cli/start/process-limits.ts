@@ -16,8 +16,8 @@ export function readProcessLimits(): ProcessLimits {
 }
 
 /**
- * The smallest CPU quota of the process's cgroup and its ancestors, in cores; infinity if there is none. Node reads only
- * the process's own cgroup, and misses the quota of a pod or a systemd slice. `read` returns '' for a missing file.
+ * The smallest CPU quota of the process's cgroup and its ancestors, in cores; infinity if there is none. Node's count of
+ * cores need not include the quota of a pod or a systemd slice. `read` returns '' for a missing file.
  */
 export function cpuQuotaOf(read: (path: string) => string): number {
   const quotas: number[] = []
