@@ -107,7 +107,13 @@ export class Dispatcher implements RequestHandler {
   /** The other end of a data thread's `Forwarding`. That thread has done the login. */
   openForwarded(connection: ConnectionFacts): Forward {
     const session = new Session(connection)
-    return (frame, client) => this.#handle(frame, Object.assign(session, client))
+    return (frame, { principal, isLibrdkafka }) => {
+      // The authorizer knows a principal by its identity, and each request brings a clone.
+      if (principal.name !== session.principal.name || principal.type !== session.principal.type)
+        session.principal = principal
+      session.isLibrdkafka = isLibrdkafka
+      return this.#handle(frame, session)
+    }
   }
 
   #handle(frame: Buffer, session: Session): Answer | Promise<Answer> {

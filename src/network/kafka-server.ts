@@ -138,7 +138,7 @@ export class KafkaServer {
 
   /** Serves a socket that the server of another thread accepted. That server counts it against the limits. */
   adopt(socket: Socket, entrance: Entrance, onClosed: () => void): void {
-    if (!this.#isClosing) {
+    if (this.#mayServe(socket)) {
       this.#serve(socket, entrance, onClosed)
       return
     }
@@ -187,10 +187,15 @@ export class KafkaServer {
   }
 
   #accept(socket: Socket, entrance: Entrance): void {
-    const serve = () => this.#deal(socket, entrance)
-    const refusal = this.#isClosing ? undefined : this.#gate.enter(socket, entrance.name, serve)
+    const mayServe = this.#mayServe(socket)
+    const refusal = mayServe ? this.#gate.enter(socket, entrance.name, () => this.#deal(socket, entrance)) : undefined
     if (refusal !== undefined) this.#tellRefused(socket, refusal)
-    if (refusal !== undefined || this.#isClosing) socket.destroy()
+    if (refusal !== undefined || !mayServe) socket.destroy()
+  }
+
+  /** A peer that has reset its connection has no address. Its requests may still be readable, and would escape host ACLs. */
+  #mayServe(socket: Socket): boolean {
+    return !this.#isClosing && socket.remoteAddress !== ''
   }
 
   #deal(socket: Socket, entrance: Entrance): void {

@@ -375,6 +375,11 @@ describe('closing', () => {
     expect(closed).toEqual([false, true, false, false, false, true])
     expect(warnings()).toMatchObject([{ fields: { reason: 'max.connections.per.ip reached' } }])
   })
+
+  test('a socket without a peer address is closed, since ACLs for its host could not apply', async () => {
+    const { network } = await serve(echo)
+    expect(network.accept(9092, '').isClosed).toBe(true)
+  })
 })
 
 describe('what is no Kafka request', () => {
