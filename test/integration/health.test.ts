@@ -15,6 +15,7 @@ import { freePorts } from '../support/free-ports.ts'
 import { RookeryProcess, rookery } from '../support/rookery-process.ts'
 import { startNode } from '../support/start-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { inlineDataThreads } from '../support/threaded-node.ts'
 import { replaceFiles } from '../unit/log/support.ts'
 
 /** Status and body. */
@@ -132,6 +133,8 @@ test('a node reports the partitions and segments that it still has to recover', 
   const again = await startNode({
     ...options,
     platform: { ...options.platform, files },
+    // Other threads report their progress at intervals, not at each read. metrics-threads.test.ts covers them.
+    ...inlineDataThreads(1),
     openConsole: async (node) => {
       view = node
       return undefined

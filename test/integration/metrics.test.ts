@@ -165,7 +165,8 @@ describe('/metrics of one node', () => {
     }
     const seen = await scrape()
     for (const client of clients) client.close()
-    expect(seen.all(`${sockets}_connections`)).toHaveLength(101)
+    // Each data thread has the limit for its own connections.
+    if (testThreadCount === 1) expect(seen.all(`${sockets}_connections`)).toHaveLength(101)
     expect(seen.sum(`${sockets}_connections`)).toBe(111)
     await eventually(async () => (await scrape()).all(`${sockets}_connections`)).toEqual([1])
   })

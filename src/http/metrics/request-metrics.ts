@@ -110,7 +110,7 @@ export const requestMetrics: Sections = {
     ),
     gauge(
       'kafka_server_socket_server_metrics_connections',
-      'Open connections by client software name; names beyond the first 100 count as other.',
+      'Open connections by client software name; names beyond the first 100 of a data thread count as other.',
       probed('connections', ['listener', 'clientSoftwareName', 'clientSoftwareVersion']),
     ),
     gauge(
