@@ -276,6 +276,7 @@ class Node implements RunningNode {
     this.#checkGoesOn()
     this.#reached = 'joining' // a node with an empty folder waits here for the other voters
     const identity = await control.identify()
+    await this.#threads?.loop.whenDelivered() // or the time to load their code would be reported as recovery
     this.#checkGoesOn()
     this.#reached = 'recovering'
     const reports = this.#reportRepeatedly('recovering logs', async () => ({ ...this.#recovery }))
