@@ -36,7 +36,7 @@ export interface LogEnvironment {
   readonly checkSchemas?: SchemaCheckCall | undefined
 }
 
-export type SchemaCheckCall = (batch: Buffer, topic: string, rules: AppendRules) => Promise<Refused | undefined>
+type SchemaCheckCall = (batch: Buffer, topic: string, rules: AppendRules) => Promise<Refused | undefined>
 
 /** Checks the schema ids of records, for topics that ask for it. */
 export interface RecordValidator {
