@@ -1,6 +1,7 @@
 import { readdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { partitionFor } from '../../src/coordinator-runtime/index.ts'
 import type { KafkaClient } from '../../src/network/index.ts'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
@@ -33,12 +34,13 @@ function expectAboutHalf(count: number, total: number): void {
 }
 
 describe('a node without one of its log directories', () => {
-  /** Of four. Only one of them has files. */
+  const offsetsPartitionCount = 4
+  /** Only one of them has files. */
   const offsetsPartitionsAway = 2
   const config = (folder: string, dirs: readonly string[]) => ({
     'log.dirs': dirs.join(),
     'metadata.log.dir': folder,
-    'offsets.topic.num.partitions': 4,
+    'offsets.topic.num.partitions': offsetsPartitionCount,
   })
   /** Records in every partition, and an offset of every group. */
   const filled = async (folder: string, dirs: readonly string[]) => {
@@ -62,7 +64,7 @@ describe('a node without one of its log directories', () => {
     expectAboutHalf(awayCount, partitions.length)
     expect([...inOther].filter((name) => name.startsWith('__consumer_offsets-'))).toHaveLength(1)
     const putBack = await takeAway(other)
-    const served = new Set<string>()
+    const served = groups.find((group) => isThere(`__consumer_offsets-${partitionFor(group, offsetsPartitionCount)}`))!
     for (const run of [1, 2]) {
       await using node = await BrokerProcess.start({ folder, config: config(folder, dirs) })
       const client = await connect(node.bootstrapServers)
@@ -70,7 +72,9 @@ describe('a node without one of its log directories', () => {
         const expected = isThere(`orders-${partition}`) ? NONE : KAFKA_STORAGE_ERROR
         expect(await produce(client, 'orders', partition)).toBe(expected)
       }
-      for (const group of groups) if (await commits(client, group, 7 + run)) served.add(group)
+      // A node serves while its coordinators load.
+      await until(() => commits(client, served, 7 + run), `${served} has a coordinator`)
+      for (const group of groups) expect(await commits(client, group, 7 + run), group).toBe(group === served)
       await createTopic(client, `new${run}`, 2)
       for (const partition of [0, 1]) expect(await produce(client, `new${run}`, partition)).toBe(NONE)
       const faults = node
@@ -86,7 +90,6 @@ describe('a node without one of its log directories', () => {
       if (run === 1) await node.kill()
       else await node.stop()
     }
-    expect(served.size).toBe(1)
     await putBack()
     await using node = await BrokerProcess.start({ folder, config: config(folder, dirs) })
     const client = await connect(node.bootstrapServers)
@@ -98,7 +101,7 @@ describe('a node without one of its log directories', () => {
     for (const name of ['new1', 'new2']) {
       for (const partition of [0, 1]) expect(await readPartition(client, name, partition)).toHaveLength(1)
     }
-    for (const group of groups) expect(await committedOffset(client, group, 'orders')).toBe(served.has(group) ? 9 : 7)
+    for (const group of groups) expect(await committedOffset(client, group, 'orders')).toBe(group === served ? 9 : 7)
     client.close()
     await node.stop()
   })

@@ -1,5 +1,6 @@
 import type { KafkaClient } from '../../src/network/index.ts'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
+import { until } from './condition.ts'
 
 /** A member that joined a group alone and was given its assignment; it says nothing more by itself. */
 export interface RawMember {
@@ -37,12 +38,19 @@ export async function commitOffset(client: KafkaClient, groupId: string, topic: 
   check((await client.request(apis.OffsetCommit, 7, body)).topics[0]!.partitions[0]!.errorCode)
 }
 
-/** -1: none. */
+/** Waits for a coordinator that is loading, as a client does. -1: none. */
 export async function committedOffset(client: KafkaClient, groupId: string, topic: string): Promise<number> {
   const topics = [{ name: topic, partitionIndexes: [0] }]
-  const { errorCode, topics: fetched } = await client.request(apis.OffsetFetch, 5, { groupId, topics })
-  check(errorCode)
-  return fetched[0]!.partitions[0]!.committedOffset
+  let offset = -1
+  const isLoaded = async () => {
+    const { errorCode, topics: fetched } = await client.request(apis.OffsetFetch, 5, { groupId, topics })
+    if (errorCode === ErrorCode.COORDINATOR_LOAD_IN_PROGRESS) return false
+    check(errorCode)
+    offset = fetched[0]!.partitions[0]!.committedOffset
+    return true
+  }
+  await until(isLoaded, `the coordinator of ${groupId} has loaded`)
+  return offset
 }
 
 function check(errorCode: number): void {
