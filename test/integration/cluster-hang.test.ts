@@ -1,4 +1,4 @@
-import { readFile, rm } from 'node:fs/promises'
+import { readFile, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { apis } from '../../src/protocol/index.ts'
@@ -20,8 +20,8 @@ const config = {
   'controller.quorum.fetch.timeout.ms': 4000,
 }
 
-async function createTopic(cluster: ClusterProcesses): Promise<void> {
-  const { topics } = await cluster.with(1, (client) =>
+async function createTopic(cluster: ClusterProcesses, nodeId: number): Promise<void> {
+  const { topics } = await cluster.with(nodeId, (client) =>
     client.request(apis.CreateTopics, 7, {
       topics: [{ name: topic, numPartitions: partitionCount, replicationFactor: 3, assignments: [], configs: [] }],
       timeoutMs: 10_000,
@@ -34,7 +34,7 @@ describe('a node whose event loop stands still', () => {
   test('leads the quorum on, in the same term, and fences its own broker as any other', async () => {
     const env = { ROOKERY_TEST_HANG_MS: `${hangMs}` }
     await using cluster = await ClusterProcesses.start({ config, nodeOptions, env })
-    await createTopic(cluster)
+    await createTopic(cluster, 1)
     await cluster.untilInSync([topic])
     const before = await cluster.leadership(1)
     expect(before.leaderId).toBeGreaterThan(0)
@@ -71,8 +71,9 @@ describe('a node whose control plane has a fault', () => {
     const follower = cluster.ids.find((id) => id !== leaderId)!
     const metadataLog = join(cluster.folder, `node-${follower}`, '__cluster_metadata-0')
     expect((await readFile(join(metadataLog, 'quorum-state'))).length).toBeGreaterThan(0)
-    await rm(metadataLog, { recursive: true }) // the next witness is written into a folder that is gone
-    await createTopic(cluster)
+    // The next write of quorum-state fails. The follower may end at any moment, so the request goes to the leader.
+    await rename(metadataLog, `${metadataLog}.away`)
+    await createTopic(cluster, leaderId)
     const { exitCode, stderr } = await cluster.node(follower).program.ended(30_000)
     expect({ exitCode, stderr }).toMatchObject({ exitCode: 1 })
     expect(stderr).toContain('quorum-state')
