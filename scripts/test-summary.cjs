@@ -12,13 +12,23 @@ function fail(line) {
   failed++
 }
 
+/** The start of the first error, and its place in the tests. Often only the end of a CI log is kept. */
+function reasonOf([message] = []) {
+  if (message === undefined) return ''
+  const lines = message.split('\n')
+  const isFrame = (line) => /^\s+at /.test(line)
+  const text = lines.filter((line) => !isFrame(line)).slice(0, 4)
+  const places = lines.filter((line) => isFrame(line) && !line.includes('node_modules')).slice(0, 3)
+  return [...text, ...places].map((line) => `\n    ${line.trim().slice(0, 300)}`).join('')
+}
+
 function count(report, path) {
   const failedBefore = failed
   for (const file of report.testResults) {
     const name = relative('.', file.name)
-    for (const { status, fullName } of file.assertionResults) {
+    for (const { status, fullName, failureMessages } of file.assertionResults) {
       if (status === 'passed') passed++
-      else fail(`${status.toUpperCase()}: ${name} > ${fullName}`)
+      else fail(`${status.toUpperCase()}: ${name} > ${fullName}${reasonOf(failureMessages)}`)
     }
     // The file didn't load, or a hook failed.
     if (file.status === 'failed' && file.assertionResults.every(({ status }) => status === 'passed')) {

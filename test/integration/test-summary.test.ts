@@ -6,7 +6,7 @@ import { runProgram } from '../support/programs.ts'
 import { root } from '../support/readme.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
-test('the CI summary counts a skipped test, a file that does not load and a missing report as failed', async () => {
+test('the CI summary gives the reason of a failure, and counts skipped tests, broken files and missing reports as failed', async () => {
   await using directory = await temporaryFolder()
   await symlink(join(root, 'node_modules'), join(directory.path, 'node_modules'))
   const reporter = JSON.stringify(join(root, 'test/support/skipped-tests.ts'))
@@ -16,6 +16,7 @@ test('the CI summary counts a skipped test, a file that does not load and a miss
       export default { cacheDir: 'cache', test: { globals: true, reporters } }`,
     'a.test.mjs': "test('passes', () => {}); test('needs kcat', ({ skip }) => skip('no kcat'))",
     'b.test.mjs': "throw new Error('broken import')",
+    'c.test.mjs': "test('adds', () => expect(1 + 1).toBe(3))",
   })
   const node = (program: string, ...args: string[]) =>
     runProgram(process.execPath, [join(root, program), ...args], {
@@ -26,7 +27,8 @@ test('the CI summary counts a skipped test, a file that does not load and a miss
   expect(run.stdout, run.output).toContain('Skipped:\n  a.test.mjs > needs kcat: no kcat\n')
 
   const { exitCode, stdout, stderr } = await node('scripts/test-summary.cjs', 'report.json', 'missing.json')
-  expect([exitCode, stdout]).toEqual([1, '1 passed, 3 failed\n'])
+  expect([exitCode, stdout]).toEqual([1, '1 passed, 4 failed\n'])
   expect(stderr).toContain('SKIPPED: a.test.mjs > needs kcat')
   expect(stderr).toContain('FAILED: b.test.mjs: broken import')
+  expect(stderr).toMatch(/FAILED: c\.test\.mjs > adds\n +AssertionError: expected 2 to be 3.*\n +at .*c\.test\.mjs:1/)
 })

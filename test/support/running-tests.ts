@@ -1,13 +1,15 @@
-import type { Reporter, TestModule } from 'vitest/node'
+import type { Reporter, TestCase, TestModule } from 'vitest/node'
 
 /** A file that runs longer is named while it still does. */
 const longMs = 5 * 60_000
 const lookEveryMs = 60_000
+const maxReasonLength = 4000
 
 /**
  * A reporter that names the test files that are still running: those that take long, and all of them when the run is ended
  * from outside. vitest itself says nothing then, so that a test that hangs couldn't be told from its log. Files and not
- * tests: a test that never gives the event loop a turn can't say that it has begun.
+ * tests: a test that never gives the event loop a turn can't say that it has begun. It prints the error of a failed test
+ * at once, because vitest's list of errors is lost in such a run too.
  */
 export class RunningTests implements Reporter {
   readonly #startedMs = new Map<string, number>()
@@ -20,6 +22,13 @@ export class RunningTests implements Reporter {
 
   onTestModuleQueued({ relativeModuleId }: TestModule): void {
     this.#startedMs.set(relativeModuleId, performance.now())
+  }
+
+  onTestCaseResult(test: TestCase): void {
+    const { state, errors } = test.result()
+    if (state !== 'failed') return
+    const reason = (errors[0]?.stack ?? errors[0]?.message ?? '').slice(0, maxReasonLength)
+    process.stderr.write(`Failed: ${test.module.relativeModuleId} > ${test.fullName}\n${reason}\n`)
   }
 
   onTestModuleEnd({ relativeModuleId }: TestModule): void {
