@@ -2,8 +2,9 @@ import { expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../support/free-ports.ts'
 import { RookeryProcess } from '../support/rookery-process.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { testThreadCount } from '../support/test-threads.ts'
 
-/** On SIGUSR2 the process prints whether it has started a thread or loaded gRPC. */
+/** On SIGUSR2 the process prints how many threads it has started, and whether it has loaded gRPC. */
 const reporter = `
   import { createRequire } from 'node:module'
   let threads = 0
@@ -23,7 +24,7 @@ async function start(settings: string[]) {
 }
 
 test.each(['controller.quorum.voters=1@', 'controller.quorum.bootstrap.servers='])(
-  'a node with %slocalhost needs no thread, and no gRPC until another node calls',
+  'a node with %slocalhost needs no control thread, and no gRPC until another node calls',
   async (key) => {
     await using folder = await temporaryFolder()
     const [port, controllerPort, otherPort] = await freePorts(3)
@@ -37,7 +38,7 @@ test.each(['controller.quorum.voters=1@', 'controller.quorum.bootstrap.servers='
     ])
     void first.signal('SIGUSR2')
     await first.untilSays('reported')
-    expect(first.stderr).toContain('threads 0 grpc false')
+    expect(first.stderr).toContain(`threads ${testThreadCount - 1} grpc false`)
 
     const second = await start([
       quorum,
