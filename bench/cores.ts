@@ -10,9 +10,9 @@ import { type BenchOptions, chosenRows } from './options.ts'
 import { findKafka } from './peers/kafka.ts'
 import { Brokers } from './throughput/brokers.ts'
 import { columns } from './throughput/cells.ts'
-import { CompanyError, measureRow } from './throughput/measure.ts'
+import { measureRow } from './throughput/measure.ts'
 import { Side } from './throughput/side.ts'
-import { maxWarmUpSeconds, originOf } from './throughput.ts'
+import { originOf } from './throughput.ts'
 
 /**
  * cores: how one broker grows with `data.threads`, under the loads of cores/rows.ts. docs/benchmarks.md has the method.
@@ -49,14 +49,9 @@ export async function cores(
   const measured: CoresRow[] = []
   for (const [i, row] of rows.entries()) {
     console.log(`${row.name} (row ${i + 1} of ${rows.length}, after ${Math.round(process.uptime())} s)`)
-    const runSeconds = options.seconds ?? row.runSeconds
-    try {
-      const results = await measureRow(row, sides, {
-        runs: options.runs,
-        runSeconds,
-        maxWarmUpSeconds: options.warmUpSeconds ?? maxWarmUpSeconds,
-        needsQuiet: file !== undefined,
-      })
+    const outcome = await measureRow(row, sides, options, file !== undefined)
+    if (outcome !== undefined) {
+      const { results, runSeconds } = outcome
       const brokers = sides.map((side, at) => ({
         threads: side.brokers.dataThreads,
         idleMegabytes: Math.round(idleBytes[at]! / megabyte),
@@ -65,10 +60,6 @@ export async function cores(
       const result = { row: row.name, ...origin, date: new Date().toISOString(), runSeconds, loadProcesses, brokers }
       measured.push(result)
       if (file !== undefined) storeCoresRow(file, result)
-    } catch (error) {
-      if (!(error instanceof CompanyError)) throw error
-      console.error(`=> ${row.name}: not stored: ${error.message}`)
-      process.exitCode = 1
     }
     console.log()
     await Promise.all(sides.map((side) => side.deleteTopics()))

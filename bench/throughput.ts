@@ -5,7 +5,7 @@ import { findKafka } from './peers/kafka.ts'
 import { commandLine } from './results.ts'
 import { Brokers } from './throughput/brokers.ts'
 import { type BrokerName, type Cell, columns, readCells, storeCells } from './throughput/cells.ts'
-import { CompanyError, measureRow } from './throughput/measure.ts'
+import { measureRow } from './throughput/measure.ts'
 import { type Choice, chooseCells } from './throughput/rows.ts'
 import { Side } from './throughput/side.ts'
 import { cellText } from './throughput/tables.ts'
@@ -38,14 +38,9 @@ export async function throughput(
     console.log(`${row.name} (row ${i + 1} of ${choices.length}, after ${Math.round(process.uptime())} s)`)
     await brokers.keepOnly(choices.slice(i).map((each) => each.row.nodeCount))
     const sides = await sidesOf(choice, names, brokers)
-    const runSeconds = options.seconds ?? row.runSeconds
-    try {
-      const results = await measureRow(row, sides, {
-        runs: options.runs,
-        runSeconds,
-        maxWarmUpSeconds: options.warmUpSeconds ?? maxWarmUpSeconds,
-        needsQuiet: file !== undefined,
-      })
+    const outcome = await measureRow(row, sides, options, file !== undefined)
+    if (outcome !== undefined) {
+      const { results, runSeconds } = outcome
       const cells = choice.columns.map((column): Cell => {
         const own = sides.filter(({ name, mode }) => columns[column][name] === mode)
         const runs = Object.fromEntries(own.map((side) => [side.name, results.get(side)]))
@@ -56,17 +51,11 @@ export async function throughput(
         const text = `${cellText(cell, row.shown[0]).replaceAll('*', '')} ${row.shown[0]}`
         console.log(`=> ${row.name}, ${cell.column}: ${text}${file === undefined ? '' : ', stored'}`)
       }
-    } catch (error) {
-      if (!(error instanceof CompanyError)) throw error
-      console.error(`=> ${row.name}: not stored: ${error.message}`)
-      process.exitCode = 1
     }
     console.log()
     for (const side of sides) await side.deleteTopics()
   }
 }
-
-export const maxWarmUpSeconds = 120
 
 /** The facts that are stored with each result. */
 export function originOf(options: BenchOptions, args: readonly string[]) {

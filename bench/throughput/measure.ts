@@ -1,4 +1,5 @@
 import { companyText, hadCompany, meterCompany } from '../company.ts'
+import type { BenchOptions } from '../options.ts'
 import { compilerSeconds, favourCompiler } from '../peers/jit-compiler.ts'
 import { inTurn } from '../side-by-side.ts'
 import { count, figure, percentile } from '../table.ts'
@@ -8,7 +9,7 @@ import type { Side } from './side.ts'
 import { isWarm, type Window } from './warm-up.ts'
 import type { Figures } from './workloads.ts'
 
-export interface MeasureOptions {
+interface MeasureOptions {
   readonly runs: number
   readonly runSeconds: number
   /** For each side. */
@@ -18,14 +19,34 @@ export interface MeasureOptions {
 }
 
 /** Other programs kept using the processor. */
-export class CompanyError extends Error {
+class CompanyError extends Error {
   override readonly name = 'CompanyError'
 }
 
 const maxAttempts = 3
+const defaultWarmUpSeconds = 120
+
+/** Measures one row. A row that is to be stored needs a quiet machine: without one, this sets the exit code and returns undefined. */
+export async function measureRow(
+  row: Row,
+  sides: readonly Side[],
+  { runs, seconds, warmUpSeconds }: BenchOptions,
+  needsQuiet: boolean,
+): Promise<{ readonly results: Map<Side, Runs>; readonly runSeconds: number } | undefined> {
+  const runSeconds = seconds ?? row.runSeconds
+  const maxWarmUpSeconds = warmUpSeconds ?? defaultWarmUpSeconds
+  try {
+    return { results: await runSides(row, sides, { runs, runSeconds, maxWarmUpSeconds, needsQuiet }), runSeconds }
+  } catch (error) {
+    if (!(error instanceof CompanyError)) throw error
+    console.error(`=> ${row.name}: not stored: ${error.message}`)
+    process.exitCode = 1
+    return undefined
+  }
+}
 
 /** Warms each side up, then runs the sides in turn. Prints a line for each warm-up, and the medians of each side. */
-export async function measureRow(row: Row, sides: readonly Side[], options: MeasureOptions): Promise<Map<Side, Runs>> {
+async function runSides(row: Row, sides: readonly Side[], options: MeasureOptions): Promise<Map<Side, Runs>> {
   const warmUps = new Map<Side, WarmUp>()
   for (const side of sides) warmUps.set(side, await warmUp(row, side, options))
   let rate: number | undefined
