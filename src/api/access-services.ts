@@ -15,10 +15,10 @@ export function createAccessServices(
   clock: Clock,
   log: Logger,
   metrics: Metrics,
-  countersFor: (windows: RateWindows) => RateCounters = (windows) => new SampledRates(windows),
+  countersFor: (name: string, windows: RateWindows) => RateCounters = (_name, windows) => new SampledRates(windows),
 ): AccessServices {
   const windows = quotaWindowsOf(values)
-  const createCounters = () => countersFor(windows)
+  const createCounters = (name: string) => countersFor(name, windows)
   const quotas = {
     produce: new ClientQuotas('produce', windows, createCounters, metrics),
     fetch: new ClientQuotas('fetch', windows, createCounters, metrics),

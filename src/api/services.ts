@@ -97,8 +97,8 @@ export interface ApiServicesOptions {
 
 export interface ApiThreads {
   readonly count: number
-  /** Counters that include the usage on all threads. Those of the n-th call on each thread belong together. */
-  countersFor(windows: RateWindows, now: () => number): RateCounters
+  /** Counters that include the usage on all threads. `name` identifies them across threads. */
+  countersFor(name: string, windows: RateWindows, now: () => number): RateCounters
 }
 
 /** The options of the APIs that every data thread serves itself. */
@@ -130,7 +130,8 @@ export interface ApiServices extends ApiServicesOptions, AccessServices {
 export function createDataServices(options: DataServicesOptions): DataServices {
   const { config, platform, metrics, threads } = options
   const countersFor =
-    threads && ((windows: RateWindows) => threads.countersFor(windows, () => platform.clock.monotonic()))
+    threads &&
+    ((name: string, windows: RateWindows) => threads.countersFor(name, windows, () => platform.clock.monotonic()))
   return {
     ...options,
     ...createAccessServices(config, platform.clock, options.log, metrics, countersFor),

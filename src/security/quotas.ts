@@ -26,11 +26,16 @@ export class ClientQuotas {
   readonly #ofClients: RateCounters
   readonly #throttledMs: Counter
 
-  constructor(kind: 'produce' | 'fetch', windows: RateWindows, createCounters: () => RateCounters, metrics: Metrics) {
+  constructor(
+    kind: 'produce' | 'fetch',
+    windows: RateWindows,
+    createCounters: (name: string) => RateCounters,
+    metrics: Metrics,
+  ) {
     this.#kind = kind
     this.#windows = windows
-    this.#ofUsers = createCounters()
-    this.#ofClients = createCounters()
+    this.#ofUsers = createCounters(`${kind} by user`)
+    this.#ofClients = createCounters(`${kind} by client`)
     this.#throttledMs = metrics.counter(`throttle-time-total,type=${kind === 'fetch' ? 'Fetch' : 'Produce'}`)
   }
 

@@ -15,7 +15,6 @@ export class SharedUsage implements ApiThreads {
   readonly #send: (usage: SentUsage) => void
   readonly #receivers = new Map<string, (key: string, amount: number) => void>()
   #unsent = new Map<string, Map<string, number>>()
-  #countersCount = 0
 
   constructor(count: number, time: Time, send: (usage: SentUsage) => void) {
     this.count = count
@@ -43,8 +42,8 @@ export class SharedUsage implements ApiThreads {
     for (const [limit, amounts] of usage) for (const [key, amount] of amounts) this.#receivers.get(limit)?.(key, amount)
   }
 
-  countersFor(windows: RateWindows, now: () => number): RateCounters {
-    const limit = `clients ${this.#countersCount++}`
+  countersFor(name: string, windows: RateWindows, now: () => number): RateCounters {
+    const limit = `clients ${name}`
     const rates = new SampledRates(windows)
     this.listen(limit, (key, amount) => rates.add(key, amount, now()))
     return {

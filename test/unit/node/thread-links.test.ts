@@ -82,9 +82,10 @@ test('SharedUsage gives the counters of each thread the usage of all', () => {
   const usages: SharedUsage[] = [0, 1].map(
     (index) => new SharedUsage(2, { clock: time, timers: time }, (usage) => usages[1 - index]!.receive(usage)),
   )
-  const countersOf = (usage: SharedUsage) => usage.countersFor({ count: 11, sizeMs: 1000 }, () => time.monotonic())
-  const produced = usages.map(countersOf)
-  const fetched = usages.map(countersOf)
+  const countersOf = (name: string) =>
+    usages.map((usage) => usage.countersFor(name, { count: 11, sizeMs: 1000 }, () => time.monotonic()))
+  const produced = countersOf('produce')
+  const fetched = countersOf('fetch')
   produced[0]!.add('alice', 100, time.monotonic())
   produced[0]!.add('alice', 20, time.monotonic())
   produced[1]!.add('alice', 3, time.monotonic())
