@@ -1,3 +1,5 @@
+import { allFinished } from './waiting.ts'
+
 /** Does `work` for every item, at most `maxConcurrent` at a time. Rejects with the first error, once all that ran are done. */
 export async function forEachBounded<T>(
   items: Iterable<T>,
@@ -8,6 +10,5 @@ export async function forEachBounded<T>(
   const lane = async () => {
     for (let next = rest.next(); next.done !== true; next = rest.next()) await work(next.value)
   }
-  const lanes = await Promise.allSettled(Array.from({ length: maxConcurrent }, lane))
-  for (const result of lanes) if (result.status === 'rejected') throw result.reason
+  await allFinished(Array.from({ length: maxConcurrent }, lane))
 }

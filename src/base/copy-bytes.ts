@@ -9,3 +9,13 @@ export function copyBytes(source: Buffer, start: number, end: number, target: Bu
     source.copy(target, at + 1, 1, end)
   }
 }
+
+/** Copies `chunks` into `target`, one after the other, from `at`. Returns the position after the last. */
+export function copyChunks(chunks: readonly Buffer[], target: Buffer, at: number): number {
+  let position = at
+  for (const chunk of chunks) {
+    copyBytes(chunk, 0, chunk.length, target, position)
+    position += chunk.length
+  }
+  return position
+}

@@ -21,3 +21,11 @@ export function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal): Prom
     promise.finally(() => signal.removeEventListener('abort', giveUp)).then(resolve, reject)
   })
 }
+
+/** Like `Promise.all`, but it rejects only when all have settled, with the first error in their order. */
+export async function allFinished<T>(work: readonly Promise<T>[]): Promise<T[]> {
+  return (await Promise.allSettled(work)).map((result) => {
+    if (result.status === 'rejected') throw result.reason
+    return result.value
+  })
+}

@@ -1,4 +1,4 @@
-import { messageOf, partitionName } from '../../base/index.ts'
+import { allFinished, messageOf, partitionName } from '../../base/index.ts'
 import { partitionOfKey } from '../../client/index.ts'
 import type { TopicImage } from '../../metadata/index.ts'
 import { buildBatch } from '../../protocol/index.ts'
@@ -64,7 +64,7 @@ export async function produce(
     }
   })
   // No write may go on after the call has failed: it could land in the next test.
-  for (const result of await Promise.allSettled(writes)) if (result.status === 'rejected') throw result.reason
+  await allFinished(writes)
   await lazyDecoding(observation, timeoutMs)(written)
   return written
 }

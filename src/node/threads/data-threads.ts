@@ -13,7 +13,7 @@
  *   thread-watch.ts        metrics and health of all threads; `polled.ts` limits the wait for one
  */
 import type { Dispatcher } from '../../api/index.ts'
-import { asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
+import { allFinished, asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
 import { type ParsedConfig, sentConfig } from '../../config/index.ts'
 import { receivedError, sentError, writeSentLine } from '../../control-plane/index.ts'
 import {
@@ -37,7 +37,7 @@ import { dataProgram } from './data-program.ts'
 import { forwardCalls } from './forwarded-requests.ts'
 import { Loop } from './loop.ts'
 import { SocketDealer } from './socket-dealer.ts'
-import { allFinished, SpreadLogs } from './spread-logs.ts'
+import { SpreadLogs } from './spread-logs.ts'
 import type { DataThreadCalls, DataThreadInput, FirstThreadCalls, Step } from './thread-calls.ts'
 import { ThreadWatch } from './thread-watch.ts'
 
@@ -72,7 +72,6 @@ export class DataThreads {
   readonly #publishedSteps = new Int32Array(new SharedArrayBuffer(4))
   /** By path. */
   readonly #directories = new Map<string, SharedDirectory>()
-  readonly #arenas: readonly SharedArrayBuffer[]
   #logs: SpreadLogs | undefined
   #isStopping: boolean = false
 
@@ -89,7 +88,6 @@ export class DataThreads {
       maxConcurrentSyncs,
     }
     this.#options = options
-    this.#arenas = arenas
     this.#threads = options.threads.startGroup(dataProgram, count, input)
     this.loop = new Loop({
       index: 0,
@@ -165,10 +163,10 @@ export class DataThreads {
 
   /** Returns the leading replicas of all threads, for share groups. */
   joinLeaders(own: LedReplicas, service: ReplicaService, image: () => MetadataImage): LedReplicas {
-    const { threads, peers } = this.loop
+    const { threads, peers, arenas } = this.loop
     const others = peers.map((peer) => peer?.as<LeaderCalls>())
     const localId = this.#options.config.nodeId
-    const leaders = new SpreadLeaders({ localId, image, threads, own, service, others, arenas: this.#arenas })
+    const leaders = new SpreadLeaders({ localId, image, threads, own, service, others, arenas })
     this.#serve(() => ({ onLeadersChanged: leaders.onLeadersChanged }))
     return leaders
   }

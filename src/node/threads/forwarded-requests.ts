@@ -1,6 +1,6 @@
 /** The two ends of the way that a request takes from a data thread to the first thread. */
 import type { Forward, Forwarding } from '../../api/index.ts'
-import { asBuffer, copyBytes, ownCopy, type Remote } from '../../base/index.ts'
+import { asBuffer, copyChunks, ownCopy, type Remote } from '../../base/index.ts'
 import { receivedError, sentError } from '../../control-plane/index.ts'
 import type { Answer, ConnectionFacts } from '../../network/index.ts'
 import type { FirstThreadCalls, SentAnswer, SentFacts } from './thread-calls.ts'
@@ -81,11 +81,7 @@ function sentAnswer(answer: Answer): SentAnswer {
   if (answer === 'none') return answer
   if ('close' in answer) return { ...answer, fault: answer.fault === undefined ? undefined : sentError(answer.fault) }
   const bytes = Buffer.allocUnsafeSlow(answer.chunks.reduce((sum, { length }) => sum + length, 0))
-  let filled = 0
-  for (const chunk of answer.chunks) {
-    copyBytes(asBuffer(chunk), 0, chunk.length, bytes, filled)
-    filled += chunk.length
-  }
+  copyChunks(answer.chunks.map(asBuffer), bytes, 0)
   answer.release?.()
   return { bytes, muteMs: answer.muteMs }
 }

@@ -27,6 +27,8 @@ export class Loop implements ReplicasThread {
   readonly index: number
   readonly threads: PartitionThreads
   readonly arena: SharedArena
+  /** The memory of each thread's arena. */
+  readonly arenas: readonly SharedArrayBuffer[]
   /** By thread; undefined for this one. */
   readonly peers: readonly (Peer | undefined)[]
   readonly usage: SharedUsage
@@ -42,6 +44,7 @@ export class Loop implements ReplicasThread {
     this.#options = options
     this.index = index
     this.threads = new PartitionThreads(count)
+    this.arenas = options.arenas
     this.arena = new SharedArena(options.arenas[index]!)
     this.peers = ports.map((port, other) => port && new Peer(port, platform.timers, (run) => options.admit(other, run)))
     this.usage = new SharedUsage(count, platform, (usage) => {
@@ -102,8 +105,7 @@ export class Loop implements ReplicasThread {
 
   /** Offers this thread's replicas to the others, and returns the replicas of all. */
   joinReplicas({ manager, quotas }: Replicas, clock: Clock): ReplicaService {
-    const { index, threads, arena, peers, usage } = this
-    const { arenas } = this.#options
+    const { index, threads, arena, arenas, peers, usage } = this
     for (const [other, peer] of peers.entries()) peer?.serve(replicaCalls(manager, arena, arenas[other]!))
     for (const end of ['leader', 'follower'] as const) {
       usage.listen(end, (_key, bytes) => quotas[end].count(bytes))

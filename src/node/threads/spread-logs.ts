@@ -1,5 +1,5 @@
 import type { LogDirectoryFacts } from '../../api/index.ts'
-import type { BrokerEpoch, Remote, Uuid } from '../../base/index.ts'
+import { allFinished, type BrokerEpoch, type Remote, type Uuid } from '../../base/index.ts'
 import type { LogDirectoryStatus, LogManager, MoveAnswer, StorageError } from '../../log/index.ts'
 import type { Loop } from './loop.ts'
 import type { DataThreadCalls, OpenedLogs } from './thread-calls.ts'
@@ -84,9 +84,4 @@ export class SpreadLogs implements NodeLogs {
     const closing = this.#others.map((other) => other.call('closeLogs', brokerEpoch, hasServed))
     await allFinished([this.#own.close(brokerEpoch, hasServed), ...closing])
   }
-}
-
-/** Like `Promise.all`, but it rejects only when all have settled, with the first error in their order. */
-export async function allFinished(work: readonly Promise<unknown>[]): Promise<void> {
-  for (const result of await Promise.allSettled(work)) if (result.status === 'rejected') throw result.reason
 }

@@ -1,4 +1,4 @@
-import { copyBytes, type LeaderEpoch, type SharedArena, type Uuid } from '../../base/index.ts'
+import { copyChunks, type LeaderEpoch, type SharedArena, type Uuid } from '../../base/index.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../../log/index.ts'
 import type { Timers } from '../../platform/index.ts'
 import type { Partition } from '../partition.ts'
@@ -117,11 +117,7 @@ function sentRecords(read: ReadResult, arena: SharedArena): SentRecords {
   const { sizeBytes, abortedTransactions } = read
   const piece = sizeBytes === 0 ? undefined : arena.take(sizeBytes)
   const target = piece ?? Buffer.allocUnsafeSlow(sizeBytes)
-  let filled = 0
-  for (const chunk of read.chunks) {
-    copyBytes(chunk, 0, chunk.length, target, filled)
-    filled += chunk.length
-  }
+  copyChunks(read.chunks, target, 0)
   read.release()
   return { records: piece?.byteOffset ?? target, sizeBytes, ...(abortedTransactions && { abortedTransactions }) }
 }

@@ -1,4 +1,4 @@
-import { asBuffer, copyBytes, type LeaderEpoch, type Uuid } from '../../base/index.ts'
+import { asBuffer, copyChunks, type LeaderEpoch, type Uuid } from '../../base/index.ts'
 import type { PartRead } from '../fetch-part.ts'
 import type { FetchedPartition, FetchPartition, FetchRequest } from '../service.ts'
 
@@ -75,10 +75,7 @@ export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
     if (!outcome.ok || divergingEpoch !== undefined || abortedTransactions !== undefined) {
       rare = (rare ?? new Map<number, Rare>()).set(index, { outcome, divergingEpoch, abortedTransactions })
     }
-    for (const chunk of fetched.sizeBytes === 0 ? [] : fetched.chunks) {
-      copyBytes(chunk, 0, chunk.length, target!, filled)
-      filled += chunk.length
-    }
+    if (fetched.sizeBytes > 0) filled = copyChunks(fetched.chunks, target!, filled)
   }
   const records = piece?.byteOffset ?? target ?? 0
   return { sizeBytes, throttledBytes, throttledMs, mustAnswer, numbers, rare, records }

@@ -1,3 +1,4 @@
+import { allFinished } from '../../base/index.ts'
 import type { Clock } from '../../platform/index.ts'
 import { BatchView } from '../../protocol/index.ts'
 import type { FetchPart, PartRead } from '../fetch-part.ts'
@@ -49,17 +50,13 @@ export async function fetchFromParts(
   }
 }
 
-async function readAll(request: FetchRequest, parts: readonly PlacedPart[], limitBytes: number): Promise<PartRead[]> {
+function readAll(request: FetchRequest, parts: readonly PlacedPart[], limitBytes: number): Promise<PartRead[]> {
   const limitOf = ({ length }: readonly number[]) => {
     const shareBytes = Math.ceil((limitBytes * length) / request.partitions.length)
     return Math.min(limitBytes, Math.max(shareBytes, minPartBytes, 2 * request.minBytes))
   }
   // A part must not be closed while it reads.
-  const results = await Promise.allSettled(parts.map(({ part, indexes }) => part.read(limitOf(indexes))))
-  return results.map((result) => {
-    if (result.status === 'rejected') throw result.reason
-    return result.value
-  })
+  return allFinished(parts.map(({ part, indexes }) => part.read(limitOf(indexes))))
 }
 
 function waitForAny(
