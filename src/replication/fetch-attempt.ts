@@ -64,6 +64,8 @@ export class FetchAttempt implements FetchAnswer {
   readonly limitBytes: number
   readonly watched: WatchedPartition[] = []
   sizeBytes = 0
+  /** The positions of throttled partitions. They are read last, so that they take no room from the others. */
+  readonly throttledIndexes: number[] = []
   /** The part of `sizeBytes` from throttled replicas. */
   throttledBytes = 0
   /** Time until the quota allows the skipped partitions; 0 if none was skipped. */
@@ -75,8 +77,6 @@ export class FetchAttempt implements FetchAnswer {
   readonly #reader: FetchReader
   readonly #reads: ReadResult[] = []
   readonly #underWay: Promise<void>[] = []
-  /** Throttled partitions are read last, so that they take no room from the others. */
-  readonly #throttledIndexes: number[] = []
   #leftBytes: number
   #minOneBatch: boolean = true
   #visitCount = 0
@@ -101,15 +101,15 @@ export class FetchAttempt implements FetchAnswer {
 
   async readAll(): Promise<void> {
     const count = this.partitions.length
-    for (let next = 0; next < count + this.#throttledIndexes.length; next++) {
+    for (let next = 0; next < count + this.throttledIndexes.length; next++) {
       const mayPostpone = next < count
-      const index = mayPostpone ? next : this.#throttledIndexes[next - count]!
+      const index = mayPostpone ? next : this.throttledIndexes[next - count]!
       if (this.#reuseIdleRead(index)) continue
       if (++this.#visitCount % partitionsPerTurn === 0) await this.#waitFor(nextTurn(this.#sources.platform.timers))
       const found = this.#sources.find(this.#request.partitions[index]!)
       const partition = found instanceof Promise ? await this.#waitFor(found) : found
       if (!(partition instanceof Partition)) this.#refuse(index, partition)
-      else if (mayPostpone && this.#countsForQuota(partition)) this.#throttledIndexes.push(index)
+      else if (mayPostpone && this.#countsForQuota(partition)) this.throttledIndexes.push(index)
       else this.#visit(index, partition)
       if (this.#underWay.length === maxReadsUnderWay) await this.#waitFor(Promise.all(this.#underWay.splice(0)))
     }

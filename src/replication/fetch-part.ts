@@ -2,7 +2,10 @@ import { DelayedFetch } from './delayed-fetch.ts'
 import { FetchAttempt, type ReadSources } from './fetch-attempt.ts'
 import type { FetchRequest } from './service.ts'
 
-export type PartRead = Pick<FetchAttempt, 'partitions' | 'sizeBytes' | 'throttledBytes' | 'throttledMs' | 'mustAnswer'>
+export type PartRead = Pick<
+  FetchAttempt,
+  'partitions' | 'sizeBytes' | 'throttledIndexes' | 'throttledMs' | 'mustAnswer'
+>
 
 /**
  * The partitions of one fetch that are on one thread. The caller runs the long poll, and so the request's times and sizes

@@ -64,7 +64,7 @@ export function receivedFetch({ reader, topics }: SentFetch): FetchRequest {
 
 /** Copies the records into `piece`, which lies in the arena. Without one they go into the message. */
 export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
-  const { sizeBytes, throttledBytes, throttledMs, mustAnswer } = read
+  const { sizeBytes, throttledIndexes, throttledMs, mustAnswer } = read
   const target = piece ?? (sizeBytes === 0 ? undefined : Buffer.allocUnsafeSlow(sizeBytes))
   const numbers: number[] = []
   let rare: Map<number, Rare> | undefined
@@ -78,14 +78,14 @@ export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
     if (fetched.sizeBytes > 0) filled = copyChunks(fetched.chunks, target!, filled)
   }
   const records = piece?.byteOffset ?? target ?? 0
-  return { sizeBytes, throttledBytes, throttledMs, mustAnswer, numbers, rare, records }
+  return { sizeBytes, throttledIndexes, throttledMs, mustAnswer, numbers, rare, records }
 }
 
 const served = { ok: true } as const
 const noChunks: readonly Buffer[] = []
 
 export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead {
-  const { numbers, rare, records, sizeBytes: allBytes, throttledBytes, throttledMs, mustAnswer } = sent
+  const { numbers, rare, records, sizeBytes: allBytes, throttledIndexes, throttledMs, mustAnswer } = sent
   const bytes = typeof records === 'number' ? Buffer.from(arena, records, allBytes) : asBuffer(records)
   const partitions: FetchedPartition[] = []
   for (let at = 0, position = 0; at < numbers.length; at += 4) {
@@ -103,5 +103,5 @@ export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead
     })
     position += sizeBytes
   }
-  return { partitions, sizeBytes: allBytes, throttledBytes, throttledMs, mustAnswer }
+  return { partitions, sizeBytes: allBytes, throttledIndexes, throttledMs, mustAnswer }
 }

@@ -35,8 +35,9 @@ export async function fetchFromParts(
       const missingBytes = Math.min(request.minBytes, limitBytes) - reads.reduce((sum, read) => sum + read.sizeBytes, 0)
       const leftMs = request.maxWaitMs - (clock.monotonic() - startedMs)
       if (missingBytes <= 0 || leftMs <= 0 || request.signal?.aborted || reads.some((read) => read.mustAnswer)) {
-        quota.record(reads.reduce((sum, read) => sum + read.throttledBytes, 0))
-        return { partitions: merged(request, parts, reads, limitBytes), release }
+        const { partitions, throttledBytes } = merged(request, parts, reads, limitBytes)
+        quota.record(throttledBytes)
+        return { partitions, release }
       }
       const waitMs = Math.min(leftMs, ...reads.map((read) => read.throttledMs || leftMs))
       // When the missing bytes are there, at least one thread has its equal share of them.
@@ -76,26 +77,34 @@ function waitForAny(
   })
 }
 
-/** Each thread has exceeded the limits for its own first batch, which only the first batch of the response may do. */
+/**
+ * Each thread has exceeded the limits for its own first batch, which only one batch of the response may do. Throttled
+ * partitions get the room that the others leave, as on one thread.
+ */
 function merged(
   request: FetchRequest,
   parts: readonly PlacedPart[],
   reads: readonly PartRead[],
   limitBytes: number,
-): FetchedPartition[] {
+): { readonly partitions: FetchedPartition[]; readonly throttledBytes: number } {
   const partitions = new Array<FetchedPartition>(request.partitions.length)
+  const throttled = new Set<number>()
   for (const [p, { indexes }] of parts.entries()) {
     for (let i = 0; i < indexes.length; i++) partitions[indexes[i]!] = reads[p]!.partitions[i]!
+    for (const i of reads[p]!.throttledIndexes) throttled.add(indexes[i]!)
   }
   let sizeBytes = 0
-  for (let i = 0; i < partitions.length; i++) {
+  const keepWithinLimits = (i: number): void => {
     const fetched = partitions[i]!
-    if (fetched.sizeBytes === 0) continue
+    if (fetched.sizeBytes === 0) return
     const maxBytes = Math.min(request.partitions[i]!.maxBytes, limitBytes - sizeBytes)
     if (sizeBytes > 0 && fetched.sizeBytes > maxBytes) partitions[i] = cutTo(fetched, maxBytes)
     sizeBytes += partitions[i]!.sizeBytes
   }
-  return partitions
+  for (let i = 0; i < partitions.length; i++) if (!throttled.has(i)) keepWithinLimits(i)
+  const unthrottledBytes = sizeBytes
+  for (const i of [...throttled].sort((a, b) => a - b)) keepWithinLimits(i)
+  return { partitions, throttledBytes: sizeBytes - unthrottledBytes }
 }
 
 /** Keeps the whole batches that fit. Clients ignore an aborted transaction that begins after the last of them. */
