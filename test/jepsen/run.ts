@@ -249,12 +249,19 @@ class ChaosRun {
       for (const id of nodeIds) this.#cluster.expectToLast(id)
       return true
     } catch (error) {
-      const state = await this.#describe()
+      const state = `${this.#transactionFailures(performance.now() - startMs)}; ${await this.#describe()}`
       this.#violation('progress', `${(error as Error).message} after ${after}; stuck: ${stuck().join(', ')}; ${state}`)
       return false
     } finally {
       this.#checkEndings()
     }
+  }
+
+  /** Tells a writer that retries one request from a writer whose transactions time out. */
+  #transactionFailures(lastMs: number): string {
+    const recent = this.#transactions.failures.filter(({ atMs }) => atMs >= Date.now() - lastMs)
+    const groups = Map.groupBy(recent, ({ transactionalId, reason }) => `${transactionalId} ${reason}`)
+    return `failed requests: ${[...groups].map(([text, { length }]) => `${length} x ${text}`).join(', ')}`
   }
 
   /** A node that ended, as its disk failed, is started again by whoever runs it. */

@@ -48,6 +48,8 @@ export class TransactionHistory {
   readonly stableOffsets: StableOffset[] = []
   /** Answers that a correct client must never get. */
   readonly unexpectedErrors: string[] = []
+  /** Every request that failed, for the report on a writer that is stuck. */
+  readonly failures: { readonly transactionalId: string; readonly atMs: number; readonly reason: string }[] = []
   /** Partitions, groups and transactional ids that were still in a transaction after all timeouts. */
   readonly hanging: string[] = []
   /** Read after all transactions had ended, in log order. */

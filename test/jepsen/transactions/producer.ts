@@ -161,6 +161,8 @@ export class TransactionalProducer {
     while (!this.#transport.isOver()) {
       const code = await send(target)
       if (code === ErrorCode.NONE) return true
+      const reason = `${api} ${code === undefined ? 'without a response' : errorName(code)}`
+      this.#history.failures.push({ ...this.#coordinator, atMs: this.#transport.nowMs(), reason })
       if (code === undefined) this.#hasUnanswered = true
       else if (fencingCodes.has(code)) return false
       else if (!retriableCodes.has(code)) {
