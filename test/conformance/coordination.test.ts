@@ -104,6 +104,27 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     }
   })
 
+  test('a broker whose data thread hangs loses its partitions, although its session lasts', async () => {
+    await using cluster = await ClusterProcesses.start({
+      nodeCount: 2,
+      config: { ...modeAt('/hung'), 'data.threads': 3, 'broker.session.timeout.ms': 6000 },
+      nodeOptions: ['--import', new URL('../support/hang-data-thread.ts', import.meta.url).href],
+    })
+    const topics = [{ name: 'orders', numPartitions: 6, replicationFactor: 2, assignments: [], configs: [] }]
+    await cluster.with(1, (client) => client.request(apis.CreateTopics, 5, { topics, timeoutMs: 30_000 }))
+    await cluster.untilInSync(['orders'])
+    const sessionOf2 = async () => (await session.getData('/hung/brokers/ids/2'))?.stat.ephemeralOwner
+    const before = await sessionOf2()
+
+    cluster.node(2).program.kill('SIGUSR2')
+    const onlyOn1 = Array.from({ length: 6 }, () => ({ leader: 1, isr: [1] }))
+    await vi.waitFor(async () => expect(await cluster.partitions(1, 'orders')).toEqual(onlyOn1), patience)
+    expect(await sessionOf2()).toBe(before)
+
+    cluster.node(2).program.kill('SIGUSR2')
+    await cluster.untilInSync(['orders'])
+  })
+
   describe('under load, no acknowledged record is lost', () => {
     const root = '/faults'
     let cluster: ClusterProcesses
