@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
@@ -656,7 +656,8 @@ describe('ended', () => {
     const broker = await startBroker({ storage: 'temporary' })
     const client = await connected(broker)
     const waiting = broker.waitForRecords('orders', 1, inTime)
-    await rm(join(broker.dataDirectory!, '__cluster_metadata-0'), { recursive: true })
+    waiting.catch(() => undefined) // it may reject before it is awaited
+    await takeMetadataLogAway(broker.dataDirectory!)
     await client.request(apis.Metadata, 9, { topics: [{ name: 'orders' }] }).catch(() => undefined) // answered or not
     await expect(broker.ended).rejects.toThrow('Cannot write the Raft log')
     await expect(waiting).rejects.toThrow('The broker has stopped: Cannot write the Raft log')
@@ -677,7 +678,7 @@ describe('ended', () => {
         return groups[0]!.groupState === 'PreparingRebalance'
       }
       await until(isRebalancing, 'the second member waits')
-      await rm(join(broker.dataDirectory!, '__cluster_metadata-0'), { recursive: true })
+      await takeMetadataLogAway(broker.dataDirectory!)
       await client.request(apis.Metadata, 9, { topics: [{ name: 'orders' }] }).catch(() => undefined) // answered or not
       await expect(broker.ended).rejects.toThrow('Cannot write the Raft log')
       return await msOf(async () => {
@@ -688,3 +689,8 @@ describe('ended', () => {
     expect(await shortestMs(3000, endMs)).toBeLessThan(3000)
   })
 })
+
+/** The next write of quorum-state fails. Deleting the directory would race with such a write. */
+function takeMetadataLogAway(dataDirectory: string): Promise<void> {
+  return rename(join(dataDirectory, '__cluster_metadata-0'), join(dataDirectory, 'away'))
+}
