@@ -1,15 +1,23 @@
 import { readdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
+import { zeroUuid } from '../../src/base/index.ts'
+import { parseConfig } from '../../src/config/index.ts'
+import type { Coordination } from '../../src/control-plane/index.ts'
 import { partitionFor } from '../../src/coordinator-runtime/index.ts'
+import { directoryOf } from '../../src/metadata/index.ts'
 import type { KafkaClient } from '../../src/network/index.ts'
+import { raftStorageOnDisk } from '../../src/node/index.ts'
+import { createRealPlatform } from '../../src/platform/index.ts'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
+import { silentLogger } from '../../src/telemetry/index.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { ClusterProcesses } from '../support/cluster-processes.ts'
 import { until } from '../support/condition.ts'
 import { connect, readPartition } from '../support/kafka-connection.ts'
 import { ProduceError, produceBatch } from '../support/producing.ts'
 import { commitOffset, committedOffset } from '../support/raw-group.ts'
+import { startNode } from '../support/start-node.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { testThreadCount } from '../support/test-threads.ts'
 
@@ -42,15 +50,31 @@ describe('a node without one of its log directories', () => {
     'metadata.log.dir': folder,
     'offsets.topic.num.partitions': offsetsPartitionCount,
   })
-  /** Records in every partition, and an offset of every group. */
+  /** Records in every partition, an offset of every group, and the directory of every partition in the metadata. */
   const filled = async (folder: string, dirs: readonly string[]) => {
-    await using node = await BrokerProcess.start({ folder, config: config(folder, dirs) })
-    const client = await connect(node.bootstrapServers)
-    await createTopic(client, 'orders', partitions.length)
-    for (const partition of partitions) expect(await produce(client, 'orders', partition)).toBe(NONE)
-    for (const group of groups) await until(() => commits(client, group, 7), `${group} has a coordinator`)
-    client.close()
-    await node.stop()
+    const settings = { listeners: 'PLAINTEXT://127.0.0.1:0', ...config(folder, dirs) }
+    let view: Coordination | undefined
+    const node = await startNode({
+      config: parseConfig({ overrides: Object.entries(settings).map(([key, value]) => `${key}=${value}`) }),
+      platform: createRealPlatform(),
+      logger: silentLogger,
+      openRaftStorage: raftStorageOnDisk,
+      onAssembled: ({ coordination }) => {
+        view = coordination
+      },
+    })
+    try {
+      const client = await connect(node.bootstrapServers)
+      await createTopic(client, 'orders', partitions.length)
+      for (const partition of partitions) expect(await produce(client, 'orders', partition)).toBe(NONE)
+      for (const group of groups) await until(() => commits(client, group, 7), `${group} has a coordinator`)
+      client.close()
+      const isAssigned = (topic: string) =>
+        view!.image.topics.byName(topic)!.partitions.every((each) => directoryOf(each, node.brokerId) !== zeroUuid)
+      await until(() => ['orders', '__consumer_offsets'].every(isAssigned), 'the metadata has all directories')
+    } finally {
+      await node.stop()
+    }
   }
 
   test('serves other and new partitions, and all partitions once the directory is back', async () => {
