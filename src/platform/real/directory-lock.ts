@@ -93,7 +93,7 @@ async function writeHolder(folder: string): Promise<boolean> {
   const token = Buffer.alloc(9)
   fillWithRandomBytes(token)
   const { pid } = process
-  const holder: Holder = { pid, startTime: startTimeOf(pid), bootId: bootId(), token: token.toString('hex') }
+  const holder: Holder = { pid, startTime: statusOf(pid).startTime, bootId: bootId(), token: token.toString('hex') }
   const draft = join(folder, `${lockName}.${holder.token}`)
   try {
     await writeFile(draft, JSON.stringify(holder))
@@ -149,18 +149,21 @@ function isAlive(holder: Holder): boolean {
   } catch (error) {
     if (systemCodeOf(error) === 'ESRCH') return false // EPERM: alive, of another user
   }
-  const startTime = startTimeOf(holder.pid)
-  return holder.startTime === '' || startTime === '' || startTime === holder.startTime
+  const { isZombie, startTime } = statusOf(holder.pid)
+  return !isZombie && (holder.startTime === '' || startTime === '' || startTime === holder.startTime)
 }
 
-/** Field 22 of /proc/<pid>/stat; empty where there is none. */
-function startTimeOf(pid: number): string {
+/** From /proc/<pid>/stat. A zombie has ended, and keeps its pid until its parent waits for it. */
+function statusOf(pid: number): { readonly isZombie: boolean; readonly startTime: string } {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-    // Field 2 is the program's name in parentheses and may hold spaces: count from its end.
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? ''
+    // Field 2 is the program's name in parentheses and may hold spaces. These are the fields from 3 on.
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    const [state, threadCount, startTime = ''] = [fields[0], fields[17], fields[19]]
+    // The state is that of the main thread. Other threads may still be finishing their writes.
+    return { isZombie: state === 'Z' && threadCount === '1', startTime }
   } catch {
-    return '' // no /proc, or the process just ended
+    return { isZombie: false, startTime: '' } // no /proc, or the process just ended
   }
 }
 

@@ -4,8 +4,9 @@ import { existsSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker } from 'node:worker_threads'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { createRealPlatform } from '../../../../src/platform/index.ts'
+import { until } from '../../../support/condition.ts'
 
 const { files } = createRealPlatform()
 const holderProgram = fileURLToPath(new URL('./lock-holder.ts', import.meta.url))
@@ -33,6 +34,19 @@ test('a folder that a living process holds is refused with its pid, and is free 
   const lock = await files.lockDirectory(folder)
   expect(JSON.parse(readFileSync(join(folder, '.lock'), 'utf8')).pid).toBe(process.pid)
   await lock.release()
+  expect(await leftovers()).toEqual([])
+})
+
+test.runIf(process.platform === 'linux')('a killed holder that is still a zombie does not hold a lock', async () => {
+  // Like the first process of some containers, `sleep` never waits for its children.
+  const script = '"$@" & exec sleep 600'
+  const parent = spawn('sh', ['-c', script, 'sh', process.execPath, holderProgram, folder])
+  onTestFinished(() => void parent.kill('SIGKILL'))
+  await once(parent.stdout, 'data')
+  const { pid } = JSON.parse(readFileSync(join(folder, '.lock'), 'utf8'))
+  process.kill(pid, 'SIGKILL')
+  await until(() => /^State:\sZ.*^Threads:\s1$/ms.test(readFileSync(`/proc/${pid}/status`, 'latin1')), 'it is a zombie')
+  await (await files.lockDirectory(folder)).release()
   expect(await leftovers()).toEqual([])
 })
 
