@@ -514,8 +514,9 @@ public class ClientScripts {
                     consumer.subscribe(List.of(topic));
                     while (!ended) {
                         consumer.poll(Duration.ofMillis(50));
-                        assigned = Set.copyOf(consumer.assignment());
+                        // First, because a script reads the generation as soon as it sees the assignment.
                         generation = consumer.groupMetadata().generationId();
+                        assigned = Set.copyOf(consumer.assignment());
                     }
                 } catch (Throwable error) {
                     failure = error;
