@@ -189,10 +189,12 @@ describe.each(storages)('reset() in storage %s', (storage) => {
     const received: string[] = []
     stream.on('data', ({ offset, value }) => received.push(`${offset}=${value}`))
     stream.on('error', (error) => received.push(String(error)))
-    for (const round of ['one', 'two', 'three']) {
+    // Each round is shorter, so the old position is out of range even if the next fetch comes after the new records.
+    for (const [round, count] of Object.entries({ one: 3, two: 2, three: 1 })) {
       if (round !== 'one') await broker.reset()
-      await producer.send({ messages: [{ topic: 'orders', value: round }] })
-      await until(() => received.includes(`0=${round}`), `round ${round}: ${received}`)
+      const wanted = Array.from({ length: count }, (_, offset) => `${offset}=${round}`)
+      await producer.send({ messages: wanted.map(() => ({ topic: 'orders', value: round })) })
+      await until(() => wanted.every((each) => received.includes(each)), `round ${round}: ${received}`)
       await broker.waitForGroup('readers', 'Stable', { members: 1, ...inTime })
     }
   })
