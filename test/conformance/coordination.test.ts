@@ -113,7 +113,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     const topics = [{ name: 'orders', numPartitions: 6, replicationFactor: 2, assignments: [], configs: [] }]
     await cluster.with(1, (client) => client.request(apis.CreateTopics, 5, { topics, timeoutMs: 30_000 }))
     await cluster.untilInSync(['orders'])
-    const sessionOf2 = async () => (await session.getData('/hung/brokers/ids/2'))?.stat.ephemeralOwner
+    const sessionOf2 = async () => (await session.getData('/hung/brokers/ids/2'))!.stat.ephemeralOwner
     const before = await sessionOf2()
 
     cluster.node(2).program.kill('SIGUSR2')
