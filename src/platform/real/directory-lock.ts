@@ -157,7 +157,7 @@ function isAlive(holder: Holder): boolean {
 function statusOf(pid: number): { readonly isZombie: boolean; readonly startTime: string } {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1')
-    // Field 2 is the program's name in parentheses and may hold spaces. These are the fields from 3 on.
+    // Field 2 is the program's name in parentheses and may hold spaces. Fields 3, 20 and 22 are counted from its end.
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
     const [state, threadCount, startTime = ''] = [fields[0], fields[17], fields[19]]
     // The state is that of the main thread. Other threads may still be finishing their writes.
