@@ -2,7 +2,7 @@ import {
   type PlanBroker,
   planReassignments,
   type SizedPlacement,
-} from '../src/client/moves/planner/reassignment-plan.ts'
+} from '../src/operations/rebalance/planner/reassignment-plan.ts'
 import type { Results } from './results.ts'
 import { figure, percentile, Table } from './table.ts'
 

@@ -1,6 +1,6 @@
 /** The texts of `rookery mirror`, some of which `backup` and `restore` share. */
 import { parseFrom, placeName } from '../client/index.ts'
-import type { MirrorStatus, Promotion, WayBack } from '../client/mirror/index.ts'
+import type { MirrorStatus, Promotion, WayBack } from '../operations/mirror/index.ts'
 import { UsageError } from './exit.ts'
 import { counted, table } from './output.ts'
 import { printable } from './table.ts'

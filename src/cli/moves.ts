@@ -10,7 +10,7 @@ import {
   type MovePlan,
   type RunProgress,
   runMoves,
-} from '../client/moves/index.ts'
+} from '../operations/rebalance/index.ts'
 import type { ClusterCommandOptions } from './connect.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from './exit.ts'
 import { counted, durationText, note, Progress, show, sizeColumn, sizeText, table, write } from './output.ts'

@@ -1,9 +1,9 @@
 import { deferred } from '../base/index.ts'
 import { pause } from '../platform/index.ts'
+import { fetchCommitted } from './admin/groups.ts'
 import type { Cluster } from './cluster.ts'
 import { Fetcher, type FetcherHandlers } from './fetcher.ts'
 import { GroupMember } from './group-member.ts'
-import { fetchCommitted } from './groups.ts'
 import { type Place, placeName } from './offsets.ts'
 import { type From, startingOffsets } from './starting-offsets.ts'
 

@@ -1,13 +1,14 @@
 /**
- * client: the Kafka client that the command line and the console share. It works with any Kafka cluster.
+ * client: the Kafka client of the command line, the console and `operations/`. It works with any Kafka cluster.
  *
- * `Cluster` holds the connections and retries. The other files are functions on it, one subject each. Their results are the
- * JSON that `rookery ... --json` prints and the console's pages read.
+ *   cluster.ts     `Cluster` holds the connections and retries; the producer, the fetcher and the group member use it
+ *   admin/         functions that describe or change a cluster, one subject a file. Their results are the JSON that
+ *                  `rookery ... --json` prints and the console's pages read
+ *   share/         the consumer of share groups, with a face of its own
  *
  * It imports no broker code, so that a command that only talks to a cluster starts fast.
  */
 
-export { type Address, Cluster, type ClusterOptions, parseBootstrapServers, type TopicMetadata } from './cluster.ts'
 export {
   askQuorum,
   type ClusterDescription,
@@ -20,45 +21,31 @@ export {
   type QuorumDescription,
   type QuorumMember,
   registeredBrokers,
-} from './cluster-description.ts'
-export { appendIfEndsAt } from './conditional-append.ts'
+} from './admin/cluster-description.ts'
 export {
   alterConfigs,
+  alterTopicSettings,
   type ConfigChange,
   type ConfigEntry,
   type ConfigEntrySource,
   type ConfigResource,
   describeConfigs,
+  describeTopicSettings,
   groupsWithConfigs,
+  type TopicResult,
   titleOf,
-} from './configs.ts'
-export { BrokerConnection } from './connection.ts'
-export { deleteRecords } from './delete-records.ts'
-export {
-  advertisedFaultText,
-  ClusterUnreachableError,
-  connectionFaultText,
-  expectNoError,
-  isPermissionFault,
-  RequestRefusedError,
-  storageAdvice,
-  UnknownTopicError,
-} from './errors.ts'
-export { highestKnownLevel, listFeatures, upgradeFeature } from './features.ts'
-export { type FetchedRecord, Fetcher, type FetcherHandlers } from './fetcher.ts'
-export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './group-lags.ts'
-export { GroupReader } from './group-reader.ts'
-export { deleteGroup, describeGroup, type GroupDescription, type GroupOffset, listGroups } from './groups.ts'
-export { abortHanging, findHanging, type OpenTransaction } from './hanging-transactions.ts'
-export { describeLogDirs, type LogDir } from './log-dirs.ts'
-export type { DescribedMember } from './membership.ts'
-export { planImport } from './offset-import.ts'
-export { applyReset, type OffsetReset, planCopy, planReset, shiftedReset } from './offset-reset.ts'
-export { earliest, groupByTopic, latest, listOffsets, type Place, placeName, probeOffsets } from './offsets.ts'
-export { partitionOfKey } from './partitioner.ts'
-export { Producer, type ProducerOptions } from './producer.ts'
-export { addVoter, removeVoter, unregisterController } from './quorum-voters.ts'
-export { alterQuotas, type EntityQuotas, listQuotas, type QuotaEntity } from './quotas.ts'
+  topicsPerRequest,
+} from './admin/configs.ts'
+export { deleteRecords } from './admin/delete-records.ts'
+export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/features.ts'
+export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
+export { deleteGroup, describeGroup, type GroupDescription, type GroupOffset, listGroups } from './admin/groups.ts'
+export { abortHanging, findHanging, type OpenTransaction, openTransactions } from './admin/hanging-transactions.ts'
+export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
+export { planImport } from './admin/offset-import.ts'
+export { applyReset, type OffsetReset, planCopy, planReset, shiftedReset } from './admin/offset-reset.ts'
+export { addVoter, removeVoter, unregisterController } from './admin/quorum-voters.ts'
+export { alterQuotas, type EntityQuotas, listQuotas, type QuotaEntity } from './admin/quotas.ts'
 export {
   alterReassignments,
   electLeaders,
@@ -69,11 +56,69 @@ export {
   type PartitionOutcome,
   type Placement,
   type ReassignmentChange,
-} from './reassignments.ts'
+} from './admin/reassignments.ts'
+export { moveToFolders, notInFolders, type ReplicaFolder } from './admin/replica-folders.ts'
+export { copiedBytes, type ReplicaSizes, replicaSizes, sizesForListing, totalBytes } from './admin/replica-sizes.ts'
+export {
+  alterRates,
+  followerReplicasKey,
+  leaderReplicasKey,
+  rateKeys,
+  removeThrottle,
+  setThrottle,
+  throttleOf,
+} from './admin/replication-throttle.ts'
+export { readersOf } from './admin/topic-readers.ts'
+export {
+  createPartitions,
+  createTopics,
+  deleteTopics,
+  describeTopic,
+  matchingTopics,
+  type TopicDescription,
+  type TopicOutcome,
+  topicMatcher,
+} from './admin/topics.ts'
+export {
+  describeTransaction,
+  fenceProducer,
+  listTransactions,
+  surveyOpenTransactions,
+  type TransactionDescription,
+} from './admin/transactions.ts'
+export { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from './admin/users.ts'
+export { type Address, Cluster, type ClusterOptions, parseBootstrapServers, type TopicMetadata } from './cluster.ts'
+export { appendIfEndsAt } from './conditional-append.ts'
+export { BrokerConnection } from './connection.ts'
+export {
+  advertisedFaultText,
+  ClusterUnreachableError,
+  connectionFaultText,
+  expectNoError,
+  isPermissionFault,
+  RequestRefusedError,
+  storageAdvice,
+  UnknownBrokerError,
+  UnknownTopicError,
+} from './errors.ts'
+export { type FetchedRecord, Fetcher, type FetcherHandlers, recordsOf } from './fetcher.ts'
+export { GroupReader } from './group-reader.ts'
+export type { DescribedMember } from './membership.ts'
+export {
+  earliest,
+  groupByLeader,
+  groupByTopic,
+  latest,
+  listOffsets,
+  type OffsetAnswer,
+  type Place,
+  placeName,
+  probeOffsets,
+} from './offsets.ts'
+export { partitionOfKey } from './partitioner.ts'
+export { Producer, type ProducerOptions } from './producer.ts'
 export { badField, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
-export { moveToFolders, notInFolders, type ReplicaFolder } from './replica-folders.ts'
-export { copiedBytes, sizesForListing, totalBytes } from './replica-sizes.ts'
-export { removeThrottle, setThrottle, throttleOf } from './replication-throttle.ts'
+export { isConnectionFault } from './retry-state.ts'
 export { SecurityError } from './security-faults.ts'
 export {
   beyondEndText,
@@ -91,21 +136,3 @@ export {
   startingOffsetsEach,
 } from './starting-offsets.ts'
 export { tailReader } from './tail-reader.ts'
-export { readersOf } from './topic-readers.ts'
-export {
-  createPartitions,
-  createTopics,
-  deleteTopics,
-  describeTopic,
-  matchingTopics,
-  type TopicDescription,
-  type TopicOutcome,
-} from './topics.ts'
-export {
-  describeTransaction,
-  fenceProducer,
-  listTransactions,
-  surveyOpenTransactions,
-  type TransactionDescription,
-} from './transactions.ts'
-export { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from './users.ts'

@@ -1,6 +1,6 @@
 import { apis, buildBatch, type Codec, ErrorCode, type RecordInput } from '../protocol/index.ts'
+import { describeConfigs } from './admin/configs.ts'
 import type { Cluster, TopicMetadata } from './cluster.ts'
-import { describeConfigs } from './configs.ts'
 import { expectNoError, RequestRefusedError, UnknownTopicError } from './errors.ts'
 import { partitionOfKey } from './partitioner.ts'
 

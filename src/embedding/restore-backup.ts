@@ -1,5 +1,5 @@
-import { restore } from '../client/backup/index.ts'
 import { Cluster } from '../client/index.ts'
+import { restore } from '../operations/backup/index.ts'
 import { createRealPlatform, openObjectStore } from '../platform/index.ts'
 import type { BrokerOptions } from './broker-types.ts'
 import { loggerOf } from './logger.ts'

@@ -16,7 +16,7 @@ export interface WithSchemaRegistry {
 
 /** Loads the registry's code only for a node that has one. */
 export const openSchemaRegistry: NonNullable<NodeOptions['openSchemaRegistry']> = async (host) =>
-  await (await import('../http/registry/index.ts')).openSchemaRegistry(host)
+  await (await import('../registry/index.ts')).openSchemaRegistry(host)
 
 /** Parses a node's settings, with a registry on `port` if that is given. `parse` adds its argument to the overrides. */
 export function withSchemaRegistry(

@@ -1,4 +1,4 @@
-import { ClassicGroup } from './classic-group.ts'
+import { ClassicGroup } from './classic/classic-group.ts'
 import type { Group, HeldOffsets } from './group.ts'
 
 type GroupClass<G extends Group> = new (groupId: string, held?: HeldOffsets) => G

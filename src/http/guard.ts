@@ -1,6 +1,7 @@
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
+import { isFromOtherSite } from '../network/index.ts'
 import type { Clock } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { type Reply, textReply } from './route.ts'
@@ -114,18 +115,6 @@ export class Guard {
       headers: { 'www-authenticate': 'Basic realm="Rookery", charset="UTF-8"' },
     }
   }
-}
-
-/** Following a link is allowed. Browsers send Sec-Fetch-Site only to HTTPS and loopback, so Origin is the fallback. */
-export function isFromOtherSite({
-  'sec-fetch-site': site,
-  'sec-fetch-dest': destination,
-  origin,
-  host,
-}: IncomingHttpHeaders): boolean {
-  if (site === 'same-origin') return false
-  if (origin !== undefined) return URL.parse(origin)?.host !== host
-  return site !== undefined && site !== 'none' && destination !== 'document'
 }
 
 function passwordOf({ authorization = '' }: IncomingHttpHeaders): string | undefined {

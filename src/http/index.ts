@@ -6,8 +6,6 @@
  *   route.ts            `Route`: a request in, a reply out
  *   health.ts           /livez, /readyz, /readyz?rolling; `node/health.ts` decides the answers
  *   metrics/            /metrics; loaded with the first scrape
- *   broker-client.ts    a Kafka client that reaches its own broker in memory
- *   registry/           the schema registry, which has listeners and a face of its own
  *   console/            the page's files and /api/; loaded with the first visitor
  *   console/api/        one function for each call of the page; `calls.ts` lists them
  *   console/page/       the Preact application, which runs in the browser; `screens.ts` lists its screens

@@ -34,6 +34,7 @@
 
 export { memoryRaftStorage, type RaftStorageRequest, raftStorageOnDisk } from '../control-plane/index.ts'
 export type { BrokerAccess } from './broker-access.ts'
+export { brokerClientOptions } from './broker-client.ts'
 export { BrokerLinks } from './broker-links.ts'
 export { credentialOf, parseUser, parseUserLines } from './first-users.ts'
 export type { HealthCheck, HealthReport } from './health.ts'

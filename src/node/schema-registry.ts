@@ -1,4 +1,4 @@
-/** The node's side of the schema registry. The registry itself is in `http/registry/`, and only its user loads it. */
+/** The node's side of the schema registry. The registry itself is in `registry/`, and only its user loads it. */
 import { messageOf } from '../base/index.ts'
 import { isSchemaStore, type ParsedConfig, schemaStoreKey, schemasTopic } from '../config/index.ts'
 import type { Admin, AlterConfigRequest, Coordination } from '../control-plane/index.ts'

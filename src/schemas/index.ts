@@ -1,6 +1,6 @@
 /**
  * schemas: Avro, JSON Schema and Protobuf schemas, and the records that they describe. It has no I/O; the REST API is in
- * `http/registry/`.
+ * `registry/`.
  *
  * In reading order: `SchemaSource` is a schema with its references; `SchemaEngine` parses, compares, decodes and encodes;
  * `frameOf` finds the schema that a key or value names; `RecordDecoder` decodes records from `_schemas` alone.

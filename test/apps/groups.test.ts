@@ -9,7 +9,7 @@
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
-import { fetchCommitted } from '../../src/client/groups.ts'
+import { fetchCommitted } from '../../src/client/admin/groups.ts'
 import { expectNoError, latest, listOffsets, Producer, placeName } from '../../src/client/index.ts'
 import { apis } from '../../src/protocol/index.ts'
 import { ClusterProcesses } from '../support/cluster-processes.ts'

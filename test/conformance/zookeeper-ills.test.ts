@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
+import { fetchCommitted } from '../../src/client/admin/groups.ts'
 import { GroupMember } from '../../src/client/group-member.ts'
-import { fetchCommitted } from '../../src/client/groups.ts'
 import { Cluster, describeGroup, latest, listOffsets } from '../../src/client/index.ts'
 import { openZooKeeperSession } from '../../src/control-plane/zookeeper/client/zookeeper-client.ts'
 import { startBroker } from '../../src/index.ts'

@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import type { ConfigEntry, TopicDescription } from '../../src/client/index.ts'
-import type { BrokerListing, Move } from '../../src/client/moves/index.ts'
 import { type Cluster, startCluster } from '../../src/index.ts'
+import type { BrokerListing, Move } from '../../src/operations/rebalance/index.ts'
 import { rookeryInProcess } from '../support/rookery-in-process.ts'
 import { RookeryProcess } from '../support/rookery-process.ts'
 

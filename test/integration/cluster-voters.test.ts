@@ -1,7 +1,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import type { QuorumDescription } from '../../src/client/cluster-description.ts'
+import type { QuorumDescription } from '../../src/client/admin/cluster-description.ts'
 import { apis } from '../../src/protocol/index.ts'
 import { ClusterProcesses } from '../support/cluster-processes.ts'
 import { ClusterWorkload } from '../support/cluster-workload.ts'

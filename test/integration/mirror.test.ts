@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { alterConfigs, deleteRecords, describeTopic } from '../../src/client/index.ts'
-import { commitOffsets, readGroups } from '../../src/client/mirror/group-offsets.ts'
 import { type Broker, startBroker } from '../../src/index.ts'
+import { commitOffsets, readGroups } from '../../src/operations/mirror/group-offsets.ts'
 import { apis, buildBatch, ErrorCode } from '../../src/protocol/index.ts'
 import { Clients, messagesOf } from '../smoke/clients.ts'
 import { until } from '../support/condition.ts'

@@ -1,7 +1,7 @@
 /** Mirrors in this process. */
 import { onTestFinished } from 'vitest'
 import { Cluster } from '../../src/client/index.ts'
-import { Mirror, type MirrorOptions } from '../../src/client/mirror/index.ts'
+import { Mirror, type MirrorOptions } from '../../src/operations/mirror/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 
 interface Address {

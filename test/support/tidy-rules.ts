@@ -16,6 +16,7 @@ const rows: Readonly<Record<string, number>> = {
   cli: 12,
   embedding: 12,
   http: 11,
+  registry: 11,
   node: 10,
   api: 8,
   group: 7,
@@ -24,13 +25,13 @@ const rows: Readonly<Record<string, number>> = {
   'coordinator-runtime': 6,
   replication: 5,
   queue: 5,
+  operations: 5,
   'control-plane': 5,
   controller: 4,
   security: 4,
   client: 4,
   metadata: 3,
   log: 3,
-  archive: 3,
   raft: 3,
   network: 3,
   rpc: 3,
@@ -46,7 +47,7 @@ const rows: Readonly<Record<string, number>> = {
 const levelAdapter = 'src/platform/real/level-binding.ts'
 
 /** Where effects happen: the platform itself, gRPC's own, and the programs around a node. */
-const effectsAllowed = ['src/platform/', 'src/rpc/', 'src/cli/', 'src/http/']
+const effectsAllowed = ['src/platform/', 'src/rpc/', 'src/cli/', 'src/http/', 'src/registry/']
 
 const effectModules =
   /^(?:node:)?(?:fs|fs\/promises|net|tls|dns|dns\/promises|dgram|http|http2|https|worker_threads|child_process|cluster|timers|timers\/promises|perf_hooks|os)$/
@@ -162,7 +163,7 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
   [
     'a removal or rename',
     /\b#?[fF]iles\s*\.\s*(?:remove|removeDirectory|rename|renameSync)\b/,
-    // The others remove a temporary file or marker of their own, under a fixed name. `archive/` names a backup's files.
+    // The others remove a temporary file or marker of their own, under a fixed name. `operations/backup/format/` names a backup's files.
     /^src\/(?:log\/(?:own-files|journal\/.*)|platform\/(?:replace-file|disk-room|directory-store)|control-plane\/peers\/node-peers)\.ts$/,
   ],
   // The embedding removes directories from `makeTemporaryDirectory`.

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net'
 import { dashed } from '../../base/index.ts'
-import { type AclFilter, createAcls, deleteAcls, listAcls } from '../../client/acls/index.ts'
+import { type AclFilter, createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import { type Acl, aclPatternOf, aclPrincipalOf } from '../../metadata/index.ts'
 import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acl-text.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'

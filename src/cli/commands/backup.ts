@@ -1,3 +1,4 @@
+import { type Address, placeName } from '../../client/index.ts'
 import {
   Backup,
   type BackupResult,
@@ -5,8 +6,7 @@ import {
   type Restoration,
   restore as restoreBackup,
   verifyBackup,
-} from '../../client/backup/index.ts'
-import { type Address, placeName } from '../../client/index.ts'
+} from '../../operations/backup/index.ts'
 import { createRealPlatform, type ObjectStore, openObjectStore } from '../../platform/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { runCopyJob } from '../copy-job.ts'

@@ -15,7 +15,7 @@ import {
   expectAllTopicsVisible,
   listBrokers,
   unregisterBroker,
-} from '../../client/moves/index.ts'
+} from '../../operations/rebalance/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { UsageError } from '../exit.ts'

@@ -9,7 +9,7 @@ import {
   type MirrorOptions,
   mirrorStatus,
   promote as promoteMirror,
-} from '../../client/mirror/index.ts'
+} from '../../operations/mirror/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { progressOf, runCopyJob } from '../copy-job.ts'
 import { exitCodes, UsageError } from '../exit.ts'

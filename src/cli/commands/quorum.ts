@@ -8,7 +8,7 @@ import {
   type QuorumMember,
   removeVoter,
 } from '../../client/index.ts'
-import { brokersWithFixedVoters } from '../../client/moves/index.ts'
+import { brokersWithFixedVoters } from '../../operations/rebalance/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { note, show, table } from '../output.ts'

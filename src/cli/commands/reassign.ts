@@ -19,7 +19,7 @@ import {
   setThrottle,
   throttleOf,
 } from '../../client/index.ts'
-import { BatchThrottle, type ClusterLayout, planReassignments, readLayout } from '../../client/moves/index.ts'
+import { BatchThrottle, type ClusterLayout, planReassignments, readLayout } from '../../operations/rebalance/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { UsageError } from '../exit.ts'
 import { counted, note, Progress, show, sizeText, table, write } from '../output.ts'

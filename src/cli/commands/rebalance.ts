@@ -5,7 +5,7 @@ import {
   type MovePlan,
   planMoves,
   readLayout,
-} from '../../client/moves/index.ts'
+} from '../../operations/rebalance/index.ts'
 import { withCluster } from '../connect.ts'
 import { UsageError } from '../exit.ts'
 import {

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { createAcls, deleteAcls, listAcls } from '../../client/acls/index.ts'
+import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import type { Acl } from '../../metadata/index.ts'
 import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acl-text.ts'

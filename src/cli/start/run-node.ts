@@ -47,7 +47,7 @@ export async function runNode({ clusterStop, onStarting, onServing, ...options }
         http = await openHttpListener(view, options.logger)
         return http
       },
-      openSchemaRegistry: async (host) => await (await import('../../http/registry/index.ts')).openSchemaRegistry(host),
+      openSchemaRegistry: async (host) => await (await import('../../registry/index.ts')).openSchemaRegistry(host),
       poolThreads,
       openRaftStorage: raftStorageOnDisk,
       threads,

@@ -1,7 +1,7 @@
 import { deferred, type RookeryError } from '../../base/index.ts'
 import { apis, ErrorCode, type MetadataResponse } from '../../protocol/index.ts'
+import { alterConfigs } from '../admin/configs.ts'
 import type { Cluster } from '../cluster.ts'
-import { alterConfigs } from '../configs.ts'
 import { ClusterUnreachableError, RequestRefusedError } from '../errors.ts'
 import { Alarm } from './alarm.ts'
 import type { Delivery } from './delivery.ts'

@@ -1,5 +1,5 @@
 import type { Now, Ticket } from '../../coordinator-runtime/index.ts'
-import { ClassicGroup } from '../classic-group.ts'
+import { ClassicGroup } from '../classic/classic-group.ts'
 import type { GroupContext } from '../context.ts'
 import { Effects, shown } from '../effects.ts'
 import type { GroupTable } from '../group-table.ts'

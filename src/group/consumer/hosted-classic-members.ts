@@ -1,10 +1,10 @@
 import { isStorable, type Now, type Ticket } from '../../coordinator-runtime/index.ts'
-import { ClassicGroup } from '../classic-group.ts'
-import type { ClassicGroups } from '../classic-groups.ts'
+import { ClassicGroup } from '../classic/classic-group.ts'
+import type { ClassicGroups } from '../classic/classic-groups.ts'
+import { ownProtocols } from '../classic/member.ts'
 import type { GroupContext } from '../context.ts'
 import { Effects } from '../effects.ts'
 import type { GroupTable } from '../group-table.ts'
-import { ownProtocols } from '../member.ts'
 import type {
   HeartbeatRequest,
   HeartbeatResponse,

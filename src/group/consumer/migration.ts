@@ -1,5 +1,5 @@
 /** Converts a running group between the classic and the consumer protocol. Its offsets stay as they are. */
-import type { ClassicGroup } from '../classic-group.ts'
+import type { ClassicGroup } from '../classic/classic-group.ts'
 import type { GroupTopics } from '../context.ts'
 import { type Effects, sessionKey, shown } from '../effects.ts'
 import { topicsHash } from '../topics-hash.ts'

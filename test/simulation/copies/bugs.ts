@@ -1,7 +1,7 @@
-import { SliceSink } from '../../../src/client/backup/slice-sink.ts'
-import type { Chunk } from '../../../src/client/mirror/batch-sink.ts'
-import { TargetLog } from '../../../src/client/mirror/target-log.ts'
 import { placeName } from '../../../src/client/offsets.ts'
+import { SliceSink } from '../../../src/operations/backup/slice-sink.ts'
+import type { Chunk } from '../../../src/operations/mirror/batch-sink.ts'
+import { TargetLog } from '../../../src/operations/mirror/target-log.ts'
 import { replacing } from '../cluster/replacing.ts'
 
 interface CopyBug {

@@ -1,9 +1,9 @@
 /** Two clusters and a store with faults. Two mirrors and a backup copy the source, and are killed at random. */
 import { RookeryError } from '../../../src/base/index.ts'
-import { Backup, restore } from '../../../src/client/backup/index.ts'
+import { createTopics } from '../../../src/client/admin/topics.ts'
 import type { Cluster } from '../../../src/client/index.ts'
-import { Mirror, promote } from '../../../src/client/mirror/index.ts'
-import { createTopics } from '../../../src/client/topics.ts'
+import { Backup, restore } from '../../../src/operations/backup/index.ts'
+import { Mirror, promote } from '../../../src/operations/mirror/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { ErrorCode } from '../../../src/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'

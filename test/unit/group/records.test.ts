@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { type Uuid, zeroUuid } from '../../../src/base/index.ts'
-import { ownProtocols } from '../../../src/group/member.ts'
+import { ownProtocols } from '../../../src/group/classic/member.ts'
 import { type GroupRecord, groupRecordCodec } from '../../../src/group/records.ts'
 import type { JoinGroupRequest } from '../../../src/group/types.ts'
 

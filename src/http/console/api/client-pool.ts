@@ -1,8 +1,8 @@
 import { addressText, unlessAborted } from '../../../base/index.ts'
 import { Cluster, type ClusterOptions, ClusterUnreachableError } from '../../../client/index.ts'
 import type { NodeView } from '../../../node/index.ts'
+import { brokerClientOptions } from '../../../node/index.ts'
 import type { Platform, Timer } from '../../../platform/index.ts'
-import { brokerClientOptions } from '../../broker-client.ts'
 
 const requestTimeoutMs = 5000
 const workTimeoutMs = 25_000

@@ -1,4 +1,4 @@
-import { listAcls } from '../../../client/acls/index.ts'
+import { listAcls } from '../../../client/admin/acls/index.ts'
 import { type Cluster, listUsers, RequestRefusedError } from '../../../client/index.ts'
 import { superUsersOf } from '../../../config/index.ts'
 import type { Acl } from '../../../metadata/index.ts'

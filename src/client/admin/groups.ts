@@ -1,0 +1,162 @@
+import { addressText } from '../../base/index.ts'
+import { apis } from '../../protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { expectNoError } from '../errors.ts'
+import { describeMembership, type Membership } from '../membership.ts'
+import { byTopicAndPartition, latest, type Place, placeName, probeOffsets } from '../offsets.ts'
+import { fetchShareOffsets } from './share-offsets.ts'
+
+export interface GroupListing {
+  readonly groupId: string
+  /** `Stable`, `Empty`; empty when the broker doesn't tell. */
+  readonly state: string
+  /** `consumer` */
+  readonly protocolType: string
+  readonly coordinatorId: number
+  /** `classic`, `consumer` (KIP-848) or `share`. Kafka also has `streams`. */
+  readonly type: string
+}
+
+/** Lists the groups of all brokers, sorted by id. */
+export async function listGroups(cluster: Cluster): Promise<readonly GroupListing[]> {
+  const groups = new Map<string, GroupListing>()
+  for (const { nodeId: coordinatorId } of (await cluster.refresh([])).brokers) {
+    const connection = await cluster.broker(coordinatorId)
+    const answer = await cluster.retrying(async () => {
+      const answer = await connection.call(apis.ListGroups, {})
+      expectNoError('Groups', answer.errorCode)
+      return answer
+    })
+    for (const group of answer.groups) groups.set(group.groupId, listingOf(group, coordinatorId))
+  }
+  return [...groups.values()].sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
+}
+
+/** A broker that names no type has only classic groups. */
+export function listingOf(
+  {
+    groupId,
+    groupState,
+    protocolType,
+    groupType,
+  }: Record<'groupId' | 'groupState' | 'protocolType' | 'groupType', string>,
+  coordinatorId: number,
+): GroupListing {
+  return { groupId, state: groupState, protocolType, coordinatorId, type: groupType.toLowerCase() || 'classic' }
+}
+
+export interface GroupDescription extends Membership {
+  readonly groupId: string
+  readonly coordinator: string
+  /** Every partition that the group has committed or is assigned, sorted. */
+  readonly offsets: readonly GroupOffset[]
+  /** Partitions of its topics that have had records, but have no commit. Their unread records are in no lag. */
+  readonly uncommittedPartitions: number
+}
+
+export interface GroupOffset extends Place {
+  /** The next to be read, or a share group's start offset; null when nothing is committed. */
+  readonly committedOffset: number | null
+  /** Exclusive; null for a partition that isn't there any more, or can't be asked. */
+  readonly endOffset: number | null
+  /** Records between the two, less those that a share group has finished; null when one isn't known. */
+  readonly lag: number | null
+  /** The member that reads it; null when none does, and in a share group, whose members share partitions. */
+  readonly memberId: string | null
+}
+
+/** Throws `RequestRefusedError`. A group that was never heard of is `Dead` and has neither members nor offsets. */
+export async function describeGroup(cluster: Cluster, groupId: string): Promise<GroupDescription> {
+  const membership = await describeMembership(cluster, groupId)
+  return {
+    groupId,
+    ...membership,
+    coordinator: await coordinatorAddress(cluster, groupId),
+    ...(await groupOffsets(cluster, groupId, membership)),
+  }
+}
+
+/** Deletes a group and its offsets. Throws `RequestRefusedError` if it has members or does not exist. */
+export async function deleteGroup(cluster: Cluster, groupId: string): Promise<void> {
+  await cluster.retrying(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId)
+    const { results } = await coordinator.call(apis.DeleteGroups, { groupsNames: [groupId] })
+    expectNoError(`Group ${groupId}`, results[0]!.errorCode)
+  })
+}
+
+/** The group's committed offsets, by `placeName`. */
+export async function fetchCommitted(cluster: Cluster, groupId: string): Promise<readonly CommittedOffset[]> {
+  return await cluster.retrying(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId)
+    const answer = await coordinator.call(apis.OffsetFetch, {
+      groupId,
+      topics: null,
+      requireStable: cluster.isolationLevel === 1,
+    })
+    expectNoError(`Offsets of group ${groupId}`, answer.errorCode)
+    return answer.topics.flatMap(({ name: topic, partitions }) =>
+      partitions.flatMap(({ partitionIndex: partition, committedOffset, metadata, errorCode }) => {
+        expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
+        return committedOffset < 0 ? [] : [{ topic, partition, committedOffset, metadata }]
+      }),
+    )
+  })
+}
+
+export interface CommittedOffset extends Place {
+  readonly committedOffset: number
+  /** Text that the consumer stored with the offset. */
+  readonly metadata: string | null
+}
+
+async function coordinatorAddress(cluster: Cluster, groupId: string): Promise<string> {
+  const connection = await cluster.any()
+  const { host, port } = await connection.call(apis.FindCoordinator, { key: groupId })
+  return addressText({ host, port })
+}
+
+async function groupOffsets(
+  cluster: Cluster,
+  groupId: string,
+  { type, members }: Membership,
+): Promise<Pick<GroupDescription, 'offsets' | 'uncommittedPartitions'>> {
+  const shared = type === 'share' ? await fetchShareOffsets(cluster, groupId) : undefined
+  const committed =
+    shared?.map((each) => ({ ...each, committedOffset: each.startOffset })) ?? (await fetchCommitted(cluster, groupId))
+  const shareLags = new Map(shared?.map((each) => [placeName(each), each.lag]))
+  const committedBy = new Map(committed.map((each) => [placeName(each), each.committedOffset]))
+  const memberBy = new Map(
+    members.flatMap(({ memberId, partitions }) => partitions.map((p) => [placeName(p), memberId])),
+  )
+  const places = new Map<string, Place>()
+  for (const place of [...committed, ...members.flatMap(({ partitions }) => partitions)]) {
+    places.set(placeName(place), { topic: place.topic, partition: place.partition })
+  }
+  const ends = await probeOffsets(cluster, await allPartitionsOf(cluster, [...places.values()]), latest)
+  const offsets = [...places].map(([name, place]): GroupOffset => {
+    const committedOffset = committedBy.get(name) ?? null
+    const end = ends.get(name)
+    const endOffset = typeof end === 'number' ? end : null
+    if (shared) return { ...place, committedOffset, endOffset, lag: shareLags.get(name) ?? null, memberId: null }
+    const lag = committedOffset === null || endOffset === null ? null : Math.max(0, endOffset - committedOffset)
+    return { ...place, committedOffset, endOffset, lag, memberId: memberBy.get(name) ?? null }
+  })
+  offsets.sort(byTopicAndPartition)
+  const uncommittedPartitions = [...ends].filter(
+    ([name, end]) => end !== 0 && (committedBy.get(name) ?? null) === null,
+  ).length
+  return { offsets, uncommittedPartitions }
+}
+
+/** Every partition of the topics that `places` name. A deleted topic has none. */
+export async function allPartitionsOf(cluster: Cluster, places: readonly Place[]): Promise<readonly Place[]> {
+  if (places.length === 0) return places
+  const names = new Set(places.map(({ topic }) => topic))
+  const { topics } = await cluster.refresh([...names])
+  return topics.flatMap(({ name: topic, partitions }) =>
+    topic !== null && names.has(topic)
+      ? partitions.map(({ partitionIndex }) => ({ topic, partition: partitionIndex }))
+      : [],
+  )
+}

@@ -1,0 +1,36 @@
+import { apis, ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { expectNoError } from '../errors.ts'
+import { groupByTopic, type Place } from '../offsets.ts'
+
+export interface LogDir {
+  readonly path: string
+  /** An offline directory lists no replicas. */
+  readonly isOffline: boolean
+  /** Size and free space of its disk; null if the broker does not report them. */
+  readonly totalBytes: number | null
+  readonly freeBytes: number | null
+  readonly replicas: readonly (Place & { readonly bytes: number })[]
+}
+
+/** The log directories of one broker, with its replicas of `places`, or all for null. Throws `RequestRefusedError`. */
+export async function describeLogDirs(
+  cluster: Cluster,
+  brokerId: number,
+  places: readonly Place[] | null,
+): Promise<readonly LogDir[]> {
+  const topics = places && groupByTopic(places).map(([topic, partitions]) => ({ topic, partitions }))
+  const response = await (await cluster.broker(brokerId)).call(apis.DescribeLogDirs, { topics })
+  expectNoError(`Log directories of broker ${brokerId}`, response.errorCode)
+  return response.results.map(({ logDir, errorCode, totalBytes, usableBytes, topics: found }) => ({
+    path: logDir,
+    isOffline: errorCode !== ErrorCode.NONE,
+    totalBytes: totalBytes < 0 ? null : totalBytes,
+    freeBytes: usableBytes < 0 ? null : usableBytes,
+    replicas: found.flatMap(({ name: topic, partitions }) =>
+      partitions
+        .filter(({ isFutureKey }) => !isFutureKey)
+        .map(({ partitionIndex: partition, partitionSize: bytes }) => ({ topic, partition, bytes })),
+    ),
+  }))
+}

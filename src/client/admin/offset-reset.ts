@@ -1,0 +1,126 @@
+import { UsageError } from '../../base/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { expectNoError } from '../errors.ts'
+import { isShareGroup } from '../membership.ts'
+import { byTopicAndPartition, earliest, groupByTopic, latest, listOffsets, type Place, placeName } from '../offsets.ts'
+import { type Froms, missingPartition, startingOffsetsEach } from '../starting-offsets.ts'
+import { type CommittedOffset, fetchCommitted } from './groups.ts'
+import { activeGroupError, alterShareOffsets, fetchShareOffsets } from './share-offsets.ts'
+
+export interface OffsetReset extends Place {
+  /** Null: nothing is committed. */
+  readonly committedOffset: number | null
+  /** Within the partition: between its first offset and its end. */
+  readonly newOffset: number
+  /** Records between the new offset and the end. */
+  readonly lag: number
+  /** Text to store with the offset; empty when left out. */
+  readonly metadata?: string | null
+}
+
+/**
+ * Computes a group's new offsets for the partitions of `topics` that `to` names. Without topics, uses those with committed
+ * offsets. Changes nothing. Throws `UsageError` for a partition that no topic has.
+ */
+export async function planReset(
+  cluster: Cluster,
+  groupId: string,
+  topics: readonly string[],
+  to: Froms,
+): Promise<readonly OffsetReset[]> {
+  const committed = await fetchPositions(cluster, groupId)
+  const committedBy = new Map(committed.map((each) => [placeName(each), each.committedOffset]))
+  const places: Place[] = []
+  for (const topic of new Set(topics.length > 0 ? topics : committed.map((each) => each.topic))) {
+    const { partitions } = await cluster.topic(topic)
+    for (const { partition } of partitions) {
+      const isWanted = topics.length > 0 || committedBy.has(placeName({ topic, partition }))
+      if (isWanted) places.push({ topic, partition })
+    }
+  }
+  const missing = missingPartition(to, 1 + Math.max(-1, ...places.map(({ partition }) => partition)))
+  if (missing !== undefined && places.length > 0) {
+    const names = [...new Set(places.map(({ topic }) => topic))].join(', ')
+    throw new UsageError(`Partition ${missing} does not exist in ${names}`)
+  }
+  const firsts = await listOffsets(cluster, places, earliest)
+  const ranges = await startingOffsetsEach(cluster, places, to)
+  return ranges.map(({ topic, partition, nextOffset, endOffset }) => {
+    const name = placeName({ topic, partition })
+    const newOffset = Math.min(Math.max(nextOffset, firsts.get(name) ?? 0), endOffset)
+    return { topic, partition, committedOffset: committedBy.get(name) ?? null, newOffset, lag: endOffset - newOffset }
+  })
+}
+
+/**
+ * Moves the committed offset by `count`, within the partition. `toBeginning` is a reset to the beginning, which tells both
+ * ends of the partition. Without a committed offset, the count starts at the end.
+ */
+export function shiftedReset(toBeginning: OffsetReset, count: number): OffsetReset {
+  const { committedOffset, newOffset: firstOffset, lag } = toBeginning
+  const endOffset = firstOffset + lag
+  const newOffset = Math.min(Math.max((committedOffset ?? endOffset) + count, firstOffset), endOffset)
+  return { ...toBeginning, newOffset, lag: endOffset - newOffset }
+}
+
+/** Computes the resets that give group `target` the offsets of `source`, in `topics` or in all topics. Changes nothing. */
+export async function planCopy(
+  cluster: Cluster,
+  source: string,
+  target: string,
+  topics: readonly string[],
+): Promise<readonly OffsetReset[]> {
+  const copied = (await fetchPositions(cluster, source))
+    .filter(({ topic }) => topics.length === 0 || topics.includes(topic))
+    .sort(byTopicAndPartition)
+  const before = new Map((await fetchPositions(cluster, target)).map((each) => [placeName(each), each.committedOffset]))
+  const ends = await listOffsets(cluster, copied, latest)
+  return copied.map(({ committedOffset: newOffset, metadata, ...place }) => ({
+    ...place,
+    committedOffset: before.get(placeName(place)) ?? null,
+    newOffset,
+    lag: Math.max(0, (ends.get(placeName(place)) ?? 0) - newOffset),
+    metadata,
+  }))
+}
+
+/** A group's committed offsets, or a share group's start offsets. */
+async function fetchPositions(cluster: Cluster, groupId: string): Promise<readonly CommittedOffset[]> {
+  if (!(await isShareGroup(cluster, groupId))) return await fetchCommitted(cluster, groupId)
+  return (await fetchShareOffsets(cluster, groupId)).flatMap(({ topic, partition, startOffset, errorCode }) => {
+    if (startOffset !== null) return [{ topic, partition, committedOffset: startOffset, metadata: null }]
+    expectNoError(`Offset of group ${groupId} in ${placeName({ topic, partition })}`, errorCode)
+    return []
+  })
+}
+
+/** Commits `resets` for a group that has no members, or sets a share group's start offsets. Throws `RequestRefusedError`. */
+export async function applyReset(
+  cluster: Cluster,
+  groupId: string,
+  resets: readonly (Place & Pick<OffsetReset, 'newOffset' | 'metadata'>)[],
+): Promise<void> {
+  if (await isShareGroup(cluster, groupId)) return await alterShareOffsets(cluster, groupId, resets)
+  const byName = new Map(resets.map((each) => [placeName(each), each]))
+  await cluster.retrying(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId)
+    const answer = await coordinator.call(apis.OffsetCommit, {
+      groupId,
+      memberId: '',
+      topics: groupByTopic(resets).map(([topic, partitions]) => ({
+        name: topic,
+        partitions: partitions.map((partition) => {
+          const { newOffset, metadata = '' } = byName.get(placeName({ topic, partition }))!
+          return { partitionIndex: partition, committedOffset: newOffset, committedMetadata: metadata }
+        }),
+      })),
+    })
+    for (const { name: topic, partitions } of answer.topics) {
+      for (const { partitionIndex: partition, errorCode } of partitions) {
+        if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) throw activeGroupError(groupId)
+        expectNoError(`Offset of group ${groupId} in ${placeName({ topic, partition })}`, errorCode)
+      }
+    }
+  })
+}

@@ -1,0 +1,79 @@
+import { RookeryError } from '../../base/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { type Place, placeName } from '../offsets.ts'
+import { describeLogDirs, type LogDir } from './log-dirs.ts'
+import type { OngoingReassignment } from './reassignments.ts'
+
+/** The bytes of replicas, as far as their brokers reported them. */
+export class ReplicaSizes {
+  /** By broker id. A broker that did not respond is missing. */
+  readonly logDirs: ReadonlyMap<number, readonly LogDir[]>
+  /** By `placeName`, then by broker id. */
+  readonly #bytes = new Map<string, Map<number, number>>()
+
+  constructor(logDirs: ReadonlyMap<number, readonly LogDir[]>) {
+    this.logDirs = logDirs
+    for (const [brokerId, directories] of logDirs) {
+      for (const replica of directories.flatMap(({ replicas }) => replicas)) {
+        const name = placeName(replica)
+        this.#bytes.set(name, (this.#bytes.get(name) ?? new Map()).set(brokerId, replica.bytes))
+      }
+    }
+  }
+
+  ofReplica(place: Place, brokerId: number): number | null {
+    return this.#bytes.get(placeName(place))?.get(brokerId) ?? null
+  }
+
+  /** The size of the partition's largest replica. */
+  ofPartition(place: Place): number | null {
+    const replicas = this.#bytes.get(placeName(place))
+    return replicas === undefined ? null : Math.max(...replicas.values())
+  }
+}
+
+/**
+ * Asks every live broker for the sizes of `places`, or of all partitions for null. A broker that fails, or denies this user
+ * the permission, is left out.
+ */
+export async function replicaSizes(cluster: Cluster, places: readonly Place[] | null): Promise<ReplicaSizes> {
+  const logDirs = new Map<number, readonly LogDir[]>()
+  const request = async (brokerId: number) => {
+    try {
+      logDirs.set(brokerId, await describeLogDirs(cluster, brokerId, places))
+    } catch (error) {
+      if (!(error instanceof RookeryError)) throw error
+    }
+  }
+  await Promise.all([...cluster.addresses.keys()].map(request))
+  return new ReplicaSizes(logDirs)
+}
+
+/** Sizes are an extra in a listing, so a hung or unreachable broker must not hold it up for long. */
+const listingTimeoutMs = 3000
+
+/** Like `replicaSizes`, with a short timeout. */
+export function sizesForListing(cluster: Cluster, places: readonly Place[] | null): Promise<ReplicaSizes> {
+  return cluster.withTimeout(listingTimeoutMs, (impatient) => replicaSizes(impatient, places))
+}
+
+/** Null if one of the sizes is unknown. */
+export function totalBytes(sizes: readonly (number | null)[]): number | null {
+  return sizes.reduce((sum, each) => (sum === null || each === null ? null : sum + each), 0)
+}
+
+/** Bytes that the new replicas have, and bytes that they need. Brokers that are down count as empty. */
+export async function copiedBytes(
+  cluster: Cluster,
+  moves: readonly (Place & Pick<OngoingReassignment, 'adding'>)[],
+): Promise<{ readonly copied: number; readonly total: number }> {
+  await cluster.refresh([])
+  const sizes = await replicaSizes(cluster, moves)
+  let copied = 0
+  let total = 0
+  for (const move of moves) {
+    total += move.adding.length * (sizes.ofPartition(move) ?? 0)
+    for (const broker of move.adding) copied += sizes.ofReplica(move, broker) ?? 0
+  }
+  return { copied, total }
+}

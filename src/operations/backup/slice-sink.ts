@@ -1,0 +1,238 @@
+import { forEachBounded, messageOf, type Offset, ownCopy } from '../../base/index.ts'
+import { type Place, placeName } from '../../client/index.ts'
+import { type ObjectStore, ObjectStoreError } from '../../platform/index.ts'
+import { BatchView, checkBatch } from '../../protocol/index.ts'
+import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../mirror/batch-sink.ts'
+import {
+  ArchiveError,
+  footerBytes,
+  footerOf,
+  type Inventory,
+  lastBatchRangeOf,
+  maxSliceBytes,
+  type Slice,
+  sliceKey,
+  slicesFrom,
+} from './format/index.ts'
+
+/** The newest generation of one partition. */
+interface Stream {
+  readonly topicId: string
+  readonly partition: number
+  readonly generation: number
+  startOffset: Offset
+  /** The slices end here. */
+  storedOffset: Offset
+  storedBytes: number
+  /** The slices and the chunks in memory end here. */
+  endOffset: Offset
+  chunks: BufferedChunk[]
+  bufferedBytes: number
+  /** The slice that ends at `storedOffset`. */
+  lastSlice: Pick<Slice, 'key' | 'sizeBytes'> | undefined
+  writing: Promise<void> | undefined
+}
+
+interface BufferedChunk {
+  readonly batches: Buffer
+  readonly endOffset: Offset
+  readonly lastBatchPosition: number
+  readonly leaderEpoch: number
+  readonly maxTimestamp: number
+}
+
+/** Above this, the fullest partitions are written, however small their slices are. */
+const maxBufferedBytes = 32 * 1024 * 1024
+const maxConcurrentWrites = 16
+
+/** Collects batches in memory and writes them as slices. Only `flush` makes them durable. */
+export class SliceSink implements BatchSink {
+  /** Bytes that were written. */
+  storedBytes = 0
+  readonly #store: ObjectStore
+  readonly #clusterId: string
+  readonly #streams = new Map<string, Stream>()
+  /** Replaced streams with chunks in memory. They hold the last records before a mistake, which a restore may want most. */
+  readonly #retired = new Set<Stream>()
+
+  constructor(store: ObjectStore, clusterId: string) {
+    this.#store = store
+    this.#clusterId = clusterId
+  }
+
+  streamOf(place: Place): Stream | undefined {
+    return this.#streams.get(placeName(place))
+  }
+
+  /** Goes on after the partition's newest slices. `known` is its entry in the newest snapshot. */
+  open(place: Place, topicId: string, inventory: Inventory, known?: { generation: number; startOffset: Offset }): void {
+    if (this.streamOf(place)?.topicId === topicId) return
+    const all = inventory.of(topicId, place.partition)
+    const generation = all.reduce((newest, slice) => Math.max(newest, slice.generation), known?.generation ?? 0)
+    const own = all.filter((slice) => slice.generation === generation)
+    const startOffset = known?.generation === generation ? known.startOffset : 0
+    let chain = slicesFrom(own, generation, startOffset)
+    // A partition without records has only the slice that ends at its start.
+    if (chain.length === 0) chain = own.filter(({ endOffset }) => endOffset === startOffset).slice(-1)
+    // Slices that are missing at the start leave nothing to continue.
+    const isBroken = chain.length === 0 && (own.length > 0 || startOffset > 0)
+    const stream = emptyStream(topicId, place.partition, isBroken ? generation + 1 : generation)
+    const lastSlice = chain.at(-1)
+    if (lastSlice !== undefined) {
+      const storedBytes = chain.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
+      Object.assign(stream, { startOffset, storedOffset: lastSlice.endOffset, endOffset: lastSlice.endOffset })
+      Object.assign(stream, { storedBytes, lastSlice })
+    }
+    this.#replace(place, stream)
+  }
+
+  #replace(place: Place, stream: Stream): void {
+    const old = this.streamOf(place)
+    if (old !== undefined && old.chunks.length > 0) this.#retired.add(old)
+    this.#streams.set(placeName(place), stream)
+  }
+
+  /** The partition is copied anew. */
+  beginGeneration(place: Place): void {
+    const { topicId, generation } = this.streamOf(place)!
+    this.#replace(place, emptyStream(topicId, place.partition, generation + 1))
+  }
+
+  async locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
+    const positions = new Map<string, SinkPosition | Error>()
+    await forEachBounded(places, maxConcurrentWrites, async (place) => {
+      const stream = this.streamOf(place)!
+      const { startOffset, endOffset } = stream
+      try {
+        positions.set(placeName(place), { startOffset, endOffset, lastBatch: await this.#lastBatchOf(stream) })
+      } catch (error) {
+        if (!(error instanceof ObjectStoreError || error instanceof ArchiveError)) throw error
+        positions.set(placeName(place), error)
+      }
+    })
+    return positions
+  }
+
+  async #lastBatchOf({ chunks, lastSlice }: Stream): Promise<Buffer | undefined> {
+    const chunk = chunks.at(-1)
+    if (chunk !== undefined)
+      return chunk.batches.length === 0 ? undefined : chunk.batches.subarray(chunk.lastBatchPosition)
+    if (lastSlice === undefined) return undefined
+    const { key, sizeBytes } = lastSlice
+    const footer = await this.#store.get(key, { start: Math.max(0, sizeBytes - footerBytes), end: sizeBytes })
+    const range = lastBatchRangeOf(key, footer ?? Buffer.alloc(0), sizeBytes)
+    if (range.start === range.end) return undefined
+    const batch = await this.#store.get(key, range)
+    if (batch === undefined || checkBatch(batch, 0, batch.length) !== 'ok') {
+      throw new ArchiveError(`${key} is damaged: its last batch is corrupt`)
+    }
+    return batch
+  }
+
+  async append(chunks: readonly Chunk[]): Promise<readonly ChunkResult[]> {
+    const streams = chunks.map((chunk) => this.streamOf(chunk)!)
+    try {
+      await this.#makeRoom(chunks)
+    } catch (error) {
+      if (!(error instanceof ObjectStoreError)) throw error
+      return chunks.map(() => ({ ok: false, isRetriable: error.retriable, reason: messageOf(error) }))
+    }
+    return chunks.map((chunk, index) => this.#buffer(streams[index]!, chunk))
+  }
+
+  /** Starts the writes of full slices, and waits for writes while memory is short. */
+  async #makeRoom(chunks: readonly Chunk[]): Promise<void> {
+    for (const chunk of chunks) {
+      const stream = this.streamOf(chunk)!
+      // A failed write keeps its chunks. The error comes back when memory is short, or with the next flush.
+      if (stream.bufferedBytes + chunk.batches.length > maxSliceBytes) this.#write(stream).catch(() => undefined)
+    }
+    const streams = [...this.#streams.values()]
+    let excessBytes = streams.reduce((sum, { bufferedBytes }) => sum + bufferedBytes, 0) - maxBufferedBytes
+    if (excessBytes <= 0) return
+    excessBytes += maxBufferedBytes / 4
+    const fullest: Stream[] = []
+    for (const stream of streams.sort((left, right) => right.bufferedBytes - left.bufferedBytes)) {
+      if (excessBytes <= 0) break
+      fullest.push(stream)
+      excessBytes -= stream.bufferedBytes
+    }
+    await forEachBounded(fullest, maxConcurrentWrites, (stream) => this.#write(stream))
+  }
+
+  #buffer(stream: Stream, chunk: Chunk): ChunkResult {
+    const { fromOffset, endOffset, batches } = chunk
+    if (stream !== this.streamOf(chunk) || fromOffset !== stream.endOffset)
+      return { ok: false, isRetriable: true, reason: 'A new generation has begun' }
+    const view = new BatchView(batches)
+    let [lastBatchPosition, leaderEpoch, maxTimestamp] = [0, -1, -1]
+    for (let at = 0; at < batches.length; at += view.sizeBytes) {
+      view.moveTo(batches, at)
+      if (checkBatch(batches, at, batches.length) !== 'ok') {
+        return { ok: false, isRetriable: false, reason: `The source's batch at offset ${view.baseOffset} is corrupt` }
+      }
+      lastBatchPosition = at
+      leaderEpoch = view.leaderEpoch
+      maxTimestamp = Math.max(maxTimestamp, view.maxTimestamp)
+    }
+    // A small part would keep its whole response in memory.
+    const own = batches.length < 0.75 * batches.buffer.byteLength ? ownCopy(batches) : batches
+    stream.chunks.push({ batches: own, endOffset, lastBatchPosition, leaderEpoch, maxTimestamp })
+    stream.bufferedBytes += own.length
+    stream.endOffset = endOffset
+    return { ok: true }
+  }
+
+  async deleteBefore(cuts: readonly (Place & { readonly beforeOffset: Offset })[]): Promise<void> {
+    for (const cut of cuts) {
+      const stream = this.streamOf(cut)!
+      stream.startOffset = Math.max(stream.startOffset, Math.min(cut.beforeOffset, stream.endOffset))
+    }
+  }
+
+  /** Writes all that is in memory now. Throws `ObjectStoreError`. */
+  async flush(): Promise<void> {
+    const goals = [...this.#retired, ...this.#streams.values()].map((stream) => ({ stream, offset: stream.endOffset }))
+    await forEachBounded(goals, maxConcurrentWrites, async ({ stream, offset }) => {
+      while (stream.storedOffset < offset) await this.#write(stream)
+      if (stream.chunks.length === 0) this.#retired.delete(stream)
+    })
+  }
+
+  /** Writes one slice, or waits for the one that is being written. */
+  #write(stream: Stream): Promise<void> {
+    stream.writing ??= this.#writeSlice(stream).finally(() => {
+      stream.writing = undefined
+    })
+    return stream.writing
+  }
+
+  async #writeSlice(stream: Stream): Promise<void> {
+    const taken: BufferedChunk[] = []
+    let sizeBytes = 0
+    for (const chunk of stream.chunks) {
+      if (taken.length > 0 && sizeBytes + chunk.batches.length > maxSliceBytes) break
+      taken.push(chunk)
+      sizeBytes += chunk.batches.length
+    }
+    const last = taken.at(-1)
+    if (last === undefined) return
+    const { endOffset, leaderEpoch } = last
+    const maxTimestamp = taken.reduce((max, chunk) => Math.max(max, chunk.maxTimestamp), -1)
+    const name = { ...stream, firstOffset: stream.storedOffset, endOffset, leaderEpoch, maxTimestamp }
+    const key = sliceKey(this.#clusterId, name)
+    const parts = taken.map(({ batches }) => batches)
+    await this.#store.put(key, [...parts, footerOf(parts, sizeBytes - last.batches.length + last.lastBatchPosition)])
+    stream.chunks = stream.chunks.slice(taken.length)
+    stream.bufferedBytes -= sizeBytes
+    stream.storedOffset = endOffset
+    stream.storedBytes += sizeBytes
+    stream.lastSlice = { key, sizeBytes: sizeBytes + footerBytes }
+    this.storedBytes += sizeBytes
+  }
+}
+
+function emptyStream(topicId: string, partition: number, generation: number): Stream {
+  const offsets = { startOffset: 0, storedOffset: 0, endOffset: 0, storedBytes: 0, bufferedBytes: 0 }
+  return { topicId, partition, generation, ...offsets, chunks: [], lastSlice: undefined, writing: undefined }
+}

@@ -1,0 +1,214 @@
+/** The way back to a cluster that cannot be told offsets: the records since the promotion are produced there. */
+import { forEachBounded, type Offset } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
+import {
+  earliest,
+  expectNoError,
+  type FetchedRecord,
+  listOffsets,
+  type Place,
+  Producer,
+  placeName,
+  RequestRefusedError,
+  recordsOf,
+} from '../../client/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
+import { MirrorError } from './errors.ts'
+import { type Commit, commitOffsets, readGroups } from './group-offsets.ts'
+import { pairTopics, type TopicPair } from './plan.ts'
+import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
+import { fetchRaw, noBytes } from './raw-fetch.ts'
+import { hasSameContent } from './resume-point.ts'
+import { describeTopics, selectorOf } from './source-topics.ts'
+import { placesOf } from './target-topics.ts'
+
+export interface BackOptions {
+  /** The cluster whose topics were promoted. */
+  readonly current: Cluster
+  /** Their former source. */
+  readonly former: Cluster
+  readonly topics: readonly string[]
+  readonly onBusy: (reason: string) => void
+  /** `done` of `total` offsets. */
+  readonly onProgress: (done: number, total: number) => void
+}
+
+export interface WayBack {
+  readonly partitions: readonly (Place & {
+    /** Committed records since the promotion, with those that an earlier call has written. */
+    readonly records: number
+    /** The first offset whose record has another offset in the former cluster; null if all are equal. */
+    readonly differsFrom: Offset | null
+  })[]
+  readonly groups: readonly string[]
+  /** Topics that were not promoted from the former cluster. They are not copied. */
+  readonly otherTopics: readonly string[]
+}
+
+const flushBytes = 4 * 1024 * 1024
+const maxConcurrentPartitions = 8
+
+/** Waits until the applications have stopped. A repeated call finds the records that are there, and goes on after them. */
+export async function copyBack({ current, former, topics, onBusy, onProgress }: BackOptions): Promise<WayBack> {
+  const isSelected = selectorOf(topics)
+  const { pairs: all } = await pairTopics(former, current, isSelected)
+  const pairs = all.filter(({ relation }) => relation === 'promoted')
+  for (const pair of all) checkPair(pair)
+  if (pairs.length === 0) throw new MirrorError('None of these topics was promoted from the cluster of --to')
+  const names = new Set(pairs.map(({ name }) => name))
+  const places = placesOf(pairs.map((pair) => pair.target!))
+  const ends = await waitUntilQuiet(current, places, onBusy)
+  const groups = await readGroups(current, names, true)
+  const reading = (await readGroups(former, names)).find(({ hasMembers }) => hasMembers)
+  if (reading !== undefined)
+    throw new MirrorError(`Group ${reading.groupId} has members in the cluster of --to: stop them`)
+  const [starts, formerStarts] = [
+    await listOffsets(current, places, earliest),
+    await listOffsets(former, places, earliest),
+  ]
+  const formerEnds = await endOffsets(former, places)
+  const commits = Map.groupBy(
+    groups.flatMap((group) => group.commits),
+    placeName,
+  )
+  const returns = pairs.flatMap(({ target, settings }) =>
+    placesOf([target!]).map((place) => {
+      const name = placeName(place)
+      const promoted = settings!.promotedOffsets[place.partition] ?? 0
+      const here = { cluster: current, from: Math.max(promoted, starts.get(name)!), end: ends.get(name)! }
+      const there = { cluster: former, from: Math.max(promoted, formerStarts.get(name)!), end: formerEnds.get(name)! }
+      return new PartitionReturn(place, promoted, here, there, commits.get(name) ?? [])
+    }),
+  )
+  // All comparisons first, so that a conflict changes nothing.
+  await forEachBounded(returns, maxConcurrentPartitions, (each) => each.compare())
+  const left = () => returns.reduce((sum, each) => sum + each.offsetsLeft, 0)
+  const total = left()
+  await forEachBounded(returns, maxConcurrentPartitions, (each) => each.write(() => onProgress(total - left(), total)))
+  const moved = new Map(returns.flatMap((each) => [...each.movedCommits]))
+  for (const { groupId, commits: own } of groups) {
+    const isTaken = await commitOffsets(
+      former,
+      groupId,
+      own.map((commit) => ({ ...commit, offset: moved.get(commit)! })),
+    )
+    if (!isTaken) throw new MirrorError(`Group ${groupId} has members in the cluster of --to: stop them`)
+  }
+  const written = firstDifference(ends, await endOffsets(current, places))
+  if (written !== undefined)
+    throw new MirrorError(`${written} was written meanwhile. Stop its producer, and run this again`)
+  return {
+    partitions: returns.map(({ place, records, differsFrom }) => ({ ...place, records, differsFrom })),
+    groups: groups.map(({ groupId }) => groupId),
+    otherTopics: (await describeTopics(current, isSelected)).topics
+      .map(({ name }) => name)
+      .filter((name) => !names.has(name)),
+  }
+}
+
+function checkPair(pair: TopicPair): void {
+  const { name, relation, source, target, settings, sourceId } = pair
+  if (relation !== 'promoted') return
+  if (settings!.source !== sourceId)
+    throw new MirrorError(`The cluster of --to has deleted and recreated topic ${name}`)
+  if (source.partitionCount < target!.partitionCount) {
+    const counts = `${target!.partitionCount} partitions here and ${source.partitionCount} in the cluster of --to`
+    throw new MirrorError(`Topic ${name} has ${counts}. Add the missing ones there`)
+  }
+}
+
+interface Range {
+  readonly cluster: Cluster
+  readonly from: Offset
+  /** Exclusive. */
+  readonly end: Offset
+}
+
+/** The records of one partition since its promotion, and the offsets that they get in the former cluster. */
+class PartitionReturn {
+  readonly place: Place
+  readonly movedCommits = new Map<Commit, Offset>()
+  records = 0
+  differsFrom: Offset | null = null
+  readonly #here: Range
+  readonly #there: Range
+  /** Commits beyond the records that have their new offsets, the lowest last. */
+  readonly #waiting: Commit[]
+  #nextOffset: Offset
+
+  constructor(place: Place, promotedOffset: Offset, here: Range, there: Range, commits: readonly Commit[]) {
+    this.place = place
+    this.#here = here
+    this.#there = there
+    this.#nextOffset = here.from
+    for (const commit of commits) if (commit.offset <= promotedOffset) this.movedCommits.set(commit, commit.offset)
+    this.#waiting = commits.filter(({ offset }) => offset > promotedOffset).sort((a, b) => b.offset - a.offset)
+  }
+
+  get offsetsLeft(): number {
+    return this.#here.end - this.#nextOffset
+  }
+
+  /** Passes over the records that the former cluster has already. Throws if it has others. */
+  async compare(): Promise<void> {
+    const ours = committedRecords(this.place, this.#here)
+    for await (const theirs of committedRecords(this.place, this.#there)) {
+      const { value: record } = await ours.next()
+      if (record === undefined || !hasSameContent(record, theirs)) {
+        const where = `${placeName(this.place)} has a record at offset ${theirs.offset} in the cluster of --to`
+        throw new MirrorError(`${where} that this cluster lacks. Both were written after the promotion`)
+      }
+      this.#note(record, theirs.offset)
+    }
+  }
+
+  async write(onProgress: () => void): Promise<void> {
+    const { topic, partition } = this.place
+    let producer: Producer | undefined
+    let offset = this.#there.end
+    for await (const record of committedRecords(this.place, { ...this.#here, from: this.#nextOffset })) {
+      producer ??= await Producer.open(this.#there.cluster, { topic, acks: -1, codec: 'none' })
+      producer.add(record, partition)
+      this.#note(record, offset++)
+      if (producer.pendingBytes < flushBytes) continue
+      await producer.flush()
+      onProgress()
+    }
+    await producer?.flush()
+    if (producer !== undefined && producer.produced[0]!.lastOffset !== offset - 1) {
+      throw new MirrorError(`Another producer writes to ${placeName(this.place)} in the cluster of --to`)
+    }
+    this.#nextOffset = this.#here.end
+    for (const commit of this.#waiting.splice(0)) this.movedCommits.set(commit, offset)
+  }
+
+  #note({ offset }: FetchedRecord, formerOffset: Offset): void {
+    while ((this.#waiting.at(-1)?.offset ?? Number.POSITIVE_INFINITY) <= offset) {
+      this.movedCommits.set(this.#waiting.pop()!, formerOffset)
+    }
+    if (offset !== formerOffset) this.differsFrom ??= offset
+    this.records++
+    this.#nextOffset = offset + 1
+  }
+}
+
+const readLimits = { maxWaitMs: 100, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20, isolationLevel: 1 } as const
+
+async function* committedRecords(
+  place: Place,
+  { cluster, from, end }: Range,
+): AsyncGenerator<FetchedRecord, undefined> {
+  const name = placeName(place)
+  for (let fetchOffset = from; fetchOffset < end; ) {
+    const slice = await cluster.retrying(async () => {
+      const leader = await cluster.leaderOf(place.topic, place.partition)
+      const fetched = (await fetchRaw(leader, [{ ...place, fetchOffset }], readLimits)).get(name)
+      expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
+      const found = recordsOf(fetched!.records ?? noBytes, place, fetched!.abortedTransactions)
+      if (found.nextOffset > fetchOffset) return found
+      throw new RequestRefusedError(`Fetch of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE, 'A transaction is open')
+    })
+    for (const record of slice.records) if (record.offset >= fetchOffset && record.offset < end) yield record
+    fetchOffset = slice.nextOffset
+  }
+}

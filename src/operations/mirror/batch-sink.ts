@@ -1,0 +1,38 @@
+import type { Offset } from '../../base/index.ts'
+import type { Place } from '../../client/index.ts'
+
+/** The records that a sink has of one partition. */
+export interface SinkPosition {
+  readonly startOffset: Offset
+  /** Exclusive. 0 if the sink never had a record. */
+  readonly endOffset: Offset
+  /** The batch that ends at `endOffset`; undefined if there is none. */
+  readonly lastBatch: Buffer | undefined
+}
+
+/** The source's next batches of one partition. */
+export interface Chunk extends Place {
+  /** The sink's end that this chunk continues. */
+  readonly fromOffset: Offset
+  /** Exclusive. */
+  readonly endOffset: Offset
+  /** Whole batches, whose CRCs nobody has checked. Empty if the source has no record between the two offsets. */
+  readonly batches: Buffer
+  /** The source has deleted records between `fromOffset` and the batches, perhaps with the markers of transactions. */
+  readonly followsDeletion: boolean
+}
+
+/** `reason` is for people. After a retriable failure the sink's end is unknown, so the caller asks for it again. */
+export type ChunkResult =
+  | { readonly ok: true }
+  | { readonly ok: false; readonly isRetriable: boolean; readonly reason: string }
+
+/** The destination of a `Follower`: a cluster, or a backup. It remembers the position, so the follower keeps no state. */
+export interface BatchSink {
+  /** By `placeName`. A partition that cannot be asked now has an error. */
+  locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>>
+  /** One result for each chunk. A partition has at most one chunk in flight. */
+  append(chunks: readonly Chunk[]): Promise<readonly ChunkResult[]>
+  /** The source has deleted the records below these offsets, none of which is beyond the sink's end. */
+  deleteBefore(cuts: readonly (Place & { readonly beforeOffset: Offset })[]): Promise<void>
+}

@@ -1,0 +1,332 @@
+import { type Offset, RookeryError } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
+import { connectionFaultText, type Place, placeName, RequestRefusedError } from '../../client/index.ts'
+import { pause } from '../../platform/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
+import type { BatchSink, Chunk } from './batch-sink.ts'
+import { isTransient, MirrorError } from './errors.ts'
+import { type Cursor, FollowedPartition } from './followed-partition.ts'
+import { fetchRaw, type RawPartition } from './raw-fetch.ts'
+import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.ts'
+
+export interface FollowerOptions {
+  readonly source: Cluster
+  readonly sink: BatchSink
+  readonly onStopped: (place: Place, stop: Stop) => void
+  /** Records that the source deleted were passed over, because the topic allows it. `endOffset` is exclusive. */
+  readonly onSkipped?: (place: Place, fromOffset: Offset, endOffset: Offset) => void
+}
+
+type PartitionProgress = Readonly<
+  Pick<FollowedPartition, 'topic' | 'partition' | 'copiedOffset' | 'sourceEndOffset' | 'caughtUpMs' | 'stop'>
+>
+
+const fetchLimits = { maxWaitMs: 500, maxBytes: 4 * 1024 * 1024, partitionMaxBytes: 4 * 1024 * 1024 }
+/** A request costs both sides time for each partition, also for those that don't fit into the response. */
+const maxBacklogPartitions = 64
+const fullFetchIntervalMs = 500
+const tickMs = 100
+const pollMs = 50
+const trimIntervalMs = 1000
+
+/**
+ * Copies the batches of a cluster's partitions to a sink, up to their high watermarks. Each source leader has a loop, which
+ * fetches the next batches while the sink stores the previous ones. A failure takes only its partitions out of the loop.
+ */
+export class Follower {
+  copiedBytes = 0
+  /** The last transient failure. Undefined once every partition is in a loop again. */
+  waitingFor: string | undefined
+  readonly #options: FollowerOptions
+  /** Long polls would delay other requests on a shared connection. */
+  readonly #fetching: Cluster
+  readonly #partitions = new Map<string, FollowedPartition>()
+  /** The partitions of each leader's loop, by broker id. */
+  readonly #loops = new Map<number, Set<FollowedPartition>>()
+  /** Partitions in a loop, or with a chunk in flight. */
+  readonly #busy = new Set<FollowedPartition>()
+  readonly #running = new Set<Promise<void>>()
+  #bug: { readonly error: unknown } | undefined
+  #isStopped: boolean = false
+
+  constructor(options: FollowerOptions) {
+    this.#options = options
+    this.#fetching = options.source.sibling()
+  }
+
+  get partitions(): readonly PartitionProgress[] {
+    return [...this.#partitions.values()]
+  }
+
+  /** From now on exactly these topics are followed. */
+  setTopics(topics: readonly FollowedTopic[]): void {
+    const byName = new Map(topics.map((topic) => [topic.name, topic]))
+    for (const [name, each] of this.#partitions) {
+      const topic = byName.get(each.topic)
+      if (topic?.identity === each.of.identity) {
+        each.of = topic
+        continue
+      }
+      each.cursor = undefined
+      this.#partitions.delete(name)
+    }
+    for (const topic of topics) {
+      for (let partition = 0; partition < topic.partitionCount; partition++) {
+        const name = placeName({ topic: topic.name, partition })
+        if (!this.#partitions.has(name)) this.#partitions.set(name, new FollowedPartition(topic, partition))
+      }
+    }
+  }
+
+  /** Forgets the partition's position, and the reason why it has stopped. */
+  restart(place: Place): void {
+    const old = this.#partitions.get(placeName(place))
+    if (old === undefined) return
+    old.cursor = undefined
+    this.#partitions.set(placeName(place), new FollowedPartition(old.of, old.partition))
+  }
+
+  /** Copies while `work` runs. No chunk is in flight afterwards. Only one call is allowed. */
+  async whileRunning<T>(work: () => Promise<T>): Promise<T> {
+    const running = this.#run()
+    running.catch(() => undefined) // it stops the follower, and is thrown below
+    try {
+      return await work()
+    } finally {
+      this.stop()
+      await running
+    }
+  }
+
+  get isStopped(): boolean {
+    return this.#isStopped
+  }
+
+  /** Throws after `stop`. */
+  requireRunning(): void {
+    if (this.#isStopped) throw new MirrorError('The command was interrupted. Run it again to go on from here')
+  }
+
+  /** Resolves when the copies have reached the offsets, by `placeName`. Throws if one stops, or nothing moves for a timeout. */
+  async catchUp(ends: ReadonlyMap<string, Offset>): Promise<void> {
+    const { platform, timeoutMs } = this.#options.source
+    const isBehind = (each: PartitionProgress) => (each.copiedOffset ?? -1) < (ends.get(placeName(each)) ?? -1)
+    let moved = { bytes: -1, atMs: 0 }
+    for (;;) {
+      this.requireRunning()
+      const { partitions, copiedBytes, waitingFor } = this
+      const stopped = partitions.find(({ stop }) => stop !== undefined)
+      if (stopped !== undefined)
+        throw new MirrorError(`${placeName(stopped)} cannot be copied: ${stopped.stop!.reason}`)
+      const behind = partitions.find(isBehind)
+      if (behind === undefined) return await this.#trim()
+      // Another mirror may be the one that appends.
+      const bytes = partitions.reduce((sum, { copiedOffset = 0 }) => sum + copiedOffset, copiedBytes)
+      if (bytes !== moved.bytes) moved = { bytes, atMs: platform.clock.monotonic() }
+      if (platform.clock.monotonic() - moved.atMs > timeoutMs) {
+        throw new MirrorError(`The copy of ${placeName(behind)} has stalled: ${waitingFor ?? 'no records arrive'}`)
+      }
+      await pause(platform.timers, pollMs, { keepsAlive: true })
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { clock, timers } = this.#options.source.platform
+    let trimmedMs = clock.monotonic()
+    try {
+      while (!this.#isStopped) {
+        await this.#attempt(() => this.#admit())
+        if (clock.monotonic() - trimmedMs >= trimIntervalMs) {
+          await this.#attempt(() => this.#trim())
+          trimmedMs = clock.monotonic()
+        }
+        await pause(timers, tickMs, { keepsAlive: true })
+      }
+    } finally {
+      this.stop()
+      await Promise.all(this.#running)
+    }
+    if (this.#bug !== undefined) throw this.#bug.error
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#fetching.close()
+  }
+
+  /** Moves the sink's start offsets up to those of the source. */
+  async #trim(): Promise<void> {
+    const cuts = [...this.#partitions.values()].flatMap((each) => {
+      const { topic, partition, dueStartOffset: beforeOffset } = each
+      return beforeOffset === undefined || each.stop !== undefined ? [] : [{ topic, partition, beforeOffset, each }]
+    })
+    if (cuts.length > 0) await this.#options.sink.deleteBefore(cuts)
+    for (const { each, beforeOffset } of cuts) each.sinkStartOffset = beforeOffset
+  }
+
+  async #attempt(work: () => Promise<void>): Promise<void> {
+    try {
+      await work()
+    } catch (error) {
+      if (this.#isStopped) return
+      if (!isTransient(error) && !(error instanceof RequestRefusedError)) throw error
+      this.waitingFor = connectionFaultText(error)
+    }
+  }
+
+  /** Puts the partitions that are in no loop into their leader's. */
+  async #admit(): Promise<void> {
+    const { source, sink } = this.#options
+    const idle = [...this.#partitions.values()].filter((each) => each.stop === undefined && !this.#busy.has(each))
+    if (idle.length === 0) return
+    source.forgetTopics()
+    await source.refresh([...new Set(idle.map(({ topic }) => topic))])
+    const unplaced = idle.filter(({ cursor }) => cursor === undefined)
+    const points = unplaced.length === 0 ? undefined : await findResumePoints(source, sink, unplaced)
+    this.waitingFor = undefined
+    for (const each of idle) {
+      try {
+        const point = points?.get(placeName(each))
+        if (point instanceof Error) throw point
+        if (this.#partitions.get(placeName(each)) !== each) continue
+        if (point !== undefined && 'cause' in point) {
+          this.#halt(each, point)
+          continue
+        }
+        if (point !== undefined) each.resumeAt(point, source.platform.clock.now())
+        this.#join(await source.leaderIdOf(each.topic, each.partition), each)
+      } catch (error) {
+        this.#fail(each, error)
+      }
+    }
+  }
+
+  #join(leaderId: number, each: FollowedPartition): void {
+    if (this.#isStopped) return
+    this.#busy.add(each)
+    const members = this.#loops.get(leaderId)
+    if (members !== undefined) {
+      members.add(each)
+      return
+    }
+    const created = new Set([each])
+    this.#loops.set(leaderId, created)
+    const running: Promise<void> = this.#loop(leaderId, created)
+      .catch((error: unknown) => {
+        this.#bug ??= { error }
+        this.stop()
+      })
+      .finally(() => this.#running.delete(running))
+    this.#running.add(running)
+  }
+
+  async #loop(leaderId: number, members: Set<FollowedPartition>): Promise<void> {
+    const { clock } = this.#options.source.platform
+    let appending: Promise<void> | undefined
+    let fullFetchMs = Number.NEGATIVE_INFINITY
+    try {
+      await this.#fetching.refresh([])
+      const connection = await this.#fetching.broker(leaderId)
+      while (!this.#isStopped) {
+        const backlog = clock.monotonic() - fullFetchMs < fullFetchIntervalMs ? backlogOf(members) : undefined
+        if (backlog === undefined) fullFetchMs = clock.monotonic()
+        const asked = backlog ?? this.#nextFetch(members)
+        if (asked.size === 0) break
+        const positions = [...asked.keys()].map(({ position }) => position)
+        const [fetched] = await Promise.all([fetchRaw(connection, positions, fetchLimits), appending])
+        appending = this.#append(this.#chunksOf(asked, fetched, members))
+      }
+    } catch (error) {
+      if (!this.#isStopped) for (const each of members) this.#fail(each, error)
+    } finally {
+      this.#loops.delete(leaderId)
+      await appending
+      for (const each of members) this.#release(each)
+    }
+  }
+
+  /** The members that go on, with their cursors. The others leave the loop: none of them has a chunk in flight. */
+  #nextFetch(members: Set<FollowedPartition>): Map<FollowedPartition, Cursor> {
+    const asked = new Map<FollowedPartition, Cursor>()
+    for (const each of members) {
+      if (each.cursor !== undefined && each.stop === undefined) asked.set(each, each.cursor)
+      else if (members.delete(each)) this.#busy.delete(each)
+    }
+    return asked
+  }
+
+  /** A long time in no loop counts as an absence, which only `resumeAt` checks. */
+  #release(each: FollowedPartition): void {
+    this.#busy.delete(each)
+    if (each.of.isCompacted) each.cursor = undefined
+  }
+
+  #chunksOf(
+    asked: ReadonlyMap<FollowedPartition, Cursor>,
+    fetched: ReadonlyMap<string, RawPartition>,
+    members: Set<FollowedPartition>,
+  ): Map<FollowedPartition, Chunk> {
+    const nowMs = this.#options.source.platform.clock.now()
+    const chunks = new Map<FollowedPartition, Chunk>()
+    for (const [each, cursor] of asked) {
+      const response = fetched.get(placeName(each))
+      if (response === undefined || each.cursor !== cursor || each.stop !== undefined || this.#isStopped) continue
+      if (response.errorCode !== ErrorCode.NONE) {
+        if (response.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) each.cursor = undefined
+        else this.#fail(each, new RequestRefusedError(`Fetch of ${placeName(each)}`, response.errorCode))
+        members.delete(each)
+        this.#release(each)
+        continue
+      }
+      const { fetchOffset } = cursor
+      const chunk = each.take(response, nowMs)
+      if (each.stop !== undefined) this.#halt(each, each.stop)
+      if (chunk === undefined) continue
+      if (chunk.followsDeletion) this.#options.onSkipped?.(each, chunk.fromOffset, fetchOffset)
+      chunks.set(each, chunk)
+      // A broker fills its response in the order of the request, so the others go first next time.
+      members.delete(each)
+      members.add(each)
+    }
+    return chunks
+  }
+
+  async #append(chunks: ReadonlyMap<FollowedPartition, Chunk>): Promise<void> {
+    if (chunks.size === 0) return
+    const results = (await this.#options.sink.append([...chunks.values()])).values()
+    for (const [each, { endOffset, batches }] of chunks) {
+      const result = results.next().value!
+      if (result.ok) {
+        each.noteCopied(endOffset)
+        this.copiedBytes += batches.length
+      } else if (result.isRetriable) {
+        each.cursor = undefined
+        this.waitingFor = result.reason
+      } else {
+        this.#halt(each, { cause: 'refused', reason: result.reason })
+      }
+    }
+  }
+
+  #fail(each: FollowedPartition, error: unknown): void {
+    if (isTransient(error)) this.waitingFor = connectionFaultText(error)
+    else if (error instanceof RookeryError) this.#halt(each, { cause: 'refused', reason: error.message })
+    else throw error
+  }
+
+  #halt(each: FollowedPartition, stop: Stop): void {
+    each.stop = stop
+    this.#options.onStopped(each, stop)
+  }
+}
+
+/** The first members that are known to be behind, if there are so many that the others can wait. */
+function backlogOf(members: ReadonlySet<FollowedPartition>): Map<FollowedPartition, Cursor> | undefined {
+  const backlog = new Map<FollowedPartition, Cursor>()
+  for (const each of members) {
+    const { cursor, stop, sourceEndOffset = 0 } = each
+    if (cursor !== undefined && stop === undefined && cursor.fetchOffset < sourceEndOffset) backlog.set(each, cursor)
+    if (backlog.size === maxBacklogPartitions) return backlog
+  }
+  return undefined
+}

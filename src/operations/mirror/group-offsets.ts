@@ -1,0 +1,131 @@
+/** The committed offsets of groups, with their metadata. */
+import { forEachBounded, type Offset } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
+import { expectNoError, listGroups, type Place, placeName } from '../../client/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
+
+export interface Commit extends Place {
+  readonly offset: Offset
+  /** Kafka Streams keeps its stream time here. */
+  readonly metadata: string | null
+}
+
+export interface GroupCommits {
+  readonly groupId: string
+  readonly hasMembers: boolean
+  readonly commits: readonly Commit[]
+}
+
+const maxConcurrentGroups = 16
+const isActive = (state: string): boolean => state !== 'Empty' && state !== 'Dead'
+
+/** The consumer groups that have committed an offset in one of the topics. `requireStable` waits for open transactions. */
+export async function readGroups(
+  cluster: Cluster,
+  topics: ReadonlySet<string>,
+  requireStable = false,
+): Promise<readonly GroupCommits[]> {
+  const listed = (await cluster.retrying(() => listGroups(cluster))).filter((each) => each.protocolType !== 'share')
+  const groups: GroupCommits[] = []
+  await forEachBounded(listed, maxConcurrentGroups, async ({ groupId, state }) => {
+    const commits = await readCommits(cluster, groupId, topics, requireStable)
+    if (commits.length > 0) groups.push({ groupId, hasMembers: isActive(state), commits })
+  })
+  return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
+}
+
+async function readCommits(
+  cluster: Cluster,
+  groupId: string,
+  topics: ReadonlySet<string>,
+  requireStable: boolean,
+): Promise<readonly Commit[]> {
+  return await cluster.retrying(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId)
+    const response = await coordinator.call(apis.OffsetFetch, { groupId, topics: null, requireStable })
+    expectNoError(`Offsets of group ${groupId}`, response.errorCode)
+    return response.topics
+      .filter(({ name }) => topics.has(name))
+      .flatMap(({ name: topic, partitions }) =>
+        partitions.flatMap(({ partitionIndex: partition, committedOffset: offset, metadata, errorCode }) => {
+          expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
+          return offset < 0 ? [] : [{ topic, partition, offset, metadata }]
+        }),
+      )
+  })
+}
+
+/** Commits without leader epochs, which differ between clusters. Returns false if the group has members. */
+export async function commitOffsets(cluster: Cluster, groupId: string, commits: readonly Commit[]): Promise<boolean> {
+  const topics = [...Map.groupBy(commits, ({ topic }) => topic)].map(([name, own]) => ({
+    name,
+    partitions: own.map(({ partition, offset, metadata }) => ({
+      partitionIndex: partition,
+      committedOffset: offset,
+      committedMetadata: metadata,
+    })),
+  }))
+  return await cluster.retrying(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId)
+    const response = await coordinator.call(apis.OffsetCommit, { groupId, memberId: '', topics })
+    for (const { name: topic, partitions } of response.topics) {
+      for (const { partitionIndex: partition, errorCode } of partitions) {
+        if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return false
+        expectNoError(`Offset of group ${groupId} in ${placeName({ topic, partition })}`, errorCode)
+      }
+    }
+    return true
+  })
+}
+
+export interface CopiedGroups {
+  readonly copied: readonly string[]
+  /** Groups that have, or had, members in the target. Their offsets there are their own. */
+  readonly leftAlone: readonly string[]
+}
+
+/** An offset expires after 7 days by default, so an unchanged one is committed again. */
+const recommitAfterMs = 24 * 3_600_000
+
+/** Commits the offsets of another cluster's groups in the target. */
+export class GroupCopier {
+  readonly #target: Cluster
+  readonly #adopts: boolean
+  readonly #last = new Map<string, { readonly text: string; readonly atMs: number }>()
+
+  /** `adopts`: a group that had members in the target is copied too, while it has none. */
+  constructor(target: Cluster, adopts: boolean) {
+    this.#target = target
+    this.#adopts = adopts
+  }
+
+  /** No offset is committed beyond `endOf`. A partition without an end is left out. */
+  async copy(groups: readonly GroupCommits[], endOf: (place: Place) => Offset | undefined): Promise<CopiedGroups> {
+    const target = this.#target
+    if (groups.length === 0) return { copied: [], leftAlone: [] }
+    const here = await target.retrying(() => listGroups(target))
+    // A group gets its protocol type from its first member. Commits alone leave it empty.
+    const used = here.filter(({ state, protocolType }) => isActive(state) || (protocolType !== '' && !this.#adopts))
+    const leftAlone = new Set(used.map(({ groupId }) => groupId))
+    const nowMs = target.platform.clock.now()
+    await forEachBounded(groups, maxConcurrentGroups, async ({ groupId, commits: all }) => {
+      const commits = all.flatMap((commit) => {
+        const endOffset = endOf(commit)
+        return endOffset === undefined ? [] : [{ ...commit, offset: Math.min(commit.offset, endOffset) }]
+      })
+      const text = JSON.stringify(commits)
+      const last = this.#last.get(groupId)
+      const isCurrent = last?.text === text && nowMs - last.atMs < recommitAfterMs
+      if (leftAlone.has(groupId) || commits.length === 0 || isCurrent) return
+      if (await commitOffsets(target, groupId, commits)) this.#last.set(groupId, { text, atMs: nowMs })
+      else leftAlone.add(groupId)
+    })
+    const ids = groups.map(({ groupId }) => groupId)
+    return { copied: ids.filter((id) => !leftAlone.has(id)), leftAlone: ids.filter((id) => leftAlone.has(id)) }
+  }
+
+  /** The next `copy` commits every offset, since another mirror may have committed older ones. */
+  forget(): void {
+    this.#last.clear()
+  }
+}

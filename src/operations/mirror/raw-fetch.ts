@@ -1,0 +1,100 @@
+/** Fetches whose batches stay as they are. */
+import { type Offset, type Uuid, zeroUuid } from '../../base/index.ts'
+import type { BrokerConnection, Cluster } from '../../client/index.ts'
+import { expectNoError, type Place, placeName } from '../../client/index.ts'
+import { apis, BatchView, checkBatchShape, ErrorCode, type FetchResponse } from '../../protocol/index.ts'
+
+export interface RawPosition extends Place {
+  /** With an id, a topic that was recreated under its name is unknown. */
+  readonly topicId?: Uuid | undefined
+  readonly fetchOffset: Offset
+  /** The leader epoch of the batch before `fetchOffset`. The leader then reports a divergence. */
+  readonly lastFetchedEpoch?: number
+}
+
+export type RawPartition = FetchResponse['responses'][number]['partitions'][number]
+
+export interface RawLimits {
+  readonly maxWaitMs: number
+  readonly maxBytes: number
+  readonly partitionMaxBytes: number
+  readonly isolationLevel?: 0 | 1
+}
+
+const versions = { lastFetchedEpoch: 12, topicIds: 13 }
+
+/** By `placeName`. A throttled response leaves partitions out. */
+export async function fetchRaw(
+  connection: BrokerConnection,
+  positions: readonly RawPosition[],
+  { partitionMaxBytes, ...limits }: RawLimits,
+): Promise<ReadonlyMap<string, RawPartition>> {
+  const newest = connection.served.get(apis.Fetch.key)?.max ?? 0
+  const topics = [...Map.groupBy(positions, ({ topic }) => topic)].map(([topic, own]) => ({
+    topic,
+    topicId: own[0]!.topicId ?? zeroUuid,
+    partitions: own.map(({ partition, fetchOffset, lastFetchedEpoch = -1 }) => ({
+      partition,
+      fetchOffset,
+      lastFetchedEpoch: newest >= versions.lastFetchedEpoch ? lastFetchedEpoch : -1,
+      partitionMaxBytes,
+    })),
+  }))
+  const request = { ...limits, minBytes: 1, topics, forgottenTopicsData: [] }
+  const byId = newest >= versions.topicIds && topics.every(({ topicId }) => topicId !== zeroUuid)
+  const response = await (byId
+    ? connection.callVersion(apis.Fetch, versions.topicIds, request)
+    : connection.call(apis.Fetch, request))
+  expectNoError('Fetch', response.errorCode)
+  const namesById = new Map(topics.map(({ topic, topicId }) => [topicId, topic]))
+  const fetched = new Map<string, RawPartition>()
+  for (const { topic: name, topicId, partitions } of response.responses) {
+    const topic = byId ? namesById.get(topicId)! : name
+    for (const each of partitions) fetched.set(placeName({ topic, partition: each.partitionIndex }), each)
+  }
+  return fetched
+}
+
+/** The batch that holds the offset, or else the next one. Undefined if there is none, or if it has an old format. */
+export async function batchAt(cluster: Cluster, position: RawPosition): Promise<Buffer | undefined> {
+  const leader = await cluster.leaderOf(position.topic, position.partition)
+  const name = placeName(position)
+  const fetched = (await fetchRaw(leader, [position], { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 })).get(name)
+  expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
+  const records = fetched?.records ?? noBytes
+  return checkBatchShape(records, 0, records.length) === 'ok' ? Buffer.from(new BatchView(records).bytes) : undefined
+}
+
+export const noBytes: Buffer = Buffer.alloc(0)
+
+export interface WholeBatches {
+  /** Without a last batch that the broker has cut. */
+  readonly bytes: Buffer
+  /** The rest of these fields describe `bytes`, unless it is empty. */
+  readonly baseOffset: Offset
+  readonly endOffset: Offset
+  readonly lastEpoch: number
+  /** The first offset from `fetchOffset` on whose record is missing; Infinity if none is. */
+  readonly firstHole: Offset
+  /** A batch that cannot be copied follows `bytes`. */
+  readonly fault: 'magic' | 'length' | undefined
+}
+
+export function wholeBatchesOf(records: Buffer, fetchOffset: Offset): WholeBatches {
+  const view = new BatchView(records)
+  let [baseOffset, endOffset, lastEpoch, firstHole] = [-1, fetchOffset, -1, Number.POSITIVE_INFINITY]
+  for (let at = 0; ; at += view.sizeBytes) {
+    const check = checkBatchShape(records, at, records.length)
+    if (check !== 'ok') {
+      const fault = check === 'magic' || check === 'length' ? check : undefined
+      return { bytes: records.subarray(0, at), baseOffset, endOffset, lastEpoch, firstHole, fault }
+    }
+    view.moveTo(records, at)
+    if (at === 0) baseOffset = view.baseOffset
+    if (view.baseOffset > endOffset || view.recordCount <= view.lastOffsetDelta) {
+      firstHole = Math.min(firstHole, endOffset)
+    }
+    endOffset = view.lastOffset + 1
+    lastEpoch = view.leaderEpoch
+  }
+}

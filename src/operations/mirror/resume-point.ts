@@ -1,0 +1,181 @@
+/** Decides where a copy of a partition goes on, and whether it may. */
+import { forEachBounded, type Offset, type Uuid } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
+import {
+  earliest,
+  latest,
+  type OffsetAnswer,
+  type Place,
+  placeName,
+  probeOffsets,
+  RequestRefusedError,
+  UnknownTopicError,
+} from '../../client/index.ts'
+import {
+  apis,
+  BatchView,
+  ErrorCode,
+  type KafkaRecord,
+  maxConsumedBatchBytes,
+  openRecordBytes,
+  readRecords,
+} from '../../protocol/index.ts'
+import type { BatchSink, SinkPosition } from './batch-sink.ts'
+import { batchAt } from './raw-fetch.ts'
+
+/** A topic of the source, as a `Follower` needs it. */
+export interface FollowedTopic {
+  readonly name: string
+  readonly topicId: Uuid
+  readonly partitionCount: number
+  /** Names the copy. If it changes, the follower forgets all about the topic. */
+  readonly identity: string
+  readonly isCompacted: boolean
+  /** `delete.retention.ms`. */
+  readonly tombstoneLifeMs: number
+  /** The last time at which the copy was complete, or else the time of its start. */
+  readonly caughtUpMs: number
+  /** A new copy begins with the first record of this time. */
+  readonly sinceMs?: number | undefined
+  /** Records that the source deleted before they were copied don't stop a partition. */
+  readonly skipsDeleted: boolean
+}
+
+export interface FollowedPlace extends Place {
+  readonly of: FollowedTopic
+}
+
+export interface ResumePoint {
+  readonly sink: SinkPosition
+  /** Above the sink's end at the start of a copy, and after records that the source has deleted. */
+  readonly fetchOffset: Offset
+  /** The source's leader epoch of the batch before `fetchOffset`; -1 if it is unknown. */
+  readonly lastEpoch: number
+  /** The sink should have no records below it. */
+  readonly startOffset: Offset
+  readonly sourceEndOffset: Offset
+}
+
+type StopCause = 'overtaken' | 'diverged' | 'missed-tombstones' | 'old-format' | 'refused'
+
+/** A partition that cannot go on without a decision of the operator. */
+export interface Stop {
+  readonly cause: StopCause
+  readonly reason: string
+}
+
+const maxConcurrentComparisons = 32
+
+/** By `placeName`. An error is worth a retry, unless it says otherwise. */
+export async function findResumePoints(
+  source: Cluster,
+  sink: Pick<BatchSink, 'locate'>,
+  places: readonly FollowedPlace[],
+): Promise<ReadonlyMap<string, ResumePoint | Stop | Error>> {
+  // The sink first: the source's end is then never below a position that was copied from it.
+  const positions = await sink.locate(places)
+  const starts = await probeOffsets(source, places, earliest, 0)
+  const ends = await probeOffsets(source, places, latest, 0)
+  const firstsSince = await offsetsSince(source, places)
+  const found = new Map<string, ResumePoint | Stop | Error>()
+  await forEachBounded(places, maxConcurrentComparisons, async (place) => {
+    const name = placeName(place)
+    try {
+      const [position, start, end] = [known(positions, name), known(starts, name), known(ends, name)]
+      if (position.endOffset > 0) {
+        const sureEnd = position.endOffset > end ? await confirmedEndOffset(source, place) : end
+        found.set(name, await resume(source, place, position, start, sureEnd))
+        return
+      }
+      const since = place.of.sinceMs === undefined ? start : known(firstsSince, name)
+      const fetchOffset = since < 0 ? end : Math.max(start, since)
+      found.set(name, { sink: position, fetchOffset, lastEpoch: -1, startOffset: fetchOffset, sourceEndOffset: end })
+    } catch (error) {
+      if (!(error instanceof Error)) throw error
+      found.set(name, error)
+    }
+  })
+  return found
+}
+
+function known<T>(answers: ReadonlyMap<string, T>, name: string): Exclude<T, Error> {
+  const answer = answers.get(name) ?? new UnknownTopicError(name, undefined)
+  if (answer instanceof Error) throw answer
+  return answer as Exclude<T, Error>
+}
+
+/**
+ * A leader that is cut off from its cluster doesn't know that it has been replaced, and its log may be shorter than the
+ * copy. This throws a retriable error if the broker with the newest metadata names another leader.
+ */
+async function confirmedEndOffset(source: Cluster, { topic, partition }: Place): Promise<Offset> {
+  const name = placeName({ topic, partition })
+  const viewOf = async (brokerId: number) => {
+    const request = { topics: [{ name: topic }], allowAutoTopicCreation: false }
+    const { topics } = await (await source.broker(brokerId)).call(apis.Metadata, request)
+    return topics[0]?.partitions.filter(({ partitionIndex }) => partitionIndex === partition) ?? []
+  }
+  const views = await Promise.allSettled([...source.addresses.keys()].map(viewOf))
+  const [newest] = views
+    .flatMap((view) => (view.status === 'fulfilled' ? view.value : []))
+    .sort((left, right) => right.leaderEpoch - left.leaderEpoch)
+  if (newest?.leaderId !== (await source.leaderIdOf(topic, partition))) {
+    throw new RequestRefusedError(`End offset of ${name}`, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+  }
+  return known(await probeOffsets(source, [{ topic, partition }], latest, 0), name)
+}
+
+async function offsetsSince(source: Cluster, places: readonly FollowedPlace[]): Promise<Map<string, OffsetAnswer>> {
+  const answers = new Map<string, OffsetAnswer>()
+  for (const [sinceMs, own] of Map.groupBy(places, ({ of }) => of.sinceMs)) {
+    if (sinceMs === undefined) continue
+    for (const [name, answer] of await probeOffsets(source, own, BigInt(sinceMs), 0)) answers.set(name, answer)
+  }
+  return answers
+}
+
+async function resume(
+  source: Cluster,
+  place: FollowedPlace,
+  sink: SinkPosition,
+  sourceStartOffset: Offset,
+  sourceEndOffset: Offset,
+): Promise<ResumePoint | Stop> {
+  const { endOffset, lastBatch } = sink
+  if (endOffset > sourceEndOffset) {
+    return { cause: 'diverged', reason: `The copy ends at offset ${endOffset}, but the source at ${sourceEndOffset}` }
+  }
+  if (endOffset < sourceStartOffset && !place.of.skipsDeleted) {
+    const reason = `The source deleted offsets ${endOffset} to ${sourceStartOffset - 1} before they were copied`
+    return { cause: 'overtaken', reason }
+  }
+  const fetchOffset = Math.max(endOffset, sourceStartOffset)
+  const point = { sink, fetchOffset, lastEpoch: -1, startOffset: sourceStartOffset, sourceEndOffset }
+  if (lastBatch === undefined || endOffset <= sourceStartOffset) return point
+  const theirs = await batchAt(source, { ...place, topicId: place.of.topicId, fetchOffset: endOffset - 1 })
+  if (theirs === undefined) return point
+  const [copy, original] = [new BatchView(lastBatch), new BatchView(theirs)]
+  if (!isSameBatch(copy, original, place.of.isCompacted)) {
+    return { cause: 'diverged', reason: `The copy and the source have different records at offset ${endOffset - 1}` }
+  }
+  return original.baseOffset < endOffset ? { ...point, lastEpoch: original.leaderEpoch } : point
+}
+
+/** Compaction may have removed records from either batch, or the whole original. */
+function isSameBatch(copy: BatchView, original: BatchView, isCompacted: boolean): boolean {
+  if (copy.recordCount === 0) return true
+  if (original.baseOffset > copy.lastOffset) return isCompacted
+  if (original.lastOffset !== copy.lastOffset) return false
+  if (copy.recordBytes.equals(original.recordBytes) && copy.maxTimestamp === original.maxTimestamp) return true
+  const recordsOf = (batch: BatchView) => [...readRecords(batch, openRecordBytes(batch, maxConsumedBatchBytes))]
+  const originals = new Map(recordsOf(original).map((record) => [record.offset, record]))
+  return recordsOf(copy).every((record) => {
+    const other = originals.get(record.offset)
+    return other === undefined ? isCompacted : other.timestamp === record.timestamp && hasSameContent(record, other)
+  })
+}
+
+export function hasSameContent(left: KafkaRecord, right: KafkaRecord): boolean {
+  const isEqual = (a: Buffer | null, b: Buffer | null) => (a === null || b === null ? a === b : a.equals(b))
+  return isEqual(left.key, right.key) && isEqual(left.value, right.value)
+}

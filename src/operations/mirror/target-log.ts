@@ -1,0 +1,167 @@
+import { forEachBounded, type Offset } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
+import {
+  ClusterUnreachableError,
+  connectionFaultText,
+  deleteRecords,
+  earliest,
+  latest,
+  type OpenTransaction,
+  openTransactions,
+  type Place,
+  placeName,
+  probeOffsets,
+  RequestRefusedError,
+  UnknownTopicError,
+} from '../../client/index.ts'
+import { apis, BatchView, batchHeaderBytes, buildBatch, buildControlBatch, ErrorCode } from '../../protocol/index.ts'
+import type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
+import { isTransient, MirrorError } from './errors.ts'
+import { batchAt, noBytes } from './raw-fetch.ts'
+
+/** A topic of the target that takes copied batches. */
+export interface WritableTopic {
+  /** The `mirrorSource` of its appends. */
+  readonly writer: string
+  /** False if `cleanup.policy` is only compact. Its log start then stays where it is. */
+  readonly canDeleteRecords: boolean
+}
+
+const maxConcurrentFetches = 32
+
+/** Appends batches to the partitions of a Rookery cluster, at the offsets that they have. */
+export class TargetLog implements BatchSink {
+  readonly #cluster: Cluster
+  readonly #topicOf: (name: string) => WritableTopic | undefined
+
+  constructor(cluster: Cluster, topicOf: (name: string) => WritableTopic | undefined) {
+    this.#cluster = cluster
+    this.#topicOf = topicOf
+  }
+
+  async locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
+    const cluster = this.#cluster
+    cluster.forgetTopics()
+    await cluster.refresh([...new Set(places.map(({ topic }) => topic))])
+    const starts = await probeOffsets(cluster, places, earliest, 0)
+    const ends = await probeOffsets(cluster, places, latest, 0)
+    const positions = new Map<string, SinkPosition | Error>()
+    await forEachBounded(places, maxConcurrentFetches, async ({ topic, partition }) => {
+      const name = placeName({ topic, partition })
+      const [startOffset, endOffset] = [starts.get(name), ends.get(name)]
+      try {
+        if (typeof startOffset !== 'number') throw startOffset ?? new UnknownTopicError(topic, undefined)
+        if (typeof endOffset !== 'number') throw endOffset ?? new UnknownTopicError(topic, undefined)
+        const last = { topic, partition, fetchOffset: endOffset - 1 }
+        const lastBatch = startOffset < endOffset ? await batchAt(cluster, last) : undefined
+        positions.set(name, { startOffset, endOffset, lastBatch })
+      } catch (error) {
+        if (!(error instanceof Error)) throw error
+        positions.set(name, error)
+      }
+    })
+    return positions
+  }
+
+  async append(chunks: readonly Chunk[]): Promise<readonly ChunkResult[]> {
+    const results = new Map<string, ChunkResult>()
+    const byLeader = new Map<number, Chunk[]>()
+    for (const chunk of chunks) {
+      try {
+        const leaderId = await this.#cluster.leaderIdOf(chunk.topic, chunk.partition)
+        if (!byLeader.has(leaderId)) byLeader.set(leaderId, [])
+        byLeader.get(leaderId)!.push({ ...chunk, batches: await this.#filled(chunk) })
+      } catch (error) {
+        results.set(placeName(chunk), failure(error))
+      }
+    }
+    const sending = [...byLeader].map(([leaderId, led]) =>
+      this.#produce(leaderId, led, results).catch((error: unknown) => {
+        for (const chunk of led) results.set(placeName(chunk), failure(error))
+      }),
+    )
+    await Promise.all(sending)
+    return chunks.map((chunk) => results.get(placeName(chunk))!)
+  }
+
+  /** A failure is thrown in a form that `Cluster.retrying` understands. */
+  async appendOrThrow(chunks: readonly Chunk[]): Promise<void> {
+    for (const result of await this.append(chunks)) {
+      if (result.ok) continue
+      if (!result.isRetriable) throw new MirrorError(result.reason)
+      throw new ClusterUnreachableError(result.reason, { retriable: true })
+    }
+  }
+
+  async deleteBefore(cuts: readonly (Place & { readonly beforeOffset: Offset })[]): Promise<void> {
+    const allowed = cuts.filter(({ topic }) => this.#topicOf(topic)?.canDeleteRecords === true)
+    if (allowed.length > 0) await deleteRecords(this.#cluster, allowed)
+  }
+
+  /** The chunk's batches, and those that its gap needs. */
+  async #filled(chunk: Chunk): Promise<Buffer> {
+    const { fromOffset, endOffset, batches, followsDeletion } = chunk
+    const gapEnd = batches.length > 0 ? new BatchView(batches).baseOffset : endOffset
+    // A transaction whose marker was deleted would hold up read_committed consumers for ever.
+    const open = followsDeletion ? await openTransactions(this.#cluster, [chunk]) : []
+    const markers = abortMarkers(open.slice(0, gapEnd - fromOffset), fromOffset)
+    const rest = batches.length > 0 || fromOffset + markers.length === endOffset ? batches : emptyBatch(endOffset - 1)
+    return markers.length === 0 ? rest : Buffer.concat([...markers, rest])
+  }
+
+  async #produce(leaderId: number, chunks: readonly Chunk[], results: Map<string, ChunkResult>): Promise<void> {
+    const { timeoutMs } = this.#cluster
+    const topicData = [...Map.groupBy(chunks, ({ topic }) => topic)].map(([name, own]) => ({
+      name,
+      partitionData: own.map(({ partition, batches, fromOffset }) => ({
+        index: partition,
+        records: batches,
+        expectedEndOffset: fromOffset,
+        mirrorSource: this.#topicOf(name)?.writer ?? '',
+      })),
+    }))
+    const leader = await this.#cluster.broker(leaderId)
+    const request = { acks: -1, timeoutMs, topicData }
+    const { responses } = await leader.call(apis.Produce, request, { timeoutMs: timeoutMs + 1000 })
+    for (const { name: topic, partitionResponses } of responses) {
+      for (const { index: partition, errorCode, errorMessage } of partitionResponses) {
+        const name = placeName({ topic, partition })
+        const error = errorCode === 0 ? undefined : new RequestRefusedError(`Copy of ${name}`, errorCode, errorMessage)
+        results.set(name, error === undefined ? { ok: true } : failure(error))
+      }
+    }
+  }
+}
+
+function failure(error: unknown): ChunkResult {
+  const code = error instanceof RequestRefusedError ? error.errorCode : undefined
+  // A leader may not have the topic's mirror settings yet. A corrupt batch would be fetched again for ever.
+  const isRetriable = code === ErrorCode.POLICY_VIOLATION || (isTransient(error) && code !== ErrorCode.CORRUPT_MESSAGE)
+  return { ok: false, isRetriable, reason: connectionFaultText(error) }
+}
+
+/** A chunk without batches or a gap. The leader confirms it once all records below `endOffset` are committed. */
+export function barrierAt(place: Place, endOffset: Offset): Chunk {
+  return { ...place, fromOffset: endOffset, endOffset, batches: noBytes, followsDeletion: false }
+}
+
+export function abortMarkers(open: readonly OpenTransaction[], baseOffset: Offset): Buffer[] {
+  return open.map(({ producerId, producerEpoch, coordinatorEpoch, lastTimestamp }, index) =>
+    buildControlBatch({
+      type: 'abort',
+      producerId,
+      producerEpoch,
+      coordinatorEpoch: Math.max(0, coordinatorEpoch),
+      timestamp: lastTimestamp,
+      baseOffset: baseOffset + index,
+    }),
+  )
+}
+
+/** A batch without records, like one that compaction has emptied. */
+function emptyBatch(offset: Offset): Buffer {
+  const batch = buildBatch({ baseOffset: offset, records: [{ timestamp: -1 }] }).subarray(0, batchHeaderBytes)
+  const header = { codecId: 0, recordCount: 0, baseTimestamp: -1, maxTimestamp: -1, hasDeleteHorizon: false }
+  new BatchView(batch).stampFiltered({ ...header, sizeBytes: batchHeaderBytes })
+  return batch
+}

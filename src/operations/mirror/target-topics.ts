@@ -1,0 +1,172 @@
+/** The copies of topics in the target, and their `mirror.*` settings. */
+import type { Offset } from '../../base/index.ts'
+import type { Cluster, Place } from '../../client/index.ts'
+import {
+  alterTopicSettings,
+  createPartitions,
+  createTopics,
+  expectNoError,
+  listFeatures,
+  type TopicResult,
+} from '../../client/index.ts'
+import { type MirrorState, mirrorTopicKeys } from '../../config/index.ts'
+import { metadataVersion } from '../../metadata/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
+import { MirrorError } from './errors.ts'
+import type { DescribedTopic } from './source-topics.ts'
+
+export const mirrorKeys = {
+  source: mirrorTopicKeys.mirrorSource.name,
+  state: mirrorTopicKeys.mirrorState.name,
+  caughtUpMs: mirrorTopicKeys.mirrorCaughtUpMs.name,
+  promotedOffsets: mirrorTopicKeys.mirrorPromotedOffsets.name,
+} as const
+
+export interface MirrorSettings {
+  /** `<cluster id>/<topic id>`. */
+  readonly source: string
+  readonly state: MirrorState
+  readonly caughtUpMs: number
+  /** By partition. Empty before the promotion. */
+  readonly promotedOffsets: readonly Offset[]
+}
+
+/** Undefined for a topic that was never a copy. */
+export function mirrorSettingsOf({ own }: DescribedTopic): MirrorSettings | undefined {
+  const source = own.get(mirrorKeys.source)
+  if (source === undefined) return undefined
+  return {
+    source,
+    state: (own.get(mirrorKeys.state) ?? 'following') as MirrorState,
+    caughtUpMs: Number(own.get(mirrorKeys.caughtUpMs) ?? 0),
+    promotedOffsets: (own.get(mirrorKeys.promotedOffsets) ?? '').split(',').filter(Boolean).map(Number),
+  }
+}
+
+export function sourceIdOf(clusterId: string, { topicId }: Pick<DescribedTopic, 'topicId'>): string {
+  return `${clusterId}/${topicId}`
+}
+
+export function placesOf(topics: readonly Pick<DescribedTopic, 'name' | 'partitionCount'>[]): Place[] {
+  return topics.flatMap(({ name: topic, partitionCount }) =>
+    Array.from({ length: partitionCount }, (_, partition) => ({ topic, partition })),
+  )
+}
+
+/** Throws unless every broker of the cluster can append batches at given offsets. */
+export async function checkTarget(target: Cluster): Promise<void> {
+  const { feature, conditionalAppend: needed } = metadataVersion
+  const found = (await listFeatures(target)).find(({ name }) => name === feature)
+  if (found === undefined) throw notRookery()
+  if (found.level < needed) {
+    const remedy = 'Upgrade its nodes, then run `rookery features upgrade`'
+    throw new MirrorError(`The target has ${feature} ${found.level}, and a copy needs ${needed}. ${remedy}`)
+  }
+}
+
+/**
+ * Throws if the user lacks a permission on one of the topics, which need not exist, or if the target is Kafka. A broker
+ * checks permissions first, so requests for partition -1 show them and change nothing.
+ */
+export async function checkWritable(
+  target: Cluster,
+  names: readonly string[],
+  existing: readonly string[],
+): Promise<void> {
+  if (names.length === 0) return
+  const { timeoutMs } = target
+  const expectAllowed = (
+    operations: string,
+    name: string,
+    results: readonly { readonly errorCode: number }[],
+  ): void => {
+    const { errorCode } = results[0]!
+    if (errorCode !== ErrorCode.TOPIC_AUTHORIZATION_FAILED) return
+    expectNoError(`Topic ${name} of the target`, errorCode, `This user needs ${operations} on it`)
+  }
+  await target.retrying(async () => {
+    const broker = await target.any()
+    const partitionData = [{ index: -1, records: Buffer.alloc(0), mirrorSource: '' }]
+    const topicData = names.map((name) => ({ name, partitionData }))
+    for (const { name, partitionResponses } of (await broker.call(apis.Produce, { acks: -1, timeoutMs, topicData }))
+      .responses)
+      expectAllowed('Write and AlterConfigs', name, partitionResponses)
+    const read = names.map((name) => ({ name, partitionIndexes: [-1] }))
+    for (const { name, partitions } of (await broker.call(apis.DescribeProducers, { topics: read })).topics)
+      expectAllowed('Read', name, partitions)
+    const cut = names.map((name) => ({ name, partitions: [{ partitionIndex: -1, offset: 0 }] }))
+    for (const { name, partitions } of (await broker.call(apis.DeleteRecords, { topics: cut, timeoutMs })).topics)
+      expectAllowed('Delete', name, partitions)
+  })
+  // With the two addresses swapped, the next error would advise deleting Kafka's topic.
+  await setMirrorState(target, existing.slice(0, 1), 'following', true)
+}
+
+function notRookery(): MirrorError {
+  return new MirrorError(
+    'The target must be a Rookery cluster, since Kafka cannot keep offsets. Check --bootstrap-server',
+  )
+}
+
+function isUnknownMirrorKey(errorCode: number, message: string | null): boolean {
+  return errorCode === ErrorCode.INVALID_CONFIG && /unknown.*mirror\./i.test(message ?? '')
+}
+
+export interface WantedTopic {
+  readonly name: string
+  readonly partitionCount: number
+  readonly settings: ReadonlyMap<string, string>
+}
+
+/** Creates each topic, or adds its missing partitions and sets the settings that differ. Other settings stay. */
+export async function ensureTopics(
+  target: Cluster,
+  wanted: readonly WantedTopic[],
+  existing: ReadonlyMap<string, DescribedTopic>,
+): Promise<void> {
+  for (const { name, partitionCount: partitions, settings } of wanted.filter(({ name }) => !existing.has(name))) {
+    const configs = Object.fromEntries(settings)
+    const { error } = (await createTopics(target, [{ name, partitions, replicationFactor: -1, configs }]))[0]!
+    // A second mirror may have been faster. The next look at the target checks whose topic it is.
+    if (error === undefined || error.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
+    throw isUnknownMirrorKey(error.errorCode, error.message) ? notRookery() : error
+  }
+  const changes = new Map<string, ReadonlyMap<string, string>>()
+  for (const { name, partitionCount, settings } of wanted) {
+    const there = existing.get(name)
+    if (there === undefined) continue
+    const differing = [...settings].filter(([key, value]) => there.own.get(key) !== value)
+    if (differing.length > 0) changes.set(name, new Map(differing))
+    if (there.partitionCount >= partitionCount) continue
+    const { error } = (await createPartitions(target, [name], partitionCount))[0]!
+    const wasFaster = error !== undefined && 'errorCode' in error && error.errorCode === ErrorCode.INVALID_PARTITIONS
+    if (error !== undefined && !wasFaster) throw error
+  }
+  await setTopicSettings(target, changes)
+}
+
+/** Sets keys, by topic, in one request. */
+export async function setTopicSettings(
+  target: Cluster,
+  changes: ReadonlyMap<string, ReadonlyMap<string, string>>,
+  validateOnly = false,
+): Promise<void> {
+  const check = ({ topic, errorCode, errorMessage }: TopicResult): void => {
+    if (isUnknownMirrorKey(errorCode, errorMessage)) throw notRookery()
+    expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
+  }
+  await alterTopicSettings(target, changes, check, validateOnly)
+}
+
+export function setMirrorState(
+  target: Cluster,
+  names: readonly string[],
+  state: MirrorState,
+  validateOnly = false,
+): Promise<void> {
+  return setTopicSettings(
+    target,
+    new Map(names.map((name) => [name, new Map([[mirrorKeys.state, state]])])),
+    validateOnly,
+  )
+}

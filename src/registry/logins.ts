@@ -1,0 +1,156 @@
+import { createHmac } from 'node:crypto'
+import { LRUCache } from 'lru-cache'
+import { RepeatedLines } from '../base/index.ts'
+import { schemaRegistryListenerName, shortened } from '../config/index.ts'
+import type { SchemaRegistryHost } from '../node/index.ts'
+import { pause, type Socket } from '../platform/index.ts'
+import {
+  encodePlain,
+  proveScramPassword,
+  SaslError,
+  type SaslSend,
+  scramMechanisms,
+  sendBearerToken,
+} from '../protocol/index.ts'
+import {
+  anonymous,
+  certificatePrincipal,
+  type LoginOutcome,
+  type OfferedMechanism,
+  type Principal,
+} from '../security/index.ts'
+import { RegistryError } from './errors.ts'
+import type { RegistryProbe } from './probe.ts'
+
+/** An accepted login is not checked again for this long, unless the SCRAM users change. */
+const maxCachedMs = 60_000
+const maxCachedLogins = 10_000
+const maxWaitingChecks = 1000
+
+type Credentials = { readonly username: string; readonly password: string } | { readonly token: string }
+type Accepted = Extract<LoginOutcome, { kind: 'accepted' }>
+
+/** Finds the user of a request. Passwords and tokens are checked by the SASL mechanisms of the Kafka listeners. */
+export class Logins {
+  readonly #host: SchemaRegistryHost
+  readonly #probe: RegistryProbe
+  readonly #mechanisms: readonly OfferedMechanism[]
+  readonly #failureDelayMs: number
+  readonly #lines: RepeatedLines
+  /** By a keyed hash of the Authorization header, so that no password stays in memory. */
+  readonly #accepted = new LRUCache<string, { readonly user: string; readonly endMs: number; readonly users: object }>({
+    max: maxCachedLogins,
+  })
+  readonly #hashKey: Buffer
+  #lastCheck: Promise<unknown> = Promise.resolve()
+  #waitingCount = 0
+
+  constructor(host: SchemaRegistryHost, probe: RegistryProbe) {
+    const authenticators = [...host.authenticators.values()]
+    this.#host = host
+    this.#probe = probe
+    // Listeners have their own PLAIN users and token rules, but they share the SCRAM users.
+    this.#mechanisms = authenticators
+      .flatMap(({ mechanisms }) => mechanisms)
+      .filter((each, _, all) => !each.name.startsWith('SCRAM') || each === all.find(({ name }) => name === each.name))
+    this.#failureDelayMs = Math.max(0, ...authenticators.map(({ config }) => config.failureDelayMs))
+    this.#lines = new RepeatedLines(host.platform.clock)
+    this.#hashKey = host.platform.random.bytes(32)
+  }
+
+  /** Throws `RegistryError`. */
+  async principalOf(authorization: string | undefined, socket: Socket): Promise<Principal> {
+    const needsLogin = this.#mechanisms.length > 0
+    if (needsLogin && authorization !== undefined) {
+      return { type: 'User', name: await this.#userOf(authorization, socket.remoteAddress) }
+    }
+    const rules = this.#host.config.listenerTls.get(schemaRegistryListenerName)?.principalRules
+    const principal = certificatePrincipal(socket.peerCertificate, rules)
+    if ('close' in principal) throw new RegistryError('unauthorized', principal.close)
+    if (!needsLogin || principal !== anonymous) return principal
+    throw new RegistryError('unauthorized', 'Log in as a Kafka user, with Basic or Bearer in the Authorization header')
+  }
+
+  async #userOf(authorization: string, address: string): Promise<string> {
+    const key = createHmac('sha256', this.#hashKey).update(authorization).digest('base64')
+    const credentials = credentialsOf(authorization)
+    const user =
+      this.#cachedUser(key) ?? (await this.#inTurn(() => this.#cachedUser(key) ?? this.#check(key, credentials)))
+    if (user !== undefined) return user
+    const reason = 'token' in credentials ? 'The token is invalid' : 'The user is unknown or the password is wrong'
+    const fields = { address, ...('username' in credentials && { user: shortened(credentials.username) }), reason }
+    this.#probe.failedLogins.value++
+    if (this.#lines.admits(JSON.stringify(fields))) this.#host.logger.warn(fields, 'login failed')
+    await pause(this.#host.platform.timers, this.#failureDelayMs)
+    throw new RegistryError('unauthorized', reason)
+  }
+
+  #cachedUser(key: string): string | undefined {
+    const { platform, coordination } = this.#host
+    const login = this.#accepted.get(key)
+    const isValid = login?.users === coordination.image.security.credentials && platform.clock.monotonic() < login.endMs
+    return isValid ? login.user : undefined
+  }
+
+  /** One check at a time: hashing a password takes a thread of the pool that also syncs the logs. */
+  #inTurn<T>(check: () => T | Promise<T>): Promise<T> {
+    if (this.#waitingCount >= maxWaitingChecks)
+      throw new RegistryError('busy', 'Too many logins: try again in a moment')
+    this.#waitingCount++
+    const result = this.#lastCheck.then(check).finally(() => this.#waitingCount--)
+    this.#lastCheck = result.catch(() => undefined)
+    return result
+  }
+
+  async #check(key: string, credentials: Credentials): Promise<string | undefined> {
+    const { platform, coordination } = this.#host
+    const users = coordination.image.security.credentials
+    for (const mechanism of this.#mechanisms) {
+      const accepted = await logIn(mechanism, credentials, platform.random.bytes(16).toString('hex'))
+      if (accepted === undefined) continue
+      const { user, lifetimeMs = maxCachedMs } = accepted
+      this.#accepted.set(key, { user, users, endMs: platform.clock.monotonic() + Math.min(lifetimeMs, maxCachedMs) })
+      return user
+    }
+    return undefined
+  }
+}
+
+function credentialsOf(authorization: string): Credentials {
+  const [, scheme, text = ''] = /^(basic|bearer) +(\S+)$/i.exec(authorization) ?? []
+  if (scheme?.toLowerCase() === 'bearer') return { token: text }
+  const [, username, password] = /^([^:]+):(.+)$/s.exec(Buffer.from(text, 'base64').toString()) ?? []
+  if (username !== undefined && password !== undefined) return { username, password }
+  throw new RegistryError(
+    'unauthorized',
+    'The Authorization header must be Basic with a user and a password, or Bearer',
+  )
+}
+
+/** Plays the client's part of a SASL exchange. Undefined if the mechanism rejects the credentials or takes other ones. */
+async function logIn(
+  { name, firstStep }: OfferedMechanism,
+  credentials: Credentials,
+  nonce: string,
+): Promise<Accepted | undefined> {
+  let step = firstStep
+  let accepted: Accepted | undefined
+  const send: SaslSend = async (message) => {
+    const outcome = await step(message)
+    if (outcome.kind === 'refused') throw new SaslError(outcome.reason)
+    if (outcome.kind === 'challenge') step = outcome.next
+    else accepted = outcome
+    return outcome.reply
+  }
+  const scram = scramMechanisms.find((each) => each.name === name)
+  try {
+    if ('token' in credentials) {
+      if (name === 'OAUTHBEARER') await sendBearerToken(credentials.token, send)
+    } else if (scram !== undefined) await proveScramPassword(scram, { ...credentials, nonce }, send)
+    else if (name === 'PLAIN') await send(encodePlain(credentials.username, credentials.password))
+    return accepted
+  } catch (error) {
+    if (error instanceof SaslError) return undefined
+    throw error
+  }
+}

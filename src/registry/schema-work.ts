@@ -1,0 +1,92 @@
+import { hash } from 'node:crypto'
+import { LRUCache } from 'lru-cache'
+import type { ParsedSchema, SchemaEngine, SchemaSource, SchemaTaskResult } from '../schemas/index.ts'
+import type { SchemaState, SchemaVersion } from '../schemas/topic/index.ts'
+import { RegistryError } from './errors.ts'
+
+/** Characters of all cached results. */
+const maxCachedLength = 16 * 1024 * 1024
+const entryOverheadLength = 200
+
+type Result = SchemaTaskResult<unknown>
+
+/**
+ * The engine with a cache. Many clients send the same schema when they start, and a write that lost a race must be
+ * decided again at once.
+ */
+export class SchemaWork {
+  readonly #engine: SchemaEngine
+  readonly #results = new LRUCache<string, Result>({
+    maxSize: maxCachedLength,
+    sizeCalculation: (result) => JSON.stringify(result).length + entryOverheadLength,
+  })
+  readonly #running = new Map<string, Promise<Result>>()
+  /** Hashes of identities, without and with normalization. Null if the stored text does not parse. */
+  readonly #identities = [new WeakMap<SchemaVersion, string | null>(), new WeakMap<SchemaVersion, string | null>()]
+
+  constructor(engine: SchemaEngine) {
+    this.#engine = engine
+  }
+
+  /** Throws `RegistryError`. */
+  async parse(source: SchemaSource, normalize: boolean): Promise<ParsedSchema> {
+    return valueOrThrow(await this.#parse(source, normalize), 'Invalid schema')
+  }
+
+  /** Throws `RegistryError`. */
+  async serialize(source: SchemaSource): Promise<string> {
+    const result = await this.#cached(['serialize', source], () => this.#engine.serialize({ source }))
+    return valueOrThrow(result, 'The schema has no descriptor')
+  }
+
+  /** Throws `RegistryError` with `problem` at the start of its message. */
+  async incompatibilities(reader: SchemaSource, writer: SchemaSource, problem: string): Promise<readonly string[]> {
+    const run = () => this.#engine.incompatibilities({ reader, writer })
+    return valueOrThrow(await this.#cached(['incompatibilities', reader, writer], run), problem)
+  }
+
+  /** The last of `entries` with the identity of `parsed`. A stored text is parsed once, and only if no text is equal. */
+  async findSame(
+    state: SchemaState,
+    entries: readonly SchemaVersion[],
+    parsed: ParsedSchema,
+    normalize: boolean,
+  ): Promise<SchemaVersion | undefined> {
+    const equal = entries.findLast(({ text }) => text === parsed.storedText)
+    if (equal !== undefined) return equal
+    const wanted = digestOf(parsed.identity)
+    const identities = this.#identities[Number(normalize)]!
+    for (const entry of entries.toReversed()) {
+      if (!identities.has(entry)) {
+        const result = await this.#parse(state.sourceOf(entry), normalize)
+        identities.set(entry, result.ok ? digestOf(result.value.identity) : null)
+      }
+      if (identities.get(entry) === wanted) return entry
+    }
+    return undefined
+  }
+
+  #parse(source: SchemaSource, normalize: boolean): Promise<SchemaTaskResult<ParsedSchema>> {
+    return this.#cached(['parse', source, normalize], () => this.#engine.parse({ source, normalize }))
+  }
+
+  async #cached<T>(input: unknown, run: () => Promise<SchemaTaskResult<T>>): Promise<SchemaTaskResult<T>> {
+    const key = digestOf(JSON.stringify(input))
+    const known = this.#results.get(key) ?? this.#running.get(key)
+    if (known !== undefined) return (await known) as SchemaTaskResult<T>
+    const running = run()
+    this.#running.set(key, running)
+    const result = await running.finally(() => this.#running.delete(key))
+    this.#results.set(key, result)
+    return result
+  }
+}
+
+function digestOf(text: string): string {
+  return hash('sha256', text, 'base64')
+}
+
+function valueOrThrow<T>(result: SchemaTaskResult<T>, problem: string): T {
+  if (result.ok) return result.value
+  throw new RegistryError('invalid-schema', `${problem}: ${result.message}`)
+}

@@ -1,0 +1,182 @@
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { pipeline } from 'node:stream/promises'
+import { deferred } from '../base/index.ts'
+import { isFromOtherSite, limitConnections } from '../network/index.ts'
+import type { SchemaRegistryHost } from '../node/index.ts'
+import type { Socket, Timer } from '../platform/index.ts'
+import { Access } from './access.ts'
+import { type Call, parseBody, Query, TextBody } from './call.ts'
+import { RegistryError } from './errors.ts'
+import { Logins } from './logins.ts'
+import type { RegistryProbe } from './probe.ts'
+import { routeOf } from './routes.ts'
+import { SocketStream } from './socket-stream.ts'
+
+/** Clients are told that an idle connection lasts this long. */
+const keepAliveMs = 60_000
+/** The limit for a handshake, an idle time or a request. It exceeds `keepAliveMs`, so that clients close first. */
+const connectionTimeoutMs = 75_000
+/** The largest schema as a JSON string, with room for escapes. */
+const maxBodyBytes = 4 * 1024 * 1024
+/** For all running requests together. */
+const maxHeldBytes = 64 * 1024 * 1024
+/** Only a client that sends requests without waiting for responses can exceed it. */
+const maxRunningRequests = 4000
+/** Responses wait in memory until the client reads them, and each may hold a large schema. */
+const maxUnsentPerConnection = 16
+const shutdownGraceMs = 2000
+
+type Parts = Pick<Call, 'store' | 'work' | 'clusterId'>
+
+/** Turns connections into calls of `routes.ts`. */
+export class RegistryServer {
+  readonly #host: SchemaRegistryHost
+  readonly #probe: RegistryProbe
+  readonly #parts: Parts
+  readonly #logins: Logins
+  readonly #http = createServer({ keepAliveTimeout: keepAliveMs })
+  /** Each connection with the timer that closes it. */
+  readonly #connections = new Map<SocketStream, Timer>()
+  readonly #running = new Set<Promise<void>>()
+  /** The requests of each connection whose responses have not been sent. */
+  readonly #unsentCounts = new WeakMap<SocketStream, number>()
+  #heldBytes = 0
+
+  constructor(host: SchemaRegistryHost, probe: RegistryProbe, parts: Parts) {
+    this.#host = host
+    this.#probe = probe
+    this.#parts = parts
+    this.#logins = new Logins(host, probe)
+    limitConnections(this.#http, host.maxConnections)
+    this.#http.on('request', (request, response) => {
+      const running = this.#handle(request, response).finally(() => this.#running.delete(running))
+      this.#running.add(running)
+    })
+  }
+
+  serve(socket: Socket, hasTls: boolean): void {
+    const stream = new SocketStream(socket, hasTls)
+    this.#restartTimer(stream)
+    stream.once('close', () => {
+      this.#connections.get(stream)?.cancel()
+      this.#connections.delete(stream)
+    })
+    this.#http.emit('connection', stream)
+  }
+
+  /** Running requests get a moment to finish. */
+  async close(): Promise<void> {
+    const late = deferred<void>()
+    const timer = this.#host.platform.timers.set(shutdownGraceMs, late.resolve, { keepsAlive: true })
+    await Promise.race([Promise.all(this.#running), late.promise])
+    timer.cancel()
+    for (const stream of this.#connections.keys()) stream.destroy()
+  }
+
+  #restartTimer(stream: SocketStream): void {
+    if (stream.destroyed) return
+    this.#connections.get(stream)?.cancel()
+    this.#connections.set(
+      stream,
+      this.#host.platform.timers.set(connectionTimeoutMs, () => stream.destroy()),
+    )
+  }
+
+  #countUnsent(stream: SocketStream, change: number): void {
+    this.#unsentCounts.set(stream, (this.#unsentCounts.get(stream) ?? 0) + change)
+  }
+
+  /** Never rejects. */
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { clock } = this.#host.platform
+    const startMs = clock.monotonic()
+    const stream = request.socket as unknown as SocketStream
+    this.#restartTimer(stream)
+    this.#countUnsent(stream, 1)
+    response.once('finish', () => this.#countUnsent(stream, -1))
+    let status = 200
+    let body: TextBody['text']
+    try {
+      const result = await this.#call(request, stream)
+      body = result instanceof TextBody ? result.text : JSON.stringify(result)
+    } catch (error) {
+      if (stream.destroyed) return
+      const failure = error instanceof RegistryError ? error : this.#internalError(request, error)
+      status = failure.status
+      body = JSON.stringify({ error_code: failure.errorCode, message: failure.message })
+    }
+    this.#probe.countResponse(status, clock.monotonic() - startMs)
+    response.writeHead(status, {
+      'content-type': contentTypeFor(request),
+      'cache-control': 'no-store',
+      'x-content-type-options': 'nosniff',
+      ...(typeof body === 'string' && { 'content-length': Buffer.byteLength(body) }),
+      ...(status === 401 && { 'www-authenticate': 'Basic realm="Rookery schema registry", charset="UTF-8"' }),
+    })
+    if (typeof body === 'string') response.end(body)
+    else await pipeline(body, response).catch(() => stream.destroy()) // the client has gone
+    this.#restartTimer(stream)
+  }
+
+  async #call(request: IncomingMessage, stream: SocketStream): Promise<unknown> {
+    const { headers, url = '', method = '' } = request
+    if (isFromOtherSite(headers)) throw new RegistryError('forbidden', 'Cross-site requests are rejected')
+    if (this.#running.size >= maxRunningRequests || this.#unsentCounts.get(stream)! > maxUnsentPerConnection)
+      throw busy()
+    const principal = await this.#logins.principalOf(headers.authorization, stream.socket)
+    const access = new Access(this.#host, principal, stream.socket.remoteAddress)
+    // Not with `URL`, which would resolve a subject named "..".
+    const [, path = '', search = ''] = /^([^?]*)\??(.*)$/s.exec(url) ?? []
+    const { handler, params } = routeOf(method === 'HEAD' ? 'GET' : method, path)
+    const call = { ...this.#parts, access, params, query: new Query(search), body: {} }
+    if (method !== 'POST' && method !== 'PUT') return await handler(call)
+    const bytes = await this.#readBody(request)
+    try {
+      return await handler({ ...call, body: parseBody(bytes) })
+    } finally {
+      this.#heldBytes -= bytes.length
+    }
+  }
+
+  /**
+   * The result counts as held. A rejected body is read to its end too: otherwise the client would see a broken connection
+   * and no message.
+   */
+  async #readBody(request: IncomingMessage): Promise<Buffer> {
+    const chunks: Buffer[] = []
+    let size = 0
+    let heldBytes = 0
+    try {
+      for await (const chunk of request as AsyncIterable<Buffer>) {
+        const isWhole = heldBytes === size
+        size += chunk.length
+        if (!isWhole || size > maxBodyBytes || this.#heldBytes + chunk.length > maxHeldBytes) continue
+        chunks.push(chunk)
+        heldBytes = size
+        this.#heldBytes += chunk.length
+      }
+      if (size > maxBodyBytes) {
+        throw new RegistryError('too-large', `The request must have at most ${maxBodyBytes} bytes, got ${size}`)
+      }
+      if (heldBytes < size) throw busy()
+      return Buffer.concat(chunks)
+    } catch (error) {
+      this.#heldBytes -= heldBytes
+      throw error
+    }
+  }
+
+  #internalError({ method, url }: IncomingMessage, error: unknown): RegistryError {
+    this.#host.logger.error({ method, url, error }, 'schema registry request failed')
+    return new RegistryError('internal', "Internal error: see the broker's log")
+  }
+}
+
+function busy(): RegistryError {
+  return new RegistryError('busy', 'The registry is busy: try again in a moment')
+}
+
+function contentTypeFor({ headers: { accept = '' } }: IncomingMessage): string {
+  const wantsPlainJson = /application\/json|text\/html/.test(accept) && !accept.includes('vnd.schemaregistry')
+  return wantsPlainJson ? 'application/json' : 'application/vnd.schemaregistry.v1+json'
+}
