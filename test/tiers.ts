@@ -41,7 +41,7 @@ export const tiers = {
   },
   interop: {
     directories: ['interop', 'oracle', 'apps', 'prometheus'],
-    files: ['conformance/{coordination,zookeeper}', 'integration/cluster-clients', 'unit/support/peers'],
+    files: ['conformance/{coordination,zookeeper}', 'integration/cluster/clients', 'unit/support/peers'],
   },
   system: {
     directories: ['jepsen', 'soak', 'deploy'],

@@ -1,0 +1,124 @@
+import { readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { Kafka, logLevel, Partitioners } from 'kafkajs'
+import { beforeAll, expect, test, vi } from 'vitest'
+import { apis } from '../../../src/protocol/index.ts'
+import { ClusterProcesses, votersOf } from '../../support/cluster-processes.ts'
+import { until } from '../../support/condition.ts'
+import { rookeryInProcess } from '../../support/rookery-in-process.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
+
+const epoch = 2 ** 24
+
+// The command runs in this process, and would take the test run's own variables for settings.
+beforeAll(() => {
+  for (const name of Object.keys(process.env)) if (name.startsWith('ROOKERY_')) vi.stubEnv(name, undefined)
+  return () => void vi.unstubAllEnvs()
+})
+
+function rescue(cluster: ClusterProcesses, id: number, ...args: string[]) {
+  const { client, controller } = cluster.ports[id - 1]!
+  const settings = [
+    'process.roles=broker,controller',
+    `node.id=${id}`,
+    `log.dirs=${join(cluster.folder, `node-${id}`)}`,
+    `listeners=PLAINTEXT://127.0.0.1:${client},CONTROLLER://127.0.0.1:${controller}`,
+    'controller.listener.names=CONTROLLER',
+    `controller.quorum.voters=${votersOf(cluster.ports)}`,
+  ]
+  return rookeryInProcess('quorum', 'rescue', ...settings.flatMap((setting) => ['-o', setting]), ...args)
+}
+
+async function succeeds(...args: string[]) {
+  const { code, stdout, stderr } = await rookeryInProcess(...args)
+  expect(code, stderr).toBe(0)
+  return stdout
+}
+
+async function write(address: string, topic: string, value: string) {
+  const kafka = new Kafka({ brokers: [address], logLevel: logLevel.NOTHING, retry: { retries: 10 } })
+  const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner })
+  await producer.connect()
+  await producer.send({ topic, messages: [{ value }] }).finally(() => producer.disconnect())
+}
+
+async function read(address: string, topic: string) {
+  const text = await succeeds('consume', topic, '--from', 'beginning', '--exit', '-b', address)
+  return [...new Set(text.trim().split('\n'))]
+}
+
+test('a stale voter is rescued, refuses the old majority, and grows back to three', { timeout: 240_000 }, async () => {
+  await using cluster = await ClusterProcesses.start()
+  const [first, second] = [cluster.address(1), cluster.address(2)]
+  const topicOn = (name: string, brokerIds: number[]) => ({
+    name,
+    numPartitions: -1,
+    replicationFactor: -1,
+    assignments: [{ partitionIndex: 0, brokerIds }],
+    configs: [],
+  })
+  const topics = [topicOn('orders', [2, 3, 1]), topicOn('elsewhere', [2])]
+  await cluster.with(1, (client) => client.request(apis.CreateTopics, 7, { topics, timeoutMs: 30_000 }))
+  await cluster.untilInSync(['orders'])
+  await write(first, 'orders', 'before')
+  await write(first, 'elsewhere', 'kept by node 2')
+
+  const whileRunning = await rescue(cluster, 1, '--execute')
+  expect(whileRunning).toMatchObject({ code: 1, stderr: expect.stringContaining('in use') })
+
+  await cluster.node(1).kill()
+  await cluster.untilInSync(['orders'], [2, 3])
+  await write(second, 'orders', 'missed by node 1')
+  await Promise.all([2, 3].map((id) => cluster.node(id).kill()))
+
+  expect((await rescue(cluster, 1)).stdout).toMatch(/no surviving replica: elsewhere-0\n\nNothing was changed/)
+  const withSurvivor = JSON.parse((await rescue(cluster, 1, '--survivor', '2', '--json')).stdout)
+  expect(withSurvivor).toMatchObject({ voters: [1, 2, 3], lostNodes: [3], partitionsLost: [], executed: false })
+  expect((await rescue(cluster, 1, '--survivor', '7')).stderr).toContain(
+    '--survivor 7: expected one of the other voters, 2, 3',
+  )
+  const { stdout } = await rescue(cluster, 1, '--execute')
+  const controllers = cluster.ports.map(({ controller }) => `127.0.0.1:${controller}`).join()
+  expect(stdout).toContain(`Node 1 is the only voter now, in epoch ${epoch}`)
+  expect(stdout).toContain(`controller.quorum.bootstrap.servers=${controllers}\n`)
+  expect((await rescue(cluster, 1, '--execute')).stderr).toContain('already the only voter')
+  expect((await rescue(cluster, 1, '--rejoin', `${epoch}`, '--execute')).code).toBe(2)
+
+  const rescued = {
+    'controller.quorum.voters': '',
+    'controller.quorum.bootstrap.servers': controllers,
+  }
+  await cluster.launch(1, rescued).whenServing()
+  await write(first, 'orders', 'after')
+  expect(await read(first, 'orders')).toEqual(['before', 'after'])
+
+  const old = [2, 3].map((id) => cluster.launch(id))
+  await Promise.all(old.map((node) => node.whenServing()))
+  const remedy = `rookery quorum rescue --rejoin ${epoch}`
+  await until(() => old.every((node) => node.program.stdout.includes(remedy)), 'the old voters log the refusal')
+  const quorum = async () => JSON.parse(await succeeds('quorum', 'status', '--json', '-b', first))
+  expect(await quorum()).toMatchObject({ leaderId: 1, voters: [{ id: 1 }], observers: [] })
+  expect(await cluster.partitions(1, 'orders')).toEqual([{ leader: 1, isr: [1] }])
+  await Promise.all(old.map((node) => node.kill()))
+
+  expect((await rescue(cluster, 2, '--rejoin', `${epoch}`, '--execute')).stdout).toContain('Start node 2')
+  await rm(join(cluster.folder, 'node-3'), { recursive: true })
+  await Promise.all([2, 3].map((id) => cluster.launch(id, rescued).whenServing()))
+  for (const id of ['2', '3']) {
+    // A controller registers its address shortly after its broker serves.
+    await until(async () => (await rookeryInProcess('quorum', 'add-voter', id, '-b', first)).code === 0, `${id} votes`)
+  }
+  await cluster.untilInSync(['orders'])
+  await cluster.node(1).kill()
+  await cluster.untilInSync(['orders'], [2, 3])
+  await write(second, 'orders', 'without node 1')
+  expect(await read(second, 'orders')).toEqual(['before', 'after', 'without node 1'])
+  expect(await read(second, 'elsewhere')).toEqual(['kept by node 2'])
+})
+
+test('a folder without a metadata log is named, and stays empty', async () => {
+  await using folder = await temporaryFolder()
+  const { code, stderr } = await rookeryInProcess('quorum', 'rescue', '-o', `log.dirs=${folder.path}`, '--execute')
+  expect([code, stderr]).toEqual([2, expect.stringContaining(`${folder.path} has no metadata log`)])
+  expect(await readdir(folder.path)).toEqual([])
+})

@@ -1,0 +1,117 @@
+import { expect, test } from 'vitest'
+import { type Cluster, startCluster } from '../../../src/index.ts'
+import { until } from '../../support/condition.ts'
+import { avroRecord, RegistryClient, withSchemaId } from '../../support/registry.ts'
+
+/** More by hand: `npm run test:registry`. */
+const killCount = Number(process.env.ROOKERY_TEST_REGISTRY_KILLS ?? 2)
+const patience = { timeoutMs: 60_000 }
+
+const registriesOf = (cluster: Cluster) =>
+  cluster.nodes.map(({ schemaRegistryUrl }) => new RegistryClient(schemaRegistryUrl, { agent: false }))
+
+/** Repeats a request after a failure that a failover may cause: a broken connection, or status 500. */
+async function patiently(registry: RegistryClient, line: string, body?: unknown) {
+  let response: { status: number; text: string } | undefined
+  const isAnswered = async () => {
+    response = await registry.send(line, body).catch(() => undefined)
+    return response !== undefined && !response.text.includes('"error_code":50002')
+  }
+  await until(isAnswered, line, 100_000, 50)
+  expect(response?.status, response?.text).toBe(200)
+  return JSON.parse(response!.text)
+}
+
+test(
+  'three nodes register at once while leaders are killed, and give no id or version twice',
+  async () => {
+    await using cluster = await startCluster({ schemaRegistry: true })
+    const registries = registriesOf(cluster)
+    await patiently(registries[0]!, 'PUT /config', { compatibility: 'NONE' })
+    const acknowledged: { node: number; subject: string; version: number; id: number; schema: string }[] = []
+    let isOver = false
+    const writers = registries.map(async (registry, node) => {
+      for (let n = 0; !isOver; n++) {
+        const body = avroRecord(`node${node}_${n}`)
+        const { subject, version, id } = await patiently(registry, `POST /subjects/s${n % 2}/versions`, body)
+        acknowledged.push({ node, subject, version, id, ...body })
+        // Another node must know it at once. It may be down, but it must not say "not found".
+        const other = await registries[(node + 1) % 3]!.send(`GET /schemas/ids/${id}`).catch(() => undefined)
+        expect(other?.status).not.toBe(404)
+      }
+    })
+    const everyNodeRegisters = () => {
+      const start = acknowledged.length
+      const counts = () =>
+        [0, 1, 2].map((node) => acknowledged.slice(start).filter((each) => each.node === node).length)
+      return Promise.race([until(() => Math.min(...counts()) >= 3, 'every node has registered', 100_000), ...writers])
+    }
+    try {
+      for (let kill = 0; kill < killCount; kill++) {
+        await everyNodeRegisters()
+        await cluster.waitForInSync(patience)
+        const leader = await cluster.waitForLeader('_schemas', 0, patience)
+        await leader.kill()
+        await until(() => ![undefined, leader.id].includes(cluster.leaderOf('_schemas', 0)), 'another node leads')
+        await leader.start()
+      }
+      await everyNodeRegisters()
+    } finally {
+      isOver = true
+    }
+    await Promise.all(writers)
+
+    const line = (each: (typeof acknowledged)[0]) => `${each.id} ${each.subject} ${each.version} ${each.schema}`
+    const expected = acknowledged.map(line).sort()
+    // Every registration was repeated until it was acknowledged, so the registry has nothing else either.
+    for (const registry of registries)
+      expect((await patiently(registry, 'GET /schemas')).map(line).sort()).toEqual(expected)
+    expect(new Set(acknowledged.map(({ id }) => id)).size).toBe(expected.length)
+    expect(new Set(acknowledged.map(({ subject, version }) => `${subject} ${version}`)).size).toBe(expected.length)
+  },
+  120_000 + killCount * 60_000,
+)
+
+test('a cluster validates with schemas of any node, resets them everywhere, and serves known ones without a leader', async () => {
+  const topics = [{ name: 'orders', configs: { 'confluent.value.schema.validation': 'true' } }]
+  await using cluster = await startCluster({ schemaRegistry: true, topics })
+  const registries = registriesOf(cluster)
+  const far = registries[(await cluster.waitForLeader('orders', 0, patience)).id % 3]!
+  const register = async (registry: RegistryClient) =>
+    (await patiently(registry, 'POST /subjects/orders-value/versions', avroRecord('a'))).id
+  const first = await register(far)
+  await cluster.produce('orders', { value: withSchemaId(first) }, patience)
+  await expect(cluster.produce('orders', { value: withSchemaId(first + 1) }, patience)).rejects.toThrow(/orders-value/)
+
+  for (const registry of registries) await patiently(registry, `GET /schemas/ids/${first}`)
+  await cluster.reset({ schemas: true })
+  for (const registry of registries) expect(await registry.error(`GET /schemas/ids/${first}`)).toMatch(/^40403 /)
+
+  const id = await register(far)
+  expect(id).toBe(first + 1)
+  const survivor = (await cluster.waitForLeader('_schemas', 0, patience)).id % 3
+  await patiently(registries[survivor]!, `GET /schemas/ids/${id}`)
+  await Promise.all(cluster.nodes.filter((_, i) => i !== survivor).map((node) => node.kill()))
+  expect(await registries[survivor]!.call(`GET /schemas/ids/${id}`)).toMatchObject(avroRecord('a'))
+  expect(await registries[survivor]!.register('orders-value', avroRecord('a'))).toBe(id)
+})
+
+test('a leader that was paused and replaced does not answer from its old state', async () => {
+  await using cluster = await startCluster({ schemaRegistry: true })
+  const registries = registriesOf(cluster)
+  await patiently(registries[0]!, 'PUT /config', { compatibility: 'NONE' })
+  await cluster.waitForInSync(patience)
+  const leader = await cluster.waitForLeader('_schemas', 0, patience)
+  const [own, other] = [registries[leader.id - 1]!, registries[leader.id % 3]!]
+  const { id } = await patiently(own, 'POST /subjects/s/versions', avroRecord('a'))
+  leader.pause()
+  cluster.isolate(leader.id)
+  await until(() => ![undefined, leader.id].includes(cluster.leaderOf('_schemas', 0)), 'another node leads')
+  await patiently(other, 'POST /subjects/s/versions', avroRecord('b'))
+  const versions = patiently(own, 'GET /subjects/s/versions')
+  leader.resume()
+  // These need no leader. They give the node the time for a wrong answer, before it can learn of its successor.
+  for (let count = 0; count < 10; count++) await own.call(`GET /schemas/ids/${id}`)
+  cluster.healLinks()
+  expect(await versions).toEqual([1, 2])
+})
