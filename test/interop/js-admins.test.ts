@@ -413,9 +413,11 @@ describe('the admin client of @platformatic/kafka', () => {
     },
     describeLogDirs: async () => {
       const [broker] = await admin.describeLogDirs({ topics: [{ name: 'kept', partitions: [0, 1] }] })
-      expect(broker?.results).toMatchObject([
-        { topics: [{ name: 'kept', partitions: [{ partitionSize: 3n * 69n }, {}] }] },
-      ])
+      expect(broker?.results).toMatchObject([{ topics: [{ name: 'kept' }] }])
+      // The partitions are listed in the order in which their logs were opened.
+      const { partitions } = broker!.results[0]!.topics[0]!
+      const sizes = Object.fromEntries(partitions.map((each) => [each.partitionIndex, each.partitionSize]))
+      expect(sizes).toEqual({ 0: 3n * 69n, 1: 0n })
     },
     alterConsumerGroupOffsets: async () => {
       const partitionOffsets = [{ partition: 0, offset: 2n }]
