@@ -4,6 +4,7 @@ import {
   type MetadataImage,
   type MetadataRecord,
   metadataVersion,
+  scheduleVersion,
   shareVersion,
   transactionVersion,
 } from '../metadata/index.ts'
@@ -25,6 +26,7 @@ export function clusterStart(image: MetadataImage, clusterId: string, settings: 
     [transactionVersion.feature, transactionVersion.latest],
     [groupVersion.feature, groupVersion.latest],
     [shareVersion.feature, shareVersion.latest],
+    [scheduleVersion.feature, scheduleVersion.latest],
   ])
   return [
     ...[...levels].map(([name, level]): MetadataRecord => ({ type: 'FeatureLevel', name, level })),

@@ -6,6 +6,7 @@ import {
   type MetadataRecord,
   metadataVersion,
   type SupportedFeature,
+  scheduleVersion,
   shareVersion,
   supportedFeatures,
   transactionVersion,
@@ -21,6 +22,7 @@ const neededMetadataVersions: ReadonlyMap<string, number> = new Map([
   [eligibleLeaderReplicas.feature, metadataVersion.severalBrokers],
   [groupVersion.feature, metadataVersion.groupSettings],
   [shareVersion.feature, metadataVersion.groupSettings],
+  [scheduleVersion.feature, metadataVersion.schedules],
 ])
 
 interface Context {

@@ -60,6 +60,7 @@ export {
   metadataVersion,
   noLeader,
   type SupportedFeature,
+  scheduleVersion,
   shareVersion,
   supportedFeatures,
   transactionVersion,

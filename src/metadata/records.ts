@@ -26,15 +26,18 @@ export const noLeader = -1 as BrokerId
  * | 2 | for several brokers: reassignments, recovery states, ELR, log directory assignments, supported features |
  * | 3 | SCRAM credentials, ACLs and client quotas |
  * | 4 | group settings and the removal of a controller's registration. All brokers check a conditional append |
+ * | 5 | brokers report their logs for an election, and know the settings of schedule topics |
  */
 export const metadataVersion = {
   feature: 'metadata.version',
-  latest: 4,
+  latest: 5,
   severalBrokers: 2,
   security: 3,
   groupSettings: 4,
   controllerRemoval: 4,
   conditionalAppend: 4,
+  replicaReports: 5,
+  schedules: 5,
 } as const
 
 /**
@@ -52,6 +55,9 @@ export const groupVersion = { feature: 'group.version', latest: 1 } as const
 /** Level 1 serves share groups (KIP-932). Level 2 adds dead-letter topics (KIP-1191). */
 export const shareVersion = { feature: 'share.version', latest: 2, deadLetters: 2 } as const
 
+/** Level 1 delivers the records of schedule topics. Needs `metadataVersion.schedules`. */
+export const scheduleVersion = { feature: 'schedule.version', latest: 1 } as const
+
 /** A feature that a node knows, and which of its levels: both ends included. Level 0 is the feature's absence. */
 export interface SupportedFeature {
   readonly name: string
@@ -66,6 +72,7 @@ export const supportedFeatures: readonly SupportedFeature[] = [
   { name: transactionVersion.feature, minLevel: 0, maxLevel: transactionVersion.latest },
   { name: groupVersion.feature, minLevel: 0, maxLevel: groupVersion.latest },
   { name: shareVersion.feature, minLevel: 0, maxLevel: shareVersion.latest },
+  { name: scheduleVersion.feature, minLevel: 0, maxLevel: scheduleVersion.latest },
 ]
 
 /**

@@ -1,7 +1,14 @@
 import { messageOf } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
 import type { Coordination } from '../control-plane/index.ts'
-import { groupVersion, hasTransactions, metadataVersion, shareVersion, transactionVersion } from '../metadata/index.ts'
+import {
+  groupVersion,
+  hasTransactions,
+  metadataVersion,
+  scheduleVersion,
+  shareVersion,
+  transactionVersion,
+} from '../metadata/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 
 /** Turns new features on for a single node with data from an older release. In a cluster the operator does that. */
@@ -26,9 +33,15 @@ export async function maybeUpgradeFeatures(
   const levelOf = ({ feature }: { feature: string }) => image.features.get(feature) ?? 0
   if (!hasTransactions(image)) await upgrade('transactions', transactionVersion)
   if (levelOf(metadataVersion) < metadataVersion.latest) {
-    const hasUsers = levelOf(metadataVersion) >= metadataVersion.security
-    await upgrade(hasUsers ? 'group settings' : 'users, acls and quotas', metadataVersion)
+    await upgrade(firstGainAbove(levelOf(metadataVersion)), metadataVersion)
   }
   if (levelOf(groupVersion) === 0) await upgrade('consumer groups', groupVersion)
   if (levelOf(shareVersion) === 0) await upgrade('share groups', shareVersion)
+  if (levelOf(scheduleVersion) === 0) await upgrade('schedule topics', scheduleVersion)
+}
+
+/** Names an upgrade of metadata.version in the log. */
+function firstGainAbove(level: number): string {
+  if (level < metadataVersion.security) return 'users, acls and quotas'
+  return level < metadataVersion.groupSettings ? 'group settings' : 'replica reports'
 }

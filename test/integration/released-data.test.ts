@@ -41,7 +41,7 @@ test.each(dataFixtureNames())('a broker serves all contents of the saved data di
     clientSoftwareVersion: '1',
   })
   const levels = Object.fromEntries(finalizedFeatures.map((each) => [each.name, each.maxVersionLevel]))
-  expect(levels).toMatchObject({ 'metadata.version': 4, 'group.version': 1, 'share.version': 2 })
+  expect(levels).toMatchObject({ 'metadata.version': 5, 'group.version': 1, 'share.version': 2, 'schedule.version': 1 })
   if (hasSchemas(fixture.contents)) {
     const registry = await registryOf(broker, 'app:secret')
     await expect.poll(() => registry.call('GET /schemas/ids/1'), { timeout: 30_000 }).toMatchObject(avroRecord('order'))

@@ -6,6 +6,7 @@ import {
   type MetadataRecord,
   metadataVersion,
   noLeader,
+  scheduleVersion,
   shareVersion,
   transactionVersion,
 } from '../../metadata/index.ts'
@@ -38,9 +39,9 @@ const featureLevels: readonly MetadataRecord[] = [
   { type: 'FeatureLevel', name: transactionVersion.feature, level: 2 },
 ]
 
-/** The new groups are on from the first election at which every registered broker supports them. */
+/** The new groups and schedules are on from the first election at which every registered broker supports them. */
 function groupFeatureLevels(runs: readonly BrokerImage[]): MetadataRecord[] {
-  return [groupVersion, shareVersion]
+  return [groupVersion, shareVersion, scheduleVersion]
     .filter(({ feature }) => runs.every(({ features }) => features.some(({ name }) => name === feature)))
     .map(({ feature, latest }) => ({ type: 'FeatureLevel', name: feature, level: latest }))
 }

@@ -194,11 +194,12 @@ describe('allocateProducerIds()', () => {
 test('clusterStart() is the first entry of a cluster, metadata.version first, and is made once', () => {
   const records = clusterStart(imageOf(), 'a-cluster', settings)
   expect(records).toEqual([
-    { type: 'FeatureLevel', name: 'metadata.version', level: 4 },
+    { type: 'FeatureLevel', name: 'metadata.version', level: 5 },
     { type: 'FeatureLevel', name: 'eligible.leader.replicas.version', level: 1 },
     { type: 'FeatureLevel', name: 'transaction.version', level: 2 },
     { type: 'FeatureLevel', name: 'group.version', level: 1 },
     { type: 'FeatureLevel', name: 'share.version', level: 2 },
+    { type: 'FeatureLevel', name: 'schedule.version', level: 1 },
     { type: 'ClusterId', clusterId: 'a-cluster' },
   ])
   const started = imageOf(...records)

@@ -80,11 +80,12 @@ test('features that this broker supports are told, and the levels of those that 
     finalizedFeaturesEpoch: 7,
     finalizedFeatures: [{ name: 'metadata.version', maxVersionLevel: 2, minVersionLevel: 2 }],
     supportedFeatures: [
-      { name: 'metadata.version', minVersion: 1, maxVersion: 4 },
+      { name: 'metadata.version', minVersion: 1, maxVersion: 5 },
       { name: 'eligible.leader.replicas.version', minVersion: 0, maxVersion: 1 },
       { name: 'transaction.version', minVersion: 0, maxVersion: 2 },
       { name: 'group.version', minVersion: 0, maxVersion: 1 },
       { name: 'share.version', minVersion: 0, maxVersion: 2 },
+      { name: 'schedule.version', minVersion: 0, maxVersion: 1 },
     ],
   })
   // Readers of version 3 fail at a lowest level of 0.
