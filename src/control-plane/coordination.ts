@@ -5,6 +5,7 @@ import type {
   BrokerRegistration,
   IsrChange,
   ReplicaAssignment,
+  Trouble,
 } from '../controller/index.ts'
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import type { Admin } from './admin.ts'
@@ -47,6 +48,7 @@ export interface Coordination {
 
   /** Undefined until this run is registered. */
   readonly brokerEpoch: BrokerEpoch | undefined
+  readonly standing: Standing
   /** Requests ISR changes for partitions that this broker leads. Safe to retry after a `CoordinationError`. */
   alterPartitions(changes: readonly IsrChange[]): Promise<AlterPartitionResult>
   /** Reports the log directories of this broker's replicas. Safe to retry after a `CoordinationError`. */
@@ -69,6 +71,16 @@ export interface CoordinationState {
   readonly controllerEpoch: ControllerEpoch
   /** Index of the last metadata entry that the image holds. */
   readonly appliedIndex: number
+}
+
+/** This broker's standing with the controller. It comes from heartbeats, so it is known even if the image is stale. */
+export interface Standing {
+  /** Monotonic time of the last heartbeat response with `fenced: false`. */
+  readonly confirmedAtMs: number | undefined
+  /** Set from the response that granted a step back until this broker's image shows it unfenced again. */
+  readonly steppedBackFor: Trouble | undefined
+  /** The trouble that the broker reports now, whether or not it may step back. */
+  readonly trouble: Trouble | undefined
 }
 
 /** `sinceMs` is in milliseconds since 1970. `reason` is `QuorumState.outageReason`. */

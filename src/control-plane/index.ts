@@ -57,6 +57,7 @@ export type {
   ReassignmentRequest,
   ReassignmentResult,
   ReplicaAssignment,
+  Trouble,
   UnregisterBrokerResult,
   UnregisterControllerResult,
   UpdateFeaturesResult,
@@ -64,7 +65,7 @@ export type {
 export type { Admin } from './admin.ts'
 export { type ControlPlane, controlConfigOf, LocalControlPlane } from './control-plane.ts'
 export type { ChangeVotersResult, QuorumFacts, QuorumMember } from './controller-channel.ts'
-export type { Coordination, VoterReach } from './coordination.ts'
+export type { Coordination, Standing, VoterReach } from './coordination.ts'
 export { CoordinationError } from './coordination-error.ts'
 export { MetadataLoader } from './metadata-loader.ts'
 export type { MetadataQuorum } from './metadata-quorum.ts'

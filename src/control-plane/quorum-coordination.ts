@@ -19,7 +19,7 @@ import type { Clock, Timers } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { type Admin, createAdmin } from './admin.ts'
 import { ControllerClient } from './controller-client.ts'
-import type { Coordination, CoordinationState, MetadataListener, Outage } from './coordination.ts'
+import type { Coordination, CoordinationState, MetadataListener, Outage, Standing } from './coordination.ts'
 import { CoordinationError } from './coordination-error.ts'
 import { Gate } from './gate.ts'
 import { BrokerLifecycle, type BrokerLifecycleOptions, type DirectoryStates } from './lifecycle/broker-lifecycle.ts'
@@ -144,6 +144,10 @@ class QuorumCoordination implements Coordination {
 
   get brokerEpoch(): BrokerEpoch | undefined {
     return this.#lifecycle?.brokerEpoch
+  }
+
+  get standing(): Standing {
+    return this.#lifecycle?.standing ?? { confirmedAtMs: undefined, steppedBackFor: undefined, trouble: undefined }
   }
 
   onMetadata(listener: MetadataListener): void {

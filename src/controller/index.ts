@@ -87,6 +87,7 @@ export type {
   ReassignmentRequest,
   ReassignmentResult,
   ReplicaAssignment,
+  Trouble,
   UnregisterBrokerResult,
   UnregisterControllerResult,
   UpdateFeaturesResult,

@@ -154,6 +154,12 @@ export interface BrokerRun {
   readonly brokerEpoch: BrokerEpoch
 }
 
+/**
+ * The reason why a running broker cannot serve as a leader. 'disk': a sync is taking too long. 'unreachable': none of
+ * its in-sync followers fetches from it.
+ */
+export type Trouble = 'disk' | 'unreachable'
+
 export interface BrokerHeartbeat extends BrokerRun {
   /** Last metadata entry that the broker's own image holds. */
   readonly appliedIndex: number

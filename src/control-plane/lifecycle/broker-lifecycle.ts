@@ -3,6 +3,7 @@ import type { BrokerHeartbeatResult, BrokerRegistration, BrokerRun } from '../..
 import { type Clock, pause, type Timer, type Timers } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
+import type { Standing } from '../coordination.ts'
 import { CoordinationError } from '../coordination-error.ts'
 
 /** Sends a request to the active controller. Resolves once this broker's image reflects the response. */
@@ -62,6 +63,7 @@ export class BrokerLifecycle {
   #hasHungThread: boolean = false
   /** Log directories that the controller was told to be offline. */
   #reportedOffline: readonly Uuid[] = []
+  #confirmedAtMs: number | undefined
 
   constructor(options: BrokerLifecycleOptions) {
     this.#options = options
@@ -70,6 +72,10 @@ export class BrokerLifecycle {
   /** Undefined until it is registered. */
   get brokerEpoch(): BrokerEpoch | undefined {
     return this.#brokerEpoch
+  }
+
+  get standing(): Standing {
+    return { confirmedAtMs: this.#confirmedAtMs, steppedBackFor: undefined, trouble: undefined }
   }
 
   /** This run, as it is registered. */
@@ -200,6 +206,7 @@ export class BrokerLifecycle {
     const heartbeat = { ...this.run, appliedIndex: appliedIndex(), wantFence, wantShutdown, ...reported }
     const result = await ask('heartbeat', heartbeat, deadlineMs)
     if (result.ok) this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
+    if (result.ok && !result.fenced) this.#confirmedAtMs = this.#options.platform.clock.monotonic()
     return result
   }
 
