@@ -5,6 +5,7 @@ import type { RequestContext } from './api.ts'
 import { alterLoggers } from './broker-loggers.ts'
 import { alterWithCertificates } from './certificate-changes.ts'
 import { errorCodeOf, errorMessageOf } from './errors.ts'
+import { scheduleTargetDenial } from './schedule-access.ts'
 
 /** The requested changes to one resource. */
 export interface AskedResource {
@@ -19,6 +20,8 @@ export interface ResourceAnswer {
   readonly resourceType: number
   readonly resourceName: string
 }
+
+type Denied = { readonly ok: false; readonly reason: 'denied'; readonly message: string }
 
 /** The changes to one resource, or the reason why they are invalid. */
 type Changes =
@@ -40,6 +43,9 @@ export async function alterResources<Resource extends AskedResource>(
   const wanted: AlterConfigRequest[] = []
   const outcomes = resources.map((resource) => {
     if (times.get(nameOf(resource)) !== 1) return invalid('Duplicate resource in the request')
+    const isTopic = resource.resourceType === resourceTypes.topic
+    const denial = isTopic ? scheduleTargetDenial(resource.resourceName, resource.configs, context) : undefined
+    if (denial !== undefined) return { ok: false, reason: 'denied', message: denial } as const
     const request = requestOf(resource, changesOf, validateOnly, context)
     if ('ok' in request) return request
     wanted.push(request)
@@ -108,7 +114,8 @@ function invalid(message: string) {
   return { ok: false, reason: 'invalid-request', message } as const
 }
 
-function answer({ resourceType, resourceName }: AskedResource, result: AlterConfigResult): ResourceAnswer {
+function answer({ resourceType, resourceName }: AskedResource, result: AlterConfigResult | Denied): ResourceAnswer {
   if (result.ok) return { errorCode: ErrorCode.NONE, errorMessage: null, resourceType, resourceName }
-  return { errorCode: errorCodeOf(result.reason), errorMessage: result.message, resourceType, resourceName }
+  const errorCode = result.reason === 'denied' ? ErrorCode.TOPIC_AUTHORIZATION_FAILED : errorCodeOf(result.reason)
+  return { errorCode, errorMessage: result.message, resourceType, resourceName }
 }

@@ -82,6 +82,7 @@ export {
   mirrorTopicKeys,
 } from './keys/mirror-keys.ts'
 export { saslKeys } from './keys/sasl-keys.ts'
+export { scheduleTargetOf, withScheduleSettings } from './keys/schedule-keys.ts'
 export { brokerSynonymsOf, isThrottledReplica, topicKeys } from './keys/topic-keys.ts'
 export { listenerLimitsOf } from './listener-limits.ts'
 export { interBrokerListenerOf } from './listeners.ts'

@@ -2,6 +2,7 @@ import { assert } from '../base/index.ts'
 import { shortened } from './config-error.ts'
 import { allowedText } from './keys/allowed-text.ts'
 import { closingWriterOf } from './keys/mirror-keys.ts'
+import { scheduleTargetOf } from './keys/schedule-keys.ts'
 import { type TopicValues, topicKeys } from './keys/topic-keys.ts'
 import { nearestOf } from './nearest.ts'
 import { isSchemaStore, schemaStoreKey } from './schema-registry.ts'
@@ -125,7 +126,20 @@ function contradictionOf(overrides: ReadonlyMap<string, string | null>): TopicCo
       message: `min.compaction.lag.ms=${minLag}: expected at most max.compaction.lag.ms, which is ${maxLag}`,
     }
   }
-  return isSchemaStore(own) ? schemaStoreFault(own) : undefined
+  return scheduleTopicFault(own) ?? (isSchemaStore(own) ? schemaStoreFault(own) : undefined)
+}
+
+/** Retention would drop pending records, and `deliver-after` counts from the broker's time of the append. */
+function scheduleTopicFault(own: TopicOverrides): TopicConfigFault | undefined {
+  if (scheduleTargetOf(own) === undefined) return undefined
+  const needed = [
+    [topicKeys.cleanupPolicy.name, 'compact'],
+    [topicKeys.messageTimestampType.name, 'LogAppendTime'],
+    [topicKeys.schemaRegistryStore.name, 'false'],
+  ] as const
+  const [key, value] = needed.find(([name, text]) => String(ownValue(name, own) ?? text) !== text) ?? []
+  if (key === undefined) return undefined
+  return { key, message: `${key}=${own.get(key)}: expected ${value} on a topic with schedule.target` }
 }
 
 /** Retention or an unclean election would lose schemas, and the registry's own records have no schema. */

@@ -1,5 +1,6 @@
 import type { BrokerId } from '../base/index.ts'
 import { topicNameError } from '../base/index.ts'
+import { withScheduleSettings } from '../config/index.ts'
 import {
   eligibleLeaderReplicas,
   groupSettingsFault,
@@ -10,6 +11,7 @@ import {
 import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { minInSyncKey, PartitionRules, uncleanKey } from './partition-change.ts'
 import type { AlterConfigRequest, AlterConfigResult, ConfigChange } from './requests.ts'
+import { ScheduleTargets } from './schedule-topics.ts'
 
 type Refusal = Extract<AlterConfigResult, { ok: false }>
 
@@ -34,6 +36,7 @@ export function alterConfigs(
   const counts = new Map<string, number>()
   for (const request of requests) counts.set(resourceOf(request), (counts.get(resourceOf(request)) ?? 0) + 1)
   const records: MetadataRecord[] = []
+  const targets = new ScheduleTargets(image)
   const response = requests.map((request): AlterConfigResult => {
     if ((counts.get(resourceOf(request)) ?? 0) > 1) return invalid(`${resourceOf(request)} is in the request twice`)
     const configs = changedConfigs(image, request, context.configRules)
@@ -41,7 +44,8 @@ export function alterConfigs(
     const refusal =
       eligibilityRefusal(image, request) ??
       configRefusal(image, request, configs, context.configRules) ??
-      resourceRefusal(image, request)
+      resourceRefusal(image, request) ??
+      scheduleRefusal(request, configs, targets)
     if (refusal !== undefined) return refusal
     records.push(...changedRecords(image, request, configs))
     return { ok: true }
@@ -118,7 +122,7 @@ function changedConfigs(
       configs.set(key, changedList(elements, change).join(','))
     }
   }
-  return configs
+  return resourceType === 'topic' ? withScheduleSettings(configs, { isNew: false }) : configs
 }
 
 function changedList(elements: readonly string[], change: Exclude<ConfigChange, string | null>): readonly string[] {
@@ -183,6 +187,15 @@ function resourceRefusal(image: MetadataImage, request: AlterConfigRequest): Ref
   if (!/^(0|[1-9]\d{0,9})$/.test(resourceName)) return invalid(`${resourceOf(request)} is not a broker id`)
   if (image.cluster.broker(Number(resourceName) as BrokerId) !== undefined) return undefined
   return invalid(`Broker ${resourceName} is not registered`)
+}
+
+function scheduleRefusal(
+  { resourceType, resourceName }: AlterConfigRequest,
+  configs: ReadonlyMap<string, string>,
+  targets: ScheduleTargets,
+): Refusal | undefined {
+  const message = resourceType === 'topic' ? targets.admit(resourceName, configs) : undefined
+  return message === undefined ? undefined : refuse('invalid-config', message)
 }
 
 /** Records for the changed keys only. */

@@ -1,5 +1,5 @@
 import type { BrokerId } from '../base/index.ts'
-import { isSchemaStore } from '../config/index.ts'
+import { isSchemaStore, scheduleTargetOf } from '../config/index.ts'
 import type { MetadataImage, MetadataRecord, TopicImage } from '../metadata/index.ts'
 import { assignmentFault, partitionRecords } from './assignment.ts'
 import { type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
@@ -42,6 +42,10 @@ export function createPartitions(
         'invalid-partitions',
         `Topic ${name} must keep one partition: the schema registry needs one order`,
       )
+    }
+    if (scheduleTargetOf(image.configs.of('topic', name)) !== undefined) {
+      const message = `Schedule topic ${name} cannot get more partitions: a pending id must stay in its partition`
+      return refuse(name, 'invalid-partitions', message)
     }
     const additional = request.totalCount - topic.partitions.length
     if (additional > maxRecordsPerRequest - records.length) {

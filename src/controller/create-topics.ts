@@ -1,10 +1,12 @@
 import type { BrokerId, Uuid } from '../base/index.ts'
 import { topicNameError } from '../base/index.ts'
+import { scheduleTargetOf, withScheduleSettings } from '../config/index.ts'
 import type { MetadataImage, MetadataRecord } from '../metadata/index.ts'
 import { assignmentFault, partitionRecords } from './assignment.ts'
 import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { placePartitions } from './placement.ts'
 import type { CreateTopicRefusal, CreateTopicRequest, CreateTopicResult } from './requests.ts'
+import { ScheduleTargets } from './schedule-topics.ts'
 
 export interface CreateTopicsContext {
   readonly settings: ControllerSettings
@@ -42,10 +44,11 @@ export function createTopics(
   }
   const names = new Names(image, requests)
   const records: MetadataRecord[] = []
-  const response = requests.map((request, i): CreateTopicResult => {
+  const targets = new ScheduleTargets(image)
+  const response = requests.map(withScheduleDefaults).map((request, i): CreateTopicResult => {
     const { name } = request
     const topicId = context.topicIds[i] as Uuid
-    const refusal = names.refusalOf(name) ?? configRefusal(request, context.configRules)
+    const refusal = names.refusalOf(name) ?? configRefusal(request, context.configRules, targets)
     const placed = refusal ?? replicasOf(image, request, context.settings, context.placementStart + i)
     if (!placed.ok) return { ...placed, name }
     records.push(...topicRecords(image, request, topicId, placed.replicas))
@@ -87,9 +90,21 @@ class Names {
   }
 }
 
-function configRefusal({ configs }: CreateTopicRequest, rules: ConfigRules): Refusal | undefined {
-  const fault = rules.topicFault(configs)
-  return fault === undefined ? undefined : refuse('invalid-config', fault.message)
+/** Clients hash keys differently, so only a single partition is sure to keep an id in one place. */
+function withScheduleDefaults(request: CreateTopicRequest): CreateTopicRequest {
+  if (scheduleTargetOf(request.configs) === undefined) return request
+  const usesDefault = request.partitionCount === -1 && (request.assignments?.size ?? 0) === 0
+  const configs = withScheduleSettings(request.configs, { isNew: true })
+  return { ...request, configs, partitionCount: usesDefault ? 1 : request.partitionCount }
+}
+
+function configRefusal(
+  { name, configs }: CreateTopicRequest,
+  rules: ConfigRules,
+  targets: ScheduleTargets,
+): Refusal | undefined {
+  const message = rules.topicFault(configs)?.message ?? targets.admit(name, configs)
+  return message === undefined ? undefined : refuse('invalid-config', message)
 }
 
 function replicasOf(

@@ -14,6 +14,7 @@ import {
 import type { ControllerSettings, Decision } from './decision.ts'
 import { minInSyncKey } from './partition-change.ts'
 import type { FeatureUpdate, UpdateFeaturesResult } from './requests.ts'
+import { scheduleTopicsOf } from './schedule-topics.ts'
 
 type Refusal = Extract<UpdateFeaturesResult, { ok: false }>
 
@@ -155,8 +156,8 @@ function levelRefusal(
 }
 
 /** The controller cannot see groups and transactions. It takes their internal topic as a sign that they exist. */
-function downgradeRisk({ topics }: MetadataImage, feature: string, level: number): string | undefined {
-  const has = (topic: string) => topics.byName(topic) !== undefined
+function downgradeRisk(image: MetadataImage, feature: string, level: number): string | undefined {
+  const has = (topic: string) => image.topics.byName(topic) !== undefined
   if (feature === transactionVersion.feature && level === 0 && has(transactionsTopic)) {
     return 'Transactions have been used, and level 0 admits nodes that expose aborted records'
   }
@@ -166,6 +167,9 @@ function downgradeRisk({ topics }: MetadataImage, feature: string, level: number
   if (feature === shareVersion.feature && has(shareStateTopic)) {
     const effect = level === 0 ? 'stops their members' : 'archives records without a dead letter'
     return `Share groups have been used, and level ${level} ${effect}`
+  }
+  if (feature === scheduleVersion.feature && scheduleTopicsOf(image).size > 0) {
+    return 'Schedule topics exist, and level 0 admits nodes that do not deliver their records'
   }
   return undefined
 }

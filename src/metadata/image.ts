@@ -14,6 +14,7 @@ import {
   type LeaderRecoveryState,
   metadataVersion,
   type SupportedFeature,
+  scheduleVersion,
   transactionVersion,
 } from './records.ts'
 import type { SecurityImage } from './security.ts'
@@ -67,6 +68,11 @@ export function groupSettingsFault(image: MetadataImage): string | undefined {
   // ZooKeeper mode has the new groups at a lower metadata.version, because it cannot store the records of level 3.
   if (image.features.has(groupVersion.feature)) return undefined
   return featureFault(image, 'Group settings', metadataVersion.feature, metadataVersion.groupSettings)
+}
+
+/** The reason why a topic cannot be a schedule topic yet, if any. */
+export function scheduleFault(image: MetadataImage): string | undefined {
+  return featureFault(image, 'Schedule topics', scheduleVersion.feature, 1)
 }
 
 /** The reason why controllers cannot be unregistered yet, if any. */

@@ -45,6 +45,7 @@ export {
   featureFault,
   groupSettingsFault,
   hasTransactions,
+  scheduleFault,
   securityLevelFault,
 } from './image.ts'
 export { emptyImage } from './persistent-image.ts'

@@ -1,5 +1,5 @@
 import { type BrokerId, metadataTopic } from '../../base/index.ts'
-import { describeTopicConfig } from '../../config/index.ts'
+import { describeTopicConfig, withScheduleSettings } from '../../config/index.ts'
 import type { CreateTopicRequest, CreateTopicResult } from '../../control-plane/index.ts'
 import {
   apis,
@@ -10,6 +10,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
+import { scheduleTargetDenial } from '../schedule-access.ts'
 
 /**
  * CreateTopics, 2 to 7.
@@ -45,6 +46,10 @@ export const createTopics = defineApi({
       }
       const message = faultOf(topic)
       if (message !== undefined) refused.set(topic.name, { errorCode: ErrorCode.INVALID_REQUEST, message })
+      const denial = scheduleTargetDenial(topic.name, topic.configs, context)
+      if (denial !== undefined) {
+        refused.set(topic.name, { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: denial })
+      }
     }
     for (const topic of request.topics) if (!refused.has(topic.name)) wanted.push(createRequest(topic))
     const { timeoutMs, validateOnly } = request
@@ -124,7 +129,8 @@ function topicAnswer(result: CreateTopicResult, asked: CreateTopicRequest, conte
   }
 }
 
-function settingsOf({ configs }: CreateTopicRequest, context: RequestContext) {
+function settingsOf(asked: CreateTopicRequest, context: RequestContext) {
+  const configs = withScheduleSettings(asked.configs, { isNew: true })
   const overrides = new Map([...configs].filter((entry): entry is [string, string] => entry[1] !== null))
   const { dynamicConfig, coordination } = context.services
   return describeTopicConfig(overrides, dynamicConfig.at(coordination.image.configs)).map((setting) => ({

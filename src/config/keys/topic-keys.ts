@@ -1,5 +1,6 @@
 import { boolean, declareKeys, double, enumOf, int, type Key, list, long, maxLong, type ValuesOf } from './keys.ts'
 import { mirrorTopicKeys } from './mirror-keys.ts'
+import { scheduleTopicKeys } from './schedule-keys.ts'
 import { schemaTopicKeys } from './schema-registry-keys.ts'
 
 /** A broker's key that a topic takes its value from when it has none of its own. */
@@ -192,6 +193,7 @@ export const topicKeys = declareKeys({
   }),
   ...schemaTopicKeys,
   ...mirrorTopicKeys,
+  ...scheduleTopicKeys,
 })
 
 /** The typed value of every key of a topic. */

@@ -1,0 +1,84 @@
+/** The names and time formats of scheduled records, shared by the broker, the queue and the command. */
+
+/** The headers of a record in a schedule topic. The delivered record has none of them. */
+export const scheduleHeaders = {
+  /** The due time: see `parseTime`. */
+  at: 'deliver-at',
+  /** The delay from the append: see `parseDelay`. */
+  after: 'deliver-after',
+  /** The key of the delivered record. Without it that record has no key. */
+  key: 'deliver-key',
+  /** A cron expression. */
+  repeat: 'repeat',
+  /** The IANA time zone of `repeat`; UTC by default. */
+  zone: 'repeat-zone',
+} as const
+
+/** By convention, `TOPIC.scheduled` is the schedule topic of `TOPIC`. Only `schedule.target` makes it one. */
+export const scheduleSuffix = '.scheduled'
+
+/** Milliseconds, or the reason why a text is invalid. The caller puts the name and the text before `error`. */
+export type ParsedTime = { readonly ok: true; readonly ms: number } | { readonly ok: false; readonly error: string }
+
+/** The end of the year 9999. */
+const maxTimeMs = 253_402_300_799_999
+const exampleTime = '2026-01-31T12:00:00Z'
+
+const datePart = String.raw`(\d{4})-?(\d{2})-?(\d{2})`
+const timePart = String.raw`(\d{2}):?(\d{2})(?::?(\d{2})(?:[.,](\d{1,9}))?)?`
+/** Java and Temporal write the zone's name after the offset. The offset decides. */
+const zonePart = String.raw`(?:(Z|UTC)|([+-])(\d{2})(?::?(\d{2}))?)(?:\[[\w/+-]{1,64}\])?`
+const isoTime = new RegExp(`^${datePart}(?:[T ]${timePart} ?(?:${zonePart})?)?$`, 'i')
+
+/** Reads milliseconds since 1970, or an ISO 8601 time with `Z` or an offset. Rounds up, so that nothing is early. */
+export function parseTime(text: string): ParsedTime {
+  const trimmed = text.trim()
+  if (/^\d+$/.test(trimmed)) return parseEpochMs(trimmed)
+  const match = isoTime.exec(trimmed)
+  if (match === null) {
+    return invalid(`expected an ISO 8601 time such as ${exampleTime}, or milliseconds since 1970`)
+  }
+  const [, year, month, day, hour = '00', minute = '00', second = '00', fraction = '', utc, sign] = match
+  const local = `${year}-${month}-${day}T${hour}:${minute}:${second}`
+  const localMs = Date.parse(`${local}Z`)
+  // Date.parse accepts the 30th of February, and moves it into March.
+  if (Number.isNaN(localMs) || !new Date(localMs).toISOString().startsWith(local)) {
+    return invalid('the calendar has no such date or time')
+  }
+  if (utc === undefined && sign === undefined) {
+    return invalid(`a time without a zone is ambiguous; add Z or an offset, as in ${local}Z or ${local}+01:00`)
+  }
+  const [offsetHours, offsetMinutes] = [Number(match[10] ?? 0), Number(match[11] ?? 0)]
+  if (offsetHours > 18 || offsetMinutes > 59) return invalid('expected an offset from -18:00 to +18:00')
+  const offsetMs = (sign === '-' ? -1 : 1) * (offsetHours * 60 + offsetMinutes) * 60_000
+  return { ok: true, ms: localMs - offsetMs + Math.ceil(Number(fraction.padEnd(9, '0')) / 1e6) }
+}
+
+/** Seconds or a date without dashes would be read as a time in 1970, and so be due at once. */
+function parseEpochMs(digits: string): ParsedTime {
+  const ms = Number(digits)
+  if (ms > maxTimeMs) return invalid('expected milliseconds since 1970; this number is after the year 9999')
+  if (ms === 0 || ms >= 1e11) return { ok: true, ms }
+  const hint = digits.length === 10 ? `; if these are seconds, write ${digits}000` : ` or a time such as ${exampleTime}`
+  return invalid(`expected milliseconds since 1970${hint}`)
+}
+
+const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
+const maxDelayDays = 36_500
+
+/** Reads milliseconds, or numbers with units: `500ms`, `90s`, `1.5h`, `1h30m`, `7d`. */
+export function parseDelay(text: string): ParsedTime {
+  const trimmed = text.trim()
+  const withUnits = /^\d+$/.test(trimmed) ? `${trimmed}ms` : trimmed
+  if (!/^(?:\d{1,16}(?:\.\d{1,9})?(?:ms|[smhd]) ?){1,5}$/.test(withUnits)) {
+    return invalid('expected milliseconds, or a duration such as 500ms, 90s, 5m, 1h30m or 7d')
+  }
+  let ms = 0
+  for (const [, number, unit] of withUnits.matchAll(/([\d.]+)(ms|[smhd])/g)) ms += Number(number) * unitMs[unit!]!
+  if (ms > maxDelayDays * unitMs.d!) return invalid(`expected at most ${maxDelayDays}d`)
+  return { ok: true, ms: Math.round(ms) }
+}
+
+function invalid(error: string): ParsedTime {
+  return { ok: false, error }
+}

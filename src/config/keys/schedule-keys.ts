@@ -1,0 +1,37 @@
+import { isLegalTopicName } from '../../base/index.ts'
+import { boolean, custom } from './keys.ts'
+
+/** The keys of a schedule topic. Kafka lacks them, so a topic lists them only if it sets them. */
+export const scheduleTopicKeys = {
+  scheduleTarget: custom<string>(
+    'schedule.target',
+    {
+      default: '',
+      internal: true,
+      doc: 'Makes this a schedule topic: each record is delivered to the named topic when it is due. Whoever may write here can so write to the target',
+    },
+    'a topic name',
+    (text) => (text === '' || isLegalTopicName(text) ? text : undefined),
+  ),
+  schedulePaused: boolean('schedule.paused', {
+    default: false,
+    internal: true,
+    doc: 'Stops the deliveries of a schedule topic. It still accepts records',
+  }),
+}
+
+/** The target of a schedule topic; undefined for other topics. `own` holds a topic's own settings. */
+export function scheduleTargetOf(own: ReadonlyMap<string, string | null>): string | undefined {
+  return own.get(scheduleTopicKeys.scheduleTarget.name)?.trim() || undefined
+}
+
+/** Adds the settings that a schedule topic needs, unless they are given. They are stored, so every tool shows them. */
+export function withScheduleSettings<Text extends string | null>(
+  configs: ReadonlyMap<string, Text>,
+  { isNew }: { readonly isNew: boolean },
+): ReadonlyMap<string, Text | string> {
+  if (scheduleTargetOf(configs) === undefined) return configs
+  // Compaction would remove records of an existing topic, so its owner has to ask for it.
+  const compaction = isNew ? [['cleanup.policy', 'compact'] as const] : []
+  return new Map<string, Text | string>([...compaction, ['message.timestamp.type', 'LogAppendTime'], ...configs])
+}
