@@ -83,7 +83,7 @@ export { LocalQuorum, type LocalQuorumOptions, type RemoteControllers } from './
 export { memoryRaftStorage, type RaftStorageRequest, raftStorageOnDisk } from './raft/raft-storage.ts'
 export { type CopyReport, StoredCopy } from './raft/stored-copy.ts'
 export { ControlThread } from './thread/control-thread.ts'
-export { receivedError, type SentError, sentError } from './thread/sent-error.ts'
+export { errorCodec, receivedError, type SentError, sentError } from './thread/sent-error.ts'
 export { PostedLogger, type SentLogLine, writeSentLine } from './thread/sent-logs.ts'
 export { readZooKeeperGroup } from './zookeeper/client/consumer-offsets.ts'
 export { loadZooKeeperMode } from './zookeeper-loading.ts'

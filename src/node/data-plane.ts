@@ -14,10 +14,10 @@ import { askForIsrs } from './isr-answers.ts'
 import type { ListenerCertificates } from './listener-certificates.ts'
 import { interBrokerSecurity } from './listener-certificates.ts'
 import { Listeners } from './listeners.ts'
+import type { NodeThreads } from './node-threads.ts'
 import { waitPlatformOf } from './node-time.ts'
 import { createReplicas, type ReplicaPorts, topicConfigAt } from './replicas.ts'
 import type { DataPlane, NodeOptions } from './running-node.ts'
-import type { DataThreads } from './threads/data-threads.ts'
 
 interface DataPlaneOptions
   extends Pick<NodeOptions, 'config' | 'platform' | 'time' | 'logger' | 'interceptor' | 'onChange' | 'onAssembled'> {
@@ -30,8 +30,7 @@ interface DataPlaneOptions
   readonly maxConnections: number
   /** The logs of this thread. */
   readonly logs: LogManager
-  /** Undefined if this thread is the only one. */
-  readonly threads: DataThreads | undefined
+  readonly threads: NodeThreads
   readonly coordination: Coordination
   readonly voterReach: ControlPlane['voterReach']
   /** Whether the node has had a fatal error. */
@@ -68,13 +67,13 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     platform: waitPlatform,
     image: () => coordination.image,
     brokerEpoch: () => coordination.brokerEpoch,
-    thread: threads?.loop,
+    thread: threads.loop,
   })
   const replicas = own.manager
   addStop(async () => replicas.stop())
-  if (threads !== undefined) addStop(() => threads.stopReplicas())
-  const service = threads?.joinReplicas(own, ports, waitPlatform.clock) ?? replicas
-  if (threads !== undefined) coordination.onMetadata((delta, image) => threads.publish(delta, image))
+  addStop(() => threads.stopReplicas())
+  const service = threads.joinReplicas(own, ports, waitPlatform.clock)
+  coordination.onMetadata((delta, image) => threads.publish(delta, image))
   options.onAssembled?.({ coordination, replicas, logs })
   const groupSettings = groupSettingsFrom(
     (groupId) => coordination.image.configs.of('group', groupId),
@@ -91,7 +90,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     coordination,
     replicas,
     service,
-    leaders: threads?.joinLeaders(replicas, service, () => coordination.image) ?? replicas,
+    leaders: threads.joinLeaders(replicas, service, () => coordination.image),
     waitTime: waitPlatform,
     brokerValues: () => dynamicConfig.at(coordination.image.configs).values,
     topicConfig: (topic) => topicConfigAt(dynamicConfig, topic, coordination.image),
@@ -99,7 +98,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   })
   addStop(async () => coordinators.stop())
   const { groups, transactions, share, producerIds } = coordinators
-  instruments.replicas = threads?.watch.viewWith(replicas) ?? replicas
+  instruments.replicas = threads.watch.viewWith(replicas)
   instruments.groups = groups
   instruments.share = share
   coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))
@@ -108,7 +107,6 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   const keyRefreshes = new AbortController()
   addStop(async () => keyRefreshes.abort())
   const logins = { platform, logger, metrics, readUrl, signal: keyRefreshes.signal, image: () => coordination.image }
-  const allLogs = threads?.logs ?? logs
   const services = createApiServices({
     brokerId,
     clusterId: options.clusterId,
@@ -122,13 +120,13 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     certificates: {
       refusalOf: (keys, texts) => certificates.refusalOf(keys, texts),
       reload: async () => {
-        await Promise.all([certificates.reload(), threads?.reloadCertificates()])
+        await Promise.all([certificates.reload(), threads.reloadCertificates()])
       },
     },
     logDirectories: {
-      all: () => allLogs.directories(),
-      gather: threads && (() => threads.logs.gather()),
-      move: (topic, partition, path) => allLogs.move(topic, partition, path),
+      all: () => threads.logs.directories(),
+      gather: () => threads.describeDirectories(),
+      move: (topic, partition, path) => threads.logs.move(topic, partition, path),
       space: (path) => platform.files.space(path),
     },
     coordination,
@@ -140,17 +138,17 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     platform: waitPlatform,
     log: logger,
     metrics,
-    threads: threads?.loop.usage,
+    threads: threads.loop?.usage,
   })
   const dispatcher = new Dispatcher(services, servedApis, options.interceptor)
-  await threads?.openDataPlanes(dispatcher)
+  await threads.openDataPlanes(dispatcher)
   const listeners = new Listeners({
     config,
     platform,
     logger,
     metrics,
     handler: dispatcher,
-    threads: threads?.listeners,
+    threads: threads.listeners,
     certificates,
     maxConnections: options.maxConnections,
   })

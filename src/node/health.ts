@@ -3,6 +3,7 @@ import type { ParsedConfig } from '../config/index.ts'
 import { type Coordination, CoordinationError, type QuorumFacts, type QuorumMember } from '../control-plane/index.ts'
 import type { RecoveryProgress } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
+import type { ThreadsWatch } from './node-threads.ts'
 
 /**
  * `live`: every event loop answers. `ready`: the node serves. `rolling`: it is also in sync, and the cluster can spare
@@ -39,8 +40,7 @@ export interface HealthSubject extends HealthOptions {
   readonly recovery: RecoveryProgress
   /** Undefined until the logs are loaded. */
   readonly membership: Membership | undefined
-  /** The other data threads, if there are any. */
-  readonly threads?: { unresponsive(limitMs: number): Promise<readonly number[]> } | undefined
+  readonly threads: Pick<ThreadsWatch, 'unresponsive'>
   minInSyncReplicas(topic: string, image: MetadataImage): number
 }
 
@@ -57,7 +57,7 @@ const maxNamedPartitions = 5
 export async function checkHealth(check: HealthCheck, node: HealthSubject): Promise<HealthReport> {
   const { config, state, recovery, membership, threads } = node
   // A thread that loads its code or recovers logs may take long to respond.
-  const hung = state === 'running' && threads !== undefined ? await threads.unresponsive(threadTimeoutMs) : []
+  const hung = state === 'running' ? await threads.unresponsive(threadTimeoutMs) : []
   const problems = hung.map((thread) => `Data thread ${thread} has not responded for ${threadTimeoutMs / 1000} s`)
   const problem = check === 'live' ? undefined : readinessProblem(node)
   if (problem !== undefined) problems.push(problem)

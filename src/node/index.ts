@@ -4,6 +4,7 @@
  *   start-node.ts         `startNode`: which part gets what, the order of start and stop
  *   data-plane.ts         the parts that serve Kafka requests: replicas, coordinators, API services, listeners
  *   replicas.ts           the replica manager of one thread, with its quotas and log directories
+ *   node-threads.ts       the node's event loops behind one interface; `single-thread.ts` is the usual case
  *   threads/              data threads; loaded only if there are several. Read `data-threads.ts` first
  *   coordinators.ts       the coordinators, each with its internal topic
  *   listeners.ts          the Kafka listeners, which can be paused
@@ -38,7 +39,7 @@ export { brokerClientOptions } from './broker-client.ts'
 export { BrokerLinks } from './broker-links.ts'
 export { credentialOf, parseUser, parseUserLines } from './first-users.ts'
 export type { HealthCheck, HealthReport } from './health.ts'
-export type { ThreadReport } from './instruments.ts'
+export type { ThreadReport } from './node-threads.ts'
 export type { NodeTime } from './node-time.ts'
 export type { BrokerParts, NodeOptions, NodeParts, NodeView, RunningNode } from './running-node.ts'
 export type { SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'

@@ -8,6 +8,7 @@ import type { ReplicaView } from '../replication/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Metrics, MetricValues } from '../telemetry/index.ts'
 import type { NodeState } from './health.ts'
+import type { ThreadsWatch } from './node-threads.ts'
 
 /** The parts of a node that /metrics reads. The optional ones appear as the start creates them. */
 export interface Instruments {
@@ -18,22 +19,13 @@ export interface Instruments {
   readonly files: Pick<Files, 'space'>
   state(): NodeState
   control?: { measure(): Promise<MetricValues> }
-  /** Never rejects, and has a time limit. */
-  threads?: { measure(): Promise<readonly ThreadReport[]> }
+  threads?: Pick<ThreadsWatch, 'measure'>
   logs?: Pick<LogManager, 'directories' | 'metadataDirectory'>
   quorum?: Pick<MetadataQuorum, 'state' | 'image'>
   coordination?: Pick<Coordination, 'outage'>
   replicas?: ReplicaView
   groups?: Pick<GroupCoordinator, 'groups' | 'shareGroups'>
   share?: Pick<ShareService, 'counts'>
-}
-
-/** The metrics of a data thread other than the main thread. */
-export interface ThreadReport {
-  readonly thread: number
-  /** The thread did not respond in time. It keeps its last values, so that no sum of counters falls. */
-  readonly isLate: boolean
-  readonly values: MetricValues
 }
 
 /** Counts the partition leaders that are elected while this node is the controller. */

@@ -22,9 +22,9 @@ import type { FirstUser } from './first-users.ts'
 import type { HealthCheck, HealthOptions, HealthReport } from './health.ts'
 import type { Instruments } from './instruments.ts'
 import type { Listeners } from './listeners.ts'
+import type { NodeThreads } from './node-threads.ts'
 import type { NodeTime } from './node-time.ts'
 import type { ClientChecks, SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'
-import type { DataThreads } from './threads/data-threads.ts'
 
 export interface NodeOptions {
   readonly config: ParsedConfig
@@ -89,8 +89,7 @@ export interface DataPlane {
   readonly replicas: ReplicaManager
   /** The replicas of all threads. */
   readonly service: ReplicaService
-  /** Undefined with one thread. */
-  readonly threads: DataThreads | undefined
+  readonly threads: NodeThreads
   readonly groups: GroupCoordinator
   readonly transactions: TransactionCoordinator
   readonly share: ShareService

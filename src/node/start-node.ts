@@ -42,12 +42,13 @@ import {
 import { countElections, type Instruments } from './instruments.ts'
 import { ListenerCertificates } from './listener-certificates.ts'
 import { bootstrapServersOf } from './listeners.ts'
+import type { NodeThreads } from './node-threads.ts'
 import { logPlatformOf } from './node-time.ts'
 import { handleLimitsOf, shareOpenFiles } from './open-files.ts'
 import { topicConfigAt } from './replicas.ts'
 import type { BrokerParts, DataPlane, NodeOptions, RunningNode } from './running-node.ts'
 import { keepingSchemaStore, maybeReleaseSchemaStore, type SchemaRegistry } from './schema-registry.ts'
-import type { DataThreads } from './threads/data-threads.ts'
+import { SingleThread } from './single-thread.ts'
 import type { NodeLogs } from './threads/spread-logs.ts'
 import { loadDataThreads } from './threads-loading.ts'
 import { createDeclaredTopics } from './topic-declarations.ts'
@@ -106,7 +107,7 @@ class Node implements RunningNode {
   readonly #ended = deferred<void>()
   readonly #stops: Stop[] = []
   #control: ControlPlane | undefined
-  #threads: DataThreads | undefined
+  #threads: NodeThreads = new SingleThread()
   #coordination: Coordination | undefined
   #openFiles = shareOpenFiles(Number.POSITIVE_INFINITY)
   /** Set once the broker serves. */
@@ -209,8 +210,7 @@ class Node implements RunningNode {
   }
 
   get #recovery(): RecoveryProgress {
-    const own = recoveryProgress(this.metrics)
-    return this.#threads?.watch.recoveryWith(own) ?? own
+    return this.#threads.watch.recoveryWith(recoveryProgress(this.metrics))
   }
 
   get #started(): Coordination {
@@ -224,7 +224,7 @@ class Node implements RunningNode {
       config: this.#config,
       state: this.#state,
       recovery: this.#recovery,
-      threads: this.#threads?.watch,
+      threads: this.#threads.watch,
       membership: this.#membership,
       minInSyncReplicas: (topic, image) => topicConfigAt(this.#dynamicConfig, topic, image).minInSyncReplicas,
     })
@@ -276,7 +276,7 @@ class Node implements RunningNode {
     this.#checkGoesOn()
     this.#reached = 'joining' // a node with an empty folder waits here for the other voters
     const identity = await control.identify()
-    await this.#threads?.loop.whenDelivered() // or the time to load their code would be reported as recovery
+    await this.#threads.whenDelivered() // or the time to load their code would be reported as recovery
     this.#checkGoesOn()
     this.#reached = 'recovering'
     const reports = this.#reportRepeatedly('recovering logs', async () => ({ ...this.#recovery }))
@@ -330,10 +330,10 @@ class Node implements RunningNode {
       previousBrokerEpoch: logs.cleanBrokerEpoch,
     })
     await started.finally(() => reports.stop())
-    const whenOpened = () => Promise.all([replicas.whenOpened(), this.#threads?.whenOpened()])
+    const whenOpened = () => Promise.all([replicas.whenOpened(), this.#threads.whenOpened()])
     await whenOpened()
     this.#checkGoesOn()
-    await Promise.all([replicas.deleteStrays(), this.#threads?.deleteStrays()])
+    await Promise.all([replicas.deleteStrays(), this.#threads.deleteStrays()])
     await maybeUpgradeFeatures(this.#config, coordination, logger)
     await createFirstUsers(coordination, this.#options)
     await createDeclaredTopics(coordination.admin, topics, logger)
@@ -492,8 +492,8 @@ class Node implements RunningNode {
       ...(identity === undefined ? {} : { identity }),
       handles: new HandlePool(platform.files, handleLimitsOf(this.#openFiles, this.#threadCount)),
     }
-    const own = await (this.#threads?.openLogs(openLogs, options, claims) ?? openLogs(options))
-    const logs = this.#threads?.logs ?? own
+    const own = await this.#threads.openLogs(openLogs, options, claims)
+    const { logs } = this.#threads
     this.#stops.push(() => logs.close(this.#coordination?.brokerEpoch, this.#reached === 'running'))
     this.#clusterId = logs.clusterId
     this.instruments.logs = logs
@@ -505,7 +505,6 @@ class Node implements RunningNode {
     const { values } = this.#config
     const { clusterId, metadataDirectory, metadataDirectoryId, isEmpty } = logs
     const quorum = await control.open({ clusterId, metadataDirectory, metadataDirectoryId, areEmpty: isEmpty })
-    const watch = this.#threads?.watch
     const coordination = createCoordination({
       mode: values.coordination,
       quorum,
@@ -515,7 +514,7 @@ class Node implements RunningNode {
       heartbeatIntervalMs: values.brokerHeartbeatIntervalMs,
       sessionTimeoutMs: values.brokerSessionTimeoutMs,
       waitsForQuorum: this.#options.waitsForQuorum,
-      hungThreads: watch && ((limitMs) => watch.unresponsive(limitMs)),
+      hungThreads: (limitMs) => this.#threads.watch.unresponsive(limitMs),
       wrapAdmin: (admin) => {
         const image = () => quorum.image
         const guarded = this.#hasSchemaRegistry ? keepingSchemaStore(admin, image) : admin

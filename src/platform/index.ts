@@ -80,6 +80,7 @@ export { openObjectStore } from './real/open-store.ts'
 export { createRealPlatform } from './real/real-platform.ts'
 export { createRealThreads } from './real/threads.ts'
 export { replaceFile } from './replace-file.ts'
+export { type ErrorCodec, ThreadChannel } from './thread-channel.ts'
 export {
   type KeyStoreConfig,
   maxStoreBytes,

@@ -1,12 +1,12 @@
-import { assert } from '../../base/index.ts'
-import { createRealPlatform, type ThreadPort, type ThreadProgram } from '../../platform/index.ts'
+import { assert, type Remote } from '../../base/index.ts'
+import { createRealPlatform, ThreadChannel, type ThreadPort, type ThreadProgram } from '../../platform/index.ts'
 import { LocalControlPlane } from '../control-plane.ts'
 import type { ControllerRequests } from '../controller-channel.ts'
 import type { MetadataQuorum, QuorumState } from '../metadata-quorum.ts'
 import { raftStorageOnDisk } from '../raft/raft-storage.ts'
-import type { ControlCall, ControlCalls, ControlInput, ControlMessage } from './control-messages.ts'
+import type { ControlCalls, ControlInput, NodeCalls } from './control-calls.ts'
 import { memoryOf, packEntries } from './sent-entries.ts'
-import { sentError } from './sent-error.ts'
+import { errorCodec, sentError } from './sent-error.ts'
 import { PostedLogger } from './sent-logs.ts'
 
 /**
@@ -19,26 +19,24 @@ import { PostedLogger } from './sent-logs.ts'
 export const controlProgram: ThreadProgram<ControlInput> = {
   module: import.meta.url,
   name: 'controlProgram',
-  run: (port, input) => {
-    const host = new ControlHost(port, input)
-    port.onMessage((message) => void host.answer(message as ControlCall))
-  },
+  run: (port, input) => new ControlHost(port, input).serve(),
 }
 
 class ControlHost {
-  readonly #port: ThreadPort
+  readonly #channel: ThreadChannel
+  readonly #node: Remote<NodeCalls>
   readonly #plane: LocalControlPlane
-  readonly #calls: { readonly [Name in keyof ControlCalls]: (input: never) => Promise<unknown> }
   #quorum: MetadataQuorum | undefined
   /** The state last sent to the node. */
   #state: QuorumState = { leaderId: null, term: 0, isActive: false, waitsForRoom: false }
 
   constructor(port: ThreadPort, { config, incarnationId }: ControlInput) {
-    this.#port = port
+    this.#channel = new ThreadChannel(port, { errors: errorCodec })
+    this.#node = this.#channel.as()
     this.#plane = new LocalControlPlane({
       config,
       platform: createRealPlatform(),
-      logger: new PostedLogger((line) => this.#post({ type: 'log', ...line }), {}),
+      logger: new PostedLogger((line) => this.#node.tell('log', line), {}),
       incarnationId,
       openRaftStorage: raftStorageOnDisk,
       scheduleSync: (work) => work(),
@@ -46,25 +44,29 @@ class ControlHost {
       commits: {
         onCommitted: (batch) => {
           const entries = packEntries(batch)
-          this.#post({ type: 'committed', entries }, memoryOf(entries))
+          this.#channel.transfer(memoryOf(entries))
+          this.#node.tell('committed', entries)
         },
         onSnapshot: ({ index, term, data }) => {
           const copy = new Uint8Array(data) // Raft keeps its own, for followers
-          this.#post({ type: 'snapshot', index, term, data: copy }, [copy.buffer])
+          this.#channel.transfer([copy.buffer])
+          this.#node.tell('snapshot', { index, term, data: copy })
         },
       },
     })
-    this.#calls = this.#makeCalls()
   }
 
-  async answer({ id, name, input }: ControlCall): Promise<void> {
-    try {
-      const result = await this.#calls[name](input as never)
-      this.#tellState()
-      this.#post({ type: 'answer', id, result })
-    } catch (error) {
-      this.#post({ type: 'failure', id, error: sentError(error) })
-    }
+  /** The node gets the state that a call led to before it gets the result. */
+  serve(): void {
+    const calls = Object.entries(this.#makeCalls()).map(([name, call]) => [
+      name,
+      async (input: unknown) => {
+        const result = await call(input)
+        this.#tellState()
+        return result
+      },
+    ])
+    this.#channel.serve(Object.fromEntries(calls))
   }
 
   #makeCalls(): ControlCalls {
@@ -76,7 +78,7 @@ class ControlHost {
         quorum.listen({
           onStep: () => undefined, // the node replays the entries itself
           onChange: () => this.#tellState(),
-          onFault: (error) => this.#post({ type: 'fault', error: sentError(error) }),
+          onFault: (error) => this.#node.tell('fault', sentError(error)),
         })
         this.#quorum = quorum
       },
@@ -105,10 +107,6 @@ class ControlHost {
     const keys = Object.keys(state) as (keyof QuorumState)[]
     if (keys.every((key) => state[key] === this.#state[key])) return
     this.#state = state
-    this.#post({ type: 'state', state: this.#state })
-  }
-
-  #post(message: ControlMessage, moved?: readonly ArrayBuffer[]): void {
-    this.#port.post(message, moved)
+    this.#node.tell('state', state)
   }
 }

@@ -2,7 +2,13 @@ import { AssertionError, messageOf } from '../../base/index.ts'
 import { ConfigError } from '../../config/index.ts'
 import { ClusterIdMismatchError, DamagedSegmentError, StorageError } from '../../log/index.ts'
 import { MetadataFormatError } from '../../metadata/index.ts'
-import { DirectoryLockedError, FileError, NetworkError, UnsupportedSystemError } from '../../platform/index.ts'
+import {
+  DirectoryLockedError,
+  type ErrorCodec,
+  FileError,
+  NetworkError,
+  UnsupportedSystemError,
+} from '../../platform/index.ts'
 import { RaftStorageError } from '../../raft/index.ts'
 import { RpcError } from '../../rpc/index.ts'
 import { CoordinationError } from '../coordination-error.ts'
@@ -59,6 +65,8 @@ export function receivedError({ name, message, stack, fields, cause }: SentError
   if (stack !== undefined) error.stack = stack
   return error
 }
+
+export const errorCodec: ErrorCodec = { encode: sentError, decode: receivedError }
 
 function isScalar(value: unknown): boolean {
   return ['string', 'number', 'boolean'].includes(typeof value)

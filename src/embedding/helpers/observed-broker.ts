@@ -17,13 +17,13 @@ export class ObservedBroker {
   }
 
   managerOf(topic: string, partition: number): ReplicaManager {
-    return this.managers.get(this.parts.threads?.loop.threads.threadOf(topic, partition) ?? 0)!
+    return this.managers.get(this.parts.threads.threadOf(topic, partition))!
   }
 
   /** Resolves when all managers have the metadata that the broker has now. Undefined with one thread, which has it. */
   whenCurrent(): Promise<void> | undefined {
-    const { threads } = this.parts
-    return threads && this.unlessHalted(threads.loop.whenDelivered())
+    const delivered = this.parts.threads.whenDelivered()
+    return delivered && this.unlessHalted(delivered)
   }
 
   /** A paused or killed node settles no promise. The result of this call rejects with `HaltedError` instead. */

@@ -81,7 +81,7 @@ class DataThread {
       filesOf: (path) => this.#filesOf(path),
       onDirectoryChange: (path, error) => this.#first.tell('onDirectoryChange', path, error && sentError(error)),
     })
-    this.#first = this.#loop.peers[0]!.as()
+    this.#first = this.#loop.channels[0]!.as()
     this.#config = receivedConfig(input.config, () => this.#first.call('interBrokerToken'))
     this.#logger = new PostedLogger((line) => this.#first.tell('log', line), { thread: index })
     // The first thread watches the same files, and logs what happens to them.
@@ -90,7 +90,7 @@ class DataThread {
 
   serve(): void {
     this.#member.onSocket((socket, note) => void this.#adopt(socket, note as SocketNote))
-    this.#loop.peers[0]!.serve<DataThreadCalls>({
+    this.#loop.channels[0]!.serve<DataThreadCalls>({
       openLogs: (...input) => this.#reportRecovery(this.#openLogs(...input)),
       openDataPlane: () => this.#openDataPlane(),
       applyStep: (step) => this.#applyStep(step),
@@ -101,7 +101,7 @@ class DataThread {
       surveyReplicas: () => this.#plane && surveyReplicas(this.#plane.replicas.manager, this.#member.platform.timers),
       move: (...input) => this.#logs!.move(...input),
       reloadCertificates: () => this.#certificates.reload(),
-      onThreadEnded: (index) => this.#loop.peers[index]?.end(new Error(`Data thread ${index} has ended`)),
+      onThreadEnded: (index) => this.#loop.channels[index]?.end(new Error(`Data thread ${index} has ended`)),
       closeListeners: async (drain) => {
         await this.#plane?.listeners.close({ drain })
         // Appends with acks=0 may still be on their way to other threads.
@@ -231,7 +231,7 @@ class DataThread {
       onPlaced: (...input) => first.tell('onPlaced', ...input),
       thread: loop,
     })
-    loop.peers[0]!.serve(
+    loop.channels[0]!.serve(
       leaderCalls(replicas.manager, loop.arena, platform.timers, {
         onLeadersChanged: (ids) => first.tell('onLeadersChanged', ids),
       }),

@@ -3,7 +3,7 @@
  *
  *   data-threads.ts        the first thread's side: it starts, feeds and stops the others
  *   data-program.ts        a data thread
- *   thread-calls.ts        the calls between them; `peer.ts` carries them
+ *   thread-calls.ts        the calls between them; a `ThreadChannel` carries them
  *   loop.ts                the part that all threads have
  *   step-gate.ts           keeps a thread from serving with older metadata than a client has seen
  *   forwarded-requests.ts  requests that only the first thread can answer
@@ -12,7 +12,7 @@
  *   shared-usage.ts        quotas and throttles over all threads
  *   thread-watch.ts        metrics and health of all threads; `polled.ts` limits the wait for one
  */
-import type { Dispatcher } from '../../api/index.ts'
+import type { Dispatcher, LogDirectoryFacts } from '../../api/index.ts'
 import { allFinished, asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
 import { type ParsedConfig, sentConfig } from '../../config/index.ts'
 import { receivedError, sentError, writeSentLine } from '../../control-plane/index.ts'
@@ -32,6 +32,7 @@ import type { LedReplicas, ReplicaService } from '../../replication/index.ts'
 import { type LeaderCalls, SpreadLeaders } from '../../replication/spread/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { ListenerThreads } from '../listeners.ts'
+import type { NodeThreads } from '../node-threads.ts'
 import type { ReplicaPorts, Replicas } from '../replicas.ts'
 import { dataProgram } from './data-program.ts'
 import { forwardCalls } from './forwarded-requests.ts'
@@ -61,8 +62,8 @@ export class DataThreadError extends RookeryError {
   override readonly code = 'DATA_THREAD_ENDED'
 }
 
-/** The data threads of a broker, as its first thread sees them. The methods are in the order of a node's life. */
-export class DataThreads {
+/** The data threads of a broker, as its first thread sees them. */
+export class DataThreads implements NodeThreads {
   readonly loop: Loop
   readonly listeners: ListenerThreads
   readonly watch: ThreadWatch
@@ -124,13 +125,23 @@ export class DataThreads {
     }))
   }
 
-  /** Needs `openLogs` to have finished. */
   get logs(): SpreadLogs {
     assert(this.#logs !== undefined, 'the logs of all threads are open')
     return this.#logs
   }
 
-  /** Loads the logs on all threads, and returns those of this one. If any thread fails, none stays open. */
+  threadOf(topic: string, partition: number): number {
+    return this.loop.threads.threadOf(topic, partition)
+  }
+
+  whenDelivered(): Promise<void> {
+    return this.loop.whenDelivered()
+  }
+
+  describeDirectories(): Promise<readonly LogDirectoryFacts[]> {
+    return this.logs.gather()
+  }
+
   async openLogs(
     open: (options: LogManagerOptions) => Promise<LogManager>,
     options: LogManagerOptions,
@@ -154,30 +165,26 @@ export class DataThreads {
     return own
   }
 
-  /** Returns the replicas of all threads. They can be used after `openDataPlanes`. */
   joinReplicas(own: Replicas, ports: ReplicaPorts, clock: Clock): ReplicaService {
     const { askForIsrs, onPlaced, membership } = ports
     this.#serve(() => ({ askForIsrs, onPlaced, confirmMembership: (request) => membership.confirm(request) }))
     return this.loop.joinReplicas(own, clock)
   }
 
-  /** Returns the leading replicas of all threads, for share groups. */
   joinLeaders(own: LedReplicas, service: ReplicaService, image: () => MetadataImage): LedReplicas {
-    const { threads, peers, arenas } = this.loop
-    const others = peers.map((peer) => peer?.as<LeaderCalls>())
+    const { threads, channels, arenas } = this.loop
+    const others = channels.map((channel) => channel?.as<LeaderCalls>())
     const localId = this.#options.config.nodeId
     const leaders = new SpreadLeaders({ localId, image, threads, own, service, others, arenas })
     this.#serve(() => ({ onLeadersChanged: leaders.onLeadersChanged }))
     return leaders
   }
 
-  /** The threads get their replicas and servers. Requests wait until the listeners resume. */
   async openDataPlanes(dispatcher: Dispatcher): Promise<void> {
     this.#serve(() => forwardCalls((connection) => dispatcher.openForwarded(connection)))
     await allFinished(this.#others.map((other) => other.call('openDataPlane')))
   }
 
-  /** Call with every change of the metadata, before any response can show it. */
   publish({ records }: MetadataDelta, image: MetadataImage): void {
     const payload = encodeRecords(records ?? [...snapshotRecords(image)])
     this.#publish({
@@ -211,7 +218,7 @@ export class DataThreads {
   }
 
   #serve(callsFor: (thread: number) => Partial<FirstThreadCalls>): void {
-    for (const [thread, peer] of this.loop.peers.entries()) peer?.serve(callsFor(thread))
+    for (const [thread, channel] of this.loop.channels.entries()) channel?.serve(callsFor(thread))
   }
 
   #publish(step: Step): void {
@@ -238,7 +245,7 @@ export class DataThreads {
   #onEnd(index: number, cause: Error | undefined): void {
     const reason = cause === undefined ? '' : `: ${messageOf(cause)}`
     const error = new DataThreadError(`Data thread ${index} has ended${reason}`, { cause })
-    this.loop.peers[index]!.end(error)
+    this.loop.channels[index]!.end(error)
     if (this.#isStopping) return
     for (const other of this.#others) other.tell('onThreadEnded', index)
     this.#options.onFault(error)

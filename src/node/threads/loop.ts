@@ -1,11 +1,10 @@
 import { type Remote, SharedArena } from '../../base/index.ts'
-import { receivedError, sentError } from '../../control-plane/index.ts'
+import { errorCodec, receivedError, sentError } from '../../control-plane/index.ts'
 import { type DirectoryFiles, type LogManager, type LogShare, type PacedIo, StorageError } from '../../log/index.ts'
-import type { Clock, ThreadPort, Time } from '../../platform/index.ts'
+import { type Clock, ThreadChannel, type ThreadPort, type Time } from '../../platform/index.ts'
 import type { ReplicaService } from '../../replication/index.ts'
 import { PartitionThreads, type ReplicaCalls, replicaCalls, SpreadReplicas } from '../../replication/spread/index.ts'
 import type { Replicas, ReplicasThread } from '../replicas.ts'
-import { Peer } from './peer.ts'
 import { SharedUsage } from './shared-usage.ts'
 import type { LoopCalls } from './thread-calls.ts'
 
@@ -30,7 +29,7 @@ export class Loop implements ReplicasThread {
   /** The memory of each thread's arena. */
   readonly arenas: readonly SharedArrayBuffer[]
   /** By thread; undefined for this one. */
-  readonly peers: readonly (Peer | undefined)[]
+  readonly channels: readonly (ThreadChannel | undefined)[]
   readonly usage: SharedUsage
   readonly share: LogShare
   readonly #options: LoopOptions
@@ -46,7 +45,15 @@ export class Loop implements ReplicasThread {
     this.threads = new PartitionThreads(count)
     this.arenas = options.arenas
     this.arena = new SharedArena(options.arenas[index]!)
-    this.peers = ports.map((port, other) => port && new Peer(port, platform.timers, (run) => options.admit(other, run)))
+    this.channels = ports.map(
+      (port, other) =>
+        port &&
+        new ThreadChannel(port, {
+          errors: errorCodec,
+          batching: platform.timers,
+          admit: (run) => options.admit(other, run),
+        }),
+    )
     this.usage = new SharedUsage(count, platform, (usage) => {
       for (const other of this.others<LoopCalls>()) other.tell('countUsage', usage)
     })
@@ -63,12 +70,12 @@ export class Loop implements ReplicasThread {
       failDirectory: (path, error) => this.#followFailure(path, receivedError(error) as StorageError),
       countUsage: (usage) => this.usage.receive(usage),
     }
-    for (const peer of this.peers) peer?.serve(calls)
+    for (const channel of this.channels) channel?.serve(calls)
   }
 
   /** The other threads, in order. */
   others<Calls>(): Remote<Calls>[] {
-    return this.peers.flatMap((peer) => peer?.as<Calls>() ?? [])
+    return this.channels.flatMap((channel) => channel?.as<Calls>() ?? [])
   }
 
   /** Resolves when the other threads have begun all calls of this one, or have ended. */
@@ -105,13 +112,13 @@ export class Loop implements ReplicasThread {
 
   /** Offers this thread's replicas to the others, and returns the replicas of all. */
   joinReplicas({ manager, quotas }: Replicas, clock: Clock): ReplicaService {
-    const { index, threads, arena, arenas, peers, usage } = this
-    for (const [other, peer] of peers.entries()) peer?.serve(replicaCalls(manager, arena, arenas[other]!))
+    const { index, threads, arena, arenas, channels, usage } = this
+    for (const [other, channel] of channels.entries()) channel?.serve(replicaCalls(manager, arena, arenas[other]!))
     for (const end of ['leader', 'follower'] as const) {
       usage.listen(end, (_key, bytes) => quotas[end].count(bytes))
       quotas[end].onRecord = (bytes) => usage.add(end, '', bytes)
     }
-    const others = peers.map((peer) => peer?.as<ReplicaCalls>())
+    const others = channels.map((channel) => channel?.as<ReplicaCalls>())
     return new SpreadReplicas({ index, threads, own: manager, others, arenas, clock, leaderQuota: quotas.leader })
   }
 }

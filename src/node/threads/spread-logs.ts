@@ -75,7 +75,7 @@ export class SpreadLogs implements NodeLogs {
   }
 
   move(topic: string, partition: number, path: string): Promise<MoveAnswer> {
-    const other = this.#loop.peers[this.#loop.threads.threadOf(topic, partition)]?.as<DataThreadCalls>()
+    const other = this.#loop.channels[this.#loop.threads.threadOf(topic, partition)]?.as<DataThreadCalls>()
     return other?.call('move', topic, partition, path) ?? this.#own.move(topic, partition, path)
   }
 

@@ -2,7 +2,7 @@ import type { RecoveryProgress } from '../../log/index.ts'
 import type { Timers } from '../../platform/index.ts'
 import type { ReplicaView } from '../../replication/index.ts'
 import { Survey, spreadView } from '../../replication/spread/index.ts'
-import type { ThreadReport } from '../instruments.ts'
+import type { ThreadReport } from '../node-threads.ts'
 import type { Loop } from './loop.ts'
 import { Polled } from './polled.ts'
 import type { DataThreadCalls, LoopCalls } from './thread-calls.ts'
@@ -45,10 +45,10 @@ export class ThreadWatch {
 
   /** The replicas of all threads. */
   viewWith(own: ReplicaView): ReplicaView {
-    const others = this.#loop.peers.map((peer) => {
-      if (peer === undefined) return undefined
+    const others = this.#loop.channels.map((channel) => {
+      if (channel === undefined) return undefined
       const polled = new Polled(this.#timers, async () => {
-        const sent = await peer.as<DataThreadCalls>().call('surveyReplicas')
+        const sent = await channel.as<DataThreadCalls>().call('surveyReplicas')
         return sent && new Survey(sent)
       })
       return {

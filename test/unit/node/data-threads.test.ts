@@ -1,6 +1,7 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { parseConfig } from '../../../src/config/index.ts'
 import { type BrokerParts, memoryRaftStorage, startNode } from '../../../src/node/index.ts'
+import type { DataThreads } from '../../../src/node/threads/data-threads.ts'
 import { createMemoryFiles, createRealPlatform, inlineThreads } from '../../../src/platform/index.ts'
 import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
@@ -131,9 +132,9 @@ describe('a broker with three data threads', () => {
       await fetchSizes(client, {})
       fetchSizes(client, { minBytes: 1e6, maxWaitMs: 100_000 }).catch(() => undefined)
     }
-    await expect.poll(() => parts.threads!.loop.arena.takenCount).toBe(0)
+    await expect.poll(() => (parts.threads as DataThreads).loop.arena.takenCount).toBe(0)
     for (const client of clients) client.close()
-    await expect.poll(() => parts.threads!.loop.arena.takenCount).toBe(0)
+    await expect.poll(() => (parts.threads as DataThreads).loop.arena.takenCount).toBe(0)
   })
 
   test('counts the connections of all threads against max.connections', async () => {

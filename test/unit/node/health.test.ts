@@ -43,6 +43,7 @@ function check(kind: HealthCheck, situation: Situation) {
     state,
     recovery: { partitionsLeft: 3, segmentsLeft: 8 },
     membership: { coordination, metadataDirectoryId: 'folder' as Uuid },
+    threads: { unresponsive: async () => [] },
     minInSyncReplicas: () => 2,
   })
 }

@@ -1,60 +1,11 @@
-import { describe, expect, test } from 'vitest'
-import { StorageError } from '../../../src/log/index.ts'
-import { Peer } from '../../../src/node/threads/peer.ts'
+import { expect, test } from 'vitest'
 import { SharedUsage } from '../../../src/node/threads/shared-usage.ts'
 import { SocketDealer } from '../../../src/node/threads/socket-dealer.ts'
 import { StepGate } from '../../../src/node/threads/step-gate.ts'
-import { createRealPlatform, type ThreadPort } from '../../../src/platform/index.ts'
+import { createRealPlatform } from '../../../src/platform/index.ts'
 import { ManualTime } from '../../support/manual-time.ts'
 
-const { timers, random } = createRealPlatform()
-
-function linkedPeers() {
-  const listeners: ((message: unknown) => void)[] = []
-  const posted: unknown[] = []
-  const [one, other] = [0, 1].map((index) => {
-    const port: ThreadPort = {
-      post: (message) => {
-        posted.push(message)
-        listeners[1 - index]!(structuredClone(message))
-      },
-      onMessage: (listener) => {
-        listeners[index] = listener
-      },
-    }
-    return new Peer(port, timers, (receive) => receive())
-  })
-  return { one: one!, other: other!, posted }
-}
-
-describe('Peer', () => {
-  test('sends the calls of a turn as one message, in order', async () => {
-    const { one, other, posted } = linkedPeers()
-    const seen: number[] = []
-    other.serve({ note: (value: number) => seen.push(value) })
-    one.tell('note', 7)
-    expect(await Promise.all([one.call('note', 8), one.call('note', 9)])).toEqual([2, 3])
-    expect(seen).toEqual([7, 8, 9])
-    expect(posted).toHaveLength(2)
-  })
-
-  test('rejects with an error of the class that was thrown', async () => {
-    const { one, other } = linkedPeers()
-    other.serve({ fail: () => Promise.reject(new StorageError('Broken', '/data')) })
-    const error = await one.call('fail').catch((thrown) => thrown)
-    expect(error).toBeInstanceOf(StorageError)
-    expect(error).toMatchObject({ message: 'Broken', path: '/data' })
-  })
-
-  test('rejects waiting and later calls when the other thread has ended', async () => {
-    const { one, other } = linkedPeers()
-    other.serve({ hang: () => new Promise(() => {}) })
-    const waiting = one.call('hang')
-    one.end(new Error('Ended'))
-    await expect(waiting).rejects.toThrow('Ended')
-    await expect(one.call('hang')).rejects.toThrow('Ended')
-  })
-})
+const { random } = createRealPlatform()
 
 test('StepGate holds work until the steps that were published before it have arrived, in order', () => {
   const published = new Int32Array(1)

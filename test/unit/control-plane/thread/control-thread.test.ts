@@ -34,6 +34,7 @@ function inThreads(threads: Threads): PlaneKind {
 function fakeThreads(): Threads & {
   readonly posted: unknown[]
   say(message: unknown): void
+  tell(name: string, input: unknown): void
   end(error?: Error): void
 } {
   const posted: unknown[] = []
@@ -51,7 +52,13 @@ function fakeThreads(): Threads & {
     },
     stop: async () => onEnd?.(undefined),
   }
-  return { posted, start: () => thread, say: (message) => onMessage?.(message), end: (error) => onEnd?.(error) }
+  return {
+    posted,
+    start: () => thread,
+    say: (message) => onMessage?.(message),
+    tell: (name, input) => onMessage?.([['call', 0, name, [input]]]),
+    end: (error) => onEnd?.(error),
+  }
 }
 
 describe('a thread that ends by itself', () => {
@@ -122,7 +129,7 @@ describe('a thread that ends by itself', () => {
     const plane = inThreads(threads).create(configOf({}), recorder([]))
     const unreached = plane.unreached().catch((error: unknown) => error)
     const stopping = plane.stop()
-    threads.say({ type: 'answer', id: 2, result: undefined })
+    threads.say([['result', 2, undefined]])
     await stopping
     expect(await unreached).toMatchObject({ reason: 'stopped' })
   })
@@ -149,8 +156,7 @@ describe('what comes from a thread', () => {
       fields: { reason: 'unavailable' },
       cause: undefined,
     }
-    threads.say({
-      type: 'log',
+    threads.tell('log', {
       level: 'warn',
       fields: { part: 'peers', nodeId: 2 },
       errors: { error },
@@ -169,7 +175,7 @@ describe('what comes from a thread', () => {
     const threads = fakeThreads()
     const plane = inThreads(threads).create(configOf({}), recorder([]))
     const opening = plane.open({} as never)
-    threads.say({ type: 'answer', id: 1, result: undefined })
+    threads.say([['result', 1, undefined]])
     const quorum = await opening
     const faults: Error[] = []
     let changes = 0
@@ -180,12 +186,12 @@ describe('what comes from a thread', () => {
       },
       onFault: (error) => faults.push(error),
     })
-    threads.say({ type: 'state', state: { leaderId: localId, term: 3, isActive: true, waitsForRoom: false } })
+    threads.tell('state', { leaderId: localId, term: 3, isActive: true, waitsForRoom: false })
     expect(quorum.state).toEqual({ leaderId: localId, term: 3, isActive: true, waitsForRoom: false })
     const error = { name: 'RaftStorageError', message: 'Damaged', stack: undefined, fields: {}, cause: undefined }
-    threads.say({ type: 'fault', error })
-    threads.say({ type: 'state', state: { leaderId: localId, term: 4, isActive: true, waitsForRoom: false } })
-    threads.say({ type: 'fault', error })
+    threads.tell('fault', error)
+    threads.tell('state', { leaderId: localId, term: 4, isActive: true, waitsForRoom: false })
+    threads.tell('fault', error)
     expect(quorum.state).toEqual({ leaderId: null, term: 3, isActive: false, waitsForRoom: false })
     expect(faults.map(({ message }) => message)).toEqual(['Damaged'])
     expect(changes).toBe(1)
@@ -195,15 +201,12 @@ describe('what comes from a thread', () => {
     const threads = fakeThreads()
     const plane = inThreads(threads).create(configOf({}), recorder([]))
     const opening = plane.open({} as never)
-    threads.say({ type: 'answer', id: 1, result: undefined })
+    threads.say([['result', 1, undefined]])
     const faults: Error[] = []
     const quorum = await opening
     quorum.listen({ onStep: () => undefined, onChange: () => undefined, onFault: (error) => faults.push(error) })
     const data = Uint8Array.of(250, 1, 2)
-    threads.say({
-      type: 'committed',
-      entries: { firstIndex: 1, terms: Float64Array.of(1), lengths: Int32Array.of(3), data },
-    })
+    threads.tell('committed', { firstIndex: 1, terms: Float64Array.of(1), lengths: Int32Array.of(3), data })
     expect(faults).toHaveLength(1)
     expect(faults[0]?.name).toBe('MetadataFormatError')
   })

@@ -39,22 +39,14 @@ interface SentRequest {
   readonly timeoutMs: number
 }
 
-/** From the node to the thread. */
-export interface ControlCall {
-  readonly id: number
-  readonly name: keyof ControlCalls
-  readonly input: unknown
-}
-
 /**
- * From the thread to the node, in causal order: entries, the resulting state, then answers. State changes may be
- * coalesced, but the latest always arrives.
+ * Calls from the control thread to its node, without a response. They are sent in causal order: entries, the resulting
+ * state, then the results of `ControlCalls`. State changes may be coalesced, but the latest always arrives.
  */
-export type ControlMessage =
-  | { readonly type: 'answer'; readonly id: number; readonly result: unknown }
-  | { readonly type: 'failure'; readonly id: number; readonly error: SentError }
-  | { readonly type: 'committed'; readonly entries: SentEntries }
-  | { readonly type: 'snapshot'; readonly index: number; readonly term: number; readonly data: Uint8Array }
-  | { readonly type: 'state'; readonly state: QuorumState }
-  | { readonly type: 'fault'; readonly error: SentError }
-  | ({ readonly type: 'log' } & SentLogLine)
+export interface NodeCalls {
+  committed(entries: SentEntries): void
+  snapshot(snapshot: { readonly index: number; readonly term: number; readonly data: Uint8Array }): void
+  state(state: QuorumState): void
+  fault(error: SentError): void
+  log(line: SentLogLine): void
+}
