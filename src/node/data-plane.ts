@@ -5,6 +5,7 @@ import type { ControlPlane, Coordination } from '../control-plane/index.ts'
 import type { LogManager } from '../log/index.ts'
 import { directoryOf } from '../metadata/index.ts'
 import { readUrl } from '../platform/index.ts'
+import type { FollowerWatch } from '../replication/index.ts'
 import { openAuthenticators } from '../security/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
 import { createCoordinators } from './coordinators.ts'
@@ -32,6 +33,7 @@ interface DataPlaneOptions
   readonly logs: LogManager
   readonly threads: NodeThreads
   readonly coordination: Coordination
+  readonly followers: FollowerWatch
   readonly voterReach: ControlPlane['voterReach']
   /** Whether the node has had a fatal error. */
   readonly hasFailed: () => boolean
@@ -45,7 +47,7 @@ interface DataPlaneOptions
  */
 export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlane> {
   const { config, dynamicConfig, certificates, platform, time, logger, metrics, instruments } = options
-  const { logs, threads, coordination, addStop } = options
+  const { logs, threads, coordination, followers, addStop } = options
   const { nodeId: brokerId } = config
   const onChange = options.onChange ?? (() => undefined)
   const waitPlatform = waitPlatformOf(platform, time)
@@ -54,6 +56,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   const ports: ReplicaPorts = {
     askForIsrs: askForIsrs(coordination),
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
+    onFollowerFetch: (replica) => followers.onFetch(replica),
     // A broker with one directory fails as a whole, so report only to correct an existing assignment.
     onPlaced: (topicId, partition, directoryId) => {
       const known = coordination.image.topics.byId(topicId)?.partitions[partition]
@@ -102,6 +105,8 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   instruments.groups = groups
   instruments.share = share
   coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))
+  addStop(async () => followers.stop())
+  coordination.onMetadata((delta) => followers.applyDelta(delta))
   addStop(async () => assignments.stop())
   coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))
   const keyRefreshes = new AbortController()

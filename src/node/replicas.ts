@@ -1,4 +1,4 @@
-import type { BrokerEpoch, Uuid } from '../base/index.ts'
+import type { BrokerEpoch, BrokerId, Uuid } from '../base/index.ts'
 import { type DynamicConfig, type ParsedConfig, resolveTopicConfig } from '../config/index.ts'
 import type { LogManager, StorageError } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
@@ -13,6 +13,8 @@ export interface ReplicaPorts {
   readonly membership: TransactionMembership
   /** A replica's log was opened in this directory, or has moved there. */
   readonly onPlaced: (topicId: Uuid, partition: number, directoryId: Uuid) => void
+  /** A follower's fetch has arrived. */
+  readonly onFollowerFetch: (replica: BrokerId) => void
 }
 
 interface ReplicasOptions extends ReplicaPorts {
@@ -58,6 +60,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     brokerEpoch: options.brokerEpoch,
     askForIsrs: options.askForIsrs,
     membership: options.membership,
+    onFollowerFetch: options.onFollowerFetch,
     owns: thread && ((topic, partition) => thread.owns(topic, partition)),
     maxLagMs: values.replicaLagTimeMaxMs,
     fetching: {

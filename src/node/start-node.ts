@@ -25,6 +25,7 @@ import {
 } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Timer } from '../platform/index.ts'
+import { FollowerWatch } from '../replication/index.ts'
 import { type LogFields, Metrics } from '../telemetry/index.ts'
 import { type BrokerAccess, restrictsClients } from './broker-access.ts'
 import { openDataPlane } from './data-plane.ts'
@@ -104,6 +105,7 @@ class Node implements RunningNode {
   readonly #dynamicConfig: DynamicConfig
   readonly #certificates: ListenerCertificates
   readonly #scheduler: FlushScheduler
+  readonly #followers: FollowerWatch
   readonly #ended = deferred<void>()
   readonly #stops: Stop[] = []
   #control: ControlPlane | undefined
@@ -140,6 +142,7 @@ class Node implements RunningNode {
       state: () => this.#state,
     }
     this.#scheduler = new FlushScheduler({ maxConcurrent: this.#maxConcurrentSyncs })
+    this.#followers = new FollowerWatch(options.config.nodeId, options.platform.timers)
     this.#ended.promise.catch(() => undefined) // the fault is logged even if nobody listens
   }
 
@@ -312,6 +315,7 @@ class Node implements RunningNode {
       logs: ownLogs,
       threads: this.#threads,
       coordination,
+      followers: this.#followers,
       voterReach: () => control.voterReach(),
       hasFailed: () => this.#fault !== undefined,
       addStop: (stop) => this.#stops.push(stop),

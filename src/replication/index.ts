@@ -9,6 +9,8 @@
  * A leader uses `InSyncReplicas` (progress of followers, and the ISR) and `IsrChanges` (requests to the controller). A follower
  * uses `Fetchers` (assigns partitions to fetchers), `ReplicaFetcher` (one leader) and `FetchSessionClient` (its fetch session).
  *
+ * `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
+ *
  * `spread/` joins the replica managers of several threads into one `ReplicaService`.
  *
  * Invariants:
@@ -35,6 +37,7 @@
 
 export { type AskedPartition, FetchSession, type FetchSessionId } from './fetch-session.ts'
 export { type FetchSessionRefusal, FetchSessions } from './fetch-sessions.ts'
+export { FollowerWatch } from './follower-watch.ts'
 export type { IsrAnswer } from './in-sync-replicas.ts'
 export type { AskForIsrs, IsrChangeRequest } from './isr-changes.ts'
 export type { LedReplica, LedReplicas } from './led-replica.ts'

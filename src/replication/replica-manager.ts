@@ -95,6 +95,8 @@ export interface ReplicaManagerOptions {
   readonly quotas: ReplicationQuotas
   /** Without it, transactional batches of clients are refused. */
   readonly membership?: TransactionMembership
+  /** Called when a follower's fetch arrives. */
+  readonly onFollowerFetch?: (replica: BrokerId) => void
   /** False for the partitions of other threads. */
   readonly owns?: ((topic: string, partition: number) => boolean) | undefined
 }
@@ -559,12 +561,19 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   }
 
   fetch(request: FetchRequest): Promise<FetchAnswer> {
+    this.#noteFetch(request)
     return this.#reads.fetch(request)
   }
 
   /** This thread's part of a fetch whose partitions are on several threads. */
   openFetchPart(request: FetchRequest): FetchPart {
+    this.#noteFetch(request)
     return this.#reads.openPart(request)
+  }
+
+  /** A fetch that lacks a follower's permission has no partitions. */
+  #noteFetch({ follower, partitions }: FetchRequest): void {
+    if (follower !== undefined && partitions.length > 0) this.#options.onFollowerFetch?.(follower.replica)
   }
 
   listOffset(request: ListOffsetRequest): Promise<ListOffsetOutcome> {

@@ -1,5 +1,5 @@
 import { createDataServices, Dispatcher, servedApis } from '../../api/index.ts'
-import { assert, type BrokerEpoch, messageOf, ownCopy, type Remote } from '../../base/index.ts'
+import { assert, type BrokerEpoch, type BrokerId, messageOf, ownCopy, type Remote } from '../../base/index.ts'
 import { DynamicConfig, type ParsedConfig, receivedConfig } from '../../config/index.ts'
 import { MetadataLoader, PostedLogger, receivedError, sentError } from '../../control-plane/index.ts'
 import {
@@ -42,6 +42,8 @@ export const dataProgram: GroupProgram<DataThreadInput> = {
 }
 
 const recoveryReportMs = 100
+/** The first thread hears of a follower's fetches at most this often. */
+const fetchReportMs = 100
 
 interface DataPlane {
   readonly replicas: Replicas
@@ -61,6 +63,8 @@ class DataThread {
   readonly #metrics = new Metrics()
   readonly #certificates: ListenerCertificates
   readonly #keyRefreshes = new AbortController()
+  /** By follower: the monotonic time at which a fetch was last reported. */
+  readonly #fetchReportedMs = new Map<BrokerId, number>()
   #logs: LogManager | undefined
   #plane: DataPlane | undefined
   #isProbingLoop: boolean = false
@@ -229,6 +233,7 @@ class DataThread {
       askForIsrs: (changes) => first.call('askForIsrs', changes),
       membership: { confirm: (request) => first.call('confirmMembership', request) },
       onPlaced: (...input) => first.tell('onPlaced', ...input),
+      onFollowerFetch: (replica) => this.#reportFetch(replica),
       thread: loop,
     })
     loop.channels[0]!.serve(
@@ -263,6 +268,15 @@ class DataThread {
     })
     this.#plane = { replicas, listeners, loader }
     this.#inline.onAssembled?.({ index, replicas: replicas.manager, logs })
+  }
+
+  #reportFetch(replica: BrokerId): void {
+    // The id comes from the request, so only a registered one may take room.
+    if (this.#image.cluster.broker(replica) === undefined) return
+    const nowMs = this.#member.platform.clock.monotonic()
+    if (nowMs - (this.#fetchReportedMs.get(replica) ?? Number.NEGATIVE_INFINITY) < fetchReportMs) return
+    this.#fetchReportedMs.set(replica, nowMs)
+    this.#first.tell('onFollowerFetch', replica)
   }
 
   #applyStep(step: Step): void {

@@ -166,8 +166,8 @@ export class DataThreads implements NodeThreads {
   }
 
   joinReplicas(own: Replicas, ports: ReplicaPorts, clock: Clock): ReplicaService {
-    const { askForIsrs, onPlaced, membership } = ports
-    this.#serve(() => ({ askForIsrs, onPlaced, confirmMembership: (request) => membership.confirm(request) }))
+    const { membership, ...calls } = ports
+    this.#serve(() => ({ ...calls, confirmMembership: (request) => membership.confirm(request) }))
     return this.loop.joinReplicas(own, clock)
   }
 

@@ -51,7 +51,7 @@ export interface LoopCalls {
 }
 
 /** Served by the first thread. */
-export interface FirstThreadCalls extends Pick<ReplicaPorts, 'onPlaced'>, LeaderEvents {
+export interface FirstThreadCalls extends Pick<ReplicaPorts, 'onPlaced' | 'onFollowerFetch'>, LeaderEvents {
   log(line: SentLogLine): void
   interBrokerToken(): Promise<string>
   directoryFiles(path: string, name: keyof DirectoryFiles, input: readonly unknown[]): Promise<unknown>

@@ -1,0 +1,91 @@
+import type { BrokerId } from '../base/index.ts'
+import type { MetadataDelta, PartitionImage } from '../metadata/index.ts'
+import type { Timer, Timers } from '../platform/index.ts'
+
+interface Follower {
+  /** Partitions that this broker leads with the follower in their ISR; 1 or more. */
+  partitionCount: number
+  /** Time since its last fetch arrived, or since it became an in-sync follower. */
+  silentMs: number
+}
+
+const tickMs = 250
+
+/**
+ * Tracks whether the in-sync followers of this broker still fetch from it. There is one for the whole broker, on its first
+ * thread. It counts by follower, so an idle partition costs nothing.
+ *
+ * Silence is counted in timer ticks. So a pause of this event loop counts as one tick, however long it was.
+ */
+export class FollowerWatch {
+  readonly #localId: BrokerId
+  readonly #timers: Timers
+  readonly #followers = new Map<BrokerId, Follower>()
+  /** Undefined while there is no in-sync follower. */
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(localId: BrokerId, timers: Timers) {
+    this.#localId = localId
+    this.#timers = timers
+  }
+
+  /** The brokers that are in the ISR of a partition that this broker leads. */
+  get inSyncCount(): number {
+    return this.#followers.size
+  }
+
+  /** The in-sync followers that have sent no fetch for `limitMs`, give or take a tick. */
+  silentFor(limitMs: number): BrokerId[] {
+    return [...this.#followers].flatMap(([brokerId, { silentMs }]) => (silentMs >= limitMs ? brokerId : []))
+  }
+
+  /** True if this broker has in-sync followers, and none has sent a fetch for `limitMs`. */
+  isUnreachable(limitMs: number): boolean {
+    return this.inSyncCount > 0 && this.silentFor(limitMs).length === this.inSyncCount
+  }
+
+  onFetch(replica: BrokerId): void {
+    const follower = this.#followers.get(replica)
+    if (follower !== undefined) follower.silentMs = 0
+  }
+
+  applyDelta({ base, changedTopics, deletedTopics }: MetadataDelta): void {
+    for (const { partitions } of deletedTopics.values()) for (const each of partitions) this.#count(each, -1)
+    for (const [topicId, { topic, partitions }] of changedTopics) {
+      const before = base.topics.byId(topicId)
+      for (const index of partitions) {
+        this.#count(before?.partitions[index], -1)
+        this.#count(topic.partitions[index], 1)
+      }
+    }
+    for (const [brokerId, { partitionCount }] of this.#followers) {
+      if (partitionCount === 0) this.#followers.delete(brokerId)
+    }
+    if (this.#timer === undefined) this.#scheduleTick()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  #count(partition: PartitionImage | undefined, change: 1 | -1): void {
+    if (partition?.leader !== this.#localId) return
+    for (const replica of partition.isr) {
+      if (replica === this.#localId) continue
+      const follower = this.#followers.get(replica) ?? { partitionCount: 0, silentMs: 0 }
+      follower.partitionCount += change
+      this.#followers.set(replica, follower)
+    }
+  }
+
+  #scheduleTick(): void {
+    this.#timer = undefined
+    if (this.#followers.size === 0 || this.#isStopped) return
+    this.#timer = this.#timers.set(tickMs, () => {
+      for (const follower of this.#followers.values()) follower.silentMs += tickMs
+      this.#scheduleTick()
+    })
+  }
+}
