@@ -15,7 +15,7 @@ import { Side } from './throughput/side.ts'
 import { originOf } from './throughput.ts'
 
 /**
- * cores: how one broker grows with `data.threads`, under the loads of cores/rows.ts. docs/benchmarks.md has the method.
+ * cores: how one broker grows with `data.threads`, under the loads of cores/rows.ts. docs/internals/benchmarks.md has the method.
  *
  * There is one broker for each number of threads, and perhaps Kafka. All have their default settings, and take turns.
  *

@@ -19,7 +19,7 @@ npm run bench -- registry [options]        the schema registry: start, load of 1
 npm run bench -- console [options]         the web console with 10,000 partitions and groups
 npm run bench -- starvation [options]      Raft beside a data plane that does all it can, on three nodes
 npm run bench -- failover [options]        one of three nodes dies, hangs or is stopped: how long clients wait
-npm run bench -- failover --compare        Raft against ZooKeeper, in Rookery and in Kafka (docs/failover-comparison.md)
+npm run bench -- failover --compare        Raft against ZooKeeper, in Rookery and in Kafka (docs/reference/benchmarks.md)
 npm run bench -- partitions [options]      thousands of replicated partitions on three nodes
 npm run bench -- drain [options]           the time of a plan, and producers' latency while a broker is drained
 npm run bench -- copy [options]            a mirror, a backup and a restore: MB/s and memory; the time of a planned move

@@ -11,7 +11,7 @@ import { Side } from './throughput/side.ts'
 import { cellText } from './throughput/tables.ts'
 
 /**
- * throughput: records per second under the loads of throughput/rows.ts. docs/benchmarks.md has the method.
+ * throughput: records per second under the loads of throughput/rows.ts. docs/internals/benchmarks.md has the method.
  *
  * A row has up to four sides: Rookery and Kafka, each with and without syncs. Each column compares two of them.
  * The clients run in this process, so they stay compiled from run to run.

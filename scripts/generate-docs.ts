@@ -3,6 +3,7 @@
  *
  *     npm run docs
  */
+import { readFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { filesOf, summaryIn } from '../bench/compare/outputs.ts'
@@ -22,16 +23,34 @@ const comparison = summaryIn(comparisonFolder)
 const throughput = throughputTables(readCells(join(import.meta.dirname, '../bench/results/throughput.json')))
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
-  'docs/benchmarks.md': { ...throughputParts('rates', 'loads', 'origin'), cores },
-  'docs/command-line.md': { commands },
-  'docs/compatibility.md': { apis },
-  'docs/configuration.md': { defaults },
-  'docs/differences.md': { differences },
-  'docs/failover-comparison.md': comparisonTables('machine', 'producers', 'consumers', 'requests', 'totals'),
   'README.md': { ...throughputParts('ratios'), ...comparisonTables('headline') },
-  'docs/logins.md': { logins },
-  'docs/metrics.md': { metrics },
-  'docs/settings.md': { broker: brokerSettings, topic: topicSettings, group: groupSettings },
+  'docs/internals/benchmarks.md': comparisonTables('requests', 'totals'),
+  'docs/internals/protocol-differences.md': { differences },
+  'docs/reference/api.md': {
+    'broker-options': members('Option', 'broker-types.ts', 'BrokerOptions'),
+    'security-options': members('Option', 'security-options.ts', 'SecurityOptions'),
+    helpers: members('Member', 'helpers/types.ts', 'TestHelpers'),
+    'broker-members': members('Member', 'broker-types.ts', 'Broker'),
+    faults: members('Method of `faults`', 'fault-injection.ts', 'Faults'),
+    'cluster-options': members('Option of `startCluster`', 'cluster-types.ts', 'ClusterOptions'),
+    'cluster-members': members('Member', 'cluster-types.ts', 'Cluster'),
+    'node-members': members('Member', 'cluster-types.ts', 'ClusterNode'),
+  },
+  'docs/reference/benchmarks.md': {
+    ...throughputParts('rates', 'loads', 'origin'),
+    cores,
+    ...comparisonTables('machine', 'producers', 'consumers'),
+  },
+  'docs/reference/commands.md': { commands },
+  'docs/reference/kafka.md': { apis },
+  'docs/reference/metrics.md': { metrics },
+  'docs/reference/settings.md': {
+    defaults,
+    broker: brokerSettings,
+    logins,
+    topic: topicSettings,
+    group: groupSettings,
+  },
 }
 
 /** Returns the document's text with its generated parts rewritten. Throws when a marker is missing. */
@@ -58,6 +77,24 @@ function throughputParts(...names: (keyof typeof throughput)[]): Record<string, 
 
 function cores(): string {
   return `${coresTables(readCoresRows(join(import.meta.dirname, '../bench/results/cores.json')))}\n`
+}
+
+/** A table of the members of an interface in `src/embedding/`, each with its doc comment. */
+function members(title: string, file: string, name: string): () => string {
+  return () => {
+    const source = readFileSync(join(import.meta.dirname, '../src/embedding', file), 'utf8')
+    const body = new RegExp(`^export interface ${name} .*\\n([\\s\\S]*?)^}`, 'm').exec(source)?.[1]
+    if (body === undefined) throw new Error(`${file} has no interface ${name}`)
+    // A member begins at an indent of two, and a method's parameters may take several lines.
+    const member = /^(?: {2}\/\*\*([\s\S]*?)\*\/\n)? {2}(?:readonly )?(\w+)\??(?:<.*?>)?(?:\(([\s\S]*?)\): )?/gm
+    const rows = [...body.matchAll(member)].map(([, comment, key = '', parameters]) => {
+      if (comment === undefined) throw new Error(`${name}.${key} needs a doc comment for the manual`)
+      const names = parameters?.replace(/\{[^}]*\}/g, '').match(/\w+\??(?=:)/g) ?? []
+      const meaning = comment.replace(/\s*\n\s*\*?\s*/g, ' ').replaceAll('|', '\\|')
+      return [code(parameters === undefined ? key : `${key}(${names.join(', ')})`), meaning.trim()]
+    })
+    return table([title, 'Meaning'], rows)
+  }
 }
 
 function apis(): string {

@@ -11,7 +11,7 @@ import { newestKafka, type Scenario, type System, scenarios, systems, zooKeeperK
 import { reportOf } from './report.ts'
 
 /**
- * failover --compare: the same faults and the same clients for five systems. docs/failover-comparison.md has the method.
+ * failover --compare: the same faults and the same clients for five systems. docs/internals/benchmarks.md has the method.
  *
  * In reading order: plan.ts lists systems and scenarios, commands.ts has every setting, measure.ts does the missing runs of one
  * system, testbed.ts does one run, run-store.ts keeps the raw times, analysis.ts derives the figures, and report.ts and chart.ts

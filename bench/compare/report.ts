@@ -3,6 +3,9 @@ import { capMs, groupSizes, type Scenario, type System, scenarios, setups, syste
 
 type Row = readonly string[]
 
+/** The systems in README's table. */
+const headlineSystems = ['rookery-raft', 'kafka-kraft', 'kafka-zookeeper']
+
 /** The Markdown tables of a comparison, by name. A table without results is empty. */
 export function tablesOf(summary: Summary) {
   const { cells } = summary
@@ -32,13 +35,15 @@ export function tablesOf(summary: Summary) {
   return {
     machine: `Measured on ${summary.dates.join(' and ')} with ${summary.machines.join('; ')}.`,
     headline: table(
-      ['', 'Dead process', 'Dead machine', 'Dead process, was controller', 'Dead machine, was controller'],
-      shown.map((system) => [
-        system.name,
-        ...['kill-leader', 'gone-leader', 'kill-both', 'gone-both'].map((id) =>
-          text(system, id, ({ waitMs }) => `${seconds(waitMs.median)} s`),
-        ),
-      ]),
+      ['', 'Dead process', 'Dead machine'],
+      shown
+        .filter(({ id }) => headlineSystems.includes(id))
+        .map((system) => [
+          system.name,
+          ...['kill-leader', 'gone-leader'].map((id) =>
+            text(system, id, ({ waitMs }) => `${seconds(waitMs.median)} s`),
+          ),
+        ]),
     ),
     producers: sections(bySetup, producing, (scenario) => [
       row(scenario.name, scenario, ({ waitMs }) => spread(waitMs, seconds)),

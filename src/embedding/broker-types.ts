@@ -15,8 +15,8 @@ export interface BrokerOptions {
   /** Settings under Kafka's keys, as in a server.properties file. */
   readonly config?: Readonly<Record<string, SettingValue>>
   /**
-   * 'memory' (default) keeps data while the broker runs. 'temporary' uses a new folder that `stop` removes. Any other
-   * value is the path of a folder, which is created if missing and keeps its data.
+   * 'memory' (default) keeps data while the broker runs. 'temporary' uses a new directory that `stop` removes. Any
+   * other value is the path of a directory, which is created if missing and keeps its data.
    */
   readonly storage?: 'memory' | 'temporary' | (string & {})
   /**
@@ -73,15 +73,17 @@ export interface BrokerWithClock extends Broker {
 
 /** A running broker. */
 export interface Broker extends TestHelpers, AsyncDisposable {
+  /** The port for clients. */
   readonly port: number
+  /** The id that Metadata responses report. */
   readonly clusterId: string
   /** The CA of `security.tls`, in PEM: clients must trust it. Undefined without one. */
   readonly certificateAuthority: string | undefined
   /** The address of the schema registry: `http://localhost:54321`. Undefined if it is off. */
   readonly schemaRegistryUrl: string | undefined
-  /** The absolute path of the folder with the data; undefined in memory. */
+  /** The absolute path of the data directory; undefined in memory. */
   readonly dataDirectory: string | undefined
-  /** Faults that the broker makes when a test asks for them. */
+  /** Injects errors, delays and disconnects. */
   readonly faults: Faults
   /** Resolves after `stop`. Rejects on a fatal error, and the broker then stops itself. Need not be awaited. */
   readonly ended: Promise<void>

@@ -20,7 +20,7 @@ export interface ClusterOptions {
   readonly groups?: GroupDeclarations | undefined
   /** Settings of all nodes under Kafka's keys. */
   readonly config?: Readonly<Record<string, SettingValue>>
-  /** 'memory' (default), or 'temporary' for a new folder. The data is removed when the cluster stops. */
+  /** 'memory' (default), or 'temporary' for a new directory. The data is removed when the cluster stops. */
   readonly storage?: 'memory' | 'temporary'
   /** As for `startBroker`. It applies between the brokers too. */
   readonly security?: SecurityOptions | undefined
@@ -32,12 +32,15 @@ export interface ClusterOptions {
 
 /** One node of a cluster. Its data and port survive restarts. */
 export interface ClusterNode {
+  /** Its `node.id`, from 1. */
   readonly id: number
+  /** `broker`, `controller` or both. */
   readonly roles: readonly ('broker' | 'controller')[]
   /** The client port on localhost. 0 for a controller-only node. */
   readonly port: number
   /** The address of this broker's schema registry, which also survives restarts. Undefined if it has none. */
   readonly schemaRegistryUrl: string | undefined
+  /** `stopped`, `starting`, `running` or `paused`. */
   readonly state: 'stopped' | 'starting' | 'running' | 'paused'
   /** As `kill -9`: connections break, nothing is handed over, nothing is written any more. */
   kill(): Promise<void>
@@ -47,16 +50,19 @@ export interface ClusterNode {
   start(): Promise<void>
   /** As SIGSTOP: its connections stay, and nothing of it runs, until `resume`. */
   pause(): void
+  /** Continues a paused node. */
   resume(): void
 }
 
 /** A running cluster. */
 export interface Cluster extends TestHelpers, AsyncDisposable {
+  /** The id that Metadata responses report. */
   readonly clusterId: string
   /** The CA of `security.tls`, in PEM: clients must trust it. Undefined without one. */
   readonly certificateAuthority: string | undefined
   /** The schema registry of node 1. Undefined without the option `schemaRegistry`. */
   readonly schemaRegistryUrl: string | undefined
+  /** All nodes, running or not. */
   readonly nodes: readonly ClusterNode[]
   /** Throws for an id that no node has. */
   node(id: number): ClusterNode
@@ -73,9 +79,11 @@ export interface Cluster extends TestHelpers, AsyncDisposable {
   waitForInSync(options?: WaitOptions): Promise<void>
   /** Nothing passes between the two nodes, either way, until it is healed: what they send waits. */
   cutLink(one: number, other: number): void
+  /** Heals one link. The data that waited arrives. */
   healLink(one: number, other: number): void
   /** Cuts all links of a node to others: clients still reach it. */
   isolate(id: number): void
+  /** Heals all links. */
   healLinks(): void
   /** Faults for the requests of clients, on whichever node they arrive. `times` counts across the nodes. */
   readonly faults: Faults

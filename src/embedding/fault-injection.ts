@@ -50,7 +50,7 @@ export interface Faults {
   delay(match: FaultMatch, ms: number): Fault
   /** Closes the connection before handling the request. With `when: 'after'`, only the answer is lost. */
   disconnect(match: FaultMatch, options?: { readonly when?: 'before' | 'after' }): Fault
-  /** Removes all. */
+  /** Removes all faults. */
   clear(): void
 }
 

@@ -15,7 +15,7 @@ type Grant = NonNullable<SecurityOptions['allow']>[number]
 
 const inTime = { timeoutMs: 60_000 }
 const user = 'mirror'
-/** The table of docs/mirror.md. */
+/** The table of docs/reference/backup.md. */
 const grants = {
   source: [
     { user, topic: 'orders', operations: ['read', 'describeConfigs'] },

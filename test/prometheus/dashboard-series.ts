@@ -1,6 +1,6 @@
 /**
  * The metrics that five public dashboards read, with the labels that their panels and variables filter or group by.
- * docs/dashboards.md names each dashboard's repository, path and commit. Label values are those of the test's cluster.
+ * docs/internals/dashboards.md names each dashboard's repository, path and commit. Label values are those of the test's cluster.
  */
 
 export const strimzi = 'namespace="dev",strimzi_io_cluster="rookery",kubernetes_pod_name=~"rookery-.+"'

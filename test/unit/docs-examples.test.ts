@@ -30,11 +30,14 @@ async function makeProject(path: string): Promise<void> {
   await writeFile(join(path, 'package.json'), JSON.stringify({ type: 'module' }))
   await writeFile(
     join(modules, 'rookery/package.json'),
-    JSON.stringify({ type: 'module', exports: { '.': './index.js', './vitest': './vitest.js' } }),
+    JSON.stringify({
+      type: 'module',
+      exports: { '.': './index.js', './vitest': './vitest.js', './queue': './queue.js' },
+    }),
   )
-  for (const name of ['index', 'vitest']) {
+  for (const name of ['index', 'vitest', 'queue']) {
     const source = JSON.stringify(pathToFileURL(join(root, `src/${name}.ts`)).href)
-    const text = name === 'index' ? `export * from ${source}\n` : `export { default, sharedBroker } from ${source}\n`
+    const text = name !== 'vitest' ? `export * from ${source}\n` : `export { default, sharedBroker } from ${source}\n`
     await writeFile(join(modules, `rookery/${name}.js`), text)
   }
   for (const name of ['kafkajs', 'vitest']) await symlink(join(root, 'node_modules', name), join(modules, name))
@@ -87,6 +90,17 @@ test('every example that is marked is run here or from the package', () => {
     ...['vote', 'add', 'drain', 'remove', 'same-id', 'new-id'].map((step) => `runbook-${step}`),
     ...['find', 'free', 'after'].map((step) => `runbook-disk-${step}`),
     'file=cluster.test.ts',
+    'file=queue.test.js',
+    ...[
+      'consuming',
+      'queue-job',
+      'queue-dead-letters',
+      'queue-commands',
+      'monitoring',
+      'runbook-check',
+      'runbook-rolling',
+    ],
+    ...['file=order.avsc', 'schema-first', 'schema-change', 'schema-validate', 'backup', 'restore', 'mirror-copy'],
     'chaos',
     'simulate',
   ]
@@ -112,6 +126,7 @@ test.each([
   ['extras.test.ts', 4],
   ['security.test.ts', 1],
   ['cluster.test.ts', 1],
+  ['queue.test.js', 1],
 ])('the tests of %s pass', async (name, count) => {
   await writeFile(join(folder.path, name), readmeExample(`file=${name}`, broker.bootstrapServers))
   await runVitest(folder.path, [name], count)

@@ -6,21 +6,21 @@ import { manualPages, root } from '../support/readme.ts'
 
 const documents = manualPages()
 
+/** Pages that only lead on, because released files name their addresses. */
+const stubs = ['docs/operating.md']
+
 describe.each([...documents, { name: 'CONTRIBUTING.md', text: page('CONTRIBUTING.md') }])('$name', ({ name, text }) => {
   test('has what the code says of APIs, commands, defaults and accepted differences; `npm run docs` writes it anew', () => {
     expect(text).toBe(withGeneratedParts(name, text))
   })
 
   test('names only files and folders that exist', () => {
-    const paths = [...codeSpans(text)].filter(isPath)
+    const paths = [...codeSpans(text)].filter((span) => isPath(span) && !text.includes(` file=${span}\n`))
     expect(paths.filter((path) => !places.some((place) => exists(join(root, place, path))))).toEqual([])
   })
 
   test('links only to files and headings that exist', () => {
-    for (const { path, anchor } of links(name, text)) {
-      expect(exists(join(root, path)), path).toBe(true)
-      if (anchor !== undefined) expect(anchorsOf(page(path)), path).toContain(anchor)
-    }
+    expectLiveLinks(name, text)
   })
 
   test('names only tests that exist', () => {
@@ -30,16 +30,39 @@ describe.each([...documents, { name: 'CONTRIBUTING.md', text: page('CONTRIBUTING
   })
 })
 
+test.each(['CHANGELOG.md', 'examples/order-service/README.md'])('%s has no dead link', (name) => {
+  expectLiveLinks(name, page(name))
+})
+
 test('what is taken for a path, or for the name of a test, in the documents', () => {
   const spans = ['log/segment.ts', 'log/', '.ci/', 'a.b', '--json', '<topic>-<partition>/', 'README.md']
   expect(spans.filter(isPath)).toEqual(['log/segment.ts', 'log/', '.ci/', 'README.md'])
   expect([...namedTests('`unit/a.test.ts`: "does\nthis"')]).toEqual([{ file: 'unit/a.test.ts', title: 'does this' }])
 })
 
-test('every page is linked from README or from the overview of the internals', () => {
-  const indexes = ['README.md', 'docs/internals/overview.md']
-  const linked = [...indexes, ...indexes.flatMap((name) => links(name, page(name)).map(({ path }) => path))]
+test('every page is linked from README, the first guide or the overview of the internals', () => {
+  const indexes = ['README.md', 'docs/start.md', 'docs/internals/overview.md']
+  const linked = [...indexes, ...stubs, ...indexes.flatMap((name) => links(name, page(name)).map(({ path }) => path))]
   expect(documents.map(({ name }) => name).filter((name) => !linked.includes(name))).toEqual([])
+})
+
+describe('the manual stays short', () => {
+  const manual = documents.filter(({ name }) => name.startsWith('docs/') && !name.startsWith('docs/internals/'))
+  const guides = manual.filter(({ name }) => dirname(name) === 'docs' && !stubs.includes(name))
+  const total = (pages: typeof manual) => pages.reduce((sum, { text }) => sum + wordCount(text), 0)
+
+  test.each(guides)('$name has at most 1,600 words', ({ text }) => {
+    expect(wordCount(text)).toBeLessThanOrEqual(1600)
+  })
+
+  test('the guides have at most 16,000 words, and 30,000 with the references', () => {
+    expect(total(guides)).toBeLessThanOrEqual(16_000)
+    expect(total(manual)).toBeLessThanOrEqual(30_000)
+  })
+
+  test('README has at most 700 words outside code and tables', () => {
+    expect(wordCount(page('README.md').replace(/^```[\s\S]*?^```$|^\|.*/gm, ''))).toBeLessThanOrEqual(700)
+  })
 })
 
 test("CONTRIBUTING.md's example is a test that runs", () => {
@@ -78,6 +101,11 @@ function* namedTests(text: string): Iterable<{ readonly file: string; readonly t
     yield { file, title: title.replace(/\s+/g, ' ') }
 }
 
+/** Counts as `wc -w` does, without the generated parts. */
+function wordCount(text: string): number {
+  return text.replace(/<!-- generated: [\s\S]*?<!-- end of .*? -->/g, '').match(/\S+/g)?.length ?? 0
+}
+
 function page(name: string): string {
   return readFileSync(join(root, name), 'utf8')
 }
@@ -88,6 +116,13 @@ function links(name: string, text: string) {
     path: target ? join(dirname(name), target) : name,
     anchor,
   }))
+}
+
+function expectLiveLinks(name: string, text: string): void {
+  for (const { path, anchor } of links(name, text)) {
+    expect(exists(join(root, path)), path).toBe(true)
+    if (anchor !== undefined) expect(anchorsOf(page(path)), path).toContain(anchor)
+  }
 }
 
 function anchorsOf(text: string): string[] {

@@ -1,7 +1,7 @@
 /**
  * http/metrics: /metrics in Prometheus's text format. It loads with the first scrape.
  *
- *   *-metrics.ts       every metric, declared once; `npm run docs` makes docs/metrics.md of them
+ *   *-metrics.ts       every metric, declared once; `npm run docs` makes docs/reference/metrics.md of them
  *   declare.ts         the functions that the declarations use
  *   scraper.ts         collects a `Scrape`: the probes' values, the censuses of partitions and groups, the disks
  *   text-format.ts     writes it
