@@ -16,6 +16,7 @@ import {
   readRequestHeader,
 } from '../protocol/index.ts'
 import { certificatePrincipal, unrestricted } from '../security/index.ts'
+import type { Fields } from './access.ts'
 import type { Reply, RequestContext, ServedApi } from './api.ts'
 import { ClientSoftware } from './client-software.ts'
 import { withEnforcement } from './enforcement.ts'
@@ -26,8 +27,10 @@ import { replicaOf } from './handlers/fetch.ts'
 import { LoginGate } from './login-gate.ts'
 import { withReason } from './outage.ts'
 import { ApiProbe } from './probe.ts'
+import { requestQuotaOf } from './request-quota.ts'
 import type { ApiServices, DataServices } from './services.ts'
 import { Session } from './session.ts'
+import { charge } from './throttling.ts'
 
 /** Stands between a decoded request and its handler. Tests inject faults with it. */
 export interface Interceptor {
@@ -129,6 +132,8 @@ export class Dispatcher implements RequestHandler {
       }
       return { chunks: encodeResponse(apis.ApiVersions.response, 0, header.correlationId, apiVersionsFallback(served)) }
     }
+    const { quotas, coordination, platform } = this.#services
+    const startMs = quotas.request.isInUse(coordination.image) ? platform.clock.monotonic() : undefined
     let request: object
     try {
       header = readRequestHeader(reader)
@@ -137,7 +142,7 @@ export class Dispatcher implements RequestHandler {
       if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
       throw error
     }
-    return this.#answer(served, header, request, frame.length, session)
+    return this.#answer(served, header, request, frame.length, session, startMs)
   }
 
   /** Counts the kinds of fetches and of clients, which only a request's body shows. */
@@ -158,6 +163,8 @@ export class Dispatcher implements RequestHandler {
     request: object,
     requestBytes: number,
     session: Session,
+    /** The time before decoding. Undefined if no client has a request quota. */
+    startMs: number | undefined,
   ): Answer | Promise<Answer> {
     const { apiVersion, clientId } = header
     const { connection } = session
@@ -169,11 +176,14 @@ export class Dispatcher implements RequestHandler {
     const services = this.#services as ApiServices
     const permissions = services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted
     const context: RequestContext = { apiVersion, clientId, connection, session, permissions, requestBytes, services }
+    const quota = startMs === undefined ? undefined : requestQuotaOf(served, request as Fields, context)
     const done = (reply: Reply<MessageInput<ApiMessage>>): Answer => {
       if (reply !== 'none' && 'body' in reply) probe.countErrors(apiVersion, reply.body)
       const nowMs = clock.monotonic()
-      if (session.throttledUntilMs <= nowMs) return encode(served, header, reply)
-      return encodeThrottled(served, header, reply, Math.ceil(session.throttledUntilMs - nowMs))
+      const muteMs = Math.ceil(session.throttledUntilMs - nowMs)
+      const response = muteMs > 0 ? encodeThrottled(served, header, reply, muteMs) : encode(served, header, reply)
+      quota?.count(clock.monotonic() - nowMs, nowMs)
+      return response
     }
     const failed = (fault: unknown): Answer => {
       const fields = { peer: connection.peer, ...detailsOf(header), error: fault }
@@ -195,6 +205,8 @@ export class Dispatcher implements RequestHandler {
     } catch (fault) {
       return failed(fault)
     }
+    // Waits for disks and other nodes leave the event loop free, so they don't count.
+    if (quota !== undefined) charge(quota, clock.monotonic() - startMs!, context)
     return reply instanceof Promise ? reply.then(done, failed) : done(reply)
   }
 }

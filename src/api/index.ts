@@ -9,7 +9,7 @@
  *   session.ts       `Session`: the state of one connection
  *   access.ts        `Access`: the resources that an API touches, and the ACL operations that it needs
  *   enforcement.ts   applies those rules; access-services.ts creates the authorizer and the quotas
- *   throttling.ts    counts a request against its client's quota
+ *   throttling.ts    counts a request against its client's quota; request-quota.ts and mutation-quota.ts add the rules of two kinds
  *   errors.ts        the one map from outcomes to error codes
  *   endpoints.ts     the broker addresses that clients get
  *   config-resources.ts  topics and brokers, to which configs belong

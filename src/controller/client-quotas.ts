@@ -6,7 +6,6 @@ import {
   quotaEntityKey,
   quotaEntityTypes,
   quotaKeys,
-  unenforcedQuotaKeys,
 } from '../metadata/index.ts'
 import { type AccessRefusal, invalidRequest, levelRefusal, tooManyChanges } from './access-refusals.ts'
 import { type Decision, maxRecordsPerRequest } from './decision.ts'
@@ -57,14 +56,18 @@ function entityFault(entity: QuotaEntity): string | undefined {
   return undefined
 }
 
+const fractionalKeys: readonly string[] = [quotaKeys.request, quotaKeys.mutation]
+
 function changesFault({ entity, changes }: AlterQuotaRequest): string | undefined {
   const isAddress = entity[0]?.entityType === 'ip'
-  const keys: readonly string[] = isAddress ? [quotaKeys.connect] : [quotaKeys.produce, quotaKeys.fetch]
+  const keys: readonly string[] = isAddress
+    ? [quotaKeys.connect]
+    : [quotaKeys.produce, quotaKeys.fetch, ...fractionalKeys]
   const max = isAddress ? 2n ** 31n - 1n : 2n ** 63n - 1n
   if (new Set(changes.map(({ key }) => key)).size < changes.length) return 'Duplicate quota key'
   for (const { key, value } of changes) {
     if (value === null) continue
-    if (!isAddress && unenforcedQuotaKeys.includes(key)) {
+    if (!isAddress && fractionalKeys.includes(key)) {
       if (value > 0 && Number.isFinite(value)) continue
       return `${key}=${value}: expected a number above 0`
     }

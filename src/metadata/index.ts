@@ -49,7 +49,7 @@ export {
   securityLevelFault,
 } from './image.ts'
 export { emptyImage } from './persistent-image.ts'
-export { type QuotaEntity, quotaEntityKey, quotaEntityTypes, quotaKeys, unenforcedQuotaKeys } from './quotas.ts'
+export { type QuotaEntity, quotaEntityKey, quotaEntityTypes, quotaKeys } from './quotas.ts'
 export { decodeRecords, encodeRecords, MetadataFormatError } from './record-codec.ts'
 export {
   type ConfigResourceType,

@@ -3,15 +3,13 @@ export type QuotaEntity = readonly { readonly entityType: string; readonly entit
 
 export const quotaEntityTypes: readonly string[] = ['user', 'client-id', 'ip']
 
-/** The quotas that Rookery enforces. */
 export const quotaKeys = {
   produce: 'producer_byte_rate',
   fetch: 'consumer_byte_rate',
+  request: 'request_percentage',
+  mutation: 'controller_mutation_rate',
   connect: 'connection_creation_rate',
 } as const
-
-/** Kafka's other quotas. Tools set them together with byte rates, so they are stored, but they have no effect. */
-export const unenforcedQuotaKeys: readonly string[] = ['request_percentage', 'controller_mutation_rate']
 
 /** Equal for equal entities, in whatever order their parts are. */
 export function quotaEntityKey(entity: QuotaEntity): string {

@@ -1,73 +1,55 @@
-import { excessMs, ipAddressOf, maxTimerMs, type RateCounters, type RateWindows } from '../base/index.ts'
-import { type MetadataImage, type QuotaEntity, quotaKeys } from '../metadata/index.ts'
+import { excessMs, maxTimerMs, type RateCounters, type RateWindows } from '../base/index.ts'
+import type { MetadataImage } from '../metadata/index.ts'
 import type { Counter, Metrics } from '../telemetry/index.ts'
+import { hasLimits, type Limit, limitOf } from './quota-limits.ts'
 
-/** A part of an entity: a name, null for the default, or undefined if the entity lacks the part. */
-type Part = string | null | undefined
-/** Bytes a second, by user and then by client id. */
-type Limits = Map<Part, Map<Part, number>>
+const metricTypes = { produce: 'Produce', fetch: 'Fetch', request: 'Request' } as const
+type RateKind = keyof typeof metricTypes
 
-interface QuotaIndex {
-  readonly produce: Limits
-  readonly fetch: Limits
-  /** Connections a second, by address; null is the default. */
-  readonly connect: Map<bigint | null | undefined, number>
-}
-
-/** Client ids that agree this far share their usage. It bounds the memory of a key. */
-const maxClientIdLength = 256
-
-/** One direction's byte quotas on this broker. */
+/** The quotas of one kind on this broker. `produce` and `fetch` count bytes, and `request` counts milliseconds. */
 export class ClientQuotas {
-  readonly #kind: 'produce' | 'fetch'
+  readonly #kind: RateKind
   readonly #windows: RateWindows
-  /** Kept apart, so that made-up client ids cannot push out a user's usage. */
-  readonly #ofUsers: RateCounters
-  readonly #ofClients: RateCounters
+  readonly #counters: Readonly<Record<Limit['sharedBy'], RateCounters>>
   readonly #throttledMs: Counter
 
-  constructor(
-    kind: 'produce' | 'fetch',
-    windows: RateWindows,
-    createCounters: (name: string) => RateCounters,
-    metrics: Metrics,
-  ) {
+  constructor(kind: RateKind, windows: RateWindows, createCounters: (name: string) => RateCounters, metrics: Metrics) {
     this.#kind = kind
     this.#windows = windows
-    this.#ofUsers = createCounters(`${kind} by user`)
-    this.#ofClients = createCounters(`${kind} by client`)
-    this.#throttledMs = metrics.counter(`throttle-time-total,type=${kind === 'fetch' ? 'Fetch' : 'Produce'}`)
+    this.#counters = { user: createCounters(`${kind} by user`), client: createCounters(`${kind} by client`) }
+    this.#throttledMs = metrics.counter(`throttle-time-total,type=${metricTypes[kind]}`)
+  }
+
+  /** True if any client has a quota of this kind. */
+  isInUse(image: MetadataImage): boolean {
+    return hasLimits(image, this.#kind)
   }
 
   /** The most specific quota that applies to a client, if any. */
   of(image: MetadataImage, user: string, clientId: string): Quota | undefined {
-    if (image.security.quotas.size === 0) return undefined
-    const limits = indexOf(image)[this.#kind]
-    for (const userPart of [user, null, undefined]) {
-      for (const clientPart of [clientId, null, undefined]) {
-        const perSecond = limits.get(userPart)?.get(clientPart)
-        if (perSecond === undefined) continue
-        if (clientPart === undefined) return this.#quota(this.#ofUsers, user, perSecond)
-        const key = JSON.stringify([userPart === undefined ? null : user, clientId.slice(0, maxClientIdLength)])
-        return this.#quota(this.#ofClients, key, perSecond)
-      }
-    }
-    return undefined
+    const limit = limitOf(image, this.#kind, user, clientId)
+    return limit && this.#quota(limit)
   }
 
-  #quota(counters: RateCounters, key: string, perSecond: number): Quota {
+  #quota({ value, sharedBy, usageKey }: Limit): Quota {
     const { count, sizeMs } = this.#windows
+    const counters = this.#counters[sharedBy]
+    const isTime = this.#kind === 'request'
+    // One percent is 10 ms of each second. As in Kafka, one slow request pauses its client for one window at most.
+    const perSecond = isTime ? value * 10 : value
+    const maxThrottleMs = isTime ? sizeMs : maxTimerMs
     return {
       burstBytes: (perSecond * Math.max(1, count - 1) * sizeMs) / 1000,
-      charge: (bytes, nowMs) => {
-        const usage = counters.usage(key, nowMs)
-        const throttleMs = Math.min(excessMs(usage, bytes, perSecond), maxTimerMs)
+      charge: (amount, nowMs) => {
+        const usage = counters.usage(usageKey, nowMs)
+        const throttleMs = Math.min(excessMs(usage, amount, perSecond), maxThrottleMs)
         // Without earlier usage, waiting makes no room: a batch above the burst would never be sent.
         const isWithheld = this.#kind === 'fetch' && throttleMs > 0 && usage.amount > 0
-        if (!isWithheld && bytes > 0) counters.add(key, bytes, nowMs)
+        if (!isWithheld && amount > 0) counters.add(usageKey, amount, nowMs)
         this.#throttledMs.value += throttleMs
         return { throttleMs, isWithheld }
       },
+      count: (amount, nowMs) => counters.add(usageKey, amount, nowMs),
     }
   }
 }
@@ -75,36 +57,8 @@ export class ClientQuotas {
 export interface Quota {
   /** The bytes that a client may move at once after a quiet time. */
   readonly burstBytes: number
-  /** Counts bytes, and returns the client's pause. Fetched bytes that are withheld do not count, and must not be sent. */
-  charge(bytes: number, nowMs: number): { readonly throttleMs: number; readonly isWithheld: boolean }
-}
-
-/** The `connection_creation_rate` of an address; undefined without one. */
-export function connectionRateOf(image: MetadataImage, address: string): number | undefined {
-  const { connect } = indexOf(image)
-  return connect.size === 0 ? undefined : (connect.get(ipAddressOf(address)) ?? connect.get(null))
-}
-
-const indexes = new WeakMap<object, QuotaIndex>()
-
-function indexOf({ security: { quotas } }: MetadataImage): QuotaIndex {
-  const known = indexes.get(quotas)
-  if (known !== undefined) return known
-  const index: QuotaIndex = { produce: new Map(), fetch: new Map(), connect: new Map() }
-  for (const { entity, key, value } of quotas.values()) {
-    if (key === quotaKeys.connect) {
-      const address = partOf(entity, 'ip')
-      index.connect.set(address ? ipAddressOf(address) : null, value!)
-    } else if (key === quotaKeys.produce || key === quotaKeys.fetch) {
-      const limits = key === quotaKeys.produce ? index.produce : index.fetch
-      const user = partOf(entity, 'user')
-      limits.set(user, (limits.get(user) ?? new Map()).set(partOf(entity, 'client-id'), value!))
-    }
-  }
-  indexes.set(quotas, index)
-  return index
-}
-
-function partOf(entity: QuotaEntity, type: string): Part {
-  return entity.find(({ entityType }) => entityType === type)?.entityName
+  /** Counts usage, and returns the client's pause. Fetched bytes that are withheld do not count, and must not be sent. */
+  charge(amount: number, nowMs: number): { readonly throttleMs: number; readonly isWithheld: boolean }
+  /** Counts usage that only later requests pause for. */
+  count(amount: number, nowMs: number): void
 }

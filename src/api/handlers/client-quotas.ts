@@ -1,5 +1,5 @@
 /** DescribeClientQuotas and AlterClientQuotas, 0 to 1. Quotas that Rookery does not enforce are stored, with a warning. */
-import { type QuotaEntity, quotaEntityKey, quotaEntityTypes, unenforcedQuotaKeys } from '../../metadata/index.ts'
+import { type QuotaEntity, quotaEntityKey, quotaEntityTypes } from '../../metadata/index.ts'
 import { apis, ErrorCode, type MessageType } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorFieldsOf, outcomeFieldsOf } from '../errors.ts'
@@ -38,9 +38,6 @@ export const alterClientQuotas = defineApi({
     const results = await services.coordination.admin.alterClientQuotas(requests, options)
     const count = validateOnly ? 0 : results.filter(({ ok }) => ok).length
     if (count > 0) services.log.info({ by: session.principal.name, count }, 'quotas changed')
-    const stored = requests.flatMap(({ changes }, i) => (results[i]!.ok && !validateOnly ? changes : []))
-    const keys = unenforcedQuotaKeys.filter((name) => stored.some(({ key, value }) => key === name && value !== null))
-    if (keys.length > 0) services.log.warn({ by: session.principal.name, keys }, 'quotas stored but not enforced')
     return { body: { entries: entries.map(({ entity }, i) => ({ ...outcomeFieldsOf(results[i]!), entity })) } }
   },
   errorResponse: ({ entries }, errorCode) => ({

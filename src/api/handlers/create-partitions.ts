@@ -9,6 +9,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
+import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
 
 /**
  * CreatePartitions, 0 to 3.
@@ -30,11 +31,18 @@ export const createPartitions = defineApi({
     for (const [name, count] of times) if (count > 1) answers.push(twice(name))
     const wanted = request.topics.filter(({ name }) => times.get(name) === 1).map(askedOf)
     const options = { timeoutMs: Math.max(0, request.timeoutMs), validateOnly: request.validateOnly }
-    const results =
-      wanted.length === 0 ? [] : await context.services.coordination.admin.createPartitions(wanted, options)
-    for (const result of results) {
-      const { name } = result
-      if (result.ok) answers.push({ name, errorCode: ErrorCode.NONE, errorMessage: null })
+    const { admin, image } = context.services.coordination
+    const results = await withinMutationQuota(wanted, context, {
+      mayRefuse: context.apiVersion >= 3,
+      validateOnly: request.validateOnly,
+      partitionCountOf: ({ name, totalCount }) => totalCount - (image.topics.byName(name)?.partitions.length ?? 0),
+      apply: (topics) => admin.createPartitions(topics, options),
+    })
+    for (const [i, result] of results.entries()) {
+      const { name } = wanted[i]!
+      if (result === undefined)
+        answers.push({ name, errorCode: ErrorCode.THROTTLING_QUOTA_EXCEEDED, errorMessage: mutationQuotaMessage })
+      else if (result.ok) answers.push({ name, errorCode: ErrorCode.NONE, errorMessage: null })
       else answers.push({ name, errorCode: errorCodeOf(result.reason), errorMessage: result.message })
     }
     return { body: { results: answers } }

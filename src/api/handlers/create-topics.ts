@@ -10,6 +10,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
+import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
 import { scheduleTargetDenial } from '../schedule-access.ts'
 
 /**
@@ -53,13 +54,14 @@ export const createTopics = defineApi({
     }
     for (const topic of request.topics) if (!refused.has(topic.name)) wanted.push(createRequest(topic))
     const { timeoutMs, validateOnly } = request
-    const results =
-      wanted.length === 0
-        ? []
-        : await context.services.coordination.admin.createTopics(wanted, {
-            timeoutMs: Math.max(0, timeoutMs),
-            validateOnly,
-          })
+    const { coordination, config } = context.services
+    const results = await withinMutationQuota(wanted, context, {
+      mayRefuse: context.apiVersion >= 6,
+      validateOnly,
+      partitionCountOf: ({ assignments, partitionCount }) =>
+        assignments?.size ?? (partitionCount === -1 ? config.values.numPartitions : partitionCount),
+      apply: (topics) => coordination.admin.createTopics(topics, { timeoutMs: Math.max(0, timeoutMs), validateOnly }),
+    })
     const topics: TopicAnswer[] = results.map((result, i) => topicAnswer(result, wanted[i]!, context))
     for (const [name, { errorCode, message }] of refused) topics.push(refusedTopic(name, errorCode, message))
     return { body: { topics } }
@@ -106,7 +108,12 @@ function createRequest({
   }
 }
 
-function topicAnswer(result: CreateTopicResult, asked: CreateTopicRequest, context: RequestContext): TopicAnswer {
+function topicAnswer(
+  result: CreateTopicResult | undefined,
+  asked: CreateTopicRequest,
+  context: RequestContext,
+): TopicAnswer {
+  if (result === undefined) return refusedTopic(asked.name, ErrorCode.THROTTLING_QUOTA_EXCEEDED, mutationQuotaMessage)
   if (!result.ok) return refusedTopic(result.name, errorCodeOf(result.reason), result.message)
   const { name, topicId, partitionCount, replicationFactor } = result
   if (!context.permissions.has('describeConfigs', 'topic', name)) {

@@ -9,6 +9,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
+import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
 
 /**
  * DeleteTopics, 1 to 6.
@@ -37,10 +38,16 @@ export const deleteTopics = defineApi({
     )
     const wanted = asked.filter((_, i) => !isRefused[i]).map(deleteRequest)
     const options = { timeoutMs: Math.max(0, request.timeoutMs) }
-    const results = wanted.length === 0 ? [] : await coordination.admin.deleteTopics(wanted, options)
+    const known = coordination.image.topics
+    const results = await withinMutationQuota(wanted, context, {
+      mayRefuse: context.apiVersion >= 5,
+      partitionCountOf: (topic) =>
+        ('name' in topic ? known.byName(topic.name) : known.byId(topic.topicId))?.partitions.length ?? 0,
+      apply: (topics) => coordination.admin.deleteTopics(topics, options),
+    })
     let next = 0
     const responses = asked.flatMap((topic, i) => {
-      if (!isRefused[i]) return topicAnswer(topic, results[next++]!, context.apiVersion)
+      if (!isRefused[i]) return topicAnswer(topic, results[next++], context.apiVersion)
       const all = namings.get(names[i]!)!
       if (all[0] !== topic) return [] // reported at its first occurrence
       const name = all.find((each) => each.name !== null)?.name ?? null
@@ -90,7 +97,8 @@ function deleteRequest({ name, topicId }: AskedTopic): DeleteTopicRequest {
   return name === null ? { topicId } : { name }
 }
 
-function topicAnswer(asked: AskedTopic, result: DeleteTopicResult, apiVersion: number): TopicAnswer {
+function topicAnswer(asked: AskedTopic, result: DeleteTopicResult | undefined, apiVersion: number): TopicAnswer {
+  if (result === undefined) return refusedTopic(asked, ErrorCode.THROTTLING_QUOTA_EXCEEDED, mutationQuotaMessage)
   if (result.ok) return { name: result.name, topicId: result.topicId, errorCode: ErrorCode.NONE }
   const errorCode = errorCodeOf(result.reason)
   // Clients of this version do not know the code.

@@ -12,6 +12,7 @@ import { defineApi, type Reply, type RequestContext } from '../api.ts'
 import { authorizedOperations, operationsNotAsked } from '../authorized-operations.ts'
 import { distinct } from '../distinct.ts'
 import { controllerIdOf, liveEndpoints } from '../endpoints.ts'
+import { admitsAutoCreation } from '../mutation-quota.ts'
 import { partitionAnswer } from '../partition-answer.ts'
 import type { TopicCreator } from '../topic-creator.ts'
 
@@ -101,7 +102,8 @@ async function createMissing(
       'topics not auto-created: too many',
     )
   }
-  const created = isTooMuch ? undefined : context.services.topicCreator.ensureAll(names).values()
+  const creates = !isTooMuch && admitsAutoCreation(names.length, context)
+  const created = creates ? context.services.topicCreator.ensureAll(names).values() : undefined
   const topics = answers.map((each, i) => {
     if (each !== 'create') return each
     if (created === undefined) return missingFor(asked[i]!, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)

@@ -25,6 +25,16 @@ export const accessKeys = {
     min: 1,
     doc: 'The length of each quota window',
   }),
+  controllerQuotaWindowNum: int('controller.quota.window.num', {
+    default: 11,
+    min: 1,
+    doc: 'The number of windows whose controller_mutation_rate a client may use at once',
+  }),
+  controllerQuotaWindowSizeSeconds: int('controller.quota.window.size.seconds', {
+    default: 1,
+    min: 1,
+    doc: 'The length of each window of controller_mutation_rate',
+  }),
   maxConnectionCreationRate: int('max.connection.creation.rate', {
     default: 2_147_483_647,
     min: 0,

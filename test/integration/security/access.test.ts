@@ -107,7 +107,7 @@ test('a client that ignores its throttle time is not served before it ends', asy
 })
 
 test.each(['request_percentage', 'controller_mutation_rate'])(
-  'the quota %s is stored beside byte rates, with a warning that it has no effect',
+  'the quota %s takes fractions, and is stored beside byte rates',
   async (key) => {
     await using node = await startLoggedBroker({ storage: 'memory' })
     const client = await clientOf(node.broker)
@@ -118,12 +118,7 @@ test.each(['request_percentage', 'controller_mutation_rate'])(
       producer_byte_rate: 1,
       [key]: 12.5,
     })
-    expect(node.complaints()).toContainEqual(
-      expect.objectContaining({
-        message: 'quotas stored but not enforced',
-        fields: expect.objectContaining({ keys: [key] }),
-      }),
-    )
+    expect(node.complaints()).toEqual([])
     for (const value of [0, Number.NaN])
       expect(await set(value)).toMatchObject({ errorCode: ErrorCode.INVALID_REQUEST })
   },
