@@ -2,9 +2,11 @@ import { expect, test } from 'vitest'
 import { startBroker } from '../../src/index.ts'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
 import { creationOf, everyAcl, standardAuthorizer } from '../support/acls.ts'
+import { BrokerProcess } from '../support/broker-process.ts'
 import { until } from '../support/condition.ts'
 import { connect } from '../support/kafka-connection.ts'
 import { ModelConsumer } from '../support/model-consumer.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
 
 test('a pattern follows the ACLs, and a group with a hidden topic is not described', async () => {
   const config = { ...standardAuthorizer, 'allow.everyone.if.no.acl.found': true }
@@ -58,4 +60,36 @@ test('librdkafka, which times a heartbeat out after its interval, keeps the stab
     connection.close()
   }
   expect(intervals).toEqual([2000, 100, 2000])
+})
+
+test("librdkafka gets Kafka's heartbeat intervals from a broker with default settings, and other clients shorter ones", async () => {
+  await using folder = await temporaryFolder()
+  await using broker = await BrokerProcess.start({ folder: folder.path, args: ['--topic', 't'] })
+  const intervalsOf = async (clientSoftwareName: string) => {
+    const connection = await connect(broker.bootstrapServers)
+    await connection.request(apis.ApiVersions, 3, { clientSoftwareName, clientSoftwareVersion: '1' })
+    await connection.request(apis.FindCoordinator, 0, { key: 'g' })
+    const member = new ModelConsumer('m', null, { subscribedTopicNames: ['t'], subscribedTopicRegex: '' })
+    const consumer = { ...member.heartbeat(60_000), groupId: `${clientSoftwareName} consumers` }
+    const share = {
+      groupId: `${clientSoftwareName} workers`,
+      memberId: 'm',
+      memberEpoch: 0,
+      subscribedTopicNames: ['t'],
+    }
+    const intervals: number[] = []
+    for (const join of [
+      () => connection.request(apis.ConsumerGroupHeartbeat, 1, consumer),
+      () => connection.request(apis.ShareGroupHeartbeat, 1, share),
+    ]) {
+      await until(async () => {
+        const { errorCode, heartbeatIntervalMs } = await join()
+        return errorCode === ErrorCode.NONE && intervals.push(heartbeatIntervalMs) > 0
+      }, 'the member has joined')
+    }
+    connection.close()
+    return intervals
+  }
+  expect(await intervalsOf('librdkafka')).toEqual([5000, 5000])
+  expect(Math.max(...(await intervalsOf('apache-kafka-java')))).toBeLessThanOrEqual(500)
 })

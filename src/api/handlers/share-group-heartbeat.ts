@@ -17,7 +17,7 @@ export const shareGroupHeartbeat = defineApi({
   versions: { min: 1, max: 1 },
   access: { group: 'read', byHandler: 'describe on each subscribed topic' },
   brief: true,
-  async handle(request, { clientId, connection, permissions, services }) {
+  async handle(request, { clientId, connection, permissions, services, session }) {
     const off = shareGroupsOff(services)
     if (off !== undefined) return { body: refused(off) }
     if (request.subscribedTopicNames?.every((topic) => permissions.authorize('describe', 'topic', topic)) === false) {
@@ -26,7 +26,12 @@ export const shareGroupHeartbeat = defineApi({
     const client = { clientId: clientId ?? '', clientHost: `/${connection.remoteAddress}` }
     const response = await services.shareGroups.heartbeat({ ...request, ...client })
     if (!response.ok) return { body: refused(refusalFields(response)) }
-    const { memberEpoch, heartbeatIntervalMs, assignment } = response
+    const { memberEpoch, assignment } = response
+    // librdkafka also takes the interval as a timeout, so it never gets the short one of a pending assignment.
+    const heartbeatIntervalMs =
+      session.isLibrdkafka && memberEpoch > 0
+        ? services.groupSettings(request.groupId).shareHeartbeatIntervalMs
+        : response.heartbeatIntervalMs
     return {
       body: {
         errorCode: ErrorCode.NONE,

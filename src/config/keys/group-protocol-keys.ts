@@ -40,7 +40,7 @@ export const groupProtocolKeys = {
   groupConsumerHeartbeatIntervalMs: int('group.consumer.heartbeat.interval.ms', {
     default: 5000,
     min: 1,
-    doc: 'The heartbeat interval of the members of a stable consumer group. If it is not set, the broker chooses 500 to 5000 by its number of members; 200 in startBroker and startCluster',
+    doc: 'The heartbeat interval of the members of a stable consumer group. If it is not set, the broker chooses 500 to 5000 by its number of members, and 5000 for librdkafka; 200 in startBroker and startCluster',
   }),
   groupConsumerMinHeartbeatIntervalMs: bound('minimum', 'consumer.heartbeat.interval.ms', 5000),
   groupConsumerMaxHeartbeatIntervalMs: bound('maximum', 'consumer.heartbeat.interval.ms', 15_000),

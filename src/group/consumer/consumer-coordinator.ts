@@ -116,8 +116,7 @@ export class ConsumerCoordinator {
     if (value.ok)
       return {
         ...value,
-        heartbeatIntervalMs:
-          memberEpoch < 0 ? 0 : this.#intervalOf(groupId, viewer.isLibrdkafka ? 0 : value.rebalancingMembers),
+        heartbeatIntervalMs: memberEpoch < 0 ? 0 : this.#intervalOf(groupId, value.rebalancingMembers, viewer),
       }
     // Java and librdkafka give up on GROUP_ID_NOT_FOUND, and @platformatic/kafka joins again only when it is fenced.
     const isGone = value.reason === 'unknown-member-id' || value.reason === 'group-id-not-found'
@@ -153,18 +152,20 @@ export class ConsumerCoordinator {
     return { viewerId, matching }
   }
 
-  #intervalOf(groupId: string, rebalancingMembers: number): number {
+  #intervalOf(groupId: string, rebalancingMembers: number, { isLibrdkafka }: Viewer): number {
     const { config, context, time } = this.#options
     const nowMs = time.clock.monotonic()
     const elapsedMs = nowMs - this.#window.startMs
     if (elapsedMs >= 10_000)
       this.#window = { startMs: nowMs, intervalSumMs: 0, memberCount: this.#window.intervalSumMs / elapsedMs }
     let intervalMs = context.settingsOf(groupId).consumerHeartbeatIntervalMs
-    if (config.hasDefaultHeartbeatInterval(groupId)) {
+    // librdkafka also takes the interval as a timeout. On a link that is slower, it would never learn of a longer one.
+    const mayShorten = isLibrdkafka !== true
+    if (mayShorten && config.hasDefaultHeartbeatInterval(groupId)) {
       const affordableMs = Math.ceil((1000 * this.#window.memberCount) / stableHeartbeatsPerSecond)
       intervalMs = Math.min(intervalMs, Math.max(minStableIntervalMs, affordableMs))
     }
-    if (rebalancingMembers > 0)
+    if (mayShorten && rebalancingMembers > 0)
       intervalMs = Math.min(intervalMs, Math.max(minRebalancingIntervalMs, rebalancingMembers))
     this.#window.intervalSumMs += intervalMs
     return intervalMs
