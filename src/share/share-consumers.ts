@@ -1,4 +1,5 @@
 import type { Uuid } from '../base/index.ts'
+import type { Timer } from '../platform/index.ts'
 import { acknowledgeTypes, type ErrorName } from '../protocol/index.ts'
 import type { ShareOptions } from './options.ts'
 import type { PartitionLeaders } from './partition-leaders.ts'
@@ -16,12 +17,17 @@ type Answers = Map<string, PartitionAnswer>
 const maxUnknownPartitions = 1000
 /** Far more than a member can hold of one partition. Each type may become a range. */
 const maxAcknowledgeTypes = 100_000
+/** A session expires this long after its last request and the locks of that request have ended. */
+const maxUnusedMs = 120_000
+const expiryCheckMs = 30_000
 
 /** Answers the requests of share consumers: the session first, then the acknowledgements, then the fetch. */
 export class ShareConsumers {
   readonly #options: ShareOptions
   readonly #sessions: ShareSessions
   readonly #leaders: PartitionLeaders
+  /** Set while there may be sessions. */
+  #expiry: Timer | undefined
 
   constructor(options: ShareOptions, sessions: ShareSessions, leaders: PartitionLeaders) {
     this.#options = options
@@ -46,7 +52,7 @@ export class ShareConsumers {
     if (epoch === sessionEpochs.initial && acknowledges) {
       return refused('INVALID_REQUEST', 'The request that opens a share session cannot acknowledge records')
     }
-    const session = this.#resume(request)
+    const session = this.#resume(request, request.maxWaitMs)
     if (typeof session === 'string') return refused(session)
     if (!this.#updatePartitions(session, request)) {
       await this.#end(session)
@@ -68,10 +74,32 @@ export class ShareConsumers {
     return answerOf(answers, () => fetch.release())
   }
 
-  #resume({ groupId, memberId, shareSessionEpoch, signal }: AcknowledgeRequest): ShareSession | ErrorName {
+  /** Call when all sessions are closed. */
+  stopExpiry(): void {
+    this.#expiry?.cancel()
+    this.#expiry = undefined
+  }
+
+  #resume({ groupId, memberId, shareSessionEpoch, signal }: AcknowledgeRequest, waitMs = 0): ShareSession | ErrorName {
     const session = this.#sessions.resume(groupId, memberId, shareSessionEpoch)
-    if (typeof session !== 'string') session.bind(signal, () => void this.#end(session))
+    if (typeof session === 'string') return session
+    const { clock, timers } = this.#options.platform
+    session.usedUntilMs = clock.monotonic() + Math.max(0, waitMs)
+    this.#expiry ??= timers.set(expiryCheckMs, this.#expire)
+    session.bind(signal, () => void this.#end(session))
     return session
+  }
+
+  /** One connection can open any number of sessions, and would otherwise keep other members out for as long as it lasts. */
+  readonly #expire = (): void => {
+    const { platform, groupSettings } = this.#options
+    const nowMs = platform.clock.monotonic()
+    const sessions = this.#sessions.all()
+    this.#expiry = sessions.length === 0 ? undefined : platform.timers.set(expiryCheckMs, this.#expire)
+    for (const session of sessions) {
+      const lockMs = groupSettings(session.groupId).shareRecordLockDurationMs
+      if (nowMs >= session.usedUntilMs + lockMs + maxUnusedMs) void this.#end(session)
+    }
   }
 
   /** Closes a session, and gives its records to the other members. */

@@ -32,6 +32,7 @@ export class ShareParts {
   /** Drops all that is in memory, and writes nothing. */
   forget(): void {
     this.sessions.closeAll()
+    this.consumers.stopExpiry()
     this.leaders.closeAll()
     this.states.abandon()
     this.coordinator.forget()

@@ -21,6 +21,8 @@ export class ShareSession {
   /** The epoch that the next request must have. */
   epoch = 1
   isClosed = false
+  /** Monotonic time at which the last request has ended at the latest. */
+  usedUntilMs = 0
   /** Ends the wait of the session's fetch. */
   wake: (() => void) | undefined
   #connection: { readonly signal: AbortSignal; readonly onAbort: () => void } | undefined
@@ -73,7 +75,7 @@ export function nameOf({ topicId, partition }: Omit<SharePartitionKey, 'groupId'
 /** The epochs with which a request opens and closes a session. */
 export const sessionEpochs = { initial: 0, final: -1 } as const
 
-/** A broker's share sessions, one for each member. They end with their connection, and are never evicted. */
+/** A broker's share sessions, one for each member. They end with their connection or when unused, and are never evicted. */
 export class ShareSessions {
   readonly #sessions = new Map<string, ShareSession>()
   readonly #maxSessions: number
@@ -82,6 +84,10 @@ export class ShareSessions {
   constructor(maxSessions: number, probe: Pick<ShareProbe, 'sessions'>) {
     this.#maxSessions = maxSessions
     this.#probe = probe
+  }
+
+  all(): ShareSession[] {
+    return [...this.#sessions.values()]
   }
 
   get(groupId: string, memberId: string): ShareSession | undefined {
