@@ -4,6 +4,7 @@ import { deferred } from '../base/index.ts'
 import { isFromOtherSite, limitConnections } from '../network/index.ts'
 import type { SchemaRegistryHost } from '../node/index.ts'
 import type { Socket, Timer } from '../platform/index.ts'
+import { schemaLimits } from '../schemas/index.ts'
 import { Access } from './access.ts'
 import { type Call, parseBody, Query, TextBody } from './call.ts'
 import { RegistryError } from './errors.ts'
@@ -24,6 +25,12 @@ const maxHeldBytes = 64 * 1024 * 1024
 const maxRunningRequests = 4000
 /** Responses wait in memory until the client reads them, and each may hold a large schema. */
 const maxUnsentPerConnection = 16
+/** For all responses that their clients have not read yet. */
+const maxUnsentBytes = 64 * 1024 * 1024
+/** One such response for each connection is sent beyond that limit, so that slow readers don't stop all look-ups. */
+const smallResponseBytes = 16 * 1024
+/** A streamed list holds about two parts at a time, and a part may be the largest schema. */
+const streamedResponseBytes = 2 * schemaLimits.maxSchemaBytes
 const shutdownGraceMs = 2000
 
 type Parts = Pick<Call, 'store' | 'work' | 'clusterId'>
@@ -38,9 +45,10 @@ export class RegistryServer {
   /** Each connection with the timer that closes it. */
   readonly #connections = new Map<SocketStream, Timer>()
   readonly #running = new Set<Promise<void>>()
-  /** The requests of each connection whose responses have not been sent. */
-  readonly #unsentCounts = new WeakMap<SocketStream, number>()
+  /** The responses of each connection that have not been sent, with their sizes. */
+  readonly #unsent = new WeakMap<SocketStream, Map<ServerResponse, number>>()
   #heldBytes = 0
+  #unsentBytes = 0
 
   constructor(host: SchemaRegistryHost, probe: RegistryProbe, parts: Parts) {
     this.#host = host
@@ -56,8 +64,12 @@ export class RegistryServer {
 
   serve(socket: Socket, hasTls: boolean): void {
     const stream = new SocketStream(socket, hasTls)
+    const unsent = new Map<ServerResponse, number>()
+    this.#unsent.set(stream, unsent)
     this.#restartTimer(stream)
     stream.once('close', () => {
+      // A response that waits behind another gets no event of its own.
+      for (const response of unsent.keys()) this.#forget(unsent, response)
       this.#connections.get(stream)?.cancel()
       this.#connections.delete(stream)
     })
@@ -82,8 +94,18 @@ export class RegistryServer {
     )
   }
 
-  #countUnsent(stream: SocketStream, change: number): void {
-    this.#unsentCounts.set(stream, (this.#unsentCounts.get(stream) ?? 0) + change)
+  /** Counts a body until it is sent. Throws `RegistryError` if there is no room. */
+  #reserve(unsent: Map<ServerResponse, number>, response: ServerResponse, body: TextBody['text']): void {
+    const bytes = typeof body === 'string' ? Buffer.byteLength(body) : streamedResponseBytes
+    const isExempt = bytes <= smallResponseBytes && unsent.size <= 1
+    if (!isExempt && this.#unsentBytes + bytes > maxUnsentBytes) throw busy()
+    unsent.set(response, bytes)
+    this.#unsentBytes += bytes
+  }
+
+  #forget(unsent: Map<ServerResponse, number>, response: ServerResponse): void {
+    this.#unsentBytes -= unsent.get(response) ?? 0
+    unsent.delete(response)
   }
 
   /** Never rejects. */
@@ -92,13 +114,16 @@ export class RegistryServer {
     const startMs = clock.monotonic()
     const stream = request.socket as unknown as SocketStream
     this.#restartTimer(stream)
-    this.#countUnsent(stream, 1)
-    response.once('finish', () => this.#countUnsent(stream, -1))
+    const unsent = this.#unsent.get(stream)!
+    unsent.set(response, 0)
+    response.once('finish', () => this.#forget(unsent, response))
     let status = 200
     let body: TextBody['text']
     try {
       const result = await this.#call(request, stream)
       body = result instanceof TextBody ? result.text : JSON.stringify(result)
+      if (stream.destroyed) return
+      this.#reserve(unsent, response, body)
     } catch (error) {
       if (stream.destroyed) return
       const failure = error instanceof RegistryError ? error : this.#internalError(request, error)
@@ -121,7 +146,7 @@ export class RegistryServer {
   async #call(request: IncomingMessage, stream: SocketStream): Promise<unknown> {
     const { headers, url = '', method = '' } = request
     if (isFromOtherSite(headers)) throw new RegistryError('forbidden', 'Cross-site requests are rejected')
-    if (this.#running.size >= maxRunningRequests || this.#unsentCounts.get(stream)! > maxUnsentPerConnection)
+    if (this.#running.size >= maxRunningRequests || this.#unsent.get(stream)!.size > maxUnsentPerConnection)
       throw busy()
     const principal = await this.#logins.principalOf(headers.authorization, stream.socket)
     const access = new Access(this.#host, principal, stream.socket.remoteAddress)
