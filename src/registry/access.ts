@@ -24,8 +24,12 @@ export class Access {
     throw new RegistryError('forbidden', `${this.#user} needs ${operationNames[operation]} on ${resource}`)
   }
 
+  has(operation: keyof typeof operationNames, subject: string): boolean {
+    return this.#permissions.has(operation, 'topic', topicOf(subject))
+  }
+
   mayRead(subject: string): boolean {
-    return this.#permissions.has('describe', 'topic', topicOf(subject))
+    return this.has('describe', subject)
   }
 }
 

@@ -40,6 +40,10 @@ export class Query {
     return this.#params.get(name) || undefined
   }
 
+  all(name: string): string[] {
+    return this.#params.getAll(name)
+  }
+
   /** Any case is accepted, because Python's client sends `False`. */
   flag(name: string): boolean {
     const text = this.text(name) ?? 'false'

@@ -1,5 +1,5 @@
 import { guidOf, type SchemaState, type SchemaVersion } from '../schemas/topic/index.ts'
-import { type Call, type Handler, subjectNamed, subjectOf, TextBody, versionOf } from './call.ts'
+import { type Call, type Handler, isObject, subjectNamed, subjectOf, TextBody, versionOf } from './call.ts'
 import { quoted, RegistryError } from './errors.ts'
 
 /** The size at which a part of a streamed list is sent. */
@@ -57,6 +57,26 @@ export const listVersions: Handler = async (call) => {
 }
 
 export const getVersion: Handler = async (call) => await versionJson(call, await requestedVersion(call))
+
+/** The latest version whose metadata has all the pairs of `key` and `value`. */
+export const getLatestWithMetadata: Handler = async (call) => {
+  const subject = subjectOf(call, 'describe')
+  const [keys, values] = [call.query.all('key'), call.query.all('value')]
+  if (keys.length !== values.length) {
+    throw new RegistryError(
+      'bad-request',
+      `Each key needs a value, got ${keys.length} keys and ${values.length} values`,
+    )
+  }
+  const versions = (await call.store.catchUp()).versions(subject).filter(filterOf(call))
+  if (versions.length === 0) throw subjectNotFound(subject)
+  const entry = versions.findLast(({ metadata }) => {
+    const properties = isObject(metadata) ? metadata.properties : undefined
+    return isObject(properties) && keys.every((key, i) => properties[key] === values[i])
+  })
+  if (entry !== undefined) return await versionJson(call, entry)
+  throw new RegistryError('schema-not-found', `No version of subject ${quoted(subject)} has this metadata`)
+}
 
 export const getVersionText: Handler = async (call) => new TextBody(await textOf(call, await requestedVersion(call)))
 

@@ -24,7 +24,8 @@ interface Candidate {
   readonly content: SchemaContent
   /** With the stored text. */
   readonly source: SchemaSource
-  readonly parsed: ParsedSchema
+  /** With a `refusal`, the schema counts only if it is stored already or imported: other registries check less. */
+  readonly parsed: ParsedSchema & { readonly refusal?: RegistryError }
   readonly normalize: boolean
 }
 
@@ -44,8 +45,10 @@ export const lookUp: Handler = async (call) => {
   const state = await call.store.catchUp()
   const versions = call.query.flag('deleted') ? state.versions(subject) : state.versions(subject).filter(isLive)
   if (versions.length === 0) throw subjectNotFound(subject)
-  const entry = await findIn(call, state, versions, await candidateOf(call, state, subject, input))
+  const candidate = await candidateOf(call, state, subject, input)
+  const entry = await findIn(call, state, versions, candidate)
   if (entry !== undefined) return await versionJson(call, entry)
+  await requireValid(call, state, subject, candidate)
   throw new RegistryError('schema-not-found', `Schema not found in subject ${quoted(subject)}`)
 }
 
@@ -59,6 +62,7 @@ export const checkCompatibility: Handler = async (call) => {
   const isOfAll = version === undefined || (version === 'latest' && live.length === 0)
   const previous = isOfAll ? live : [pickVersion(subject, live, version)]
   const candidate = await candidateOf(call, state, subject, input)
+  await requireValid(call, state, subject, candidate)
   const messages = await violations(call, state, configOf(state, subject).level, candidate, previous)
   return { is_compatible: messages.length === 0, messages: call.query.flag('verbose') ? messages : undefined }
 }
@@ -101,6 +105,7 @@ async function decide(
       const message = `Subject ${quoted(subject)} takes an id or a version only in mode IMPORT: leave them out, or use PUT /mode`
       throw new RegistryError('not-permitted', message)
     }
+    await requireValid(call, state, subject, candidate)
     await requireCompatible(call, state, subject, candidate, live)
     const sameContent = state.versionsOfGuid(guidOf(candidate.content)).find(({ type }) => type === input.type)
     id = sameContent?.id ?? state.lastId + 1
@@ -130,6 +135,13 @@ async function importedId(
   const replaced = state.version(subject, version)
   if (replaced === undefined || replaced.id === id) return id
   throw refusal(`Version ${version} of subject ${quoted(subject)} has id ${replaced.id}: delete it permanently first`)
+}
+
+/** A schema that some subject has needs no checks: its producers may write to one more topic. */
+async function requireValid(call: Call, state: SchemaState, subject: string, candidate: Candidate): Promise<void> {
+  const { refusal } = candidate.parsed
+  if (refusal === undefined || state.versionsOfGuid(guidOf(candidate.content)).length > 0) return
+  if ((await findIn(call, state, state.versions(subject), candidate)) === undefined) throw refusal
 }
 
 async function requireCompatible(

@@ -22,6 +22,7 @@ const paths: Readonly<Record<string, Methods>> = {
   '/schemas': { GET: reads.listSchemas },
   '/subjects': { GET: reads.listSubjects },
   '/subjects/:subject': { POST: lookUp, DELETE: deleteSubject },
+  '/subjects/:subject/metadata': { GET: reads.getLatestWithMetadata },
   '/subjects/:subject/versions': { GET: reads.listVersions, POST: register },
   '/subjects/:subject/versions/:version': { GET: reads.getVersion, DELETE: deleteVersion },
   '/subjects/:subject/versions/:version/schema': { GET: reads.getVersionText },

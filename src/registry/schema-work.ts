@@ -28,9 +28,14 @@ export class SchemaWork {
     this.#engine = engine
   }
 
-  /** Throws `RegistryError`. */
-  async parse(source: SchemaSource, normalize: boolean): Promise<ParsedSchema> {
-    return valueOrThrow(await this.#parse(source, normalize), 'Invalid schema')
+  /** Throws `RegistryError`. A schema that only fails the checks of a new one is returned, with that error as `refusal`. */
+  async parse(source: SchemaSource, normalize: boolean): Promise<ParsedSchema & { readonly refusal?: RegistryError }> {
+    const strict = await this.#parse(source, normalize, false)
+    if (strict.ok) return strict.value
+    const refusal = new RegistryError('invalid-schema', `Invalid schema: ${strict.message}`)
+    const lenient = await this.#parse(source, normalize, true)
+    if (!lenient.ok) throw refusal
+    return { ...lenient.value, refusal }
   }
 
   /** Throws `RegistryError`. */
@@ -58,7 +63,7 @@ export class SchemaWork {
     const identities = this.#identities[Number(normalize)]!
     for (const entry of entries.toReversed()) {
       if (!identities.has(entry)) {
-        const result = await this.#parse(state.sourceOf(entry), normalize)
+        const result = await this.#parse(state.sourceOf(entry), normalize, true)
         identities.set(entry, result.ok ? digestOf(result.value.identity) : null)
       }
       if (identities.get(entry) === wanted) return entry
@@ -66,8 +71,8 @@ export class SchemaWork {
     return undefined
   }
 
-  #parse(source: SchemaSource, normalize: boolean): Promise<SchemaTaskResult<ParsedSchema>> {
-    return this.#cached(['parse', source, normalize], () => this.#engine.parse({ source, normalize }))
+  #parse(source: SchemaSource, normalize: boolean, lenient: boolean): Promise<SchemaTaskResult<ParsedSchema>> {
+    return this.#cached(['parse', source, normalize, lenient], () => this.#engine.parse({ source, normalize, lenient }))
   }
 
   async #cached<T>(input: unknown, run: () => Promise<SchemaTaskResult<T>>): Promise<SchemaTaskResult<T>> {

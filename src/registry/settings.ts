@@ -1,6 +1,7 @@
 /** The compatibility level and the mode, of the registry and of single subjects. */
 import {
   configOf,
+  type Level,
   levels,
   modeOf,
   modes,
@@ -9,7 +10,7 @@ import {
   type Scope,
   type StoredFields,
 } from '../schemas/topic/index.ts'
-import { type Call, type Handler, subjectOf } from './call.ts'
+import { type Call, type Handler, subjectNamed, subjectOf } from './call.ts'
 import { quoted, RegistryError } from './errors.ts'
 import { isLive } from './reads.ts'
 
@@ -25,9 +26,11 @@ export const getConfig: Handler = async (call) => {
 }
 
 export const setConfig: Handler = async (call) => {
-  const scope = scopeToChange(call)
   const { compatibility = null, normalize = null, ...others } = call.body
   const level = oneOf(levels, compatibility)
+  const setsOnlyLevel = level !== undefined && [normalize, ...Object.values(others)].every((value) => value === null)
+  if (setsOnlyLevel && (await isWriterConfirming(call, level))) return { compatibility: level }
+  const scope = scopeToChange(call)
   const [unsupported] = Object.entries(others).find(([, value]) => value !== null) ?? []
   if (unsupported !== undefined) {
     const message = `The setting ${quoted(unsupported)} is not supported: expected compatibility or normalize`
@@ -113,6 +116,14 @@ async function readSetting(call: Call, keytype: 'CONFIG' | 'MODE'): Promise<{ st
 
 function lacksSetting(keytype: 'CONFIG' | 'MODE', scope: Scope): string {
   return `${titleOf(scope)} has no ${keytype === 'CONFIG' ? 'compatibility level' : 'mode'} of its own`
+}
+
+/** Some clients set a subject's level after each first registration. The level that is in force needs only Write. */
+async function isWriterConfirming({ params, access, store }: Call, level: Level): Promise<boolean> {
+  if (params.subject === undefined) return false
+  const subject = subjectNamed(params.subject)
+  if (access.has('alterConfigs', subject) || !access.has('write', subject)) return false
+  return configOf(await store.catchUp(), subject).level === level
 }
 
 function scopeToChange(call: Call): Scope {

@@ -4,7 +4,9 @@ import type { SchemaSource } from './types.ts'
 export interface SchemaFormat<Schema> {
   /** Makes only the checks that the other operations need, because another registry may have stored the text. */
   read(source: SchemaSource): Schema
-  /** Makes the remaining checks of a new schema. Two schemas are the same if their `canonicalText` is equal. */
+  /** Makes the remaining checks of a new schema. */
+  check?(schema: Schema): void
+  /** Two schemas are the same if their `canonicalText` is equal. */
   store(schema: Schema, normalize: boolean): { readonly storedText: string; readonly canonicalText: string }
   incompatibilities(reader: Schema, writer: Schema): readonly string[]
   decode(schema: Schema, payload: Buffer): string

@@ -43,7 +43,8 @@ const formats: ReadonlyMap<string, SchemaFormat<unknown>> = new Map<SchemaType, 
 const maxBatchSize = 2 * 1024 * 1024
 
 const tasks: SchemaTasks = {
-  parse({ source, normalize }) {
+  parse({ source, normalize, lenient = false }) {
+    if (!lenient) formatOf(source).check?.(read(source))
     const { storedText, canonicalText } = formatOf(source).store(read(source), normalize)
     checkSize({ ...source, text: storedText })
     return { storedText, identity: createHash('sha256').update(canonicalText).digest('base64') }

@@ -9,8 +9,8 @@ import { printAvro } from './print.ts'
 
 export const avroFormat: SchemaFormat<AvroSchema> = {
   read: parseAvro,
+  check: checkDefaults,
   store(schema, normalize) {
-    checkDefaults(schema)
     const storedText = printAvro(schema, normalize)
     return { storedText, canonicalText: storedText }
   },

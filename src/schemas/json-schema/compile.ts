@@ -43,6 +43,8 @@ class Compiler {
   readonly #resources = new Map<string, Resource>()
   /** Documents by the name of their reference. */
   readonly #documents = new Map<string, Resource>()
+  /** Nodes with `unevaluatedProperties: true`. It allows anything, but leaves nothing unevaluated for an outer schema. */
+  readonly #evaluatingAll = new Set<SchemaNode>()
   readonly #refs: { readonly node: SchemaNode; readonly ref: string; readonly base: string }[] = []
 
   addDocument(json: unknown, name: string): SchemaNode {
@@ -108,6 +110,7 @@ class Compiler {
     for (const key of ['unevaluatedProperties', 'unevaluatedItems']) {
       if (json[key] !== undefined && json[key] !== true) node.opaque.set(key, child(json[key]))
     }
+    if (json.unevaluatedProperties === true) this.#evaluatingAll.add(node)
     return node
   }
 
@@ -161,7 +164,8 @@ class Compiler {
     for (const each of applied) {
       this.#budget.spend(1 + each.allOf.length + each.properties.size + each.patternProperties.size)
       if (inPlaceChildren(each).length > each.allOf.length || (each !== node && each.opaque.size > 0)) return
-      if (each.additionalProperties !== undefined) closed.additionalProperties = anything
+      if (each.additionalProperties !== undefined || this.#evaluatingAll.has(each))
+        closed.additionalProperties = anything
       for (const name of each.properties.keys()) closed.properties.set(name, anything)
       for (const pattern of each.patternProperties.keys()) closed.patternProperties.set(pattern, anything)
       for (const child of each.allOf) applied.add(child)

@@ -10,7 +10,7 @@ import { Validator } from './validate.ts'
 
 export const jsonSchemaFormat: SchemaFormat<JsonSchema> = {
   read: compileJsonSchema,
-  store({ json, unresolved: [unresolved] }, normalize) {
+  check({ json, unresolved: [unresolved] }) {
     checkAgainstMetaSchema(json)
     if (unresolved !== undefined) {
       const wayOut = unresolved.startsWith('#')
@@ -18,6 +18,8 @@ export const jsonSchemaFormat: SchemaFormat<JsonSchema> = {
         : 'add a reference with that name, since no URL is opened'
       throw invalidSchema(`The $ref ${shown(unresolved)} has no target: ${wayOut}`)
     }
+  },
+  store({ json }, normalize) {
     const storedText = JSON.stringify(normalize ? withSortedKeys(json) : json)
     return { storedText, canonicalText: storedText }
   },

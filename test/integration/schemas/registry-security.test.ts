@@ -62,6 +62,14 @@ describe('a registry beside a listener with logins', () => {
     expect(await writer.error('POST /subjects/orders-key/versions', { schema: '"Salary"', references })).toMatch(
       /^40301 /,
     )
+    expect(await writer.call('PUT /config/orders-value', { compatibility: 'BACKWARD' })).toEqual({
+      compatibility: 'BACKWARD',
+    })
+    expect(await admin.error('GET /config/orders-value'), 'the writer has stored nothing').toMatch(/^40408 /)
+    expect(await reader.error('PUT /config/orders-value', { compatibility: 'BACKWARD' })).toMatch(/^40301 /)
+    expect(await writer.error('PUT /config/orders-value', { compatibility: 'BACKWARD', normalize: true })).toMatch(
+      /^40301 /,
+    )
     const changes = [
       ['PUT /config/orders-value', { compatibility: 'NONE' }],
       ['PUT /mode/orders-value', { mode: 'READWRITE' }],

@@ -164,3 +164,12 @@ describe('data of a JSON Schema', () => {
     await resultOf(engine.encode({ source: json({ pattern: '^(?!a)' }), json: '"a"' }))
   })
 })
+
+test.for([
+  [{ unevaluatedProperties: true }, true],
+  [{ allOf: [{ unevaluatedProperties: true }] }, true],
+  [{ properties: { a: true } }, false],
+])('unevaluatedProperties: false beside allOf with %j takes an undeclared property: %s', async ([inner, isValid]) => {
+  const source = json({ allOf: [inner], unevaluatedProperties: false })
+  expect((await engine.encode({ source, json: '{"a":1,"b":2}' })).ok).toBe(isValid)
+})
