@@ -1,5 +1,6 @@
 /** Applies an API's `access` rule before its handler runs. A broker without an authorizer does not use this file. */
 
+import { isScheduleTransactionalId } from '../config/index.ts'
 import { ErrorCode, resourceTypes } from '../protocol/index.ts'
 import { type Operation, type ResourceType, unrestricted } from '../security/index.ts'
 import { type Access, elementsOf, type Fields, fieldOf, joinAnswers, type SubjectList, topicOf } from './access.ts'
@@ -46,6 +47,8 @@ function deniedWhole(access: Access, request: Fields, { permissions }: RequestCo
   if (transactionalId !== undefined && request.transactionalId !== null) {
     if (!permissions.authorize(transactionalId, 'transactionalId', request.transactionalId as string))
       return 'transactionalId'
+    const isReserved = isScheduleTransactionalId(request.transactionalId as string)
+    if (isReserved && !permissions.authorize('clusterAction', 'cluster')) return 'transactionalId'
   }
   if (group === undefined || (list?.kind === 'group' && elementsOf(request, list).length > 0)) return undefined
   return permissions.authorize(group, 'group', request.groupId as string) ? undefined : 'group'

@@ -82,7 +82,12 @@ export {
   mirrorTopicKeys,
 } from './keys/mirror-keys.ts'
 export { saslKeys } from './keys/sasl-keys.ts'
-export { scheduleTargetOf, withScheduleSettings } from './keys/schedule-keys.ts'
+export {
+  isScheduleTransactionalId,
+  scheduleTargetOf,
+  scheduleTransactionalId,
+  withScheduleSettings,
+} from './keys/schedule-keys.ts'
 export { brokerSynonymsOf, isThrottledReplica, topicKeys } from './keys/topic-keys.ts'
 export { listenerLimitsOf } from './listener-limits.ts'
 export { interBrokerListenerOf } from './listeners.ts'

@@ -64,6 +64,15 @@ export interface TopicConfig {
   readonly appendRules: AppendRules | undefined
   /** Set while the topic is a copy from another cluster. */
   readonly mirror: MirrorRule | undefined
+  /** Set for a schedule topic. */
+  readonly schedule: ScheduleRule | undefined
+}
+
+interface ScheduleRule {
+  readonly target: string
+  readonly isPaused: boolean
+  /** For each partition. */
+  readonly maxPending: number
 }
 
 export interface MirrorRule {
@@ -73,12 +82,14 @@ export interface MirrorRule {
   readonly isPromoting: boolean
 }
 
-/** The schema registry's rules for the batches of clients. */
+/** The rules of the schema registry and of schedule topics for the batches of clients. */
 export interface AppendRules {
   /** These parts of a record need the id of a registered schema. */
   readonly validatedParts: readonly ('key' | 'value')[]
   /** Only conditional appends are accepted. */
   readonly needsCondition: boolean
+  /** Each record needs a valid due time. */
+  readonly isSchedule: boolean
 }
 
 /** Texts by key, as a topic carries them. */
@@ -219,7 +230,13 @@ export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<
     followerThrottledReplicas: typed.followerReplicationThrottledReplicas,
     appendRules: appendRulesOf(typed),
     mirror: mirrorRuleOf(typed),
+    schedule: scheduleRuleOf(typed),
   })
+}
+
+function scheduleRuleOf(values: TopicValues): ScheduleRule | undefined {
+  const { scheduleTarget: target, schedulePaused: isPaused, scheduleMaxPending: maxPending } = values
+  return target === '' ? undefined : Object.freeze({ target, isPaused, maxPending })
 }
 
 function mirrorRuleOf({ mirrorSource: source, mirrorState: state }: TopicValues): MirrorRule | undefined {
@@ -231,7 +248,9 @@ function mirrorRuleOf({ mirrorSource: source, mirrorState: state }: TopicValues)
 function appendRulesOf(values: TopicValues): AppendRules | undefined {
   const validatedParts = (['key', 'value'] as const).filter((part) => values[`${part}SchemaValidation`])
   const needsCondition = values.schemaRegistryStore
-  return needsCondition || validatedParts.length > 0 ? Object.freeze({ validatedParts, needsCondition }) : undefined
+  const isSchedule = values.scheduleTarget !== ''
+  if (!needsCondition && !isSchedule && validatedParts.length === 0) return undefined
+  return Object.freeze({ validatedParts, needsCondition, isSchedule })
 }
 
 function unlimitedBelowZero(limit: number): number {

@@ -59,9 +59,9 @@ export interface BrokerClock {
   /** The broker's time: whole milliseconds since 1970. */
   now(): number
   /**
-   * Advances the clock by `ms`, 0 or more. Retention, session timeouts, rebalances, and offset and producer expiration
-   * run in time order, and long polls are answered. Resolves when that work and its file I/O are done; clients may not
-   * have reacted yet. Concurrent calls run in sequence.
+   * Advances the clock by `ms`, 0 or more. Scheduled records, retention, session timeouts, rebalances, and offset and
+   * producer expiration run in time order, and long polls are answered. Resolves when that work and its file I/O are
+   * done; clients may not have reacted yet. Concurrent calls run in sequence.
    */
   advance(ms: number): Promise<void>
 }

@@ -1,4 +1,5 @@
 import { isPromise } from 'node:util/types'
+import { deferred } from '../base/index.ts'
 import {
   type Clock,
   type FileHandle,
@@ -23,14 +24,28 @@ export interface ManualPlatform {
    * Rejects if a timer throws.
    */
   advance(ms: number): Promise<void>
+  /** Makes `advance` wait for `work` as for a file call, but at most `maxWorkMs` of real time. */
+  waitFor(work: Promise<void>): void
 }
+
+/** Work that is stuck must not hang a test. */
+const maxWorkMs = 10_000
 
 /** `startMs`: wall time at which the still clock begins, milliseconds since 1970. */
 export function createManualPlatform(real: Platform, startMs: number): ManualPlatform {
   const calls = new CallCount()
   const platform: Platform = { ...real, files: calls.counted(real.files), offload: calls.counted(real.offload) }
   const time = new ManualTime(real, startMs, calls)
-  return { platform, still: time.still, running: time.running, advance: (ms) => time.advance(ms) }
+  const waitFor = (work: Promise<void>): void => {
+    const overdue = deferred<void>()
+    const timer = real.timers.set(maxWorkMs, () => overdue.resolve())
+    calls.begin()
+    void Promise.race([work, overdue.promise]).finally(() => {
+      timer.cancel()
+      calls.end()
+    })
+  }
+  return { platform, still: time.still, running: time.running, advance: (ms) => time.advance(ms), waitFor }
 }
 
 /** Counts pending calls. */

@@ -180,7 +180,7 @@ function timeOf(
 } {
   if (option === undefined) return { platform: real }
   const startMs = option === 'manual' ? real.clock.now() : Number(knownOptions('clock', option).startAt)
-  const { platform, still, running, advance } = createManualPlatform(real, startMs)
+  const { platform, still, running, advance, waitFor } = createManualPlatform(real, startMs)
   const clock: BrokerClock = {
     now: () => still.clock.now(),
     advance: async (ms) => {
@@ -188,5 +188,5 @@ function timeOf(
       throw new ConfigError([{ key: undefined, message: `advance: ${shown(ms)} ms: expected 0 or more` }])
     },
   }
-  return { platform, time: { rules: still, waits: running }, clock }
+  return { platform, time: { rules: still, waits: running, onWork: waitFor }, clock }
 }

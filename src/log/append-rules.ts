@@ -1,3 +1,4 @@
+import { assert, type TopicPartition } from '../base/index.ts'
 import type { AppendRules } from '../config/index.ts'
 import {
   BatchTooLargeError,
@@ -18,22 +19,37 @@ const maxRecordErrors = 100
 /** Applies a topic's `AppendRules` to a client's batch, after `validateBatch`. Synchronous unless it has to wait. */
 export function checkAppendRules(
   validation: Validation | Promise<Validation>,
-  topic: string,
+  log: TopicPartition,
   rules: AppendRules,
   options: AppendOptions,
   environment: LogEnvironment,
 ): Validation | Promise<Validation> {
   if (validation instanceof Promise) {
-    return validation.then((settled) => checkAppendRules(settled, topic, rules, options, environment))
+    return validation.then((settled) => checkAppendRules(settled, log, rules, options, environment))
   }
   if (!(validation instanceof BatchView)) return validation
+  const { topic } = log
   if (rules.needsCondition && options.expectedEndOffset === undefined) {
     const reason = "holds the data of Rookery's schema registry, and no other producer or registry may write to it"
     return refused('policy-violation', `Topic ${topic} ${reason} (schema.registry.store=true)`)
   }
+  if (rules.isSchedule) {
+    const rest = { ...rules, isSchedule: false }
+    return checkAppendRules(checkScheduled(validation, log, environment), log, rest, options, environment)
+  }
   if (rules.validatedParts.length === 0) return validation
   if (environment.checkSchemas === undefined) return checkSchemas(validation, topic, rules, environment)
   return environment.checkSchemas(validation.bytes, topic, rules).then((refusal) => refusal ?? validation)
+}
+
+async function checkScheduled(view: BatchView, log: TopicPartition, environment: LogEnvironment): Promise<Validation> {
+  assert(environment.checkScheduled !== undefined, 'a log that takes appends has a check for scheduled records')
+  try {
+    const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, environment.platform.offload)
+    return (await environment.checkScheduled(log.topic, log.partition, readRecords(view, recordBytes))) ?? view
+  } catch (error) {
+    return refusalOf(error)
+  }
 }
 
 type RegistryEnvironment = Pick<LogEnvironment, 'platform' | 'recordValidator'>

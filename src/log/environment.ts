@@ -34,7 +34,16 @@ export interface LogEnvironment {
   readonly recordValidator?: (() => RecordValidator | undefined) | undefined
   /** Replaces `recordValidator` if the registry is on another thread. It runs `schemaRefusalOf` there. Never rejects. */
   readonly checkSchemas?: SchemaCheckCall | undefined
+  /** See `LogManager.setScheduleCheck`. */
+  checkScheduled?: ScheduleCheck
 }
+
+/** Checks a client's records for a partition of a schedule topic. Resolves with undefined if they may be appended. */
+export type ScheduleCheck = (
+  topic: string,
+  partition: number,
+  records: Iterable<KafkaRecord>,
+) => Promise<Refused | undefined>
 
 type SchemaCheckCall = (batch: Buffer, topic: string, rules: AppendRules) => Promise<Refused | undefined>
 

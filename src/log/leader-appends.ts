@@ -11,7 +11,7 @@ import type { SegmentStore } from './segments/segment-store.ts'
 import type { AppendOptions, AppendResult, PartitionLog, Refused } from './types.ts'
 
 interface LeaderAppendsOptions {
-  readonly log: Pick<PartitionLog, 'topic' | 'logStartOffset' | 'logEndOffset' | 'latestEpoch'> & {
+  readonly log: Pick<PartitionLog, 'topic' | 'partition' | 'logStartOffset' | 'logEndOffset' | 'latestEpoch'> & {
     readonly config: TopicConfig
   }
   readonly environment: LogEnvironment
@@ -128,7 +128,7 @@ export class LeaderAppends {
     const { config } = this.#log
     const validation = validateBatch(records, options, config, clock.now(), offload)
     if (config.appendRules === undefined || options.origin !== 'client') return validation
-    return checkAppendRules(validation, this.#log.topic, config.appendRules, options, environment)
+    return checkAppendRules(validation, this.#log, config.appendRules, options, environment)
   }
 
   #appendValidated(validation: Validation, options: AppendOptions): AppendResult {

@@ -2,11 +2,12 @@ import { assert, type BrokerEpoch, partitionName, type TopicPartition, type Uuid
 import type { ParsedConfig, TopicConfig } from '../config/index.ts'
 import type { Platform, Timer, Timers } from '../platform/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
+import { schemaRefusalOf } from './append-rules.ts'
 import { CleanerPace } from './cleaning/cleaner-pace.ts'
 import { LogCleaner } from './cleaning/log-cleaner.ts'
 import { enforceRetention } from './cleaning/retention.ts'
 import { type Claims, DirectoryClaims, type NewIdentity } from './directory-claims.ts'
-import type { LogEnvironment } from './environment.ts'
+import type { LogEnvironment, ScheduleCheck } from './environment.ts'
 import { StorageError, storageErrorOf } from './errors.ts'
 import { FlushScheduler } from './flush-scheduler.ts'
 import { freeDirectories } from './foreign-entries.ts'
@@ -262,6 +263,14 @@ class DirectoryLogManager implements LogManager {
 
   setListener(listener: LogManagerListener | undefined): void {
     this.#listener = listener
+  }
+
+  setScheduleCheck(check: ScheduleCheck): void {
+    this.#environment.checkScheduled = check
+  }
+
+  checkSchemas(...batch: Parameters<LogManager['checkSchemas']>): ReturnType<LogManager['checkSchemas']> {
+    return this.#environment.checkSchemas?.(...batch) ?? schemaRefusalOf(...batch, this.#environment)
   }
 
   get(topic: string, partition: number): PartitionLog | undefined {

@@ -1,9 +1,10 @@
 import type { BrokerEpoch, TopicPartition, Uuid } from '../base/index.ts'
-import type { ParsedConfig, TopicConfig } from '../config/index.ts'
+import type { AppendRules, ParsedConfig, TopicConfig } from '../config/index.ts'
+import type { ScheduleCheck } from './environment.ts'
 import type { StorageError } from './errors.ts'
 import type { PacedIo } from './log-share.ts'
 import type { PartitionCopy } from './moving/log-moves.ts'
-import type { PartitionLog } from './types.ts'
+import type { PartitionLog, Refused } from './types.ts'
 
 /** Events of whole directories. The logs notify their own listeners first. */
 export interface LogManagerListener {
@@ -58,6 +59,10 @@ export interface LogManager {
   /** No partition was found at the start, not even a damaged one. */
   readonly isEmpty: boolean
   setListener(listener: LogManagerListener | undefined): void
+  /** Call it before a schedule topic takes appends. */
+  setScheduleCheck(check: ScheduleCheck): void
+  /** Validates the schema ids of a valid batch, as an append to `topic` would. */
+  checkSchemas(batch: Buffer, topic: string, rules: AppendRules): Promise<Refused | undefined>
   /** Undefined when there is none or its folder is damaged. May be offline. */
   get(topic: string, partition: number): PartitionLog | undefined
   /** Why a partition that is on disk can't be used; undefined when it can, or isn't there. */

@@ -72,7 +72,11 @@ export function groupSettingsFault(image: MetadataImage): string | undefined {
 
 /** The reason why a topic cannot be a schedule topic yet, if any. */
 export function scheduleFault(image: MetadataImage): string | undefined {
-  return featureFault(image, 'Schedule topics', scheduleVersion.feature, 1)
+  const subject = 'Schedule topics'
+  return (
+    featureFault(image, subject, scheduleVersion.feature, 1) ??
+    featureFault(image, subject, transactionVersion.feature, 1)
+  )
 }
 
 /** The reason why controllers cannot be unregistered yet, if any. */

@@ -11,12 +11,14 @@ import { GroupCoordinator } from '../group/index.ts'
 import type { ClientSecurity } from '../network/index.ts'
 import type { Platform, Time } from '../platform/index.ts'
 import type { LedReplicas, ReplicaManager, ReplicaService } from '../replication/index.ts'
+import type { ScheduleCall } from '../schedule/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { type Brokers, MarkerSender, Membership, TransactionCoordinator } from '../transaction/index.ts'
 import { BrokerLinks } from './broker-links.ts'
 import { endOffsetsFrom } from './end-offsets.ts'
 import { LedPartitionStore } from './partition-store.ts'
+import { scheduleCallOf } from './schedule-host.ts'
 import { type CurrentSettings, createShareService } from './share-service.ts'
 
 interface CoordinatorsOptions extends CurrentSettings {
@@ -49,6 +51,7 @@ interface Coordinators {
   readonly share: ShareService
   readonly membership: Membership
   readonly producerIds: ProducerIds
+  readonly scheduleCall: ScheduleCall
   stop(): void
 }
 
@@ -159,6 +162,7 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     share,
     membership,
     producerIds,
+    scheduleCall: scheduleCallOf({ ...options, brokers, transactions }),
     stop() {
       for (const coordinator of byTopic.values()) coordinator.stop()
       links.stop()

@@ -19,6 +19,7 @@ import type { NodeThreads } from './node-threads.ts'
 import { waitPlatformOf } from './node-time.ts'
 import { createReplicas, type ReplicaPorts, topicConfigAt } from './replicas.ts'
 import type { DataPlane, NodeOptions } from './running-node.ts'
+import { ScheduleHost } from './schedule-host.ts'
 
 interface DataPlaneOptions
   extends Pick<NodeOptions, 'config' | 'platform' | 'time' | 'logger' | 'interceptor' | 'onChange' | 'onAssembled'> {
@@ -57,6 +58,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     askForIsrs: askForIsrs(coordination),
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
     onFollowerFetch: (replica) => followers.onFetch(replica),
+    scheduleCall: (request) => coordinators.scheduleCall(request),
     // A broker with one directory fails as a whole, so report only to correct an existing assignment.
     onPlaced: (topicId, partition, directoryId) => {
       const known = coordination.image.topics.byId(topicId)?.partitions[partition]
@@ -105,6 +107,14 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   instruments.groups = groups
   instruments.share = share
   coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))
+  const schedules = new ScheduleHost({
+    ...options,
+    replicas,
+    image: () => coordination.image,
+    call: ports.scheduleCall,
+  })
+  addStop(async () => schedules.stop())
+  coordination.onMetadata((delta, image) => schedules.applyDelta(delta, image))
   addStop(async () => followers.stop())
   coordination.onMetadata((delta) => followers.applyDelta(delta))
   addStop(async () => assignments.stop())

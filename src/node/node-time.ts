@@ -5,6 +5,8 @@ export interface NodeTime {
   readonly rules: Time
   /** Long polls and other waits of clients, who measure them with their own clocks. */
   readonly waits: Time
+  /** Keeps `rules` from moving on until `work` has ended, or has taken too long. */
+  readonly onWork?: (work: Promise<void>) => void
 }
 
 /** The platform for long polls and other waits of clients. */

@@ -4,6 +4,7 @@ import type { LogManager, StorageError } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { type AskForIsrs, ReplicaManager, ReplicationQuotas, type TransactionMembership } from '../replication/index.ts'
+import type { ScheduleCall } from '../schedule/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { interBrokerSecurity, type ListenerCertificates } from './listener-certificates.ts'
 
@@ -15,9 +16,10 @@ export interface ReplicaPorts {
   readonly onPlaced: (topicId: Uuid, partition: number, directoryId: Uuid) => void
   /** A follower's fetch has arrived. */
   readonly onFollowerFetch: (replica: BrokerId) => void
+  readonly scheduleCall: ScheduleCall
 }
 
-interface ReplicasOptions extends ReplicaPorts {
+interface ReplicasOptions extends Omit<ReplicaPorts, 'scheduleCall'> {
   readonly config: ParsedConfig
   readonly dynamicConfig: DynamicConfig
   readonly certificates: ListenerCertificates

@@ -124,6 +124,7 @@ export {
   type KafkaRecord,
   openRecordBytes,
   openRecordBytesOff,
+  type RecordContent,
   type RecordHeader,
   readRecords,
   walkRecords,

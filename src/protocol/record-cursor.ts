@@ -1,6 +1,6 @@
 import type { BatchView } from './batch-view.ts'
 import { CorruptBatchError } from './faults.ts'
-import { beginRecord, checkCount, endRecord, skipHeaders } from './records.ts'
+import { beginRecord, checkCount, endRecord, type RecordContent, readHeaders, skipHeaders } from './records.ts'
 import { setVarint, VarintReader, varintSize } from './varint.ts'
 
 /** Maximum growth of a record whose timestamp is rebased: nine bytes for the delta and two for the length. */
@@ -72,6 +72,13 @@ export class RecordCursor {
     endRecord(reader, this.end, this.#index)
     this.#index++
     return true
+  }
+
+  /** Key, value and headers of the record, in memory that does not keep the batch alive. */
+  copyContent(): RecordContent {
+    const reader = new VarintReader(Buffer.from(this.bytes.subarray(this.#bodyStart, this.end)))
+    reader.varint() // the offset delta
+    return { key: reader.nullableBytes(), value: reader.nullableBytes(), headers: readHeaders(reader, reader.end) }
   }
 
   /**

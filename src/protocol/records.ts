@@ -23,6 +23,8 @@ export interface KafkaRecord {
   readonly headers: readonly RecordHeader[]
 }
 
+export type RecordContent = Pick<KafkaRecord, 'key' | 'value' | 'headers'>
+
 export interface RecordHeader {
   readonly key: string
   readonly value: Buffer | null
@@ -230,7 +232,7 @@ export function skipHeaders(reader: VarintReader, end: number): void {
   }
 }
 
-function readHeaders(reader: VarintReader, end: number): readonly RecordHeader[] {
+export function readHeaders(reader: VarintReader, end: number): readonly RecordHeader[] {
   const count = headerCount(reader, end)
   if (count === 0) return noHeaders
   const headers: RecordHeader[] = []

@@ -19,6 +19,7 @@ const rows: Readonly<Record<string, number>> = {
   registry: 11,
   node: 10,
   api: 8,
+  schedule: 8,
   group: 7,
   share: 7,
   transaction: 7,

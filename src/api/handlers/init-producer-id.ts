@@ -1,3 +1,4 @@
+import { isScheduleTransactionalId } from '../../config/index.ts'
 import { hasTransactions } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { producerOf } from '../../transaction/index.ts'
@@ -13,14 +14,14 @@ import { transactionErrorCode } from '../errors.ts'
  * but an id without an epoch, or an epoch without an id, is refused.
  *
  * With a transactional id: aborts its open transaction and raises its epoch. While `transaction.version` is 0 the answer is
- * TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the only code that every client takes as final.
+ * TRANSACTIONAL_ID_AUTHORIZATION_FAILED, the only code that every client takes as final. So it is for the ids of schedulers.
  */
 export const initProducerId = defineApi({
   api: apis.InitProducerId,
   versions: { min: 0, max: 5 },
   access: { transactionalId: 'write', byHandler: 'without a transactional id, write on any topic is enough' },
   brief: true,
-  async handle(request, { apiVersion, permissions, services }) {
+  async handle(request, { apiVersion, clientId, permissions, services }) {
     if (
       request.transactionalId === null &&
       !permissions.hasOnAnyTopic('write') &&
@@ -34,7 +35,9 @@ export const initProducerId = defineApi({
     }
     const { transactionalId, transactionTimeoutMs: timeoutMs } = request
     if (transactionalId !== null) {
-      if (!hasTransactions(services.coordination.image))
+      // Without an authorizer, only its client id tells a broker from a client.
+      const isReserved = isScheduleTransactionalId(transactionalId) && !clientId?.startsWith('broker-')
+      if (isReserved || !hasTransactions(services.coordination.image))
         return { body: refused(ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED) }
       const producer = request.producerId === -1 ? undefined : producerOf(request)
       const result = await services.transactions.init({ transactionalId, timeoutMs, producer })

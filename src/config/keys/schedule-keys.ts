@@ -1,5 +1,5 @@
-import { isLegalTopicName } from '../../base/index.ts'
-import { boolean, custom } from './keys.ts'
+import { isLegalTopicName, type Uuid } from '../../base/index.ts'
+import { boolean, custom, int } from './keys.ts'
 
 /** The keys of a schedule topic. Kafka lacks them, so a topic lists them only if it sets them. */
 export const scheduleTopicKeys = {
@@ -18,6 +18,23 @@ export const scheduleTopicKeys = {
     internal: true,
     doc: 'Stops the deliveries of a schedule topic. It still accepts records',
   }),
+  scheduleMaxPending: int('schedule.max.pending', {
+    default: 2_000_000,
+    min: 1,
+    max: 10_000_000,
+    internal: true,
+    doc: 'A partition of a schedule topic with this many pending ids rejects new ones. An id takes about 150 bytes of memory on the leader',
+  }),
+}
+
+/** The transactional id with which the leader of a schedule partition delivers. */
+export function scheduleTransactionalId(topicId: Uuid, partition: number): string {
+  return `__schedule-${topicId}-${partition}`
+}
+
+/** Only brokers may use such an id. */
+export function isScheduleTransactionalId(transactionalId: string): boolean {
+  return /^__schedule-[\w-]{22}-\d+$/.test(transactionalId)
 }
 
 /** The target of a schedule topic; undefined for other topics. `own` holds a topic's own settings. */

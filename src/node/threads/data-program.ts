@@ -21,6 +21,7 @@ import { ListenerCertificates } from '../listener-certificates.ts'
 import { Listeners } from '../listeners.ts'
 import { logPlatformOf, waitPlatformOf } from '../node-time.ts'
 import { createReplicas, type Replicas } from '../replicas.ts'
+import { ScheduleHost } from '../schedule-host.ts'
 import { forwardingTo } from './forwarded-requests.ts'
 import { Loop } from './loop.ts'
 import { StepGate } from './step-gate.ts'
@@ -47,6 +48,7 @@ const fetchReportMs = 100
 
 interface DataPlane {
   readonly replicas: Replicas
+  readonly schedules: ScheduleHost
   readonly listeners: Listeners
   readonly loader: MetadataLoader
 }
@@ -114,6 +116,7 @@ class DataThread {
       stopReplicas: () => {
         this.#keyRefreshes.abort()
         this.#certificates.stop()
+        this.#plane?.schedules.stop()
         this.#plane?.replicas.manager.stop()
       },
       closeLogs: async (brokerEpoch, hasServed) => {
@@ -224,9 +227,10 @@ class DataThread {
     await this.#certificates.start()
     const logins = { platform, logger, metrics, readUrl, signal: this.#keyRefreshes.signal, image }
     const authenticators = await openAuthenticators(config.saslListeners, logins)
+    const dynamicConfig = new DynamicConfig(config)
     const replicas = createReplicas({
       ...parts,
-      dynamicConfig: new DynamicConfig(config),
+      dynamicConfig,
       logs,
       image,
       brokerEpoch: () => this.#brokerEpoch,
@@ -241,9 +245,20 @@ class DataThread {
         onLeadersChanged: (ids) => first.tell('onLeadersChanged', ids),
       }),
     )
+    const schedules = new ScheduleHost({
+      ...parts,
+      platform,
+      time: this.#inline.time,
+      dynamicConfig,
+      logs,
+      image,
+      replicas: replicas.manager,
+      call: (request) => first.call('scheduleCall', request),
+    })
     const loader = new MetadataLoader(logs.clusterId, (delta, next) => {
       replicas.manager.applyDelta(delta, next)
       replicas.applyConfig(next)
+      schedules.applyDelta(delta, next)
     })
     const services = createDataServices({
       ...parts,
@@ -266,7 +281,7 @@ class DataThread {
       maxConnections: Number.POSITIVE_INFINITY,
       threads: { count: loop.threads.count, arena: loop.arena },
     })
-    this.#plane = { replicas, listeners, loader }
+    this.#plane = { replicas, schedules, listeners, loader }
     this.#inline.onAssembled?.({ index, replicas: replicas.manager, logs })
   }
 

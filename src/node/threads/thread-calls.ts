@@ -51,7 +51,9 @@ export interface LoopCalls {
 }
 
 /** Served by the first thread. */
-export interface FirstThreadCalls extends Pick<ReplicaPorts, 'onPlaced' | 'onFollowerFetch'>, LeaderEvents {
+export interface FirstThreadCalls
+  extends Pick<ReplicaPorts, 'onPlaced' | 'onFollowerFetch' | 'scheduleCall'>,
+    LeaderEvents {
   log(line: SentLogLine): void
   interBrokerToken(): Promise<string>
   directoryFiles(path: string, name: keyof DirectoryFiles, input: readonly unknown[]): Promise<unknown>

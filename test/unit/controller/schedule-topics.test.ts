@@ -21,7 +21,11 @@ const configRules: ConfigRules = {
 }
 const context = { settings: { ...settings, defaultPartitionCount: 3 }, configRules, validateOnly: false }
 const old = imageOf(registration(1), ...topicRecords('emails', uuid(1), [[1]]), ...topicRecords('x', uuid(2), [[1]]))
-const enabled = step(old, [{ type: 'FeatureLevel', name: 'schedule.version', level: 1 }]).image
+const features = ['schedule.version', 'transaction.version']
+const enabled = step(
+  old,
+  features.map((name) => ({ type: 'FeatureLevel', name, level: 1 })),
+).image
 
 function create(image: MetadataImage, topics: Record<string, Configs>) {
   const requests = Object.entries(topics).map(([name, configs]) => {

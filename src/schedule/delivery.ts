@@ -1,0 +1,69 @@
+import { scheduleHeaders } from '../base/index.ts'
+import { partitionOfKey } from '../client/index.ts'
+import type { TopicConfig } from '../config/index.ts'
+import { batchHeaderBytes, buildBatch, type RecordContent, type RecordInput } from '../protocol/index.ts'
+import { sizeOf } from './batches.ts'
+import { deliveryKeyOf, headerText, isScheduleHeader } from './due-time.ts'
+import type { DueRecord } from './pending-records.ts'
+import type { Repeats } from './repeats.ts'
+import type { Target } from './target.ts'
+
+/** The two records that a transaction writes for one due record. */
+export interface Delivery {
+  readonly due: DueRecord
+  /** The partition of the target. */
+  readonly partition: number
+  readonly record: RecordInput
+  /** For the schedule topic: a tombstone, or the next occurrence. */
+  readonly successor: RecordInput
+}
+
+export interface DeliveryContext {
+  readonly target: Target
+  /** The settings of the schedule topic. */
+  readonly config: TopicConfig
+  readonly repeats: Repeats
+  readonly nowMs: number
+}
+
+/** Returns the reason if the record cannot be delivered with the present settings. */
+export function deliveryOf(due: DueRecord, content: RecordContent, context: DeliveryContext): Delivery | string {
+  const { target, config, nowMs } = context
+  const key = deliveryKeyOf(content.headers)
+  if (key === null && target.config.cleanupPolicy.compact) {
+    return `The target ${target.topic} is compacted, so a record needs the header ${scheduleHeaders.key}`
+  }
+  const headers = content.headers.filter((header) => !isScheduleHeader(header))
+  const record = { timestamp: nowMs, key, value: content.value, headers }
+  if (!fits(record, target.config)) {
+    return `The record is larger than max.message.bytes=${target.config.maxMessageBytes} of the target ${target.topic}`
+  }
+  const successor = successorOf(content, context)
+  if (!fits(successor, config)) {
+    return `The next occurrence is larger than max.message.bytes=${config.maxMessageBytes} of the schedule topic`
+  }
+  const { writable, partitionCount } = target
+  const partition = key === null ? writable[spread(due.offset) % writable.length]! : partitionOfKey(key, partitionCount)
+  return { due, partition, record, successor }
+}
+
+/** The next occurrence counts from now, so a repeat that was missed several times is delivered once. */
+function successorOf({ key, value, headers }: RecordContent, { repeats, nowMs }: DeliveryContext): RecordInput {
+  const { at, after, repeat, zone } = scheduleHeaders
+  const expression = headerText(headers, repeat)
+  const next = expression === undefined ? undefined : repeats.next(expression, headerText(headers, zone), nowMs)
+  if (!next?.ok || !Number.isFinite(next.ms)) return { timestamp: nowMs, key, value: null }
+  const kept = headers.filter((header) => header.key !== at && header.key !== after)
+  const dueAt = { key: at, value: Buffer.from(new Date(next.ms).toISOString()) }
+  return { timestamp: nowMs, key, value, headers: [...kept, dueAt] }
+}
+
+function fits(record: RecordInput, { maxMessageBytes }: TopicConfig): boolean {
+  if (batchHeaderBytes + sizeOf(record) <= maxMessageBytes) return true
+  return buildBatch({ records: [record] }).length <= maxMessageBytes
+}
+
+/** Offsets come in strides, since tombstones and markers lie between the records. A plain modulo would skip partitions. */
+function spread(offset: number): number {
+  return Math.imul(offset, 0x9e3779b1) >>> 12
+}

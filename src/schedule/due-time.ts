@@ -1,0 +1,62 @@
+import { type ParsedTime, parseDelay, parseTime, scheduleHeaders } from '../base/index.ts'
+import { shortened } from '../config/index.ts'
+import type { KafkaRecord, RecordHeader } from '../protocol/index.ts'
+import type { Repeats } from './repeats.ts'
+
+const { at, after, key, repeat, zone } = scheduleHeaders
+const names: ReadonlySet<string> = new Set(Object.values(scheduleHeaders))
+
+export function isScheduleHeader(header: RecordHeader): boolean {
+  return names.has(header.key)
+}
+
+/** The value of a header as text; undefined if the record lacks it. */
+export function headerText(headers: readonly RecordHeader[], name: string): string | undefined {
+  for (const header of headers) if (header.key === name) return header.value?.toString() ?? ''
+  return undefined
+}
+
+/** The time at which a record is due, or the reason why it can never be. Its timestamp is that of its append. */
+export function dueTimeOf({ headers, timestamp }: KafkaRecord, repeats: Repeats): ParsedTime {
+  const twice = repeatedName(headers)
+  if (twice !== undefined) return invalid(`The header ${twice} is given twice; expected it once`)
+  const atText = headerText(headers, at)
+  const afterText = headerText(headers, after)
+  const expression = headerText(headers, repeat)
+  const zoneText = headerText(headers, zone)
+  if (atText !== undefined && afterText !== undefined) return invalid(`Expected ${at} or ${after}, but not both`)
+  if (expression === undefined && zoneText !== undefined) {
+    return invalid(`${zone}=${shortened(zoneText)}: expected the header ${repeat} with it`)
+  }
+  const occurrence = expression === undefined ? undefined : repeats.next(expression, zoneText, timestamp)
+  if (occurrence?.ok === false) return occurrence
+  if (atText !== undefined) return named(at, atText, parseTime(atText))
+  if (afterText !== undefined) {
+    const delay = named(after, afterText, parseDelay(afterText))
+    return delay.ok ? { ok: true, ms: timestamp + delay.ms } : delay
+  }
+  if (occurrence === undefined) {
+    return invalid(`A scheduled record needs a header ${at}, ${after} or ${repeat}. To cancel an id, send a null value`)
+  }
+  if (Number.isFinite(occurrence.ms)) return occurrence
+  return invalid(`${repeat}=${shortened(expression!)}: this time never comes; expected one in the future`)
+}
+
+/** The key of the delivered record. */
+export function deliveryKeyOf(headers: readonly RecordHeader[]): Buffer | null {
+  return headers.find((header) => header.key === key)?.value ?? null
+}
+
+function repeatedName(headers: readonly RecordHeader[]): string | undefined {
+  if (headers.length < 2) return undefined
+  const own = headers.filter(isScheduleHeader).map((header) => header.key)
+  return own.find((name, i) => own.indexOf(name) < i)
+}
+
+function named(name: string, text: string, parsed: ParsedTime): ParsedTime {
+  return parsed.ok ? parsed : invalid(`${name}=${shortened(text)}: ${parsed.error}`)
+}
+
+function invalid(error: string): ParsedTime {
+  return { ok: false, error }
+}

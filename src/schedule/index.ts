@@ -1,0 +1,26 @@
+/**
+ * schedule: delivers the records of schedule topics to their targets when they are due. A broker loads it when it first
+ * leads a partition of such a topic.
+ *
+ *   schedules.ts          the schedulers of one thread, one for each partition that it leads
+ *   scheduler.ts          the loop of one partition: read the log, take the due records, deliver them
+ *   schedule-log.ts       reads and writes that partition
+ *   pending-records.ts    id, due time and offset of each pending record
+ *   due-time.ts           the headers of a record as a due time; `repeats.ts` has the cron expressions
+ *   record-check.ts       refuses bad records, and new ids above the limit, at produce
+ *   delivery.ts           a due record as its target gets it; `target.ts` says where it can go
+ *   delivery-producer.ts  the partition's transactional producer
+ *   cluster-calls.ts      carries that producer's requests to coordinators and leaders, from the first thread
+ *
+ * Invariants:
+ * - A delivery and the tombstone or next occurrence of its record are in one transaction.
+ * - The tombstones are appended in the scheduler's own leader epoch, and are replicated before any delivery is sent.
+ *   So a deposed leader delivers nothing.
+ * - A tombstone is appended only in a turn in which the log, up to its end, has no later record of that id.
+ * - Only the log says whether a transaction with an unknown outcome has committed.
+ *
+ * docs/internals/schedules.md follows a record from its append to its delivery.
+ */
+export { ClusterCalls } from './cluster-calls.ts'
+export type { ScheduleCall, ScheduleOptions } from './ports.ts'
+export { Schedules } from './schedules.ts'

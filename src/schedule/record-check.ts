@@ -1,0 +1,40 @@
+import type { Refused } from '../log/index.ts'
+import type { KafkaRecord } from '../protocol/index.ts'
+import { dueTimeOf } from './due-time.ts'
+import type { Pace } from './pace.ts'
+import { idOf, type RecordId } from './pending-records.ts'
+import type { Repeats } from './repeats.ts'
+
+/** The pending ids of a partition, for its `schedule.max.pending`. */
+export interface Capacity {
+  readonly maxPending: number
+  /** The number of ids that may be added. */
+  readonly room: number
+  has(id: RecordId): boolean
+}
+
+const maxRecordErrors = 100
+
+/** Checks a client's batch for a schedule topic. A cancellation or a replacement needs no room. */
+export async function refusalOfRecords(
+  records: Iterable<KafkaRecord>,
+  { repeats, pace, capacity }: { readonly repeats: Repeats; readonly pace: Pace; readonly capacity: Capacity },
+): Promise<Refused | undefined> {
+  const recordErrors: { batchIndex: number; message: string }[] = []
+  const keys: Buffer[] = []
+  let batchIndex = -1
+  for (const record of records) {
+    batchIndex++
+    if (record.value === null) continue
+    const due = dueTimeOf(record, repeats)
+    if (!due.ok && recordErrors.push({ batchIndex, message: due.error }) === maxRecordErrors) break
+    keys.push(record.key!) // A compacted topic has refused records without a key.
+    if (pace.isSpent) await pace.nextTurn()
+  }
+  const [first] = recordErrors
+  if (first !== undefined) return { ok: false, reason: 'invalid-record', message: first.message, recordErrors }
+  if (keys.length <= capacity.room) return undefined
+  if (new Set(keys.map(idOf).filter((id) => !capacity.has(id))).size <= capacity.room) return undefined
+  const message = `The partition has no room for new ids: schedule.max.pending=${capacity.maxPending}. Pending ids can be replaced or cancelled`
+  return { ok: false, reason: 'policy-violation', message }
+}

@@ -1,0 +1,298 @@
+import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../base/index.ts'
+import { scheduleTransactionalId, type TopicConfig } from '../config/index.ts'
+import { pause, type Timer } from '../platform/index.ts'
+import type { KafkaRecord } from '../protocol/index.ts'
+import type { Partition } from '../replication/index.ts'
+import type { Logger } from '../telemetry/index.ts'
+import { sizeOf } from './batches.ts'
+import { DeliveryProducer } from './delivery-producer.ts'
+import { DeliveryRound } from './delivery-round.ts'
+import { dueTimeOf } from './due-time.ts'
+import type { Pace } from './pace.ts'
+import { type AsideReason, type DueRecord, PendingRecords, type RecordId } from './pending-records.ts'
+import type { ScheduleOptions } from './ports.ts'
+import { probeScheduler, type SchedulerStatus } from './probe.ts'
+import type { Capacity } from './record-check.ts'
+import type { Repeats } from './repeats.ts'
+import { ScheduleLog } from './schedule-log.ts'
+import { type Target, targetOf } from './target.ts'
+
+interface SchedulerOptions extends ScheduleOptions {
+  readonly repeats: Repeats
+  readonly pace: Pace
+}
+
+/** The limits of one transaction. Its tombstones are appended in one turn. */
+const maxRoundRecords = 5000
+const maxRoundBytes = 4 * 1024 * 1024
+/** The former leader's time to commit its transaction, before this one aborts it. */
+const handoverMs = 250
+const maxBackoffMs = 2000
+/** A timer does not notice that the wall clock was set, so the scheduler also looks at it this often. */
+const clockCheckMs = 10_000
+/** Refused records are tried again this often, since their schema may have been registered. */
+const refusedRetryMs = 60_000
+/** Records behind an open transaction may all be new ids. So many of them do not count towards the limit. */
+const maxUncountedRecords = 100_000
+
+/** Delivers the records of one partition, for one leader epoch. One loop does all its work, so no two steps overlap. */
+export class Scheduler {
+  readonly replica: Partition
+  readonly #options: SchedulerOptions
+  readonly #logger: Logger
+  readonly #warnings: RepeatedLines
+  readonly #log: ScheduleLog
+  readonly #pending = new PendingRecords()
+  readonly #producer: DeliveryProducer
+  readonly #watcher = { onChanged: () => this.#wake() }
+  readonly #removeMetrics: () => void
+  readonly #takeover: Promise<void>
+  /** The records that were set aside for these reasons get another try in the next step. */
+  readonly #retries = new Set<AsideReason>()
+  /** The settings of both topics, as of `#configsImage`. */
+  #configs: { readonly own: TopicConfig; readonly target: TopicConfig } | undefined
+  #configsImage: object | undefined
+  #timers: Timer[] = []
+  #refusedTimer: Timer | undefined
+  #isLoaded = false
+  #isWoken = false
+  #isRunning = false
+  #isStopped = false
+  #isBlocked = false
+  /** Steps that have failed in a row. */
+  #failures = 0
+  #deliveredCount = 0
+
+  constructor(replica: Partition, options: SchedulerOptions) {
+    const { platform, logger, metrics, pace } = options
+    const { topic, partition } = replica
+    this.replica = replica
+    this.#options = options
+    this.#logger = logger.child({ topic, partition })
+    this.#warnings = new RepeatedLines(platform.clock)
+    this.#log = new ScheduleLog(replica, platform.offload, pace)
+    const transactionalId = scheduleTransactionalId(replica.log.topicId, partition)
+    this.#producer = new DeliveryProducer(transactionalId, options, () => this.isActive)
+    this.#removeMetrics = probeScheduler(metrics, replica, () => this.#status())
+    replica.watch('committed', this.#watcher)
+    this.#takeover = this.#takeOver()
+    this.#wake()
+  }
+
+  get isActive(): boolean {
+    return !this.#isStopped && this.#log.isLed
+  }
+
+  /** Undefined while the partition loads, since new ids cannot be told from pending ones then. */
+  get capacity(): Capacity | undefined {
+    const maxPending = this.#settings.own.schedule?.maxPending
+    if (!this.#isLoaded || maxPending === undefined) return undefined
+    const unread = this.replica.log.logEndOffset - this.#log.settledOffset
+    const room = Math.max(0, maxPending - this.#pending.size - Math.max(0, unread - maxUncountedRecords))
+    return { maxPending, room, has: (id) => this.#pending.has(id) }
+  }
+
+  onMetadata(): void {
+    this.#retries.add('unavailable')
+    this.#wake()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#cancelTimers()
+    this.#refusedTimer?.cancel()
+    this.replica.unwatch('committed', this.#watcher)
+    this.#removeMetrics()
+  }
+
+  /** Ends the former leader's transaction while the log loads: it holds back the consumers of the target. */
+  async #takeOver(): Promise<void> {
+    const hasOpen = this.replica.log.activeProducers().some((producer) => producer.transactionStartOffset >= 0)
+    if (!hasOpen) return
+    await pause(this.#options.platform.timers, handoverMs)
+    // The first step tries again, and reports the failure.
+    await this.#producer.open().catch(() => undefined)
+  }
+
+  #wake(): void {
+    this.#isWoken = true
+    if (this.#isRunning || this.#isStopped) return
+    this.#isRunning = true
+    const work = this.#run()
+    this.#options.onWork?.(work)
+  }
+
+  async #run(): Promise<void> {
+    const { platform, pace } = this.#options
+    this.#cancelTimers()
+    let waitsForTime = false
+    while (this.#isWoken) {
+      await pace.nextTurn()
+      if (!this.isActive) break
+      this.#isWoken = false
+      try {
+        waitsForTime = await this.#step()
+        this.#failures = 0
+      } catch (error) {
+        this.#onFailure(error)
+        // The first failure is mostly an expired or fenced producer, which the next step replaces.
+        if (this.#failures > 1) await pause(platform.timers, Math.min(10 * 2 ** this.#failures, maxBackoffMs))
+        this.#isWoken = true
+      }
+    }
+    this.#isRunning = false
+    if (waitsForTime && this.isActive) this.#sleep()
+  }
+
+  /** Resolves with false if only a change of the log or of the metadata can bring work. */
+  async #step(): Promise<boolean> {
+    if (!(await this.#catchUp())) return false
+    await this.#takeover
+    const target = this.#findTarget()
+    if (typeof target === 'string') this.#block(target)
+    // Also when nothing can be delivered: an earlier transaction may be open.
+    await this.#producer.open()
+    if (typeof target === 'string') return false
+    if (target !== undefined) await this.#deliverDue(target)
+    if (this.#isBlocked) this.#logger.info({}, 'scheduled records can be delivered again')
+    this.#isBlocked = false
+    return target !== undefined
+  }
+
+  /** Reads the new records. Resolves with false while a new leader may lack some that were committed. */
+  async #catchUp(): Promise<boolean> {
+    const { isEndKnown } = this.replica
+    const { settledOffset } = this.#log
+    await this.#log.readSettled((id, record) => this.#apply(id, record))
+    if (this.#log.settledOffset > settledOffset) this.#retries.add('unsettled')
+    if (isEndKnown && !this.#isLoaded) this.#logger.info({ pending: this.#pending.size }, 'schedule loaded')
+    this.#isLoaded ||= isEndKnown
+    return this.#isLoaded
+  }
+
+  #apply(id: RecordId, record: KafkaRecord): void {
+    if (record.value === null) {
+      this.#pending.delete(id)
+      return
+    }
+    const due = dueTimeOf(record, this.#options.repeats)
+    this.#pending.set(id, record.offset, due.ok ? due.ms : undefined, sizeOf(record))
+    if (!due.ok) this.#reportRecord(record.offset, due.error)
+  }
+
+  /** Undefined while paused. A string is the reason why nothing can be delivered. */
+  #findTarget(): Target | string | undefined {
+    const { own, target } = this.#settings
+    if (own.schedule === undefined || own.schedule.isPaused) return undefined
+    if (!this.replica.hasEnoughInSync) return 'The schedule topic has too few in-sync replicas'
+    return targetOf(own.schedule.target, this.#options.image(), target)
+  }
+
+  async #deliverDue(target: Target): Promise<void> {
+    const { ruleTime, pace } = this.#options
+    for (const reason of this.#retries) {
+      this.#retries.delete(reason)
+      while (this.#pending.countOf(reason) > 0) {
+        this.#pending.requeue(reason, maxRoundRecords)
+        if (pace.isSpent) await pace.nextTurn()
+      }
+    }
+    const nowMs = ruleTime.clock.now()
+    const due = this.#pending.takeDue(nowMs, maxRoundRecords, maxRoundBytes)
+    if (due.length === 0) return
+    const round = new DeliveryRound({
+      ...this.#options,
+      replica: this.replica,
+      log: this.#log,
+      pending: this.#pending,
+      producer: this.#producer,
+      target,
+      config: this.#settings.own,
+      nowMs,
+      isWanted: () => {
+        const { schedule } = this.#settings.own
+        return !this.#isStopped && schedule?.target === target.topic && !schedule.isPaused
+      },
+      onRefused: (record, reason) => this.#refuse(record, reason),
+    })
+    try {
+      this.#deliveredCount += await round.run(due)
+    } finally {
+      // If the transaction did commit, its tombstones are in the log, and the next round finds them.
+      this.#pending.requeue('taken', due.length)
+      this.#isWoken = true
+    }
+  }
+
+  #refuse(record: DueRecord, reason: string): void {
+    this.#pending.setAside(record, 'refused')
+    this.#reportRecord(record.offset, reason)
+    if (this.#isStopped) return
+    this.#refusedTimer ??= this.#options.platform.timers.set(refusedRetryMs, () => {
+      this.#refusedTimer = undefined
+      this.#retries.add('refused')
+      this.#wake()
+    })
+  }
+
+  /** Resolving the settings of a topic parses them all, so they are kept until any setting changes. */
+  get #settings(): { readonly own: TopicConfig; readonly target: TopicConfig } {
+    const { image, topicConfig } = this.#options
+    if (this.#configs === undefined || this.#configsImage !== image().configs) {
+      const own = topicConfig(this.replica.topic)
+      this.#configs = { own, target: topicConfig(own.schedule?.target ?? '') }
+      this.#configsImage = image().configs
+      this.#retries.add('refused')
+    }
+    return this.#configs
+  }
+
+  #sleep(): void {
+    const { ruleTime, platform } = this.#options
+    const delayMs = Math.max(0, this.#pending.nextDueMs - ruleTime.clock.now())
+    if (delayMs === Number.POSITIVE_INFINITY) return
+    const wake = () => this.#wake()
+    this.#timers.push(ruleTime.timers.set(Math.min(delayMs, maxTimerMs), wake))
+    if (delayMs > clockCheckMs) this.#timers.push(platform.timers.set(clockCheckMs, wake))
+  }
+
+  #cancelTimers(): void {
+    for (const timer of this.#timers) timer.cancel()
+    this.#timers = []
+  }
+
+  #onFailure(error: unknown): void {
+    this.#failures++
+    if (!this.isActive) return
+    if (error instanceof RookeryError) {
+      if (this.#failures > 1) this.#block(error.message)
+      return
+    }
+    this.#isBlocked = true
+    if (this.#warnings.admits(messageOf(error))) this.#logger.error({ error }, 'scheduler failed')
+  }
+
+  #block(reason: string): void {
+    this.#isBlocked = true
+    if (this.#warnings.admits(reason)) this.#logger.warn({ reason }, 'scheduled records cannot be delivered')
+  }
+
+  #reportRecord(offset: number, reason: string): void {
+    if (this.#warnings.admits('record')) this.#logger.warn({ offset, reason }, 'scheduled record cannot be delivered')
+  }
+
+  #status(): SchedulerStatus {
+    const pending = this.#pending
+    const waiting = (['taken', 'unsettled', 'unavailable'] as const).map((reason) => pending.firstDueMsOf(reason))
+    // A partition that loads has records whose tombstones are still to come.
+    const oldestDueMs = this.#isLoaded ? Math.min(pending.nextDueMs, ...waiting) : Number.POSITIVE_INFINITY
+    return {
+      pending: pending.size,
+      undeliverable: pending.countOf('refused') + pending.countOf('invalid'),
+      latenessMs: Math.max(0, this.#options.ruleTime.clock.now() - oldestDueMs),
+      delivered: this.#deliveredCount,
+      blocked: Number(this.#isBlocked),
+      paused: Number(this.#settings.own.schedule?.isPaused === true),
+    }
+  }
+}
