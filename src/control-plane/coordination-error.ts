@@ -28,3 +28,14 @@ export class CoordinationError extends RookeryError {
     this.reason = reason
   }
 }
+
+/** Repeats a request whose controller changed before it was stored. The caller must accept that it ran twice. */
+export async function untilOutcomeKnown<Result>(request: () => Promise<Result>): Promise<Result> {
+  for (;;) {
+    try {
+      return await request()
+    } catch (error) {
+      if (!(error instanceof CoordinationError && error.reason === 'outcome-unknown')) throw error
+    }
+  }
+}

@@ -5,7 +5,7 @@ import {
   type SettingValue,
   validateGroupOverrides,
 } from '../config/index.ts'
-import type { Admin, AlterConfigRequest } from '../control-plane/index.ts'
+import { type Admin, type AlterConfigRequest, untilOutcomeKnown } from '../control-plane/index.ts'
 import { isRecord } from './security-options.ts'
 
 /** Group settings under Kafka's keys, by group id: `{ mailers: { 'share.delivery.count.limit': 2 } }`. */
@@ -32,6 +32,8 @@ export function groupRequests(groups: GroupDeclarations | undefined, values: Bro
 /** Other settings that a group has in an old folder stay. Throws `ConfigError`, `CoordinationError`. */
 export async function setDeclaredGroups(admin: Admin, requests: readonly AlterConfigRequest[]): Promise<void> {
   if (requests.length === 0) return
-  const refused = (await admin.alterConfigs(requests, { timeoutMs: 60_000 })).find((result) => !result.ok)
+  const refused = (await untilOutcomeKnown(() => admin.alterConfigs(requests, { timeoutMs: 60_000 }))).find(
+    (result) => !result.ok,
+  )
   if (refused !== undefined) throw new ConfigError([{ key: undefined, message: `groups: ${refused.message}` }])
 }

@@ -1,5 +1,5 @@
 import { ConfigError } from '../config/index.ts'
-import type { Admin } from '../control-plane/index.ts'
+import { type Admin, untilOutcomeKnown } from '../control-plane/index.ts'
 import { credentialOf } from '../node/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { scramMechanisms } from '../protocol/index.ts'
@@ -18,9 +18,12 @@ export async function createDeclaredSecurity(
 ): Promise<void> {
   const storing = (users.length === 0 ? [] : scramMechanisms).map(async (mechanism) => {
     const changes = await Promise.all(users.map((user) => credentialOf(user, mechanism, platform)))
-    return await admin.alterCredentials({ changes, onlyAsFirst: false }, limit)
+    return await untilOutcomeKnown(() => admin.alterCredentials({ changes, onlyAsFirst: false }, limit))
   })
-  const results = await Promise.all([...storing, acls.length === 0 ? [] : admin.createAcls(acls, limit)])
+  const results = await Promise.all([
+    ...storing,
+    acls.length === 0 ? [] : untilOutcomeKnown(() => admin.createAcls(acls, limit)),
+  ])
   const refused = results.flat().find((result) => !result.ok)
   if (refused !== undefined) throw new ConfigError([{ key: undefined, message: `security: ${refused.message}` }])
 }

@@ -1,5 +1,5 @@
 import { ConfigError, type ParsedConfig, shortened } from '../config/index.ts'
-import { type Coordination, CoordinationError, type CredentialChange } from '../control-plane/index.ts'
+import { type Coordination, type CredentialChange, untilOutcomeKnown } from '../control-plane/index.ts'
 import { findCredential, securityLevelFault } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { type ScramMechanism, saltPassword, scramIterations, scramKeys, scramMechanisms } from '../protocol/index.ts'
@@ -84,16 +84,13 @@ export async function credentialOf(
 }
 
 async function store(coordination: Coordination, changes: readonly CredentialChange[], logger: Logger): Promise<void> {
-  try {
-    const results = await coordination.admin.alterCredentials({ changes, onlyAsFirst: true }, { timeoutMs })
-    const problems = results.flatMap((result) =>
-      result.ok ? [] : [{ key: undefined, message: `First user ${shortened(result.name)}: ${result.message}` }],
-    )
-    if (problems.length > 0) throw new ConfigError(problems)
-    if (results.length > 0) logger.info({ users: results.map(({ name }) => name) }, 'first users created')
-  } catch (error) {
-    // The controller changed. Asking again is safe, because the request works only once.
-    if (!(error instanceof CoordinationError && error.reason === 'outcome-unknown')) throw error
-    await store(coordination, changes, logger)
-  }
+  // Asking again is safe, because the request works only once.
+  const results = await untilOutcomeKnown(() =>
+    coordination.admin.alterCredentials({ changes, onlyAsFirst: true }, { timeoutMs }),
+  )
+  const problems = results.flatMap((result) =>
+    result.ok ? [] : [{ key: undefined, message: `First user ${shortened(result.name)}: ${result.message}` }],
+  )
+  if (problems.length > 0) throw new ConfigError(problems)
+  if (results.length > 0) logger.info({ users: results.map(({ name }) => name) }, 'first users created')
 }

@@ -1,5 +1,10 @@
 import { ConfigError, type ConfigProblem, nearestOf, shortened, validateTopicOverrides } from '../config/index.ts'
-import type { Admin, CreateTopicRequest, CreateTopicResult } from '../control-plane/index.ts'
+import {
+  type Admin,
+  type CreateTopicRequest,
+  type CreateTopicResult,
+  untilOutcomeKnown,
+} from '../control-plane/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 
 /** A topic to create at the start: 'orders', 'orders:3' for three partitions, or an object. */
@@ -139,7 +144,7 @@ async function createInPortions(
 ): Promise<readonly CreateTopicResult[]> {
   if (requests.length === 0) return []
   if (requests.length <= maxTopicsPerPortion) {
-    const results = await admin.createTopics(requests, { timeoutMs: createTimeoutMs })
+    const results = await untilOutcomeKnown(() => admin.createTopics(requests, { timeoutMs: createTimeoutMs }))
     const isTooLarge = results.every((result) => !result.ok && result.reason === 'policy-violation')
     if (!isTooLarge || requests.length === 1) return results
   }
