@@ -34,6 +34,7 @@ export { type Fields, joinAnswers, type Split, splitRequest, type TopicNames, to
 export type { Reply, RequestContext, ServedApi } from './api.ts'
 export { Dispatcher, type Interceptor } from './dispatcher.ts'
 export type { Forward, ForwardedClient, Forwarding } from './forwarding.ts'
+export { replicaOf } from './handlers/fetch.ts'
 export { writeMarker } from './handlers/write-txn-markers.ts'
 export { ProducerIds } from './producer-ids.ts'
 export { servedApis } from './registry.ts'

@@ -37,6 +37,7 @@ const clusterOptionNames: ReadonlySet<string> = new Set([
   'config',
   'storage',
   'logger',
+  'restore',
   'security',
   'schemaRegistry',
   'groups',
@@ -73,6 +74,7 @@ export function checkClusterOptions(options: ClusterOptions): void {
   if (storage !== undefined && storage !== 'memory' && storage !== 'temporary') {
     problems.push({ key: undefined, message: `storage: ${storage}: expected memory or temporary` })
   }
+  problems.push(...restoreProblems(options))
   if (problems.length > 0) throw new ConfigError(problems)
 }
 
@@ -153,14 +155,7 @@ export function checkOptions(options: BrokerOptions): void {
   if (port !== undefined && 'listeners' in config) {
     problems.push({ key: 'listeners', message: 'listeners cannot be used with the option port: set one of the two' })
   }
-  const { restore } = options
-  if (restore !== undefined && typeof restore !== 'string' && !(restore instanceof URL)) {
-    problems.push({ key: undefined, message: `restore: ${shown(restore)}: expected a directory or s3://bucket/prefix` })
-  }
-  if (restore !== undefined && options.security !== undefined) {
-    const message = 'restore cannot be used with the option security: run `rookery restore` with a login instead'
-    problems.push({ key: undefined, message })
-  }
+  problems.push(...restoreProblems(options))
   if (clock !== undefined && clock !== 'manual') {
     const startMs = Number((clock as { readonly startAt: Date | number } | null)?.startAt)
     if (!(startMs >= 0 && startMs <= latestMs)) {
@@ -172,3 +167,16 @@ export function checkOptions(options: BrokerOptions): void {
 
 /** The last moment that a Date can be. */
 const latestMs = 8.64e15
+
+function restoreProblems(options: BrokerOptions | ClusterOptions): ConfigProblem[] {
+  const problems: ConfigProblem[] = []
+  const { restore } = options
+  if (restore !== undefined && typeof restore !== 'string' && !(restore instanceof URL)) {
+    problems.push({ key: undefined, message: `restore: ${shown(restore)}: expected a directory or s3://bucket/prefix` })
+  }
+  if (restore !== undefined && options.security !== undefined) {
+    const message = 'restore cannot be used with the option security: run `rookery restore` with a login instead'
+    problems.push({ key: undefined, message })
+  }
+  return problems
+}

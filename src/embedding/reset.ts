@@ -4,6 +4,7 @@ import type { AlterConfigRequest, CreateTopicRequest } from '../control-plane/in
 import type { ConfigsImage, MetadataImage, TopicImage } from '../metadata/index.ts'
 import type { Faults } from './fault-injection.ts'
 import { knownOptions } from './helpers/arguments.ts'
+import type { ConsumerFetches } from './helpers/consumer-fetches.ts'
 import { whenGroupsLoaded } from './helpers/group-waits.ts'
 import type { Observation } from './helpers/observation.ts'
 import { restoreSecurity } from './reset-security.ts'
@@ -33,6 +34,7 @@ interface ResetParts {
   /** Makes every node serve, with all replicas in sync. */
   readonly recover?: () => Promise<void>
   readonly faults: Faults
+  readonly fetches: ConsumerFetches
   readonly observation: Observation
   readonly atStart: StartState
 }
@@ -82,7 +84,7 @@ export class Resets {
 
   /** Throws `ResetError`. */
   run(options: ResetOptions | undefined): Promise<void> {
-    const { subject, requests, recover, faults, observation, atStart } = this.#parts
+    const { subject, requests, recover, faults, fetches, observation, atStart } = this.#parts
     const failure = (reason: string, cause?: unknown) =>
       new ResetError(`The ${subject} was not reset: ${reason}`, { cause })
     if (this.#isClosed) return Promise.reject(failure('it is stopped'))
@@ -105,6 +107,7 @@ export class Resets {
           (work, broker) => broker.unlessHalted(work),
           restore(observation, atStart, topics === 'keep'),
         )
+        fetches.onReset()
       } catch (error) {
         throw error instanceof ResetError ? error : failure(messageOf(error), error)
       } finally {

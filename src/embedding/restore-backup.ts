@@ -1,11 +1,25 @@
 import { Cluster } from '../client/index.ts'
 import { restore } from '../operations/backup/index.ts'
 import { createRealPlatform, openObjectStore } from '../platform/index.ts'
-import type { BrokerOptions } from './broker-types.ts'
+import type { Broker, BrokerOptions } from './broker-types.ts'
 import { loggerOf } from './logger.ts'
 
-/** Fills a broker that has just started. A test's backup is usually older than its retention, so nothing expires. */
+/** Fills a broker or cluster that has just started, and stops it if that fails. */
 export async function restoreBackup(
+  location: string | URL,
+  target: Pick<Broker, 'bootstrapServers' | 'stop'>,
+  logger: BrokerOptions['logger'],
+): Promise<void> {
+  try {
+    await restoreInto(location, target.bootstrapServers, logger)
+  } catch (error) {
+    await target.stop()
+    throw error
+  }
+}
+
+/** A test's backup is usually older than its retention, so nothing expires. */
+async function restoreInto(
   location: string | URL,
   bootstrapServers: string,
   logger: BrokerOptions['logger'],

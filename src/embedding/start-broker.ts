@@ -9,6 +9,7 @@ import { createDeclaredSecurity } from './declared-security.ts'
 import { embeddedDefaults } from './defaults.ts'
 import { FaultInjector } from './fault-injection.ts'
 import { knownOptions } from './helpers/arguments.ts'
+import { ConsumerFetches } from './helpers/consumer-fetches.ts'
 import { localBackend } from './helpers/local-backend.ts'
 import { Observation } from './helpers/observation.ts'
 import { ObservedBroker } from './helpers/observed-broker.ts'
@@ -85,14 +86,15 @@ export async function openBroker(
     const faults = new FaultInjector()
     const brokers: ObservedBroker[] = []
     const observation = new Observation({ brokers: () => brokers, platform })
+    const fetches = new ConsumerFetches(faults, observation.onChange)
     let resets!: Resets
-    const { dataThreads, managers } = testThreads(testThreadCount(), platform, { time, interceptor: faults })
+    const { dataThreads, managers } = testThreads(testThreadCount(), platform, { time, interceptor: fetches })
     const node = await startNode({
       config: parsed,
       platform,
       logger: loggerOf(options.logger, platform),
       topics: requests,
-      interceptor: faults,
+      interceptor: fetches,
       dataThreads,
       openSchemaRegistry,
       onChange: observation.onChange,
@@ -102,7 +104,7 @@ export async function openBroker(
         await setDeclaredGroups(coordination.admin, groups)
         brokers.push(new ObservedBroker(parsed.nodeId, parts, managers))
         const atStart = startStateOf(coordination.image, [parsed.nodeId], requests)
-        resets = new Resets({ subject: 'broker', requests: listeners, faults, observation, atStart })
+        resets = new Resets({ subject: 'broker', requests: listeners, faults, fetches, observation, atStart })
       },
       openRaftStorage: inMemory ? memoryRaftStorage : raftStorageOnDisk,
       ...(time === undefined ? {} : { time }),
@@ -123,7 +125,7 @@ export async function openBroker(
       observation.end(error)
       stop().catch(() => undefined)
     })
-    const backend = localBackend(observation, {
+    const backend = localBackend(observation, fetches, {
       createsTopics: parsed.values.autoCreateTopicsEnable,
       now: () => (clock ?? platform.clock).now(),
     })
@@ -142,23 +144,21 @@ export async function openBroker(
       stop,
       [Symbol.asyncDispose]: stop,
     }
+    if (clock === undefined) Object.defineProperty(broker, 'clock', { value: realTimeClock(platform) })
     if (options.restore !== undefined) {
-      try {
-        await (await import('./restore-backup.ts')).restoreBackup(
-          options.restore,
-          node.bootstrapServers,
-          options.logger,
-        )
-      } catch (error) {
-        await stop()
-        throw error
-      }
+      await (await import('./restore-backup.ts')).restoreBackup(options.restore, broker, options.logger)
     }
     return { broker, backend }
   } catch (error) {
     await removeFolder()
     throw error
   }
+}
+
+/** The clock of a broker that runs in real time. The types hide it; a caller without them would get a bare TypeError. */
+function realTimeClock({ clock }: Platform): BrokerClock {
+  const message = "broker.clock.advance needs a manual clock: use startBroker({ clock: 'manual' })"
+  return { now: () => clock.now(), advance: () => Promise.reject(new ConfigError([{ key: undefined, message }])) }
 }
 
 function platformOf(inMemory: boolean): Platform {

@@ -58,11 +58,11 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     return stopping
   }
   const addresses = cluster.nodes.filter(({ roles }) => roles.includes('broker')).map(({ port }) => `localhost:${port}`)
-  const backend = localBackend(observation, {
+  const backend = localBackend(observation, cluster.fetches, {
     createsTopics: parsed.values.autoCreateTopicsEnable,
     now: () => real.clock.now(),
   })
-  return {
+  const started: Cluster = {
     ...testHelpers(addresses.join(','), backend),
     clusterId,
     certificateAuthority: security?.certificateAuthority,
@@ -91,4 +91,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     stop,
     [Symbol.asyncDispose]: stop,
   }
+  if (options.restore !== undefined) {
+    await (await import('./restore-backup.ts')).restoreBackup(options.restore, started, logger)
+  }
+  return started
 }

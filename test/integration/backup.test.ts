@@ -3,7 +3,7 @@ import { readFile, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { deleteRecords, deleteTopics, describeTopic, listQuotas, setPassword } from '../../src/client/index.ts'
-import { type Broker, startBroker } from '../../src/index.ts'
+import { type Broker, startBroker, startCluster } from '../../src/index.ts'
 import { expectRestoreAfterLoss } from '../support/backups.ts'
 import { until } from '../support/condition.ts'
 import { freePorts } from '../support/free-ports.ts'
@@ -197,6 +197,12 @@ test('backup --follow serves its age and lag as metrics, and ends at SIGINT', as
   for (const name of alerted) expect(await scrape()).toContain(`\nrookery_backup_${name}`)
   process.listeners('SIGINT').at(-1)!('SIGINT')
   await running
+})
+
+test('startCluster({ restore }) opens a backup too', async () => {
+  await using cluster = await startCluster({ restore: new URL('../fixtures/backup-1', import.meta.url) })
+  const records = await cluster.records('orders', { timeoutMs: 60_000 })
+  expect(records.map(({ offset, value }) => `${offset} ${value}`)).toEqual(['1 latte', '2 tea'])
 })
 
 test('startBroker({ restore }) opens a backup of format 1, however old its records are', async () => {

@@ -8,6 +8,7 @@ import { setDeclaredGroups } from '../declared-groups.ts'
 import { createDeclaredSecurity } from '../declared-security.ts'
 import { embeddedDefaults } from '../defaults.ts'
 import { FaultInjector } from '../fault-injection.ts'
+import { ConsumerFetches } from '../helpers/consumer-fetches.ts'
 import { Observation } from '../helpers/observation.ts'
 import { waitForInSync } from '../helpers/replica-waits.ts'
 import { type ResetOptions, Resets, startStateOf } from '../reset.ts'
@@ -93,7 +94,8 @@ export class LocalCluster {
   readonly nodes: readonly LocalNode[]
   readonly faults = new FaultInjector()
   readonly observation: Observation
-  readonly #requests = new ClientRequests(this.faults)
+  readonly fetches = new ConsumerFetches(this.faults, () => this.observation.onChange())
+  readonly #requests = new ClientRequests(this.fetches)
   readonly #links = new Links()
   readonly #removeFolder: () => Promise<void>
   /** Set when the start has finished. */
@@ -148,7 +150,7 @@ export class LocalCluster {
   }
 
   async #start({ topics, groups = [], logger, security }: LocalClusterOptions, real: Platform): Promise<void> {
-    const { observation, faults } = this
+    const { observation, faults, fetches } = this
     await Promise.all(this.nodes.map((node) => node.start()))
     if (security !== undefined) await createDeclaredSecurity(this.newestNode().admin, security, real)
     await setDeclaredGroups(this.newestNode().admin, groups)
@@ -158,7 +160,15 @@ export class LocalCluster {
     const brokerIds = observation.brokers.map(({ id }) => id)
     const atStart = startStateOf(observation.image, brokerIds, topics)
     const recover = () => this.#recover()
-    this.#resets = new Resets({ subject: 'cluster', requests: this.#requests, recover, faults, observation, atStart })
+    this.#resets = new Resets({
+      subject: 'cluster',
+      requests: this.#requests,
+      recover,
+      faults,
+      fetches,
+      observation,
+      atStart,
+    })
   }
 
   /** Whether any broker runs and is not paused. */

@@ -8,10 +8,11 @@ const defaultTimeoutMs = 4000
 const recordOptions = ['timeoutMs', 'partition', 'where', 'isolationLevel']
 
 const optionNames = {
-  produce: ['timeoutMs'],
+  produce: ['timeoutMs', 'keySchema', 'valueSchema', 'keyMessage', 'valueMessage'],
   records: recordOptions,
   waitForRecords: recordOptions,
   waitForGroup: ['timeoutMs', 'members', 'type'],
+  waitForConsumers: ['timeoutMs', 'members'],
   queue: ['timeoutMs'],
   waitForQueue: ['timeoutMs'],
   waitForCatchUp: ['timeoutMs', 'topics', 'isolationLevel'],

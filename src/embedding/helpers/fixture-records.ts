@@ -4,7 +4,7 @@ import type { RecordHeader } from '../../protocol/index.ts'
 import { checkInteger, invalid } from './arguments.ts'
 import { ObservationError } from './errors.ts'
 import { stringifyValue } from './json-values.ts'
-import type { RecordToProduce } from './types.ts'
+import type { ProduceOptions, RecordToProduce } from './types.ts'
 
 /** A validated `RecordToProduce`, with its content as bytes. */
 export interface FixtureRecord {
@@ -17,8 +17,11 @@ export interface FixtureRecord {
 
 const fieldNames = ['key', 'value', 'headers', 'partition', 'timestamp']
 
-/** Throws `ObservationError`. */
-export function fixtureRecords(records: RecordToProduce | readonly RecordToProduce[]): FixtureRecord[] {
+/** A key or value that will be written with a schema becomes JSON, also if it is a string. Throws `ObservationError`. */
+export function fixtureRecords(
+  records: RecordToProduce | readonly RecordToProduce[],
+  { keySchema, valueSchema }: ProduceOptions = {},
+): FixtureRecord[] {
   return [records].flat().map((record) => {
     if (typeof record !== 'object' || record === null || Object.keys(record).some((key) => !fieldNames.includes(key))) {
       throw invalid('A record', `an object with the fields ${fieldNames.join(', ')}`, record)
@@ -31,8 +34,8 @@ export function fixtureRecords(records: RecordToProduce | readonly RecordToProdu
       throw invalid('headers', 'an object with a field for each header', headers)
     }
     return {
-      key: bytesOf('key', key),
-      value: bytesOf('value', value),
+      key: bytesOf('key', key, keySchema !== undefined),
+      value: bytesOf('value', value, valueSchema !== undefined),
       headers: Object.entries(headers).flatMap(([name, values]) =>
         [values].flat().map((each) => ({ key: name, value: bytesOf(`header ${name}`, each) })),
       ),
@@ -42,14 +45,15 @@ export function fixtureRecords(records: RecordToProduce | readonly RecordToProdu
   })
 }
 
-function bytesOf(name: string, content: unknown): Buffer | null {
+function bytesOf(name: string, content: unknown, isJson = false): Buffer | null {
   if (content === null) return null
   if (ArrayBuffer.isView(content)) {
+    if (isJson) throw invalid(`With a schema, ${name}`, 'a JSON value or null', content)
     return Buffer.from(new Uint8Array(content.buffer, content.byteOffset, content.byteLength))
   }
   let text: string | undefined
   try {
-    text = typeof content === 'string' ? content : stringifyValue(content)
+    text = typeof content === 'string' && !isJson ? content : stringifyValue(content)
   } catch (cause) {
     throw new ObservationError('INVALID_ARGUMENT', `${name} cannot be written as JSON: ${messageOf(cause)}`, { cause })
   }

@@ -7,9 +7,9 @@ import { timeoutOf } from './arguments.ts'
 import { BrokerRecord } from './broker-record.ts'
 import { ObservationError } from './errors.ts'
 import type { FixtureRecord } from './fixture-records.ts'
-import { lazyDecoding } from './lazy-decoding.ts'
+import { lazyDecoding, lazyEncoding } from './lazy-decoding.ts'
 import type { Observation } from './observation.ts'
-import type { WaitOptions } from './types.ts'
+import type { ProduceOptions } from './types.ts'
 
 export interface ProduceSettings {
   /** `auto.create.topics.enable` */
@@ -42,10 +42,11 @@ export async function produce(
   observation: Observation,
   settings: ProduceSettings,
   topic: string,
-  records: readonly FixtureRecord[],
-  options: WaitOptions,
+  given: readonly FixtureRecord[],
+  options: ProduceOptions,
 ): Promise<BrokerRecord[]> {
   const timeoutMs = timeoutOf(options)
+  const records = await lazyEncoding(observation, topic, given, options)
   const { partitions } = await ensureTopic(observation, settings, topic, timeoutMs)
   const nowMs = settings.now()
   const entries = records.map((record, index): Entry => {

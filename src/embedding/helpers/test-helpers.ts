@@ -1,11 +1,12 @@
 import { invalid, knownOptions } from './arguments.ts'
 import type { BrokerRecord } from './broker-record.ts'
 import { type FixtureRecord, fixtureRecords } from './fixture-records.ts'
-import type { RecordsOptions, TestHelpers, WaitOptions } from './types.ts'
+import type { ProduceOptions, RecordsOptions, TestHelpers } from './types.ts'
 
 /** The operations behind `TestHelpers`, in this process or in another. Apart from `where`, the arguments are plain data. */
-export interface HelperBackend extends Pick<TestHelpers, 'waitForGroup' | 'waitForCatchUp' | 'queue' | 'waitForQueue'> {
-  produce(topic: string, records: readonly FixtureRecord[], options: WaitOptions): Promise<BrokerRecord[]>
+export interface HelperBackend
+  extends Pick<TestHelpers, 'waitForGroup' | 'waitForConsumers' | 'waitForCatchUp' | 'queue' | 'waitForQueue'> {
+  produce(topic: string, records: readonly FixtureRecord[], options: ProduceOptions): Promise<BrokerRecord[]>
   records(topic: string, options: RecordsOptions): Promise<BrokerRecord[]>
   waitForRecords(topic: string, count: number, options: RecordsOptions): Promise<BrokerRecord[]>
 }
@@ -15,8 +16,10 @@ export function testHelpers(bootstrapServers: string, backend: HelperBackend): T
   return {
     bootstrapServers,
     brokers: bootstrapServers.split(','),
-    produce: async (topic, records, options) =>
-      await backend.produce(nameOf('topic', topic), fixtureRecords(records), knownOptions('produce', options)),
+    produce: async (topic, records, given) => {
+      const options = knownOptions('produce', given)
+      return await backend.produce(nameOf('topic', topic), fixtureRecords(records, options), options)
+    },
     records: async (topic, options) => await backend.records(nameOf('topic', topic), knownOptions('records', options)),
     waitForRecords: async (topic, count, given) => {
       const options = knownOptions('waitForRecords', given)
@@ -26,6 +29,8 @@ export function testHelpers(bootstrapServers: string, backend: HelperBackend): T
     },
     waitForGroup: async (groupId, state, options) =>
       await backend.waitForGroup(nameOf('groupId', groupId), state, knownOptions('waitForGroup', options)),
+    waitForConsumers: async (groupId, options) =>
+      await backend.waitForConsumers(nameOf('groupId', groupId), knownOptions('waitForConsumers', options)),
     waitForCatchUp: async (groupId, options) =>
       await backend.waitForCatchUp(nameOf('groupId', groupId), knownOptions('waitForCatchUp', options)),
     queue: async (groupId, topic, options) =>

@@ -17,7 +17,7 @@ export interface TestHelpers {
   produce(
     topic: string,
     records: RecordToProduce | readonly RecordToProduce[],
-    options?: WaitOptions,
+    options?: ProduceOptions,
   ): Promise<BrokerRecord[]>
   /** All committed records of a topic, by partition and offset. `Value` is the type of their `valueJson` and `valueDecoded`. */
   records<Value = AnyJson>(topic: string, options?: RecordsOptions<Value>): Promise<BrokerRecord<Value>[]>
@@ -32,6 +32,8 @@ export interface TestHelpers {
   ): Promise<BrokerRecord<Value>[]>
   /** Waits until a group is in this state, and returns the group. */
   waitForGroup(groupId: string, state: GroupStateName, options?: WaitForGroupOptions): Promise<ObservedGroup>
+  /** Waits until a group is Stable and has fetched every assigned partition. Its consumers get all later records. */
+  waitForConsumers(groupId: string, options?: WaitForConsumersOptions): Promise<ObservedGroup>
   /** Waits until a group has committed past the last record of every partition of its topics. */
   waitForCatchUp(groupId: string, options?: WaitForCatchUpOptions): Promise<void>
   /** Counts the records of a topic by their state in a share group. */
@@ -44,6 +46,19 @@ export interface WaitOptions {
   /** Milliseconds of real time. The default, 4000, is below the test timeout of vitest and Jest. */
   readonly timeoutMs?: number
 }
+
+export interface ProduceOptions extends WaitOptions {
+  /** Writes each key with a registered schema. Null stays null. */
+  readonly keySchema?: SchemaChoice
+  /** Writes each value with a registered schema. Null stays a tombstone. */
+  readonly valueSchema?: SchemaChoice
+  /** The message of a Protobuf schema. Defaults to its first. */
+  readonly keyMessage?: string
+  readonly valueMessage?: string
+}
+
+/** A subject, for its latest version, or an id. `true` is the topic's subject, such as `orders-value`. */
+export type SchemaChoice = true | string | number
 
 /** Text is written as UTF-8, and bytes as they are. An object, array, number or boolean is written as JSON. */
 export type RecordContent = string | Uint8Array | object | number | bigint | boolean | null
@@ -84,6 +99,8 @@ export interface WaitForGroupOptions extends WaitOptions {
   /** The type to wait for. 'consumer' is the protocol of KIP-848. */
   readonly type?: GroupType
 }
+
+export type WaitForConsumersOptions = Omit<WaitForGroupOptions, 'type'>
 
 export interface WaitForCatchUpOptions extends WaitOptions {
   /** Defaults to the topics that the group is assigned or has committed offsets for. */

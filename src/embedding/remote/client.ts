@@ -25,6 +25,7 @@ export function remoteHelpers(bootstrapServers: string, address: HelperAddress):
     records: (topic, options) => forRecords('records', [topic], options),
     waitForRecords: (topic, count, options) => forRecords('waitForRecords', [topic, count], options),
     waitForGroup: (groupId, state, options = {}) => call(address, 'waitForGroup', [groupId, state], options),
+    waitForConsumers: (groupId, options = {}) => call(address, 'waitForConsumers', [groupId], options),
     waitForCatchUp: (groupId, options = {}) => call(address, 'waitForCatchUp', [groupId], options),
     queue: (groupId, topic, options = {}) => call(address, 'queue', [groupId, topic], options),
     waitForQueue: (groupId, topic, options = {}) => call(address, 'waitForQueue', [groupId, topic], options),

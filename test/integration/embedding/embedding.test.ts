@@ -189,11 +189,13 @@ describe.each(storages)('reset() in storage %s', (storage) => {
     const received: string[] = []
     stream.on('data', ({ offset, value }) => received.push(`${offset}=${value}`))
     stream.on('error', (error) => received.push(String(error)))
-    // Each round is shorter, so the old position is out of range even if the next fetch comes after the new records.
-    for (const [round, count] of Object.entries({ one: 3, two: 2, three: 1 })) {
+    for (const [round, count] of Object.entries({ one: 3, two: 2, three: 4 })) {
       if (round !== 'one') await broker.reset()
+      // The log grows past the consumer's old position before its next fetch.
+      const held = broker.faults.delay({ api: 'Fetch' }, 60_000)
       const wanted = Array.from({ length: count }, (_, offset) => `${offset}=${round}`)
       await producer.send({ messages: wanted.map(() => ({ topic: 'orders', value: round })) })
+      held.remove()
       await until(() => wanted.every((each) => received.includes(each)), `round ${round}: ${received}`)
       await broker.waitForGroup('readers', 'Stable', { members: 1, ...inTime })
     }
