@@ -1,16 +1,26 @@
 import { join } from 'node:path'
-import { replaceFile } from '../platform/index.ts'
-import { writeLines } from './checkpoint-files.ts'
+import { type Files, replaceFile } from '../platform/index.ts'
+import { readLines, writeLines } from './checkpoint-files.ts'
 import { DiskReserve } from './disk-reserve.ts'
 import type { LogEnvironment } from './environment.ts'
-import { refuseNewer } from './errors.ts'
+import { ForeignFormatError, refuseNewer, StorageError } from './errors.ts'
+import { marksFile } from './integrity/replica-marks.ts'
+import { adoptSyncNotes } from './integrity/sync-notes.ts'
 import { replayJournal } from './journal/replay.ts'
 import type { DirectoryFiles } from './log-share.ts'
-import { markJournal } from './meta-properties.ts'
+import { isMarkedWithJournal, markJournal } from './meta-properties.ts'
 import { removeOwnFile } from './own-files.ts'
 
 /** Kafka's marker of a clean shutdown. It holds the broker epoch. */
 const cleanShutdownFile = '.kafka_cleanshutdown'
+
+/**
+ * Says whether the marks name every replica that may have lost records. Without the file a directory is intact only
+ * after a clean shutdown, so one that is new, or that an older release left in a crash, is in doubt.
+ */
+const integrityFile = '.rookery-integrity'
+const intactText = 'intact\n'
+const doubtText = 'in doubt\n'
 
 /** The files of a directory whose logs are all on the caller's thread. */
 export function directoryFiles(
@@ -19,21 +29,52 @@ export function directoryFiles(
 ): DirectoryFiles {
   const { files } = environment.platform
   const marker = join(directory, cleanShutdownFile)
+  const integrity = join(directory, integrityFile)
   const reserve = new DiskReserve(environment, directory)
+  let isIntact = false
   const remove = async (path: string): Promise<void> => {
     await removeOwnFile(environment, path)
     await files.syncDirectory(directory)
   }
+  const store = (text: string) => replaceFile(files, directory, integrityFile, Buffer.from(text))
+  const markInDoubt = async (): Promise<void> => {
+    isIntact = false
+    // A removal works on a full disk too.
+    await ((await files.stat(marker)) === undefined ? remove(integrity) : store(doubtText))
+  }
+  const doubt = (reason: string): Promise<void> => {
+    environment.logger.warn({ directory, reason }, 'log directory may have lost records')
+    return markInDoubt()
+  }
   return {
-    async open() {
+    async open(keepsDamagedJournal) {
       const text = (await files.readFile(marker, 64 * 1024))?.toString('utf8')
       refuseNewer(marker, /"version"\s*:\s*(\d+)/.exec(text ?? '')?.[1], 0)
-      await replayJournal(environment, directory)
+      const stored = (await files.readFile(integrity, 64 * 1024))?.toString('utf8')
+      isIntact = stored === undefined ? text !== undefined : stored === intactText
+      const marks = await stateOfMarks(files, directory)
+      if (marks === 'damaged' || (marks === 'missing' && stored === intactText)) {
+        await doubt(`${marksFile.name} is ${marks}`)
+        await remove(join(directory, marksFile.name))
+      }
+      await adoptSyncNotes(environment, directory)
+      const isExpected = await isMarkedWithJournal(files, directory)
+      await replayJournal(environment, directory, { afterCrash: { isExpected, keepsDamagedJournal, doubt } })
       await markJournal(files, directory, false)
-      return text
+      return { marker: text, isIntact }
     },
     markInUse: () => remove(marker),
-    markClean: (text) => replaceFile(files, directory, cleanShutdownFile, Buffer.from(text)),
+    async markClean(text) {
+      if (!isIntact) await store(doubtText)
+      await replaceFile(files, directory, cleanShutdownFile, Buffer.from(text))
+      // An older release may run next, and would not take the promise back.
+      if (isIntact) await remove(integrity)
+    },
+    async markIntact(isNowIntact) {
+      if (!isNowIntact) return await markInDoubt()
+      await store(intactText)
+      isIntact = true
+    },
     markJournal: (hasJournal) => markJournal(files, directory, hasJournal),
     saveLines: ({ name, version, isRemovedIfEmpty }, lines) =>
       isRemovedIfEmpty && lines.length === 0
@@ -42,5 +83,17 @@ export function directoryFiles(
     keepReserve: () => reserve.keep(),
     releaseReserve: () => reserve.release(),
     hasRoom: (pendingBytes) => reserve.hasRoom(pendingBytes),
+  }
+}
+
+async function stateOfMarks(files: Files, directory: string): Promise<'sound' | 'missing' | 'damaged'> {
+  const path = join(directory, marksFile.name)
+  if ((await files.stat(path)) === undefined) return 'missing'
+  try {
+    await readLines(files, path, marksFile.version)
+    return 'sound'
+  } catch (error) {
+    if (error instanceof StorageError && !(error instanceof ForeignFormatError)) return 'damaged'
+    throw error
   }
 }

@@ -1,9 +1,11 @@
+import type { TopicPartition } from '../base/index.ts'
 import type { AppendRules } from '../config/index.ts'
 import type { Platform } from '../platform/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
-import type { StorageError } from './errors.ts'
+import type { DamagedSegmentError, StorageError } from './errors.ts'
 import type { FlushScheduler } from './flush-scheduler.ts'
+import type { SyncNotes } from './integrity/sync-notes.ts'
 import type { JournalLimits } from './journal/limits.ts'
 import type { WriteBehind } from './journal/write-behind.ts'
 import type { LogShare } from './log-share.ts'
@@ -26,6 +28,8 @@ export interface LogEnvironment {
   readonly indexCache: IndexCache
   readonly writeBehind: WriteBehind
   readonly journalLimits: JournalLimits
+  /** Other nodes may have copies of the logs. */
+  readonly isInCluster: boolean
   /** Undefined if one thread has all logs. */
   readonly share?: LogShare | undefined
   /** Milliseconds after its last write until an idempotent producer is forgotten. */
@@ -60,6 +64,9 @@ export interface RecordValidator {
 /** The log directory that a log lies in. */
 export interface LogHost {
   readonly path: string
+  readonly syncNotes: SyncNotes
+  /** A read or the scrubber found damage. */
+  onDamage(log: TopicPartition, error: DamagedSegmentError): void
   /** A write or sync failed: every log of the directory goes offline, in this turn. */
   fail(error: StorageError): void
   /** Removes files that are out of use, after a while and in the background. */

@@ -1,5 +1,6 @@
 import { messageOf, RookeryError } from '../base/index.ts'
 import { isDiskFull, isOutOfFiles } from '../platform/index.ts'
+import type { SoundEnd } from './integrity/segment-check.ts'
 
 /**
  * A disk operation failed or returned damaged data. The named partition is offline until its directory is reopened.
@@ -39,6 +40,17 @@ export class DamagedSegmentError extends StorageError {
   constructor(path: string, position: number, fault: string) {
     super(`Segment ${path} is damaged at byte ${position}: ${fault}`, path)
     this.position = position
+  }
+}
+
+/** A log lacks records that it had synced. */
+export class DamagedLogError extends StorageError {
+  /** Undefined if no segment is left before the damage. */
+  readonly soundEnd: SoundEnd | undefined
+
+  constructor(message: string, path: string, soundEnd: SoundEnd | undefined) {
+    super(message, path)
+    this.soundEnd = soundEnd
   }
 }
 

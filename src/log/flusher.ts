@@ -20,6 +20,8 @@ interface FlusherOptions {
   syncSegments(): Promise<void>
   /** The flushed offset or the stored offset has moved. */
   onMoved(flushedOffset: Offset): void
+  /** The synced offset has moved. */
+  onSynced(): void
   /** A sync failed. Its data may never reach the disk. */
   onSyncFailed(error: unknown): void
 }
@@ -148,6 +150,7 @@ export class Flusher {
   moveSyncedTo(offset: Offset): void {
     if (offset <= this.#syncedOffset) return
     this.#syncedOffset = offset
+    this.#options.onSynced()
     if (offset > this.#flushedOffset) this.moveFlushedTo(offset)
     else this.#resolveWaiters()
   }

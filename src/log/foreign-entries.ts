@@ -5,6 +5,7 @@ import { partitionMetadataFile } from './checkpoint-files.ts'
 import { StorageError } from './errors.ts'
 import { type LogShare, ownsEntry } from './log-share.ts'
 import {
+  cutRecordsFolder,
   isDeletedName,
   isLogDirectoryFile,
   isPartitionFile,
@@ -26,7 +27,7 @@ interface OwnDirectories {
 }
 
 /** Expected entries that hold no partition. A file system keeps `lost+found` at its root. */
-const otherDirectories = [metadataLogFolder, 'lost+found']
+const otherDirectories = [metadataLogFolder, cutRecordsFolder, 'lost+found']
 
 /**
  * Lists a thread's part of a log directory, and warns once of all foreign entries. `isKnown` is true for a partition

@@ -71,16 +71,24 @@ export type { RecordValidator } from './environment.ts'
 export type { EpochEntry } from './epoch-cache.ts'
 export { ClusterIdMismatchError, DamagedSegmentError, StorageError } from './errors.ts'
 export { FlushScheduler } from './flush-scheduler.ts'
+export { mergeIntegrity } from './integrity/replica-integrity.ts'
 export { readJournal } from './journal/replay.ts'
+export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
+export type {
+  DirectoryIntegrity,
+  LogDamage,
+  LogDirectoryStatus,
+  LogManager,
+  LogSpec,
+  MoveAnswer,
+} from './manager-types.ts'
+export { readMetaProperties } from './meta-properties.ts'
+export type { PartitionCopy } from './moving/log-moves.ts'
 export {
   type LogManagerOptions,
   type LogManagerSettings,
   openLogManager,
-} from './log-manager.ts'
-export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
-export type { LogDirectoryStatus, LogManager, LogSpec, MoveAnswer } from './manager-types.ts'
-export { readMetaProperties } from './meta-properties.ts'
-export type { PartitionCopy } from './moving/log-moves.ts'
+} from './open-log-manager.ts'
 export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { snapshotsIn } from './producer-replay.ts'
 export { decodeProducerSnapshot } from './producer-snapshot.ts'

@@ -1,16 +1,18 @@
 import { assert, type LeaderEpoch, type Offset, type ProducerEpoch, type ProducerId, type Uuid } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
+import type { FileHandle } from '../platform/index.ts'
 import { BatchView, CorruptBatchError } from '../protocol/index.ts'
 import { AppendQueue } from './append-queue.ts'
 import { checkReplicated, startsWithin } from './batch-validator.ts'
 import { writeEpochs } from './checkpoint-files.ts'
 import { CleaningTurn } from './cleaning/cleaning-turn.ts'
 import type { LogInCleaning } from './cleaning/compaction.ts'
-import { countExpired } from './cleaning/retention.ts'
+import { removeExpired } from './cleaning/retention.ts'
 import { findAborted, readWithAborted } from './committed-reads.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
 import { StorageError } from './errors.ts'
 import { Flusher } from './flusher.ts'
+import { keepTruncated } from './integrity/cut-records.ts'
 import { journalKey } from './journal/format.ts'
 import type { Journal } from './journal/journal.ts'
 import { JournaledLog } from './journal/journaled-log.ts'
@@ -116,6 +118,7 @@ export class LocalLog implements PartitionLog {
       flushedOffset: endOffset,
       syncSegments: () => this.#syncEverything(),
       onMoved: (offset) => this.#listener?.onFlushed(offset),
+      onSynced: () => this.#host.syncNotes.note(this),
       onSyncFailed: (error) => this.#health.fail(error),
     })
     const journaled = new JournaledLog({
@@ -286,6 +289,10 @@ export class LocalLog implements PartitionLog {
     return options.withAborted ? readWithAborted(this.#reader, this.#store, options) : this.#reader.read(options)
   }
 
+  verify(offset: Offset, file?: Pick<FileHandle, 'read'>): Promise<void> {
+    return this.#reader.verify(this, offset, file)
+  }
+
   offsetForTimestamp(timestamp: number, endOffset: Offset): Promise<TimestampAndOffset | undefined> {
     return this.#reader.findTimestamp(timestamp, endOffset)
   }
@@ -308,6 +315,7 @@ export class LocalLog implements PartitionLog {
         if (!this.isReadable) throw this.#health.refusal
       },
       readFault: (error) => this.#health.failRead(error),
+      onDamage: (error) => this.#host.onDamage(this, error),
     }
   }
 
@@ -345,7 +353,16 @@ export class LocalLog implements PartitionLog {
     this.#logState.producers.transactions.settle(offset)
   }
 
-  async truncateTo(offset: Offset): Promise<void> {
+  async truncateKeeping(offset: Offset): Promise<string | undefined> {
+    let keptIn: string | undefined
+    await this.truncateTo(offset, async () => {
+      keptIn = await keepTruncated(this.#environment, this.segments, offset)
+      if (keptIn !== undefined) this.#environment.probe.keptTruncations.value++
+    })
+    return keptIn
+  }
+
+  async truncateTo(offset: Offset, beforeRemoval?: () => Promise<void>): Promise<void> {
     this.#health.requireOnline()
     await this.#appendQueue.drained()
     await this.#exclusiveWithoutCleaning(async () => {
@@ -354,6 +371,7 @@ export class LocalLog implements PartitionLog {
         this.#logState.endAt(this.logEndOffset)
         return
       }
+      await beforeRemoval?.()
       if (offset < this.#firstSegmentOffset) return await this.#startAfresh(Math.max(offset, 0))
       await this.#journaled.fenced(() => this.#truncate(offset))
     })
@@ -479,34 +497,17 @@ export class LocalLog implements PartitionLog {
     const store = this.#store
     // A cleaning needs the segments, and retention follows it.
     if (!store.hasFiles || !this.isReadable || this.#cleaning.isTaken) return
-    const expire = async () => {
-      const { config, sizeBytes, logStartOffset, logEndOffset } = this
-      const stableOffset = this.#stableOffset
-      const log = { config, sizeBytes, logStartOffset, logEndOffset, stableOffset, segments: store.segments }
-      let count = await countExpired(log, nowMs, this.#environment.platform.files)
-      // A roll writes, so on a full disk the closed segments go first.
-      if (!this.isOnline && count > 1) count = Math.min(count, store.segments.length - 1)
-      if (count === store.segments.length) {
-        // The active one too, unless something was appended meanwhile.
-        if (this.logEndOffset > this.#stableOffset) {
-          count--
-        } else {
-          this.#writer.roll(this.logEndOffset)
-          await this.#environment.scheduler.run('log', () => this.#syncEverything())
-        }
-      }
-      if (count === 0) return
-      const next = store.segments[count]
-      assert(next !== undefined, 'a segment stays')
-      await this.#moveLogStart(next.baseOffset)
-      await store.removeFirst(count, this.#config.fileDeleteDelayMs)
+    const steps = {
+      store,
+      files: this.#environment.platform.files,
+      stableOffset: () => Math.min(this.#highWatermark, this.flushedOffset),
+      roll: () => {
+        this.#writer.roll(this.logEndOffset)
+        return this.#environment.scheduler.run('log', () => this.#syncEverything())
+      },
+      moveLogStart: (offset: Offset) => this.#moveLogStart(offset),
     }
-    await this.#cleaning.without(() => this.#exclusive(expire, !this.isOnline))
-  }
-
-  /** Committed and on disk; exclusive. */
-  get #stableOffset(): Offset {
-    return Math.min(this.#highWatermark, this.flushedOffset)
+    await this.#cleaning.without(() => this.#exclusive(() => removeExpired(this, steps, nowMs), !this.isOnline))
   }
 
   // Compaction

@@ -1,7 +1,14 @@
 import { join, sep } from 'node:path'
-import { type BrokerEpoch, forEachBounded, type Offset, partitionName, type Uuid } from '../base/index.ts'
+import {
+  type BrokerEpoch,
+  forEachBounded,
+  type Offset,
+  partitionName,
+  type TopicPartition,
+  type Uuid,
+} from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
-import { FileError, isOutOfFiles } from '../platform/index.ts'
+import { FileError, isDiskFull, isOutOfFiles } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import {
   cleanerFile,
@@ -15,8 +22,17 @@ import {
 import { Coalesced } from './coalesced.ts'
 import { directoryFiles } from './directory-files.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
-import { StorageError, storageErrorOf } from './errors.ts'
+import {
+  DamagedLogError,
+  type DamagedSegmentError,
+  ForeignFormatError,
+  StorageError,
+  storageErrorOf,
+} from './errors.ts'
 import { findOwnDirectories } from './foreign-entries.ts'
+import { type DoubtReason, ReplicaMarks } from './integrity/replica-marks.ts'
+import type { SoundEnd } from './integrity/segment-check.ts'
+import { SyncNotes } from './integrity/sync-notes.ts'
 import { Journal } from './journal/journal.ts'
 import { replayJournal } from './journal/replay.ts'
 import { LocalLog } from './local-log.ts'
@@ -24,37 +40,16 @@ import { type DirectoryFiles, ownsEntry, ownsJournalFile } from './log-share.ts'
 import { MoveNotes } from './moving/move-notes.ts'
 import { isPartitionFile, parsePartitionName, removeOwnDirectory, removeOwnFile, renameOwn } from './own-files.ts'
 import { type LoadedLog, loadPartition } from './partition-loader.ts'
+import { emptyLog, type FaultyPartition, hintOf, type LoadHint, type StoredOffsets } from './partition-states.ts'
 import { countingDown } from './probe.ts'
-import { ProducerState } from './producer-state.ts'
 import { Removals } from './segments/removals.ts'
 
 /** Partitions that are loaded or closed at a time: as many as keep the thread pool busy. */
 const maxConcurrentLogs = 8
 
-/** Facts about a partition that are known before it is loaded. */
-interface LoadHint {
-  readonly recoveryPoint: Offset
-  readonly logStartOffset: Offset
-  readonly highWatermark: Offset
-  readonly cleanedOffset: Offset
-  readonly config: TopicConfig
-  /** Topic id of the previous log, if there was one. */
-  readonly topicId?: Uuid | undefined
-}
-
-type StoredOffsets = Pick<LocalLog, 'recoveryPoint' | 'logStartToStore' | 'highWatermark' | 'cleanedOffset'>
-
-/** A partition whose folder is damaged, or may be outdated. */
-interface FaultyPartition {
-  readonly error: StorageError
-  /** Undefined if unknown. */
-  readonly topicId: Uuid | undefined
-  /** Kept in the checkpoints, for a later run that can use the folder. */
-  readonly offsets: StoredOffsets
-}
-
 export interface LogDirectoryEvents {
   onOffline(directory: LogDirectory, error: StorageError): void
+  onDamage(directory: LogDirectory, log: TopicPartition, error: DamagedSegmentError): void
 }
 
 /**
@@ -73,6 +68,10 @@ export interface LogDirectoryEvents {
  *     cleaner-offset-checkpoint             end of the last compaction, for compacted topics
  *     journal-<number>-<salt>.wal           see `Journal`; absent after a clean shutdown
  *     log-move-checkpoint                   see `MoveNotes`
+ *     replica-marks-checkpoint              see `ReplicaMarks`
+ *     .rookery-integrity                    see `directoryFiles`
+ *     sync-notes-<thread>-<number>          see `SyncNotes`; absent after a clean shutdown
+ *     cut-records/                          see `integrity/cut-records.ts`
  *     <topic>-<partition>/                  a partition
  *     <topic>-<partition>.<id>-future/      a copy, of a partition that moves here from another directory
  *     <topic>-<partition>.<uuid>-delete/    deleted, to be removed
@@ -87,6 +86,11 @@ export class LogDirectory implements LogHost {
   /** By partition name. Offline ones stay until the directory is reopened. */
   readonly logs = new Map<string, LocalLog>()
   readonly notes: MoveNotes
+  readonly marks: ReplicaMarks
+  readonly syncNotes: SyncNotes
+  /** See `DirectoryIntegrity`. */
+  isIntact = false
+  #isMarkedIntact = false
   /** Replaced when the directory is reopened. */
   journal: Journal
   readonly files: DirectoryFiles
@@ -105,6 +109,7 @@ export class LogDirectory implements LogHost {
   #error: StorageError | undefined
   #needsRestart = false
   #wasClean = false
+  #isLoading = false
   #savedRecoverySum = 0
   #savedWatermarkSum = 0
 
@@ -123,7 +128,11 @@ export class LogDirectory implements LogHost {
     this.directoryId = options.directoryId
     this.#logger = options.environment.logger.child({ directory: options.path })
     this.files = options.environment.share?.filesOf(this.path) ?? directoryFiles(options.environment, this.path)
-    this.#recoveryPoints = this.#checkpoint(recoveryPointFile, (log) => log.recoveryPoint)
+    this.syncNotes = new SyncNotes(options.environment, this.path)
+    this.marks = new ReplicaMarks(this.files, (write) =>
+      this.#isLoading ? write() : this.#write(write, this.path, this.isFull),
+    )
+    this.#recoveryPoints = this.#checkpoint(recoveryPointFile, (log) => log.recoveryPoint, this.syncNotes)
     // Stored even if it equals the first segment's offset: renames of earlier segments may not be durable yet.
     this.#logStarts = this.#checkpoint(logStartFile, (log) => (log.logStartToStore > 0 ? log.logStartToStore : -1))
     this.#highWatermarks = this.#checkpoint(highWatermarkFile, (log) => log.highWatermark)
@@ -175,19 +184,24 @@ export class LogDirectory implements LogHost {
   async load(): Promise<void> {
     const { files } = this.#environment.platform
     const isOwn = (name: string) => ownsEntry(this.#environment.share, name)
-    const markerText = await this.files.open()
-    const isClean = markerText !== undefined
+    const { marker, isIntact } = await this.files.open(this.#environment.isInCluster)
+    const isClean = marker !== undefined
+    this.isIntact = isIntact
     this.#wasClean = isClean
-    this.cleanBrokerEpoch = brokerEpochOf(markerText)
+    this.cleanBrokerEpoch = brokerEpochOf(marker)
     const [recoveryPoints, logStarts, highWatermarks, cleanedOffsets] = await Promise.all([
       readOffsets(files, this.path, recoveryPointFile),
       readOffsets(files, this.path, logStartFile),
       readOffsets(files, this.path, highWatermarkFile),
       readOffsets(files, this.path, cleanerFile),
       this.notes.read(files, this.path, isOwn),
+      this.marks.read(files, this.path, isOwn),
     ])
+    if (!isClean)
+      for (const name of this.marks.names()) if (this.marks.get(name).isUnsynced) this.marks.doubt(name, 'unsynced')
+    const hadRecords = [...recoveryPoints, ...highWatermarks].filter(([name, offset]) => offset > 0 && isOwn(name))
     const wasHere = (name: string) => recoveryPoints.has(name)
-    await this.#loadAll(isClean, wasHere, (name) => ({
+    await this.#loadAll(isClean, wasHere, new Map(hadRecords).keys(), (name) => ({
       recoveryPoint: recoveryPoints.get(name) ?? 0,
       logStartOffset: logStarts.get(name) ?? -1,
       highWatermark: highWatermarks.get(name) ?? -1,
@@ -207,6 +221,7 @@ export class LogDirectory implements LogHost {
   async #loadAll(
     isClean: boolean,
     wasHere: (name: string) => boolean,
+    hadRecords: Iterable<string>,
     hintFor: (name: string) => LoadHint,
   ): Promise<void> {
     const { files } = this.#environment.platform
@@ -217,29 +232,105 @@ export class LogDirectory implements LogHost {
     )
     for (const name of found.deleted) await removeOwnDirectory(this.#environment, join(this.path, name))
     const names = found.partitions.filter((name) => !this.faults.has(name))
-    const load = async (name: string) => {
-      const hint = hintFor(name)
-      try {
-        await this.#loadOne(name, isClean, hint)
-      } catch (error) {
-        // Damaged data fails only this partition. An I/O error fails the whole directory.
-        if (!(error instanceof StorageError) || error.cause !== undefined) throw storageErrorOf(error, this.path)
-        const topicId = (await this.#topicIdOf(name)) ?? hint.topicId
-        this.faults.set(name, { error, topicId, offsets: { ...hint, logStartToStore: hint.logStartOffset } })
-        this.#logger.error({ partition: name, error }, 'partition is damaged')
-      }
+    const present = new Set([...found.partitions, ...found.deleted.map((name) => name.replace(/\.[\w-]+$/, ''))])
+    for (const name of hadRecords) {
+      if (present.has(name)) continue
+      this.#logger.warn({ partition: name }, 'directory of a partition is missing')
+      this.marks.doubt(name, 'files-missing')
     }
-    await countingDown(this.#environment.probe.partitionsToRecover, names.length, (step) =>
-      forEachBounded(names, maxConcurrentLogs, (name) => load(name).then(step)),
-    )
+    if (!this.isIntact) for (const name of names) this.marks.doubt(name, 'directory')
+    this.#isLoading = true
+    try {
+      await countingDown(this.#environment.probe.partitionsToRecover, names.length, (step) =>
+        forEachBounded(names, maxConcurrentLogs, (name) => this.#loadOrHold(name, isClean, hintFor(name)).then(step)),
+      )
+      if (this.isIntact) await this.#saveDoubts()
+    } finally {
+      this.#isLoading = false
+    }
     // Folders of partitions that a killed process had made, and not yet synced.
     if (!isClean) await files.syncDirectory(this.path)
+  }
+
+  /** Damaged data fails only this partition. An I/O error is thrown, and fails the whole directory. */
+  async #loadOrHold(name: string, isClean: boolean, hint: LoadHint): Promise<void> {
+    try {
+      await this.#loadOne(name, isClean, hint)
+      this.faults.delete(name)
+    } catch (error) {
+      if (!(error instanceof StorageError) || error.cause !== undefined) throw storageErrorOf(error, this.path)
+      const topicId = (await this.#topicIdOf(name)) ?? hint.topicId
+      const isDamaged = !(error instanceof ForeignFormatError)
+      this.faults.set(name, { error, isDamaged, topicId, offsets: { ...hint, logStartToStore: hint.logStartOffset } })
+      this.marks.doubt(name, 'damaged')
+      this.#logger.error({ partition: name, error }, 'partition is damaged')
+    }
+  }
+
+  /** A disk without room for the marks is in doubt as a whole. */
+  async #saveDoubts(): Promise<void> {
+    await this.marks.save().catch(async (error: unknown) => {
+      if (!this.#isLoading || !(error instanceof StorageError ? error.isDiskFull : isDiskFull(error))) throw error
+      this.isIntact = this.#isMarkedIntact = false
+      await this.files.markIntact(false)
+    })
+  }
+
+  /** Stores the marks, and the promise that they name every replica in doubt. */
+  async markIntact(): Promise<void> {
+    await this.marks.save(!this.#isMarkedIntact)
+    if (!this.#isMarkedIntact) await this.guard(() => this.files.markIntact(true))
+    this.isIntact = this.#isMarkedIntact = true
+  }
+
+  onDamage(log: TopicPartition, error: DamagedSegmentError): void {
+    this.#events.onDamage(this, log, error)
+  }
+
+  /** Replaces an offline log with a fault that knows its last sound batch. */
+  async reloadDamaged(name: string, error: StorageError): Promise<void> {
+    const hint = hintOf(this.logs.get(name)!)
+    await this.withhold(name, error, true)
+    const fault = this.faults.get(name)!
+    await this.#loadOrHold(name, false, hint)
+    // The page cache or a new index has mended it. Its owner has given it up, and goes the way of a repair.
+    const log = this.logs.get(name)
+    if (log === undefined) return
+    const { baseOffset: segment, sizeBytes: position, endOffset } = log.segments.at(-1)!
+    const end = { segment, position, endOffset, leaderEpoch: log.epochForOffset(endOffset - 1) }
+    await this.withhold(name, new DamagedLogError(fault.error.message, fault.error.path, end), true)
+  }
+
+  /** Lowers the checkpoints of a damaged partition to `end`, runs `cut` on its directory, and loads what is left. */
+  async reloadCut(name: string, end: SoundEnd | undefined, cut: (path: string) => Promise<void>): Promise<void> {
+    const fault = this.faults.get(name)!
+    const { highWatermark, cleanedOffset, logStartToStore } = fault.offsets
+    const endOffset = end?.endOffset ?? -1
+    const offsets = {
+      recoveryPoint: end?.segment ?? -1,
+      highWatermark: Math.min(highWatermark, endOffset),
+      cleanedOffset: Math.min(cleanedOffset, endOffset),
+      logStartToStore: end === undefined ? -1 : logStartToStore,
+    }
+    this.faults.set(name, { ...fault, offsets })
+    this.marks.set(name, { doubt: 'damaged', damagedSegment: undefined })
+    await this.marks.save()
+    await this.saveCheckpoints()
+    await cut(join(this.path, name))
+    const hint = { ...offsets, logStartOffset: offsets.logStartToStore, config: this.#defaultConfig }
+    if (end === undefined) this.faults.delete(name)
+    else await this.#loadOrHold(name, false, hint)
   }
 
   async #loadOne(name: string, isClean: boolean, hint: LoadHint): Promise<void> {
     const { files } = this.#environment.platform
     const directory = join(this.path, name)
     const topicId = await readPartitionMetadata(files, directory)
+    const doubt = async (reason: DoubtReason, endOffset: Offset) => {
+      if (endOffset >= (hint.storedOffset ?? Number.POSITIVE_INFINITY)) return
+      this.marks.doubt(name, reason)
+      if (this.isIntact) await this.#saveDoubts()
+    }
     if (topicId === undefined) {
       const entries = (await files.list(directory)) ?? []
       if (
@@ -248,11 +339,22 @@ export class LogDirectory implements LogHost {
       ) {
         throw new StorageError(`Directory ${directory} has a log but no partition.metadata`, directory)
       }
-      // Half-made: its first flush never came, so nothing in it was acknowledged.
+      // Half-made: no sync is known to have covered it.
+      await doubt('files-missing', 0)
       await this.#removeUnused(name)
       return
     }
-    const loaded = await loadPartition({ ...hint, environment: this.#environment, directory, isClean })
+    const { topicId: markedId = topicId, damagedSegment: checkFrom } = this.marks.get(name)
+    if (markedId !== topicId) this.marks.doubt(name, 'files-missing')
+    const loaded = await loadPartition({
+      ...hint,
+      environment: this.#environment,
+      directory,
+      isClean,
+      checkFrom,
+      doubt,
+    })
+    this.marks.set(name, { damagedSegment: undefined })
     this.#add(name, topicId, loaded, hint.config, hint.cleanedOffset)
   }
 
@@ -289,6 +391,7 @@ export class LogDirectory implements LogHost {
       loaded,
       cleanedOffset,
     })
+    if (this.marks.get(name).topicId !== topicId) this.marks.set(name, { topicId: undefined })
     this.logs.set(name, log)
     return log
   }
@@ -299,11 +402,11 @@ export class LogDirectory implements LogHost {
   }
 
   /** Takes a log out of use for this run, and keeps its files. */
-  async withhold(name: string, error: StorageError): Promise<void> {
+  async withhold(name: string, error: StorageError, isDamaged = false): Promise<void> {
     const log = this.logs.get(name)!
     this.logs.delete(name)
-    this.faults.set(name, { error, topicId: log.topicId, offsets: log })
-    this.#logger.error({ partition: name, error }, 'log of a partition may be outdated')
+    this.faults.set(name, { error, isDamaged, topicId: log.topicId, offsets: log })
+    if (!isDamaged) this.#logger.error({ partition: name, error }, 'log of a partition may be outdated')
     await log.abandon()
   }
 
@@ -341,6 +444,8 @@ export class LogDirectory implements LogHost {
     const wasOnDisk = this.faults.has(name) || log?.hasFiles === true
     this.logs.delete(name)
     this.faults.delete(name)
+    const hadMarks = this.marks.set(name, { damagedSegment: undefined })
+    this.marks.set(name, { topicId: undefined })
     const { journal } = this
     const fence = log?.leaveJournal()
     await log?.abandon()
@@ -350,6 +455,7 @@ export class LogDirectory implements LogHost {
       else if (log?.hasFolder !== false) await this.#removeUnused(name)
       // An offline directory removes its journal before it takes another append.
       if (this.isOnline && journal === this.journal) await fence?.()
+      if (hadMarks) await this.marks.save()
       if (!wasOnDisk) return
       this.#logger.info({ partition: name, sizeBytes: log?.sizeBytes, delayMs }, 'partition deleted')
       if (log === undefined || log.cleanedOffset >= 0) await this.#cleanedOffsets.run()
@@ -439,6 +545,10 @@ export class LogDirectory implements LogHost {
   async saveChangedHighWatermarks(): Promise<void> {
     const sum = this.#sum((log) => log.highWatermark)
     if (sum === this.#savedWatermarkSum) return
+    for (const [name, { topicId, hasFiles }] of this.logs) {
+      if (hasFiles && this.marks.get(name).topicId === undefined) this.marks.set(name, { topicId })
+    }
+    await this.marks.save()
     await this.saveHighWatermarks()
     this.#savedWatermarkSum = sum
   }
@@ -451,7 +561,7 @@ export class LogDirectory implements LogHost {
   }
 
   /** Writes one offset for each partition that is on disk. -1 is left out. */
-  #checkpoint(file: string, offsetOf: (offsets: StoredOffsets) => Offset): Coalesced {
+  #checkpoint(file: string, offsetOf: (offsets: StoredOffsets) => Offset, notes?: SyncNotes): Coalesced {
     const write = () => {
       const offsets = new Map<string, Offset>()
       for (const log of [...this.logs.values(), this.arriving]) {
@@ -461,7 +571,8 @@ export class LogDirectory implements LogHost {
         if (offsetOf(fault.offsets) >= 0) offsets.set(name, offsetOf(fault.offsets))
       return this.files.saveLines({ name: file, version: 0, isRemovedIfEmpty: false }, offsetLines(offsets))
     }
-    return new Coalesced(() => this.#write(write, join(this.path, file), this.isFull))
+    const save = notes === undefined ? write : () => notes.replaceBy(write)
+    return new Coalesced(() => this.#write(save, join(this.path, file), this.isFull))
   }
 
   /** Whether there is room again on a disk that was full, and files can be opened. */
@@ -522,20 +633,15 @@ export class LogDirectory implements LogHost {
     for (const log of before.values()) await log.abandon()
     this.logs.clear()
     try {
-      await replayJournal(this.#environment, this.path, (number) => ownsJournalFile(this.#environment.share, number))
+      const isWanted = (number: number) => ownsJournalFile(this.#environment.share, number)
+      await replayJournal(this.#environment, this.path, { isWanted })
       await this.files.markJournal(false)
       this.journal = this.#newJournal()
       const wasHere = (name: string) => before.get(name)?.hasFiles === true
-      await this.#loadAll(false, wasHere, (name) => {
+      await this.#loadAll(false, wasHere, [], (name) => {
         const log = before.get(name)
-        return {
-          topicId: log?.topicId,
-          recoveryPoint: log?.recoveryPoint ?? 0,
-          logStartOffset: log?.logStartOffset ?? -1,
-          highWatermark: log?.highWatermark ?? -1,
-          cleanedOffset: log?.cleanedOffset ?? -1,
-          config: log?.config ?? this.#defaultConfig,
-        }
+        const unknown = { logStartOffset: -1, highWatermark: -1, cleanedOffset: -1, config: this.#defaultConfig }
+        return log === undefined ? { ...unknown, recoveryPoint: 0 } : hintOf(log)
       })
     } catch (error) {
       for (const log of this.logs.values()) await log.abandon()
@@ -563,6 +669,7 @@ export class LogDirectory implements LogHost {
       await this.journal.close()
       if (this.#error === undefined) {
         await Promise.all([this.saveRecoveryPoints(), this.saveLogStarts(), this.saveHighWatermarks()])
+        await this.marks.save()
         const marker = JSON.stringify({ version: 0, brokerEpoch: brokerEpoch ?? -1 })
         if (isSound && (hasServed || this.#wasClean)) await this.files.markClean(marker)
       }
@@ -571,6 +678,7 @@ export class LogDirectory implements LogHost {
       await this.journal.close()
     }
     for (const log of this.logs.values()) await log.abandon()
+    this.syncNotes.close()
   }
 }
 
@@ -578,15 +686,4 @@ export class LogDirectory implements LogHost {
 function brokerEpochOf(marker: string | undefined): BrokerEpoch | null {
   const epoch = Number(/"brokerEpoch"\s*:\s*(\d+)/.exec(marker ?? '')?.[1] ?? -1)
   return Number.isSafeInteger(epoch) && epoch >= 0 ? (epoch as BrokerEpoch) : null
-}
-
-function emptyLog(): LoadedLog {
-  return {
-    segments: [],
-    logStartOffset: 0,
-    epochs: [],
-    producers: new ProducerState(),
-    snapshotOffset: -1,
-    highWatermark: -1,
-  }
 }

@@ -1,123 +1,37 @@
 import { assert, type BrokerEpoch, partitionName, type TopicPartition, type Uuid, zeroUuid } from '../base/index.ts'
 import type { ParsedConfig, TopicConfig } from '../config/index.ts'
-import type { Platform, Timer, Timers } from '../platform/index.ts'
-import type { Logger, Metrics } from '../telemetry/index.ts'
+import type { Timer, Timers } from '../platform/index.ts'
 import { schemaRefusalOf } from './append-rules.ts'
 import { CleanerPace } from './cleaning/cleaner-pace.ts'
 import { LogCleaner } from './cleaning/log-cleaner.ts'
 import { enforceRetention } from './cleaning/retention.ts'
-import { type Claims, DirectoryClaims, type NewIdentity } from './directory-claims.ts'
+import type { Claims, NewIdentity } from './directory-claims.ts'
 import type { LogEnvironment, ScheduleCheck } from './environment.ts'
-import { StorageError, storageErrorOf } from './errors.ts'
-import { FlushScheduler } from './flush-scheduler.ts'
+import { type DamagedSegmentError, StorageError, storageErrorOf } from './errors.ts'
 import { freeDirectories } from './foreign-entries.ts'
-import { defaultJournalLimits, type JournalLimits } from './journal/limits.ts'
-import { WriteBehind } from './journal/write-behind.ts'
+import { ReplicaIntegrity } from './integrity/replica-integrity.ts'
 import type { LocalLog } from './local-log.ts'
 import { LogDirectory } from './log-directory.ts'
-import type { LogShare, PacedIo } from './log-share.ts'
-import type { LogDirectoryStatus, LogManager, LogManagerListener, LogSpec, MoveAnswer } from './manager-types.ts'
+import type { PacedIo } from './log-share.ts'
+import type {
+  DirectoryIntegrity,
+  LogDamage,
+  LogDirectoryStatus,
+  LogManager,
+  LogManagerListener,
+  LogSpec,
+  MoveAnswer,
+} from './manager-types.ts'
 import { LogMoves, maxMovableNameLength } from './moving/log-moves.ts'
 import { dropNotes, settleLogs, supersede } from './moving/move-settlement.ts'
 import { parsePartitionName } from './own-files.ts'
-import { LogProbe } from './probe.ts'
-import { HandlePool } from './segments/handle-pool.ts'
-import { IndexCache } from './segments/index-cache.ts'
-import { ReadBuffers } from './segments/read-buffers.ts'
-import { TailCache } from './tail-cache.ts'
 import type { PartitionLog } from './types.ts'
 
-/** Settings that have no Kafka key. Sizes are in bytes. */
-export interface LogManagerSettings {
-  /** Memory for the newest batches of all partitions; 0 for none. */
-  readonly tailCacheBytes: number
-  /** Files that stay open while nobody uses them. */
-  readonly maxOpenFiles: number
-  /** Memory for the indexes of segments that take no appends. */
-  readonly indexCacheBytes: number
-  /** Memory of read buffers that is kept for the next read. */
-  readonly readBufferBytes: number
-  /** Interval of the check whether a full disk has room again. */
-  readonly diskFullProbeIntervalMs: number
-  readonly journal: Partial<JournalLimits>
-}
-
-/** Up to this many threads share the memory of one. With more, each keeps enough to work. */
-const maxSharingThreads = 4
-
-function defaultSettingsFor(threadCount: number): LogManagerSettings {
-  const partOf = (bytes: number) => Math.floor(bytes / Math.min(threadCount, maxSharingThreads))
-  return {
-    tailCacheBytes: partOf(64 * 1024 * 1024),
-    maxOpenFiles: 2048,
-    indexCacheBytes: partOf(32 * 1024 * 1024),
-    readBufferBytes: partOf(16 * 1024 * 1024),
-    diskFullProbeIntervalMs: 5000,
-    // A start reads the journals of all threads into memory.
-    journal: { maxFileBytes: partOf(defaultJournalLimits.maxFileBytes) },
-  }
-}
 /** Limit on the directory requests kept for partitions that don't exist here yet. */
 const maxPreferred = 10_000
-/** One less than the default size of libuv's thread pool. */
-const defaultConcurrentSyncs = 3
 
-export interface LogManagerOptions {
-  readonly platform: Platform
-  /** Timers for retention and producer expiration; the platform's by default. Ages come from the platform's clock. */
-  readonly retentionTimers?: Timers | undefined
-  readonly logger: Logger
-  readonly metrics: Metrics
-  /** Folders, node id, cluster id, intervals; and the settings of topics, for partitions that are found, until `getOrCreate`. */
-  readonly config: ParsedConfig
-  /** Without it, a new metadata directory gets the configured or a random cluster id, and a random directory id. */
-  readonly identity?: NewIdentity
-  /** The directories, if the caller has locked them already. The manager releases them. */
-  readonly claims?: Claims
-  /** Set if other threads have logs in the same directories. */
-  readonly share?: LogShare | undefined
-  /** The process's, when others sync too; one of its own when left out. */
-  readonly scheduler?: FlushScheduler
-  readonly settings?: Partial<LogManagerSettings>
-  /** A pool of the caller's, instead of one with `maxOpenFiles`. */
-  readonly handles?: HandlePool
-  readonly recordValidator?: LogEnvironment['recordValidator']
-  readonly checkSchemas?: LogEnvironment['checkSchemas']
-}
-
-/**
- * Locks the directories, checks whose they are, and loads every partition; recovers them after a crash. Throws
- * `DirectoryLockedError`, `ClusterIdMismatchError`, or `StorageError` when no directory can be used; when only some can't,
- * they are offline from the start.
- */
-export async function openLogManager(options: LogManagerOptions): Promise<LogManager> {
-  const { platform, logger, config, share } = options
-  const settings = { ...defaultSettingsFor(share?.count ?? 1), ...options.settings }
-  const tailCache = new TailCache({ budgetBytes: settings.tailCacheBytes, mayGetSharedMemory: share !== undefined })
-  const environment: LogEnvironment = {
-    platform,
-    logger,
-    scheduler: options.scheduler ?? new FlushScheduler({ maxConcurrent: defaultConcurrentSyncs }),
-    probe: new LogProbe(options.metrics),
-    handles: options.handles ?? new HandlePool(platform.files, { maxOpen: settings.maxOpenFiles }),
-    buffers: new ReadBuffers({ maxIdleBytes: settings.readBufferBytes }),
-    tailCache,
-    writeBehind: new WriteBehind(tailCache, platform.timers),
-    journalLimits: { ...defaultJournalLimits, ...settings.journal },
-    indexCache: new IndexCache({ maxBytes: settings.indexCacheBytes }),
-    producerIdExpirationMs: config.values.producerIdExpirationMs,
-    recordValidator: options.recordValidator,
-    checkSchemas: options.checkSchemas,
-    share,
-  }
-  const claims = options.claims ?? (await DirectoryClaims.take(options))
-  const manager = new DirectoryLogManager(environment, config, claims, options.retentionTimers)
-  await manager.open(options.identity)
-  manager.startTasks(settings.diskFullProbeIntervalMs)
-  return manager
-}
-
-class DirectoryLogManager implements LogManager {
+/** The `LogManager`. `openLogManager` makes one. */
+export class DirectoryLogManager implements LogManager {
   readonly metadataDirectory: string
   readonly #environment: LogEnvironment
   readonly #config: ParsedConfig
@@ -127,6 +41,7 @@ class DirectoryLogManager implements LogManager {
   #metadataDirectoryId: Uuid | undefined
   readonly #timers = new Set<Timer>()
   readonly #cleaner: LogCleaner
+  readonly #integrity: ReplicaIntegrity
   readonly #moves: LogMoves
   readonly #movePace: CleanerPace
   /** Requested directory paths for partitions that don't exist here yet, by partition name. */
@@ -160,6 +75,7 @@ class DirectoryLogManager implements LogManager {
     this.#config = config
     this.metadataDirectory = claims.metadataDirectory
     this.#cleaner = new LogCleaner({ environment, settings: config.values, logs: () => this.#configuredLogs() })
+    this.#integrity = new ReplicaIntegrity(environment, this.#directories)
     this.#cleanerBackoffMs = config.values.logCleanerBackoffMs
     const { clock, timers } = environment.platform
     const maxBytesPerSecond = config.values.replicaAlterLogDirsIoMaxBytesPerSecond
@@ -246,7 +162,10 @@ class DirectoryLogManager implements LogManager {
   async #openDirectory(path: string, directoryId: Uuid): Promise<void> {
     const directory = new LogDirectory({
       environment: this.#environment,
-      events: { onOffline: (failed, error) => this.#onOffline(failed, error) },
+      events: {
+        onOffline: (failed, error) => this.#onOffline(failed, error),
+        onDamage: (holder, log, error) => this.#onDamage(holder, log, error),
+      },
       path,
       directoryId,
       defaultConfig: this.#config.topicDefaults,
@@ -304,7 +223,7 @@ class DirectoryLogManager implements LogManager {
       if (holder !== undefined && present !== undefined) {
         // Another directory reports its own fault, which doesn't affect this log.
         await this.#discardOthers(name, spec).catch(() => {})
-        present.updateConfig(spec.config)
+        await this.#integrity.configure(present, spec.config)
         this.#configured.add(present)
         if (assignedId !== undefined) await dropNotes(name, this.#directories, assignedId)
         await this.#moves.resume(name, present, holder)
@@ -322,7 +241,9 @@ class DirectoryLogManager implements LogManager {
       const directory = free.find(({ path, isOnline }) => path === preferred && isOnline)
       const home = directory ?? (assigned?.isOnline && free.includes(assigned) ? assigned : this.#emptiest(free))
       if (assigned?.isOnline && home !== assigned) await assigned.notes.set(name, { peer: home.directoryId })
+      await this.#integrity.beforeCreate(name, spec, home)
       const log = home.create(spec.topic, spec.topicId, spec.partition, spec.config)
+      await this.#integrity.configure(log, spec.config)
       this.#configured.add(log)
       this.#listener?.onPlaced(log, home.directoryId)
       return log
@@ -430,14 +351,57 @@ class DirectoryLogManager implements LogManager {
         if (log === undefined && !directory.faults.has(name)) continue
         await directory.delete(name, log?.config.fileDeleteDelayMs ?? 0).catch((error) => failures.push(error))
       }
+      await this.#integrity.forget(name).catch((error) => failures.push(error))
       if (failures.length > 0) throw failures[0]
     })
+  }
+
+  integrity(): readonly DirectoryIntegrity[] {
+    return this.#integrity.report()
+  }
+
+  isInDoubt(topic: string, partition: number): boolean {
+    return this.#integrity.isInDoubt(partitionName(topic, partition))
+  }
+
+  async clearDoubt(topic: string, partition: number): Promise<void> {
+    const name = partitionName(topic, partition)
+    if (this.#integrity.isInDoubt(name)) await this.#inTurn(name, () => this.#integrity.clearDoubt(name))
+  }
+
+  async settleDoubts(): Promise<void> {
+    await Promise.all(this.#changes.values())
+    if (!this.#isClosed) await this.#inTurn('', () => this.#integrity.settle(this.#topicIds))
+  }
+
+  damageOf(topic: string, partition: number): LogDamage | undefined {
+    return this.#integrity.damageOf(partitionName(topic, partition))
+  }
+
+  repair(topic: string, partition: number): Promise<void> {
+    const name = partitionName(topic, partition)
+    return this.#inTurn(name, () => this.#integrity.repair(name))
+  }
+
+  #onDamage(directory: LogDirectory, log: TopicPartition, error: DamagedSegmentError): void {
+    const name = partitionName(log.topic, log.partition)
+    this.#integrity.noteDamage(log, error)
+    if (this.#isClosed || this.#listener?.hasOtherReplicas?.(log.topic, log.partition) !== true) return
+    const hold = async () => {
+      if (directory.logs.get(name) !== log || !directory.isOnline) return
+      await this.#moves.forget(name)
+      if (directory.logs.get(name) !== log) return // it has moved, and the next read tells again
+      await this.#integrity.hold(name, directory, error)
+      const damage = this.#integrity.damageOf(name)
+      if (damage !== undefined) this.#listener?.onDamaged?.(damage)
+    }
+    this.#inTurn(name, hold).catch((cause: unknown) => directory.fail(storageErrorOf(cause, directory.path)))
   }
 
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>): void {
     for (const log of this.#allLogs()) {
       const config = configs.get(log.topic)
-      if (config !== undefined) log.updateConfig(config)
+      if (config !== undefined) void this.#integrity.configure(log, config)
     }
   }
 
@@ -527,6 +491,7 @@ class DirectoryLogManager implements LogManager {
 
   #countOffline(): void {
     const offline = this.#directories.filter((directory) => !directory.isOnline)
+    this.#integrity.countDamaged()
     this.#environment.probe.offlineDirectories.value = this.#claims.unopened.size + offline.length
   }
 

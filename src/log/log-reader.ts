@@ -1,6 +1,8 @@
 import type { Offset } from '../base/index.ts'
+import type { FileHandle } from '../platform/index.ts'
 import type { LogEnvironment } from './environment.ts'
 import { DamagedSegmentError } from './errors.ts'
+import { type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
 import type { SegmentRead } from './segments/segment.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
 import type { LogTail } from './tail-cache.ts'
@@ -25,6 +27,7 @@ export interface ReadLog {
   requireReadable(): void
   /** Returns the error to throw for a failed read. An I/O error takes the directory offline. */
   readFault(error: unknown): unknown
+  onDamage(error: DamagedSegmentError): void
 }
 
 /**
@@ -107,12 +110,23 @@ export class LogReader {
     return nothingRead
   }
 
+  /** As `PartitionLog.verify`. `file` reads the segment in place of its own handle. */
+  async verify(log: VerifiedLog, offset: Offset, file?: Pick<FileHandle, 'read'>): Promise<void> {
+    const store = this.#store
+    await store.renamed
+    const segment = store.segments[store.indexOf(offset)]
+    if (segment === undefined || !log.isOnline) return
+    const damage = await verifySegment(this.#environment, log, store, segment, file).catch((error: unknown) => error)
+    if (damage !== undefined) this.#fault(damage)
+  }
+
   #fault(error: unknown): unknown {
     if (error instanceof DamagedSegmentError && !this.#reported?.has(error.message)) {
       this.#reported = (this.#reported ?? new Set<string>()).add(error.message)
       const { path: file, position, message } = error
       this.#environment.logger.error({ file, position, error: message }, 'segment is damaged')
     }
+    if (error instanceof DamagedSegmentError) this.#log.onDamage(error)
     return this.#log.readFault(error)
   }
 

@@ -20,16 +20,25 @@ export interface LinesFile {
   readonly isRemovedIfEmpty: boolean
 }
 
+export interface OpenedDirectory {
+  /** The marker of the previous run's clean shutdown, if there is one. */
+  readonly marker: string | undefined
+  /** See `DirectoryIntegrity`. */
+  readonly isIntact: boolean
+}
+
 /**
  * The files of a log directory that belong to no single partition. Everything is durable when it resolves. Arguments and
  * results are plain data, because the files have one writer and the logs may be on several threads.
  */
 export interface DirectoryFiles {
-  /** Replays the journals of the previous run. Resolves with the marker of its clean shutdown, if there is one. */
-  open(): Promise<string | undefined>
-  /** Removes that marker. */
+  /** Replays the journals of the previous run. A damaged one is an error, unless it may be kept aside. */
+  open(keepsDamagedJournal: boolean): Promise<OpenedDirectory>
+  /** Removes the marker of a clean shutdown. */
   markInUse(): Promise<void>
   markClean(marker: string): Promise<void>
+  /** True: the stored marks name every replica of the caller that is in doubt. False: the whole directory is. */
+  markIntact(isIntact: boolean): Promise<void>
   /** See `markJournal` in meta-properties.ts. */
   markJournal(hasJournal: boolean): Promise<void>
   /** Replaces the lines of the caller's partitions. Calls for one file must not overlap. */

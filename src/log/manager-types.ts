@@ -1,4 +1,4 @@
-import type { BrokerEpoch, TopicPartition, Uuid } from '../base/index.ts'
+import type { BrokerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid } from '../base/index.ts'
 import type { AppendRules, ParsedConfig, TopicConfig } from '../config/index.ts'
 import type { ScheduleCheck } from './environment.ts'
 import type { StorageError } from './errors.ts'
@@ -13,6 +13,39 @@ export interface LogManagerListener {
   onDirectoryOnline(path: string): void
   /** A log was opened in this directory, or has moved into it; then it is the same object as before. */
   onPlaced(log: PartitionLog, directoryId: Uuid): void
+  /** True if damage that a read or the scrubber finds takes the log offline. Otherwise only reads of that batch fail. */
+  hasOtherReplicas?(topic: string, partition: number): boolean
+  /** Such a log is offline now, and waits for `repair`. Damage that loading finds is not announced. */
+  onDamaged?(damage: LogDamage): void
+}
+
+/** Which replicas of an online directory may have lost records that they acknowledged. */
+export interface DirectoryIntegrity {
+  readonly directoryId: Uuid
+  /** False: any of them, because the directory is new, has lost part of its journal, or doesn't say. */
+  readonly isIntact: boolean
+  /** The exceptions in an intact directory. It may also name partitions of other directories. */
+  readonly inDoubt: readonly TopicPartition[]
+}
+
+export interface DamagedPartition {
+  /** `<topic>-<partition>`. */
+  readonly name: string
+  readonly message: string
+  /** False: only reads of the damaged batches fail. */
+  readonly isOffline: boolean
+}
+
+/** A log that is held offline and uncut. */
+export interface LogDamage extends TopicPartition {
+  /** Undefined if unknown. */
+  readonly topicId: Uuid | undefined
+  readonly error: StorageError
+  /** Leader epoch and end offset of the last sound batch; -1 and 0 if there is none. */
+  readonly leaderEpoch: LeaderEpoch
+  readonly endOffset: Offset
+  /** As it was last known. It may be above `endOffset`. */
+  readonly highWatermark: Offset
 }
 
 export interface LogDirectoryStatus {
@@ -92,6 +125,24 @@ export interface LogManager {
    * a directory fails; from the others it is gone all the same.
    */
   delete(topic: string, partition: number): Promise<void>
+  /** One entry for each online directory. `mergeIntegrity` joins those of several threads. */
+  integrity(): readonly DirectoryIntegrity[]
+  /** True if the replica may have lost records that it acknowledged. That lasts through restarts, until `clearDoubt`. */
+  isInDoubt(topic: string, partition: number): boolean
+  /** The replica is in sync. Removes its mark, and the records that `repair` kept. Throws `StorageError`. */
+  clearDoubt(topic: string, partition: number): Promise<void>
+  /**
+   * Call once every replica of the node was given to `getOrCreate`. The doubt of a whole directory passes to those
+   * replicas, and the directory is intact from then on. Never rejects.
+   */
+  settleDoubts(): Promise<void>
+  /** Undefined unless the partition is offline because its files are damaged. */
+  damageOf(topic: string, partition: number): LogDamage | undefined
+  /**
+   * Cuts a damaged log after its last sound batch, and keeps the rest in `cut-records/`. `getOrCreate` then returns a new
+   * log, which is in doubt. Only for a replica that can copy the rest from its leader. Throws `StorageError`.
+   */
+  repair(topic: string, partition: number): Promise<void>
   /** Applies new configs by topic name. Other topics keep theirs. Visits every log. */
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>): void
   /** Applies the broker's dynamic settings. */

@@ -70,3 +70,8 @@ export async function markJournal(files: Files, directory: string, hasJournal: b
   if (marked !== undefined && marked !== text)
     await replaceFile(files, directory, metaPropertiesFile, Buffer.from(marked))
 }
+
+/** True if the last run left `markJournal` set. */
+export async function isMarkedWithJournal(files: Files, directory: string): Promise<boolean> {
+  return /^[ \t]*version[ \t]*=[ \t]*2\b/m.test((await readMetaText(files, directory)) ?? '')
+}

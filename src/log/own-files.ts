@@ -1,4 +1,4 @@
-import { basename, join } from 'node:path'
+import { basename, join, sep } from 'node:path'
 import { assert, metadataTopic, type TopicPartition } from '../base/index.ts'
 import type { Files } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
@@ -16,7 +16,9 @@ export interface Remover {
 const partitionFileName =
   /^(?:partition\.metadata|leader-epoch-checkpoint(?:\.tmp)?|\d{20}\.(?:log\.(?:cleaned|swap)|(?:txnindex|snapshot)\.tmp|(?:log|index|timeindex|txnindex|snapshot)(?:\.deleted)?))$/
 const logDirectoryFileName =
-  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|log-move-checkpoint|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|\.lock|\.rookery-(?:lock|probe|reserve))$/
+  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|(?:log-move|replica-marks)-checkpoint|\.rookery-integrity|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+-\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
+/** See `integrity/cut-records.ts`. */
+export const cutRecordsFolder = 'cut-records'
 /** Foreign entries that a warning names. */
 const maxNamedEntries = 20
 
@@ -33,6 +35,10 @@ export function isLeftoverFile(name: string): boolean {
 /** True for the name of a file that Rookery writes directly in a log directory. */
 export function isLogDirectoryFile(name: string): boolean {
   return logDirectoryFileName.test(name)
+}
+
+export function isSyncNotesFile(name: string): boolean {
+  return /^sync-notes-\d+-\d+$/.test(name)
 }
 
 /** Undefined for a name that no partition's directory has. The metadata log doesn't count as a partition. */
@@ -79,6 +85,12 @@ export async function removeOwnDirectory({ platform: { files }, logger }: Remove
   if (foreign.length === 0) await files.removeDirectory(path)
   if (foreign.length === 0 || segments > 0) logger.info({ path, segments }, 'partition directory removed')
   warnOfForeign(logger, path, foreign)
+}
+
+/** Removes a directory in `cut-records/`, if it is empty. */
+export function removeEmptyCut(files: Files, path: string): Promise<void> {
+  assert(path.split(sep).includes(cutRecordsFolder), 'only a directory that Rookery makes is removed')
+  return files.removeDirectory(path)
 }
 
 /** Renames one of Rookery's files or directories to another of its names. */

@@ -1,19 +1,17 @@
-import { join } from 'node:path'
-import type { LeaderEpoch, Offset } from '../base/index.ts'
+import { basename, join } from 'node:path'
+import type { Offset } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
-import type { Files } from '../platform/index.ts'
 import { partitionMetadataFile, readEpochs, writeEpochs } from './checkpoint-files.ts'
-import type { LogEnvironment } from './environment.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
-import { StorageError } from './errors.ts'
+import { DamagedLogError, DamagedSegmentError, ForeignFormatError, StorageError } from './errors.ts'
 import { checkPartitionEntries } from './foreign-entries.ts'
+import { recoverSegments, rewrite } from './integrity/recovery.ts'
+import type { LoadOptions } from './load-options.ts'
 import { isLeftoverFile, removeOwnFile } from './own-files.ts'
-import { countingDown } from './probe.ts'
 import { replayProducers, snapshotName, snapshotsIn } from './producer-replay.ts'
 import { ProducerState } from './producer-state.ts'
-import { scanBatches } from './segments/batch-scan.ts'
 import type { TimeIndexEntry } from './segments/indexes.ts'
-import { largestTimestampOf, maxRelativeOffset, Segment, segmentFileName } from './segments/segment.ts'
+import { largestTimestampOf, Segment, segmentFileName } from './segments/segment.ts'
 import { finishReplacements } from './segments/segment-replacement.ts'
 
 /** The contents of a partition's folder after loading and recovery. */
@@ -29,50 +27,62 @@ export interface LoadedLog {
   readonly highWatermark: Offset
 }
 
-export interface LoadOptions {
-  readonly environment: LogEnvironment
-  /** The partition's folder. */
-  readonly directory: string
-  readonly config: TopicConfig
-  /** The log was closed: its files are as they should be, and only the end is looked at. */
-  readonly isClean: boolean
-  /** Records below this offset were synced before the crash. */
-  readonly recoveryPoint: Offset
-  /** -1 if the checkpoint has no entry. */
-  readonly logStartOffset: Offset
-  readonly highWatermark: Offset
-  /** Below it compaction may have left holes; -1: it never ran. */
-  readonly cleanedOffset: Offset
-}
-
 /**
  * Loads a partition's folder. After a crash it checks every CRC from the recovery point on, drops a torn tail, rebuilds
  * indexes, epochs and producer state, and syncs the result. Damage below the recovery point is a `StorageError`: that
  * data was synced, and cutting there would lose acknowledged records.
  */
 export async function loadPartition(options: LoadOptions): Promise<LoadedLog> {
-  const { environment, directory } = options
+  try {
+    return await load(options)
+  } catch (error) {
+    if (!(error instanceof DamagedSegmentError) || options.checkFrom !== undefined) throw error
+    // A scan of headers met it. Recovery finds the last sound batch, or mends a wrong index.
+    return await load({ ...options, checkFrom: Number.parseInt(basename(error.path), 10) })
+  }
+}
+
+async function load(options: LoadOptions): Promise<LoadedLog> {
+  const opened: Segment[] = []
+  try {
+    return await loadSegments(options, opened)
+  } catch (error) {
+    for (const segment of opened) {
+      options.environment.indexCache.forget(segment)
+      segment.retire()
+    }
+    throw error
+  }
+}
+
+async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<LoadedLog> {
+  const { environment, directory, recoveryPoint } = options
   const { files } = environment.platform
   const epochs = new EpochCache()
-  const storedEpochs = await readEpochs(files, directory)
+  const storedEpochs = await readSoundEpochs(options)
   epochs.load(storedEpochs)
-  const names = await removeLeftovers(options)
-  let segments = await findSegments(options, names)
-  const recoveryPoint = options.isClean ? 0 : options.recoveryPoint
+  const { names, wasCompacting } = await removeLeftovers(options)
+  let segments = await findSegments(options, names, wasCompacting ? undefined : epochs)
+  opened.push(...segments)
   if (segments.length === 0 && recoveryPoint > Math.max(0, options.logStartOffset)) {
-    throw damaged(directory, 0, recoveryPoint)
+    const message = `Log ${directory} has no segment, although everything below offset ${recoveryPoint} had been synced`
+    throw new DamagedLogError(message, directory, undefined)
   }
+  if (segments.length === 0) await options.doubt('files-missing', 0)
   if (segments.length === 0 && options.logStartOffset <= 0) {
     const producers = { producers: new ProducerState(), snapshotOffset: -1 }
     return { segments, logStartOffset: 0, highWatermark: options.highWatermark, epochs: [], ...producers }
   }
-  if (segments.length > 0) {
-    if (options.isClean) await resumeActive(segments.at(-1)!, names, options.config)
-    else segments = await recover(options, segments, epochs)
+  if (segments.length > 0) segments = await resumeOrRecover(options, segments, names, epochs)
+  // Both are stored after the records that they cover, unless a truncation came between.
+  const foundEnd = segments.at(-1)?.endOffset ?? 0
+  if (Math.max(options.highWatermark, ...snapshotsIn(names).slice(-1)) > foundEnd) {
+    await options.doubt('files-missing', foundEnd)
   }
   const logStartOffset = Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0)
   if (logStartOffset > (segments.at(-1)?.endOffset ?? 0)) {
     // A crash lost the end of the log, including deleted records below the log start.
+    await options.doubt('cut', foundEnd)
     for (const segment of segments.reverse()) await segment.remove()
     segments = [Segment.empty(environment, directory, logStartOffset, environment.platform.clock.now())]
     segments[0]!.log.createSync()
@@ -99,12 +109,26 @@ export async function loadPartition(options: LoadOptions): Promise<LoadedLog> {
   if (!options.isClean && !areNamesDurable(options, segments)) {
     // A process that was killed may have left the first files of a partition in the page cache.
     await environment.scheduler.run('log', async () => {
-      await syncFile(files, join(directory, partitionMetadataFile))
+      const file = await files.open(join(directory, partitionMetadataFile), 'write')
+      await rewrite(environment, file, 0, file.sizeSync())
+        .then(() => file.sync())
+        .finally(() => file.close())
       await files.syncDirectory(directory)
     })
   }
   const { highWatermark } = options
   return { segments, logStartOffset, highWatermark, epochs: epochs.entries, producers, snapshotOffset }
+}
+
+/** Empty if the file is damaged: the batches have all epochs. */
+async function readSoundEpochs({ environment, directory }: LoadOptions): Promise<readonly EpochEntry[]> {
+  try {
+    return await readEpochs(environment.platform.files, directory)
+  } catch (error) {
+    if (!(error instanceof StorageError) || error instanceof ForeignFormatError) throw error
+    environment.logger.warn({ directory, error: error.message }, 'rebuilding the leader epochs')
+    return []
+  }
 }
 
 /** Returns the base offset of the first segment whose `.txnindex` is damaged; infinity if none is. */
@@ -130,22 +154,30 @@ function areNamesDurable({ recoveryPoint }: LoadOptions, segments: readonly Segm
 }
 
 /** Removes the unfinished files of an earlier run. Returns the names of all other files. */
-async function removeLeftovers({ environment, directory }: LoadOptions): Promise<readonly string[]> {
+async function removeLeftovers({ environment, directory }: LoadOptions) {
   const { files } = environment.platform
   let entries = (await files.list(directory)) ?? []
   await checkPartitionEntries(environment, directory, entries)
-  if (await finishReplacements(environment, directory, entries)) entries = (await files.list(directory)) ?? []
+  const wasCompacting = await finishReplacements(environment, directory, entries)
+  if (wasCompacting) entries = (await files.list(directory)) ?? []
   const names: string[] = []
   for (const { name, kind, isLink } of entries) {
     if (kind !== 'file') continue
     if (!isLeftoverFile(name)) names.push(name)
     else if (isLink !== true) await removeOwnFile(environment, join(directory, name))
   }
-  return names
+  return { names, wasCompacting }
 }
 
-/** The segments that the folder holds, without those that lie below the log start. */
-async function findSegments(options: LoadOptions, names: readonly string[]): Promise<Segment[]> {
+/**
+ * The segments that the folder holds, without those that lie below the log start. Lost ones are looked for only if
+ * `epochs` is given.
+ */
+async function findSegments(
+  options: LoadOptions,
+  names: readonly string[],
+  epochs: EpochCache | undefined,
+): Promise<Segment[]> {
   const { environment, directory } = options
   const { files, clock } = environment.platform
   const bases = names.filter((name) => /^\d{20}\.log$/.test(name)).map((name) => Number.parseInt(name, 10))
@@ -153,6 +185,7 @@ async function findSegments(options: LoadOptions, names: readonly string[]): Pro
   // A crash came between the removal of a segment's log and that of its indexes.
   const indexes = names.filter((name) => /^\d{20}\.(index|timeindex|txnindex)$/.test(name))
   const orphans = indexes.filter((name) => !bases.includes(Number.parseInt(name, 10)))
+  if (epochs !== undefined) await checkNoneLost(options, bases, orphans, epochs)
   for (const name of orphans) await removeOwnFile(environment, join(directory, name))
   const segments: Segment[] = []
   for (const [index, baseOffset] of bases.entries()) {
@@ -169,6 +202,73 @@ async function findSegments(options: LoadOptions, names: readonly string[]): Pro
     else segments.push(segment)
   }
   return segments
+}
+
+/**
+ * A hole between synced segments looks like the work of compaction, unless the indexes of the lost segment are still
+ * there. A single node goes on without it: its operator may have removed it to get space.
+ */
+async function checkNoneLost(
+  options: LoadOptions,
+  bases: readonly Offset[],
+  orphans: readonly string[],
+  epochs: EpochCache,
+): Promise<void> {
+  const { environment, directory, recoveryPoint, logStartOffset } = options
+  const isInLog = (base: Offset) => base < recoveryPoint && (bases.find((next) => next > base) ?? -1) > logStartOffset
+  const lost = Math.min(...orphans.map((name) => Number.parseInt(name, 10)).filter(isInLog))
+  if (lost === Number.POSITIVE_INFINITY) return
+  const path = join(directory, segmentFileName(lost, 'log'))
+  if (!environment.isInCluster) {
+    environment.logger.warn({ path }, 'segment is missing')
+    return await options.doubt('files-missing', lost)
+  }
+  const segment = bases.findLast((base) => base < lost)
+  const stat = await environment.platform.files.stat(join(directory, segmentFileName(segment ?? lost, 'log')))
+  const end = { position: stat?.sizeBytes ?? 0, endOffset: lost, leaderEpoch: epochs.epochAt(lost - 1) }
+  throw new DamagedLogError(`Segment ${path} is missing`, path, segment === undefined ? undefined : { segment, ...end })
+}
+
+/** From this size on, an idle segment gets its indexes and a snapshot stored, so that recovery needn't read it. */
+export const minIdleBytes = 1024 * 1024
+
+/** Finds the end of the log, by a look at the last batches if that is enough. Returns the remaining segments. */
+async function resumeOrRecover(
+  options: LoadOptions,
+  segments: Segment[],
+  names: readonly string[],
+  epochs: EpochCache,
+): Promise<Segment[]> {
+  const { recoveryPoint, config } = options
+  const active = segments.at(-1)!
+  // The file was lost, or an interrupted truncation lowered the log start below the first epoch. The batches have them all.
+  const logStartOffset = Math.max(options.logStartOffset, segments[0]!.baseOffset)
+  const lacksEpochs = epochs.epochAt(logStartOffset) < 0
+  if (lacksEpochs && (epochs.entries.length === 0 || recoveryPoint < (segments[1]?.baseOffset ?? Infinity))) {
+    if (!options.isClean || recoveryPoint > logStartOffset) {
+      epochs.clear()
+      return await recoverSegments(0, options, segments, epochs)
+    }
+  }
+  const wasIdle =
+    active.sizeBytes >= minIdleBytes &&
+    recoveryPoint > active.baseOffset &&
+    [snapshotName(recoveryPoint), ...active.indexNames].every((name) => names.includes(name))
+  if (options.checkFrom === undefined && (options.isClean || wasIdle)) {
+    const isResumed = await resumeActive(active, names, config).then(
+      () => true,
+      (error: unknown) => {
+        if (error instanceof DamagedSegmentError && !options.isClean) return false
+        throw error
+      },
+    )
+    // Without a line in the checkpoint, the recovery point of a clean log is 0.
+    const isAtEnd = active.endOffset === recoveryPoint || (options.isClean && recoveryPoint === 0)
+    if (isResumed && isAtEnd && (await active.largestTimestamp()).offset <= active.endOffset) return segments
+  }
+  const from = Math.min(recoveryPoint, options.checkFrom ?? recoveryPoint)
+  const first = segments.findLastIndex((segment) => segment.baseOffset <= from)
+  return await recoverSegments(Math.max(0, first), options, segments, epochs)
 }
 
 /** A segment up to this size is scanned as fast as its indexes are read. */
@@ -197,125 +297,11 @@ async function resumeActive(active: Segment, names: readonly string[], config: T
   active.resume(endOffset, largest)
 }
 
-/** Recovers after a crash. Returns the remaining segments. */
-async function recover(options: LoadOptions, segments: Segment[], epochs: EpochCache): Promise<Segment[]> {
-  const { environment, recoveryPoint } = options
-  const first = Math.max(
-    0,
-    segments.findLastIndex((segment) => segment.baseOffset <= recoveryPoint),
-  )
-  // An interrupted truncation may have lowered the log start below the first stored epoch. The batches have them all.
-  const logStartOffset = Math.max(options.logStartOffset, segments[0]!.baseOffset)
-  if (first === 0 && epochs.epochAt(logStartOffset) < 0) epochs.clear()
-  return await countingDown(environment.probe.segmentsToRecover, segments.length - first, (step) =>
-    recoverFrom(first, options, segments, epochs, step),
-  )
-}
-
-async function recoverFrom(
-  first: number,
-  options: LoadOptions,
-  segments: Segment[],
-  epochs: EpochCache,
-  onSegment: () => void,
-): Promise<Segment[]> {
-  const { environment, directory, recoveryPoint } = options
-  for (let index = first; index < segments.length; index++) {
-    const segment = segments[index]!
-    const next = segments[index + 1]
-    const fault = await recoverSegment(options, segment, epochs)
-    onSegment()
-    // Compacted segments were synced, so a hole between them is not a tail lost in a crash.
-    const isHole =
-      next !== undefined &&
-      segment.endOffset !== next.baseOffset &&
-      next.baseOffset > options.cleanedOffset &&
-      !(await isCopiedHole(options, segment, next))
-    if ((fault !== undefined || isHole) && segment.endOffset < recoveryPoint) {
-      throw damaged(segment.log.path, segment.endOffset, recoveryPoint, fault)
-    }
-    const isLast = next === undefined || fault !== undefined || isHole
-    // The segment ends at the last sync, so all of it is on disk.
-    if (next === undefined && fault === undefined && segment.endOffset === recoveryPoint) break
-    await environment.scheduler.run('log', async () => {
-      if (!isLast) {
-        segment.noteLargestTimestamp()
-        await segment.storeIndexes()
-      }
-      await segment.syncAll()
-    })
-    if (!isLast) {
-      environment.indexCache.touch(segment)
-      continue
-    }
-    environment.logger.info(
-      { directory, logEndOffset: segment.endOffset, ...(fault === undefined ? {} : { torn: fault }) },
-      'log recovered',
-    )
-    for (const dropped of segments.splice(index + 1).reverse()) await dropped.remove()
-  }
-  const endOffset = segments.at(-1)!.endOffset
-  if (endOffset < recoveryPoint) throw damaged(directory, endOffset, recoveryPoint)
-  return segments
-}
-
-/**
- * True if a follower began `next` at its first batch, because the offsets of `segment` didn't reach it. The snapshot
- * of that roll is written after `segment` is synced, so no tail is missing.
- */
-async function isCopiedHole(
-  { environment, directory }: LoadOptions,
-  segment: Segment,
-  next: Segment,
-): Promise<boolean> {
-  if (next.baseOffset - segment.endOffset < maxRelativeOffset / 2) return false
-  return (await environment.platform.files.stat(join(directory, snapshotName(next.baseOffset)))) !== undefined
-}
-
-/** Checks every batch, fills the indexes, and cuts the file after the last good batch. Returns the fault found there. */
-async function recoverSegment(options: LoadOptions, segment: Segment, epochs: EpochCache): Promise<string | undefined> {
-  const { environment, config } = options
-  environment.probe.recoveredSegments.value++
-  segment.resetIndexes()
-  let fault: string | undefined
-  let goodBytes = 0
-  const scan = await scanBatches({
-    file: segment.log,
-    buffers: environment.buffers,
-    from: 0,
-    to: segment.sizeBytes,
-    verifyCrc: true,
-    visit: (view, position) => {
-      if (view.baseOffset < segment.endOffset) fault = 'offset goes back'
-      if (fault !== undefined) return false
-      segment.noteBatch(view, position, config)
-      if (view.leaderEpoch > epochs.latestEpoch) epochs.assign(view.leaderEpoch as LeaderEpoch, view.baseOffset)
-      goodBytes = position + view.sizeBytes
-      return true
-    },
-  })
-  fault ??= scan.fault
-  if (fault !== undefined && segment.endOffset >= options.recoveryPoint) {
-    await segment.log.truncate(goodBytes)
-    segment.sizeBytes = goodBytes
-  }
-  return fault
-}
-
 function isSameEpochs(entries: readonly EpochEntry[], others: readonly EpochEntry[]): boolean {
   return (
     entries.length === others.length &&
     entries.every(({ epoch, startOffset }, i) => epoch === others[i]?.epoch && startOffset === others[i].startOffset)
   )
-}
-
-async function syncFile(files: Files, path: string): Promise<void> {
-  const handle = await files.open(path, 'write')
-  try {
-    await handle.sync()
-  } finally {
-    await handle.close()
-  }
 }
 
 async function removeSnapshots(
@@ -326,12 +312,4 @@ async function removeSnapshots(
   for (const offset of snapshots) {
     if (isWanted(offset)) await removeOwnFile(environment, join(directory, snapshotName(offset)))
   }
-}
-
-function damaged(path: string, endOffset: Offset, recoveryPoint: Offset, fault?: string): StorageError {
-  return new StorageError(
-    `Log ${path} is damaged at offset ${endOffset}${fault === undefined ? '' : ` (${fault})`}, although everything ` +
-      `below offset ${recoveryPoint} had been synced`,
-    path,
-  )
 }

@@ -16,6 +16,13 @@ export class LogProbe {
   readonly tailReadBytes: Counter
   readonly fileReadBytes: Counter
   readonly offlineDirectories: Gauge
+  /** Logs with known damage, offline or not. */
+  readonly damagedLogs: Gauge
+  /** Damaged logs that were cut, to be copied again. */
+  readonly repairs: Counter
+  /** Truncations that removed committed records and kept them in files. */
+  readonly keptTruncations: Counter
+  readonly scrubbedBytes: Counter
   readonly recoveredSegments: Counter
   readonly partitionsToRecover: Gauge
   readonly segmentsToRecover: Gauge
@@ -38,6 +45,10 @@ export class LogProbe {
     this.tailReadBytes = metrics.counter('LogTailReadBytes')
     this.fileReadBytes = metrics.counter('LogFileReadBytes')
     this.offlineDirectories = metrics.gauge('OfflineLogDirectoryCount')
+    this.damagedLogs = metrics.gauge('DamagedLogCount')
+    this.repairs = metrics.counter('LogRepairs')
+    this.keptTruncations = metrics.counter('LogKeptTruncations')
+    this.scrubbedBytes = metrics.counter('LogScrubbedBytes')
     this.recoveredSegments = metrics.counter('LogRecoveredSegments')
     this.partitionsToRecover = metrics.gauge('remainingLogsToRecover')
     this.segmentsToRecover = metrics.gauge('remainingSegmentsToRecover')

@@ -3,7 +3,7 @@ import { readLines } from './checkpoint-files.ts'
 import { Coalesced } from './coalesced.ts'
 import { directoryFiles } from './directory-files.ts'
 import type { LogEnvironment } from './environment.ts'
-import type { DirectoryFiles, LinesFile } from './log-share.ts'
+import type { DirectoryFiles, LinesFile, OpenedDirectory } from './log-share.ts'
 import { Mutex } from './mutex.ts'
 
 type Environment = Pick<LogEnvironment, 'platform' | 'logger' | 'scheduler'>
@@ -25,8 +25,10 @@ export class SharedDirectory {
   readonly #withJournal = new Set<number>()
   readonly #journalMark: Coalesced
   readonly #clean = new Set<number>()
+  readonly #intact = new Set<number>()
+  readonly #intactTurns = new Mutex()
   readonly #reserveTurns = new Mutex()
-  #opened: Promise<string | undefined> | undefined
+  #opened: Promise<OpenedDirectory> | undefined
   #inUse: Promise<void> | undefined
 
   constructor(environment: Environment, path: string, division: Division) {
@@ -41,11 +43,17 @@ export class SharedDirectory {
   filesOf(thread: number): DirectoryFiles {
     const files = this.#files
     return {
-      open: () => (this.#opened ??= files.open()),
+      open: (keepsDamagedJournal) => (this.#opened ??= files.open(keepsDamagedJournal)),
       // Other threads may still be loading. A crash then only costs a recovery.
       markInUse: () => (this.#inUse ??= files.markInUse()),
       markClean: async (marker) => {
         if (this.#clean.add(thread).size === this.#division.count) await files.markClean(marker)
+      },
+      markIntact: async (isIntact) => {
+        if (isIntact) this.#intact.add(thread)
+        else this.#intact.delete(thread)
+        if (isIntact && this.#intact.size < this.#division.count) return
+        await this.#intactTurns.run(() => files.markIntact(isIntact))
       },
       markJournal: (hasJournal) => {
         if (hasJournal) this.#withJournal.add(thread)

@@ -198,6 +198,11 @@ export interface PartitionLog {
   whenStored(): Promise<void>
 
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange>
+  /**
+   * Checks every batch of the segment that holds `offset`. Damage has the same effects as if a read had found it. Reads
+   * check the CRC only of batches from an earlier run, so call this when a follower keeps rejecting one. Never rejects.
+   */
+  verify(offset: Offset): Promise<void>
   /** First record whose timestamp is at least `timestamp`, below `endOffset`; undefined when there is none. */
   offsetForTimestamp(timestamp: number, endOffset: Offset): Promise<TimestampAndOffset | undefined>
   /** The record with the largest timestamp (the first of them), below `endOffset`; undefined in an empty log. */
@@ -211,6 +216,8 @@ export interface PartitionLog {
   epochForOffset(offset: Offset): LeaderEpoch
   /** Nothing is appended until it resolves. Keeps the batches below `offset`; drops the others with their producer state and epochs, also an epoch without batches. */
   truncateTo(offset: Offset): Promise<void>
+  /** As `truncateTo`, but the dropped batches are first copied to `cut-records/`. Returns their directory, if there are any. */
+  truncateKeeping(offset: Offset): Promise<string | undefined>
   /** Empties the log; the next append gets `offset`. */
   truncateFullyAndStartAt(offset: Offset): Promise<void>
   /**

@@ -100,6 +100,8 @@ export class FakeLog implements PartitionLog {
     this.latestEpoch = leaderEpoch
   }
 
+  async verify(): Promise<void> {}
+
   endOffsetForEpoch(leaderEpoch: LeaderEpoch): { leaderEpoch: LeaderEpoch; endOffset: Offset } {
     return { leaderEpoch, endOffset: this.logEndOffset }
   }
@@ -110,6 +112,11 @@ export class FakeLog implements PartitionLog {
 
   async truncateTo(offset: Offset): Promise<void> {
     this.logEndOffset = offset
+  }
+
+  async truncateKeeping(offset: Offset): Promise<string | undefined> {
+    await this.truncateTo(offset)
+    return 'cut-records'
   }
 
   async truncateFullyAndStartAt(offset: Offset): Promise<void> {

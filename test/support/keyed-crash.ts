@@ -22,7 +22,7 @@ export async function expectKeyedRecordsSurviveKill(client: KeyedClient): Promis
   await client.produce(killed.bootstrapServers, records)
   await killed.kill()
   expect((await readdir(folder.path)).filter((name) => name.endsWith('.wal'))).toHaveLength(2 * testThreadCount)
-  expect((await readJournal(createRealPlatform().files, folder.path)).length).toBeGreaterThan(0)
+  expect((await readJournal(createRealPlatform().files, folder.path)).partitions.length).toBeGreaterThan(0)
 
   await using restarted = await BrokerProcess.start(options)
   const consumed = await client.consumeInGroup(restarted.bootstrapServers, records.length)

@@ -172,7 +172,7 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
   [
     'a truncation',
     /\.\s*truncate(?:Sync)?\s*\(/,
-    /^src\/(?:platform\/|log\/(?:segments\/|journal\/|partition-loader|moving\/folder-copy|cleaning\/cleaned-segment))/,
+    /^src\/(?:platform\/|log\/(?:segments\/|journal\/|integrity\/(?:recovery|cut-records)|moving\/folder-copy|cleaning\/cleaned-segment))/,
   ],
   [
     'a destructive call of node:fs',

@@ -9,10 +9,11 @@ import { sizeText } from '../output.ts'
  * journal is damaged and no node is running. A running node rewrites it while it is read.
  */
 export async function journalNotes(directory: string, isRunning: boolean): Promise<Map<string, string>> {
-  const partitions = await readJournal(createRealPlatform().files, directory).catch((error: unknown) => {
-    if (isRunning) return []
+  const { partitions, damage } = await readJournal(createRealPlatform().files, directory).catch((error: unknown) => {
+    if (isRunning) return { partitions: [], damage: undefined }
     throw error
   })
+  if (damage !== undefined && !isRunning) throw damage
   const notes = new Map<string, string>()
   for (const { name, ranges } of partitions) {
     let missingBytes = 0

@@ -55,6 +55,14 @@ export const nodeMetrics: Sections = {
       'Segments left in the partitions that are being recovered.',
       probed('remainingSegmentsToRecover'),
     ),
+    gauge('rookery_log_damaged', 'Logs with known damage that are not repaired yet.', probed('DamagedLogCount')),
+    counter('rookery_log_repairs_total', 'Damaged logs that were cut and copied again.', probed('LogRepairs')),
+    counter(
+      'rookery_log_kept_truncations_total',
+      'Truncations that removed committed records and kept them in files.',
+      probed('LogKeptTruncations'),
+    ),
+    counter('rookery_log_scrubbed_bytes_total', 'Bytes that the scrubber has checked.', probed('LogScrubbedBytes')),
     summary(
       'kafka_log_logflushstats_logflushrateandtimems',
       'Time of a sync of a partition or a journal.',

@@ -1,18 +1,29 @@
-import type { Offset } from '../../base/index.ts'
+import { assert, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import type { Files } from '../../platform/index.ts'
 import type { Segment } from '../segments/segment.ts'
+import type { SegmentStore } from '../segments/segment-store.ts'
 
 /** The log that retention looks at. */
-export interface RetainedLog {
+interface RetainedLog {
   readonly config: TopicConfig
   /** In offset order; the last takes appends. */
   readonly segments: readonly Segment[]
   readonly sizeBytes: number
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
+  readonly isOnline: boolean
+}
+
+/** The parts of a log that retention changes. */
+interface RetentionSteps {
+  readonly store: SegmentStore
+  readonly files: Files
   /** End of the committed and flushed records; exclusive. Nothing from here on is deleted. */
-  readonly stableOffset: Offset
+  stableOffset(): Offset
+  /** Begins a new segment, durably. */
+  roll(): Promise<void>
+  moveLogStart(offset: Offset): Promise<void>
 }
 
 /** Runs retention on one log of many. A log that is deleted meanwhile, or has reported a fault, ends no pass. */
@@ -27,8 +38,28 @@ export async function enforceRetention(
   }
 }
 
+/** Drops the segments at the start that have expired. The caller holds the log's mutex. */
+export async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: number): Promise<void> {
+  const { store } = steps
+  const { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline } = log
+  const before = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline }
+  let count = await countExpired(before, steps.stableOffset(), nowMs, steps.files)
+  // A roll writes, so on a full disk the closed segments go first.
+  if (!log.isOnline && count > 1) count = Math.min(count, store.segments.length - 1)
+  if (count === store.segments.length) {
+    // The active one too, unless something was appended meanwhile.
+    if (log.logEndOffset > steps.stableOffset()) count--
+    else await steps.roll()
+  }
+  if (count === 0) return
+  const next = store.segments[count]
+  assert(next !== undefined, 'a segment stays')
+  await steps.moveLogStart(next.baseOffset)
+  await store.removeFirst(count, log.config.fileDeleteDelayMs)
+}
+
 /** Counts the oldest segments that may be deleted: too old, above the size limit, or below the log start. */
-export async function countExpired(log: RetainedLog, nowMs: number, files: Files): Promise<number> {
+async function countExpired(log: RetainedLog, stableOffset: Offset, nowMs: number, files: Files): Promise<number> {
   const { cleanupPolicy, retentionMs, retentionBytes } = log.config
   const { segments } = log
   const active = segments.at(-1)
@@ -36,7 +67,7 @@ export async function countExpired(log: RetainedLog, nowMs: number, files: Files
   let count = 0
   for (const segment of segments) {
     const endOffset = segments[count + 1]?.baseOffset ?? log.logEndOffset
-    if (endOffset > log.stableOffset || (segment === active && segment.sizeBytes === 0)) break
+    if (endOffset > stableOffset || (segment === active && segment.sizeBytes === 0)) break
     const isBelowStart = endOffset <= log.logStartOffset && segment !== active
     const isExcess = cleanupPolicy.delete && excessBytes >= segment.sizeBytes
     if (!isBelowStart && !isExcess) {

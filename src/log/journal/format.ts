@@ -104,8 +104,11 @@ export interface Commit {
   readonly entries: Buffer
 }
 
-/** The intact commits of a file, in order. Unsynced blocks reach the disk in any order, so the search passes over gaps. */
-export function* commitsOf(content: Buffer, salt: number): Generator<Commit> {
+/**
+ * The intact commits of a file, in order. Unsynced blocks reach the disk in any order, so the search passes over gaps.
+ * `onTorn` is called for a commit of this file that is not intact, also if one bit of its salt is wrong.
+ */
+export function* commitsOf(content: Buffer, salt: number, onTorn?: (position: number) => void): Generator<Commit> {
   let position = 0
   while (position + commitHeaderBytes <= content.length) {
     const end = position + content.readUInt32LE(position + 8)
@@ -116,6 +119,8 @@ export function* commitsOf(content: Buffer, salt: number): Generator<Commit> {
       end <= content.length &&
       content.readUInt32LE(position + 4) === crc32(content.subarray(position + checkedFrom, end))
     if (!isIntact) {
+      const wrongBits = content.readUInt32LE(position) ^ salt
+      if ((wrongBits & (wrongBits - 1)) === 0) onTorn?.(position)
       position += blockBytes
       continue
     }

@@ -4,6 +4,8 @@ import type { Files } from '../../platform/index.ts'
 import { readPartitionMetadata } from '../checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { StorageError } from '../errors.ts'
+import { makeCutDirectory } from '../integrity/cut-records.ts'
+import { renameOwn } from '../own-files.ts'
 import { segmentFileName } from '../segments/segment.ts'
 import { commitsOf, entriesOf, parseJournalKey } from './format.ts'
 import { type JournalFileName, listJournalFiles, removeJournalFiles } from './journal-file.ts'
@@ -29,27 +31,50 @@ export interface JournaledPartition {
   readonly ranges: readonly JournaledRange[]
 }
 
-/** Reads the entries that no fence cancels. Throws `StorageError` if a commit that was synced is damaged. */
-export async function readJournal(files: Files, directory: string): Promise<JournaledPartition[]> {
+export interface JournalContents {
+  /** The entries that no fence cancels. */
+  readonly partitions: readonly JournaledPartition[]
+  /** Set if a commit that was synced is damaged. */
+  readonly damage: StorageError | undefined
+  /** Describes a commit that a crash tore. The last commit looks the same if it was damaged later. */
+  readonly torn: string | undefined
+}
+
+interface ReplayOptions {
+  /** Picks files by their number. */
+  readonly isWanted?: (number: number) => boolean
+  /** Set for the journal of an earlier run. */
+  readonly afterCrash?: {
+    /** That run had a journal. */
+    readonly isExpected: boolean
+    /** A damaged journal is replayed as far as it is sound, and moved to `cut-records/`. */
+    readonly keepsDamagedJournal: boolean
+    /** Called before anything changes, if records may be missing. */
+    doubt(reason: string): Promise<void>
+  }
+}
+
+export async function readJournal(files: Files, directory: string): Promise<JournalContents> {
   return await readFiles(files, directory, await listJournalFiles(files, directory))
 }
 
 /** The journals of several threads need no separation, because they have no partition and no file number in common. */
-async function readFiles(
-  files: Files,
-  directory: string,
-  names: readonly JournalFileName[],
-): Promise<JournaledPartition[]> {
+async function readFiles(files: Files, directory: string, names: readonly JournalFileName[]): Promise<JournalContents> {
+  let damage: StorageError | undefined
+  let torn: string | undefined
   const byKey = new Map<string, JournaledRange[]>()
   const intact = new Map<number, { readonly path: string; readonly positions: Set<number> }>()
   for (const { name, number, salt } of names) {
     const path = join(directory, name)
     const positions = new Set<number>()
     intact.set(number, { path, positions })
-    for (const commit of commitsOf((await files.readFile(path, maxFileBytes)) ?? Buffer.alloc(0), salt)) {
+    const onTorn = (position: number) => {
+      torn ??= `${name} has an incomplete commit at byte ${position}`
+    }
+    for (const commit of commitsOf((await files.readFile(path, maxFileBytes)) ?? Buffer.alloc(0), salt, onTorn)) {
       const { fileNumber, position } = commit.lastSynced
       const named = intact.get(fileNumber)
-      if (named !== undefined && !named.positions.has(position)) throw damaged(named.path, position)
+      if (named !== undefined && !named.positions.has(position)) damage ??= damaged(directory, named.path, position)
       positions.add(commit.position)
       for (const { key, baseOffset, position, batches } of entriesOf(commit)) {
         if (batches.length === 0) {
@@ -68,24 +93,28 @@ async function readFiles(
       }
     }
   }
-  return [...byKey].map(([key, ranges]) => ({ ...parseJournalKey(key), ranges }))
+  return { partitions: [...byKey].map(([key, ranges]) => ({ ...parseJournalKey(key), ranges })), damage, torn }
 }
 
 /**
  * Copies a journal into the segments, syncs them and removes it. It runs before recovery, because
  * recovery truncates. It creates and truncates nothing, so it can be repeated after a crash at any step.
- * `isWanted` picks files by their number.
  */
 export async function replayJournal(
   environment: Environment,
   directory: string,
-  isWanted: (number: number) => boolean = () => true,
+  { isWanted = () => true, afterCrash }: ReplayOptions,
 ): Promise<void> {
   const { files, clock } = environment.platform
   const startedMs = clock.monotonic()
   const found = (await listJournalFiles(files, directory)).filter(({ number }) => isWanted(number))
   const names = found.map(({ name }) => name)
-  const partitions = await readFiles(files, directory, found)
+  const { partitions, damage, torn } = await readFiles(files, directory, found)
+  if (damage !== undefined && afterCrash?.keepsDamagedJournal !== true) throw damage
+  // Each thread has two files.
+  const isMissing = afterCrash?.isExpected === true && (names.length === 0 || names.length % 2 === 1)
+  const loss = damage === undefined ? (isMissing ? 'a journal file is missing' : torn) : 'the journal is damaged'
+  if (loss !== undefined) await afterCrash?.doubt(loss)
   let bytes = 0
   await forEachBounded(partitions, maxConcurrentLogs, async ({ name, topicId, ranges }) => {
     const path = join(directory, name)
@@ -98,10 +127,27 @@ export async function replayJournal(
       for (const range of ofSegment) bytes += range.sizeBytes
     }
   })
-  await removeJournalFiles(environment, directory, names)
+  if (damage === undefined) await removeJournalFiles(environment, directory, names)
+  else await keepAside(environment, directory, names, damage.path)
   if (bytes === 0) return
   const replayMs = Math.round(clock.monotonic() - startedMs)
   environment.logger.info({ directory, partitions: partitions.length, bytes, replayMs }, 'journal replayed')
+}
+
+/** Oldest first, as `removeJournalFiles`. */
+async function keepAside(
+  environment: Environment,
+  directory: string,
+  names: readonly string[],
+  file: string,
+): Promise<void> {
+  const { files } = environment.platform
+  const keptIn = await makeCutDirectory(environment, directory, 'journal')
+  for (const name of names) {
+    await renameOwn(files, join(directory, name), join(keptIn, name))
+    for (const parent of [keptIn, directory]) await files.syncDirectory(parent)
+  }
+  environment.logger.error({ file, keptIn }, 'damaged journal replayed in part and kept aside')
 }
 
 /** A partition whose topic id is unreadable gets its records, since somebody may repair it. */
@@ -124,10 +170,10 @@ async function overwrite(environment: Environment, path: string, ranges: readonl
   }
 }
 
-function damaged(path: string, position: number): StorageError {
+function damaged(directory: string, path: string, position: number): StorageError {
   return new StorageError(
     `Journal ${path} is damaged at byte ${position}, although it had been synced there. ` +
-      'To start without its records, move the journal-*.wal files out of the directory',
+      `Restore the directory from a backup, or see what a start would lose with: rookery log repair ${directory}`,
     path,
   )
 }

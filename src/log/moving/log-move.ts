@@ -65,7 +65,12 @@ async function switchOver(move: LogMove): Promise<boolean> {
     if (hasFiles) await copy.update(log.directory, 'all')
     else await removeOwnDirectory(environment, copy.path)
     target.arriving = log
-    await Promise.all([target.saveCheckpoints(), target.notes.set(name, { peer: source.directoryId })])
+    target.marks.set(name, source.marks.get(name))
+    await Promise.all([
+      target.saveCheckpoints(),
+      target.marks.save(),
+      target.notes.set(name, { peer: source.directoryId }),
+    ])
     await source.notes.set(name, { copyId, peer: target.directoryId })
     if (hasFiles !== log.hasFiles) return false
     if (hasFiles) {
@@ -84,6 +89,7 @@ async function switchOver(move: LogMove): Promise<boolean> {
   await source.guard(() => source.dispose(retired, 0)).catch(() => {})
   await Promise.allSettled([
     source.saveCleanedOffsets(),
+    target.marks.save(),
     source.notes.set(name, { peer: target.directoryId }),
     target.notes.set(name, undefined),
   ])
@@ -102,6 +108,8 @@ function handOver({ environment, name, log, source, target, copy }: LogMove, fol
     throw error
   }
   log.useFolder(target, target.journal, folder, logFiles)
+  target.marks.set(name, source.marks.get(name))
+  source.marks.set(name, { topicId: undefined })
   source.logs.delete(name)
   target.logs.set(name, log)
 }

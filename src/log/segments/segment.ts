@@ -553,6 +553,8 @@ export class Segment {
     let start = -1
     let end = 0
     let at = 0
+    let previousAt = 0
+    let nextOffset = this.baseOffset
     const rest = this.sizeBytes - position
     while (at < rest) {
       const available = count - at
@@ -567,8 +569,17 @@ export class Segment {
         throw this.#damage(position + at, shape)
       }
       view.moveTo(bytes, at)
-      const { sizeBytes } = view
-      if (view.lastOffset < fetchOffset) {
+      const { sizeBytes, lastOffset } = view
+      // The CRC doesn't cover the base offset. If offsets go back, either batch may be the wrong one.
+      const goesBack = view.baseOffset < nextOffset
+      if (goesBack || lastOffset >= this.endOffset) {
+        if (goesBack) end = previousAt
+        if (start >= 0 && end > start) break
+        throw this.#damage(position + at, goesBack ? 'offset goes back' : 'offset jumps')
+      }
+      previousAt = at
+      nextOffset = lastOffset + 1
+      if (lastOffset < fetchOffset) {
         at += sizeBytes
         if (at > count) return { kind: 'more', position: position + at, wantedBytes: firstReadBytes(maxBytes) }
         continue
@@ -578,7 +589,7 @@ export class Segment {
         start = at
         end = at
       }
-      if (view.lastOffset >= endOffset) break
+      if (lastOffset >= endOffset) break
       if (at + sizeBytes - start > maxBytes && !(isFirst && minOneBatch)) break
       if (at + sizeBytes > count) {
         if (!isFirst) break

@@ -201,6 +201,7 @@ class DataThread {
       open: remote('open'),
       markInUse: remote('markInUse'),
       markClean: remote('markClean'),
+      markIntact: remote('markIntact'),
       markJournal: remote('markJournal'),
       saveLines: remote('saveLines'),
       // The first thread keeps it for all.

@@ -32,8 +32,8 @@ export class DiskFile {
   readonly #unsynced: Change[] = []
   /** Changes that were synced, which left `#unsynced` at its front. */
   #syncedCount = 0
-  /** A sync failed: the system drops the dirty pages and calls them clean. */
-  #isDoomed: boolean = false
+  /** What the disk holds where a failed sync left clean pages that were never written. Newest first. */
+  #stale: { readonly position: number; readonly bytes: Buffer }[] = []
 
   get sizeBytes(): number {
     return this.#content.sizeBytes
@@ -41,7 +41,7 @@ export class DiskFile {
 
   /** True while a crash could change the file. */
   get isDirty(): boolean {
-    return this.#unsynced.length > 0
+    return this.#unsynced.length > 0 || this.#stale.length > 0
   }
 
   read(target: Uint8Array, position: number): number {
@@ -74,17 +74,29 @@ export class DiskFile {
     return this.#syncedCount + this.#unsynced.length
   }
 
-  /** All changes before `mark` are durable. After a failed sync nothing of this file is, ever: a later sync is not to be believed. */
+  /** All changes before `mark` are durable. */
   completeSync(mark: number): void {
     const count = mark - this.#syncedCount
-    if (this.#isDoomed || count <= 0) return
-    this.#unsynced.splice(0, count)
+    if (count <= 0) return
+    for (const change of this.#unsynced.splice(0, count)) {
+      if (this.#stale.length === 0) break
+      if (change.kind === 'write') this.#dropStale(change.position, change.position + change.length)
+      else this.#dropStale(change.sizeBytes, Number.POSITIVE_INFINITY)
+    }
     this.#syncedCount = mark
+  }
+
+  #dropStale(from: number, to: number): void {
+    this.#stale = this.#stale
+      .flatMap(({ position, bytes }) => [
+        { position, bytes: bytes.subarray(0, Math.max(0, from - position)) },
+        { position: Math.max(position, to), bytes: bytes.subarray(Math.max(0, to - position)) },
+      ])
+      .filter(({ bytes }) => bytes.length > 0)
   }
 
   /** The writes that took the given marks are durable, and nothing else becomes so. */
   completeWrites(marks: readonly number[]): void {
-    if (this.#isDoomed) return
     for (const mark of marks) {
       const change = this.#unsynced[mark - 1 - this.#syncedCount]
       if (change?.kind === 'write') change.isDurable = true
@@ -93,8 +105,34 @@ export class DiskFile {
     this.completeSync(this.#syncedCount + (first < 0 ? this.#unsynced.length : first))
   }
 
+  /** As Linux: the unwritten pages become clean. They can be read, but only a new write brings them to the disk. */
   failSync(): void {
-    this.#isDoomed = true
+    const changes = this.#unsynced.splice(0)
+    this.#syncedCount += changes.length
+    for (const change of changes) {
+      if (change.kind === 'truncate') this.#dropStale(change.sizeBytes, Number.POSITIVE_INFINITY)
+      else if (change.isDurable === true) this.#dropStale(change.position, change.position + change.length)
+      else {
+        const bytes = Buffer.alloc(change.length)
+        change.overwritten?.copy(bytes)
+        this.#stale.unshift({ position: change.position, bytes })
+      }
+    }
+  }
+
+  /** Flips a bit on the disk and in the page cache. */
+  flipBit(position: number, bit: number): void {
+    const byte = this.#content.copy(position, 1)
+    byte[0]! ^= 1 << bit
+    this.#content.write(byte, position)
+  }
+
+  /** A file with the same content, all of it durable. */
+  copy(): DiskFile {
+    const copy = new DiskFile()
+    copy.#content.write(this.#content.copy(0, this.sizeBytes), 0)
+    copy.modifiedMs = this.modifiedMs
+    return copy
   }
 
   /**
@@ -117,6 +155,7 @@ export class DiskFile {
         if (change.removed !== undefined) content.write(change.removed, change.sizeBytes)
       }
     }
+    for (const { position, bytes } of this.#stale.splice(0)) content.write(bytes, position)
     for (let i = 0; i < changes.length; i++) {
       const change = changes[i]!
       if (change.kind === 'truncate') {
@@ -127,7 +166,6 @@ export class DiskFile {
     }
     this.#syncedCount += changes.length
     changes.length = 0
-    this.#isDoomed = false
   }
 }
 

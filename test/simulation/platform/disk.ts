@@ -25,6 +25,11 @@ interface DiskDirectory {
 
 type DiskNode = DiskFile | DiskDirectory
 
+/** The contents of a disk at one moment. */
+interface DiskSnapshot {
+  readonly root: DiskDirectory
+}
+
 /** A call that is to fail. */
 export interface DiskFault {
   /** The port's call: 'open', 'read', 'write', 'sync', 'truncate', 'rename', 'remove', 'list', 'make folder' ... */
@@ -45,6 +50,7 @@ export interface DiskFault {
  * - Of a file's unsynced changes each is kept, lost or torn by itself (`DiskFile.crash`).
  * - Of a folder's unsynced names a prefix is kept, by the order of the changes, as journaling file systems do; different
  *   folders are independent. A rename happens whole or not at all, and in both folders or in neither.
+ * - A failed sync leaves the file's unsynced writes readable, and off the disk until they are written again.
  * - A file whose name is lost is gone, synced or not.
  *
  * `/data` and `/tmp` are there, durably, from the start.
@@ -111,6 +117,44 @@ export class SimulatedDisk {
     this.#faults = []
     this.#usedBytes = 0
     this.#format()
+  }
+
+  /** Paths of all files below `path`, sorted. */
+  filesUnder(path: string): string[] {
+    return (this.list(path) ?? []).flatMap(({ name, kind }) =>
+      kind === 'file' ? [`${path}/${name}`] : this.filesUnder(`${path}/${name}`),
+    )
+  }
+
+  /** Flips one bit of a file, durably and without a trace. */
+  flipBit(path: string, position: number, bit = 0): void {
+    const file = this.file('flip', path, false)
+    assert(position < file.sizeBytes, 'the bit is in the file')
+    file.flipBit(position, bit)
+  }
+
+  /** A file or a whole directory is gone, durably. The host is down. */
+  loseFile(path: string): void {
+    const { directory, name } = this.#parent('lose', path)
+    this.#commit(directory, directory.pending.length)
+    directory.entries.delete(name)
+    directory.durable.delete(name)
+    this.#usedBytes = sizeOf(this.#root)
+  }
+
+  /** Everything that is on the disk or in its cache now. */
+  snapshot(): DiskSnapshot {
+    return { root: copyOf(this.#root) }
+  }
+
+  /** The disk holds what it held at `snapshot`, durably. The host is down. */
+  rollBack(snapshot: DiskSnapshot): void {
+    this.wipe()
+    for (const [name, node] of copyOf(snapshot.root).entries) {
+      this.#root.entries.set(name, node)
+      this.#root.durable.set(name, node)
+    }
+    this.#usedBytes = sizeOf(this.#root)
   }
 
   #format(): void {
@@ -324,6 +368,11 @@ export class SimulatedDisk {
 
 function newDirectory(): DiskDirectory {
   return { kind: 'directory', entries: new Map(), durable: new Map(), pending: [] }
+}
+
+function copyOf({ entries }: DiskDirectory): DiskDirectory {
+  const copies = [...entries].map(([name, node]) => [name, node.kind === 'file' ? node.copy() : copyOf(node)] as const)
+  return { kind: 'directory', entries: new Map(copies), durable: new Map(copies), pending: [] }
 }
 
 function setName(names: Map<string, DiskNode>, name: string, node: DiskNode | undefined): void {

@@ -103,9 +103,9 @@ describe('the write-ahead journal that partitions share', () => {
     expect(segmentBytes()).toBeLessThan(logs[0]!.sizeBytes)
     await simulation.runFor(1000)
     expect(segmentBytes()).toBe(logs[0]!.sizeBytes)
-    expect(await simulation.run(readJournal(host.platform.files, directory))).toHaveLength(20)
+    expect((await simulation.run(readJournal(host.platform.files, directory))).partitions).toHaveLength(20)
     await simulation.runFor(31_000)
-    expect(await simulation.run(readJournal(host.platform.files, directory))).toEqual([])
+    expect((await simulation.run(readJournal(host.platform.files, directory))).partitions).toEqual([])
     expect(fileAt('orders-0/00000000000000000000.log').isDirty).toBe(false)
   })
 

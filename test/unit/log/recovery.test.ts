@@ -76,6 +76,12 @@ async function tamper(change: (platform: Platform) => Promise<void>): Promise<vo
   await kill()
 }
 
+/** A power loss that keeps all records, but no note of their syncs. */
+async function crashWithoutNotes(): Promise<void> {
+  await kill()
+  for (const path of host.disk.filesUnder(directory)) if (path.includes('sync-notes')) host.disk.loseFile(path)
+}
+
 const overwrite = (path: string, position: number, bytes: Buffer) => async (platform: Platform) => {
   const handle = await platform.files.open(path, 'write')
   await handle.write([bytes], position)
@@ -96,7 +102,7 @@ function pairs(from: number, to: number): [Offset, Offset][] {
 
 const allOffsets = async () => offsetsOf(await simulation.run(readAll(log)))
 
-describe('after a kill', () => {
+describe('after a crash', () => {
   test('everything that was written is there, and counts as flushed', async () => {
     fill(30)
     await simulation.run(log.flush())
@@ -110,7 +116,7 @@ describe('after a kill', () => {
   test('a torn tail is dropped, wherever the last batch was cut', async () => {
     fill(3)
     await simulation.run(log.flush())
-    await kill()
+    await crashWithoutNotes()
     const whole = (await content(firstLog))!
     const batchBytes = whole.length / 3
     for (let size = whole.length; size >= 0; size--) {
@@ -130,7 +136,7 @@ describe('after a kill', () => {
   test('a torn tail is dropped, whatever byte of it is wrong', async () => {
     fill(3)
     await simulation.run(log.flush())
-    await kill()
+    await crashWithoutNotes()
     const whole = (await content(firstLog))!
     const batchBytes = whole.length / 3
     for (let at = batchBytes * 2; at < whole.length; at++) {
@@ -150,7 +156,7 @@ describe('after a kill', () => {
   test('segments behind a torn one are dropped', async () => {
     fill(30)
     await simulation.run(log.flush())
-    await kill()
+    await crashWithoutNotes()
     const size = (await content(firstLog))!.length
     await tamper(cut(firstLog, size - 1))
     await start()
@@ -164,7 +170,7 @@ describe('after a kill', () => {
   test('a missing segment ends the log before the hole', async () => {
     fill(30)
     await simulation.run(log.flush())
-    await kill()
+    await crashWithoutNotes()
     const names = (await simulation.run(host.platform.files.list(folder)))!.filter(({ name }) => name.endsWith('.log'))
     await tamper((platform) => platform.files.remove(`${folder}/${names[1]!.name}`))
     await start()
@@ -194,7 +200,7 @@ describe('damage below the recovery point', () => {
     await start()
     expect(logs.faultOf('orders', 0)).toBeInstanceOf(StorageError)
     expect(logs.faultOf('orders', 0)?.message).toMatch(
-      /is damaged at offset \d+ \(crc\), although everything below offset 62 had been synced/,
+      /is damaged at offset \d+ \(crc\), although everything below offset 64 had been synced/,
     )
     expect(logs.get('orders', 0)).toBeUndefined()
     expect(logs.get('orders', 1)?.logEndOffset).toBe(1)
@@ -214,7 +220,7 @@ describe('damage below the recovery point', () => {
     const names = (await simulation.run(host.platform.files.list(folder)))!.filter(({ name }) => name.endsWith('.log'))
     await tamper(cut(`${folder}/${names.at(-1)!.name}`, 0))
     await start()
-    expect(logs.faultOf('orders', 0)?.message).toContain('although everything below offset 62 had been synced')
+    expect(logs.faultOf('orders', 0)?.message).toContain('although everything below offset 64 had been synced')
   })
 
   test('includes a missing partition.metadata', async () => {

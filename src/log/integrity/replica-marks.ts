@@ -1,0 +1,101 @@
+import { join } from 'node:path'
+import type { Offset, Uuid } from '../../base/index.ts'
+import type { Files } from '../../platform/index.ts'
+import { readLines } from '../checkpoint-files.ts'
+import { Coalesced } from '../coalesced.ts'
+import type { DirectoryFiles } from '../log-share.ts'
+
+export const marksFile = { name: 'replica-marks-checkpoint', version: 1, isRemovedIfEmpty: false }
+
+/** Why a replica may have lost records that it acknowledged. */
+export type DoubtReason = 'directory' | 'unsynced' | 'cut' | 'files-missing' | 'damaged'
+
+interface Marks {
+  /** Tells a changed `partition.metadata`. */
+  readonly topicId?: Uuid | undefined
+  readonly doubt?: DoubtReason | undefined
+  /** The log may acknowledge records before it syncs them. A crash turns this into doubt. */
+  readonly isUnsynced?: true | undefined
+  /** Base offset of a segment in which damage was found. Every start checks it until the log is repaired. */
+  readonly damagedSegment?: Offset | undefined
+}
+
+const none: Marks = {}
+
+/** A directory's `replica-marks-checkpoint`, with lines `<topic> <partition> <key>=<value>...`. */
+export class ReplicaMarks {
+  readonly #marks = new Map<string, Marks>()
+  readonly #saves: Coalesced
+  #changes = 0
+  #savedChanges = 0
+
+  /** `guard` runs each write, and takes the directory offline if it fails. */
+  constructor(files: Pick<DirectoryFiles, 'saveLines'>, guard: (write: () => Promise<void>) => Promise<void>) {
+    const write = async () => {
+      const changes = this.#changes
+      const lines = [...this.#marks].map(([name, marks]) => `${name.replace(/-(\d+)$/, ' $1')} ${textOf(marks)}`)
+      await files.saveLines(marksFile, lines)
+      this.#savedChanges = changes
+    }
+    this.#saves = new Coalesced(() => guard(write))
+  }
+
+  async read(files: Files, directory: string, isOwn: (name: string) => boolean): Promise<void> {
+    for (const line of await readLines(files, join(directory, marksFile.name), marksFile.version)) {
+      const [topic, partition, ...fields] = line.split(' ')
+      const name = `${topic}-${partition}`
+      if (isOwn(name)) this.#marks.set(name, marksOf(fields))
+    }
+  }
+
+  names(): string[] {
+    return [...this.#marks.keys()]
+  }
+
+  get(name: string): Marks {
+    return this.#marks.get(name) ?? none
+  }
+
+  /** Changes marks in memory. Undefined removes one. Returns true if anything changed. */
+  set(name: string, change: Marks): boolean {
+    const before = this.get(name)
+    const after = { ...before, ...change }
+    const text = textOf(after)
+    if (text === textOf(before)) return false
+    if (text === '') this.#marks.delete(name)
+    else this.#marks.set(name, after)
+    this.#changes++
+    return true
+  }
+
+  /** The first reason stays, unless the new one is damage: that one also says that cut records are kept. */
+  doubt(name: string, reason: DoubtReason): void {
+    if (reason === 'damaged' || this.get(name).doubt === undefined) this.set(name, { doubt: reason })
+  }
+
+  forget(name: string): void {
+    if (this.#marks.delete(name)) this.#changes++
+  }
+
+  /** Makes all changes so far durable. Writes nothing if there are none, unless `always`. */
+  async save(always = false): Promise<void> {
+    if (always || this.#savedChanges < this.#changes) await this.#saves.run()
+  }
+}
+
+function textOf({ topicId, doubt, isUnsynced, damagedSegment }: Marks): string {
+  return Object.entries({ id: topicId, doubt, unsynced: isUnsynced, damaged: damagedSegment })
+    .filter(([, value]) => value !== undefined)
+    .map(([key, value]) => `${key}=${value}`)
+    .join(' ')
+}
+
+function marksOf(fields: readonly string[]): Marks {
+  const { id, doubt, unsynced, damaged } = Object.fromEntries(fields.map((field) => field.split('=')))
+  return {
+    topicId: id,
+    doubt,
+    isUnsynced: unsynced === undefined ? undefined : true,
+    damagedSegment: damaged === undefined ? undefined : Number(damaged),
+  }
+}

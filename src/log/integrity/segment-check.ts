@@ -1,0 +1,78 @@
+import type { LeaderEpoch, Offset } from '../../base/index.ts'
+import type { BatchView } from '../../protocol/index.ts'
+import { type Scan, scanBatches } from '../segments/batch-scan.ts'
+
+/** The end of a log's last sound batch. */
+export interface SoundEnd {
+  /** Base offset of the segment that has `position`. */
+  readonly segment: Offset
+  readonly position: number
+  /** Exclusive. */
+  readonly endOffset: Offset
+  /** -1 if it is unknown. */
+  readonly leaderEpoch: LeaderEpoch
+}
+
+export interface SegmentCheck extends Pick<Scan, 'file' | 'buffers'> {
+  readonly baseOffset: Offset
+  readonly sizeBytes: number
+  /** Base offset of the next segment; infinity if there is none. */
+  readonly nextOffset: Offset
+  /** Some batch ends exactly here, if the segment reaches it. */
+  readonly recoveryPoint: Offset
+  /** The stored epochs, which cover the batches below the recovery point. Undefined: epochs are not checked. */
+  readonly epochs: { epochAt(offset: Offset): number } | undefined
+  /** Called for each batch that seems sound. A later batch may show that the last one visited was not. */
+  visit?(view: BatchView, position: number): void
+}
+
+export interface CheckedSegment extends SoundEnd {
+  /** The damage at `position`; undefined if the segment is sound. */
+  readonly fault: string | undefined
+  /** The last batch skips offsets above the recovery point. A mirror or compaction does that, and so does a flipped bit. */
+  readonly endsAfterGap: boolean
+}
+
+/** Checks every batch of a segment. The CRC covers neither base offset nor leader epoch, so their neighbours must agree. */
+export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment> {
+  const { file, buffers, baseOffset, recoveryPoint } = check
+  let end = { position: 0, endOffset: baseOffset, leaderEpoch: -1 as LeaderEpoch }
+  let previous = end
+  let isAfterGap = false
+  let fault: string | undefined
+  const visit = (view: BatchView, position: number): boolean => {
+    fault = headerFaultOf(view, end, check)
+    if (fault !== undefined) {
+      // The earlier batch is the wrong one if it jumped and this one continues where that should have ended.
+      const hasJumped = view.baseOffset < end.endOffset ? isAfterGap : end.leaderEpoch > previous.leaderEpoch
+      const goesBack = view.baseOffset < end.endOffset || view.leaderEpoch < end.leaderEpoch
+      if (goesBack && hasJumped && (isAfterGap || end.endOffset > recoveryPoint)) end = previous
+      return false
+    }
+    check.visit?.(view, position)
+    isAfterGap = view.baseOffset > end.endOffset
+    previous = end
+    const leaderEpoch = view.leaderEpoch as LeaderEpoch
+    end = { position: position + view.sizeBytes, endOffset: view.lastOffset + 1, leaderEpoch }
+    return true
+  }
+  const scan = await scanBatches({ file, buffers, from: 0, to: check.sizeBytes, verifyCrc: true, visit })
+  const endsAfterGap = isAfterGap && end.endOffset > recoveryPoint
+  return { ...end, segment: baseOffset, fault: fault ?? scan.fault, endsAfterGap }
+}
+
+function headerFaultOf(
+  { baseOffset, lastOffset, leaderEpoch }: BatchView,
+  end: Pick<SoundEnd, 'endOffset' | 'leaderEpoch'>,
+  { nextOffset, recoveryPoint, epochs }: SegmentCheck,
+): string | undefined {
+  if (baseOffset < end.endOffset) return 'offset goes back'
+  const passesRecoveryPoint = end.endOffset < recoveryPoint && lastOffset >= recoveryPoint
+  if (lastOffset >= nextOffset || passesRecoveryPoint || !Number.isSafeInteger(lastOffset)) return 'offset jumps'
+  if (epochs === undefined) return undefined
+  if (lastOffset >= recoveryPoint) return leaderEpoch < end.leaderEpoch ? epochFault : undefined
+  const stored = epochs.epochAt(baseOffset)
+  return stored >= 0 && stored !== leaderEpoch ? epochFault : undefined
+}
+
+const epochFault = 'leader epoch'

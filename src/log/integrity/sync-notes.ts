@@ -1,0 +1,139 @@
+/**
+ * Recovery points between two checkpoints. Each is noted right after its sync and is never synced itself, so a power
+ * loss may take it. A note that is there is true, and tells damage in synced records from a torn tail.
+ *
+ * A file `sync-notes-<thread>-<number>` has one slot for each log. Numbers are little-endian.
+ *
+ * | slot      | type    |                                  |
+ * |-----------|---------|----------------------------------|
+ * | crc       | uint32  | CRC-32 of the rest               |
+ * | offset    | float64 | the recovery point               |
+ * | name size | uint16  |                                  |
+ * | name      | ASCII   | `<topic>-<partition>`            |
+ */
+import { join } from 'node:path'
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
+import { FileError, type FileHandle, type Files, isDiskFull } from '../../platform/index.ts'
+import { crc32 } from '../../protocol/index.ts'
+import { offsetLines, readOffsets, recoveryPointFile, writeLines } from '../checkpoint-files.ts'
+import type { LogShare } from '../log-share.ts'
+import { isSyncNotesFile, type Remover, removeOwnFile } from '../own-files.ts'
+
+/** Room for the longest name. */
+const slotBytes = 288
+const nameAt = 14
+const maxFileBytes = 256 * 1024 * 1024
+
+type Environment = Remover & { readonly share?: LogShare | undefined }
+
+interface Slot {
+  readonly position: number
+  readonly bytes: Buffer
+}
+
+/** The notes of one thread in one directory. */
+export class SyncNotes {
+  readonly #environment: Environment
+  readonly #directory: string
+  readonly #slots = new Map<TopicPartition, Slot>()
+  /** Paths of the files that the next checkpoint replaces. */
+  readonly #paths = new Set<string>()
+  #file: FileHandle | undefined
+  #fileCount = 0
+
+  constructor(environment: Environment, directory: string) {
+    this.#environment = environment
+    this.#directory = directory
+  }
+
+  /** One small write into the page cache. A failure costs only the note: the logs report the faults of their disk. */
+  note(log: TopicPartition & { readonly recoveryPoint: Offset }): void {
+    if (this.#environment.platform.files.isVolatile) return
+    const { bytes, position } = this.#slots.get(log) ?? this.#newSlot(log)
+    bytes.writeDoubleLE(log.recoveryPoint, 4)
+    bytes.writeUInt32LE(crc32(bytes.subarray(4)), 0)
+    try {
+      this.#file ??= this.#open()
+      this.#file.writeSync([bytes], position)
+    } catch (error) {
+      if (!(error instanceof FileError)) throw error
+    }
+  }
+
+  /**
+   * Runs `save`, which stores the recovery points of this moment, and then removes the notes so far, durably. So a note
+   * never outlives a truncation or a deletion. Calls must not overlap.
+   */
+  async replaceBy(save: () => Promise<void>): Promise<void> {
+    const paths = [...this.#paths]
+    this.close()
+    await save()
+    if (paths.length === 0) return
+    for (const path of paths) await removeOwnFile(this.#environment, path)
+    await this.#environment.platform.files.syncDirectory(this.#directory)
+    for (const path of paths) this.#paths.delete(path)
+  }
+
+  /** The next note begins a new file. */
+  close(): void {
+    const file = this.#file
+    this.#file = undefined
+    this.#slots.clear()
+    this.#fileCount++
+    try {
+      file?.closeSync()
+    } catch {
+      // Notes promise nothing.
+    }
+  }
+
+  #open(): FileHandle {
+    const { platform, share } = this.#environment
+    const path = join(this.#directory, `sync-notes-${share?.index ?? 0}-${this.#fileCount}`)
+    this.#paths.add(path)
+    return platform.files.openSync(path, 'create')
+  }
+
+  #newSlot(log: TopicPartition): Slot {
+    const name = partitionName(log.topic, log.partition)
+    const slot = { position: this.#slots.size * slotBytes, bytes: Buffer.alloc(nameAt + name.length) }
+    slot.bytes.writeUInt16LE(slot.bytes.write(name, nameAt, 'latin1'), nameAt - 2)
+    this.#slots.set(log, slot)
+    return slot
+  }
+}
+
+/** The recovery points of a directory by partition name: those of its checkpoint, raised by the notes. */
+export async function readRecoveryPoints(files: Files, directory: string): Promise<Map<string, Offset>> {
+  const offsets = await readOffsets(files, directory, recoveryPointFile)
+  for (const path of await notesIn(files, directory)) {
+    const content = (await files.readFile(path, maxFileBytes)) ?? Buffer.alloc(0)
+    for (let at = 0; at + nameAt <= content.length; at += slotBytes) {
+      const slot = content.subarray(at, at + nameAt + content.readUInt16LE(at + nameAt - 2))
+      if (slot.length === nameAt || slot.readUInt32LE(0) !== crc32(slot.subarray(4))) continue
+      const name = slot.toString('latin1', nameAt)
+      offsets.set(name, Math.max(offsets.get(name) ?? 0, slot.readDoubleLE(4)))
+    }
+  }
+  return offsets
+}
+
+/** Moves the notes of an earlier run into the checkpoint. A full disk starts without them. */
+export async function adoptSyncNotes(environment: Remover, directory: string): Promise<void> {
+  const { files } = environment.platform
+  const paths = await notesIn(files, directory)
+  if (paths.length === 0) return
+  const lines = offsetLines(await readRecoveryPoints(files, directory))
+  await writeLines(files, directory, recoveryPointFile, lines).catch((error: unknown) => {
+    if (!isDiskFull(error)) throw error
+  })
+  for (const path of paths) await removeOwnFile(environment, path)
+  await files.syncDirectory(directory)
+}
+
+async function notesIn(files: Files, directory: string): Promise<string[]> {
+  const entries = (await files.list(directory)) ?? []
+  return entries
+    .filter(({ name, kind }) => kind === 'file' && isSyncNotesFile(name))
+    .map(({ name }) => join(directory, name))
+}

@@ -1,0 +1,106 @@
+import type { ParsedConfig } from '../config/index.ts'
+import type { Platform, Timers } from '../platform/index.ts'
+import type { Logger, Metrics } from '../telemetry/index.ts'
+import { type Claims, DirectoryClaims, type NewIdentity } from './directory-claims.ts'
+import type { LogEnvironment } from './environment.ts'
+import { FlushScheduler } from './flush-scheduler.ts'
+import { defaultJournalLimits, type JournalLimits } from './journal/limits.ts'
+import { WriteBehind } from './journal/write-behind.ts'
+import { DirectoryLogManager } from './log-manager.ts'
+import type { LogShare } from './log-share.ts'
+import type { LogManager } from './manager-types.ts'
+import { LogProbe } from './probe.ts'
+import { HandlePool } from './segments/handle-pool.ts'
+import { IndexCache } from './segments/index-cache.ts'
+import { ReadBuffers } from './segments/read-buffers.ts'
+import { TailCache } from './tail-cache.ts'
+
+/** Settings that have no Kafka key. Sizes are in bytes. */
+export interface LogManagerSettings {
+  /** Memory for the newest batches of all partitions; 0 for none. */
+  readonly tailCacheBytes: number
+  /** Files that stay open while nobody uses them. */
+  readonly maxOpenFiles: number
+  /** Memory for the indexes of segments that take no appends. */
+  readonly indexCacheBytes: number
+  /** Memory of read buffers that is kept for the next read. */
+  readonly readBufferBytes: number
+  /** Interval of the check whether a full disk has room again. */
+  readonly diskFullProbeIntervalMs: number
+  readonly journal: Partial<JournalLimits>
+}
+
+/** Up to this many threads share the memory of one. With more, each keeps enough to work. */
+const maxSharingThreads = 4
+
+function defaultSettingsFor(threadCount: number): LogManagerSettings {
+  const partOf = (bytes: number) => Math.floor(bytes / Math.min(threadCount, maxSharingThreads))
+  return {
+    tailCacheBytes: partOf(64 * 1024 * 1024),
+    maxOpenFiles: 2048,
+    indexCacheBytes: partOf(32 * 1024 * 1024),
+    readBufferBytes: partOf(16 * 1024 * 1024),
+    diskFullProbeIntervalMs: 5000,
+    // A start reads the journals of all threads into memory.
+    journal: { maxFileBytes: partOf(defaultJournalLimits.maxFileBytes) },
+  }
+}
+
+/** One less than the default size of libuv's thread pool. */
+const defaultConcurrentSyncs = 3
+
+export interface LogManagerOptions {
+  readonly platform: Platform
+  /** Timers for retention and producer expiration; the platform's by default. Ages come from the platform's clock. */
+  readonly retentionTimers?: Timers | undefined
+  readonly logger: Logger
+  readonly metrics: Metrics
+  /** Folders, node id, cluster id, intervals; and the settings of topics, for partitions that are found, until `getOrCreate`. */
+  readonly config: ParsedConfig
+  /** Without it, a new metadata directory gets the configured or a random cluster id, and a random directory id. */
+  readonly identity?: NewIdentity
+  /** The directories, if the caller has locked them already. The manager releases them. */
+  readonly claims?: Claims
+  /** Set if other threads have logs in the same directories. */
+  readonly share?: LogShare | undefined
+  /** The process's, when others sync too; one of its own when left out. */
+  readonly scheduler?: FlushScheduler
+  readonly settings?: Partial<LogManagerSettings>
+  /** A pool of the caller's, instead of one with `maxOpenFiles`. */
+  readonly handles?: HandlePool
+  readonly recordValidator?: LogEnvironment['recordValidator']
+  readonly checkSchemas?: LogEnvironment['checkSchemas']
+}
+
+/**
+ * Locks the directories, checks whose they are, and loads every partition; recovers them after a crash. Throws
+ * `DirectoryLockedError`, `ClusterIdMismatchError`, or `StorageError` when no directory can be used; when only some can't,
+ * they are offline from the start.
+ */
+export async function openLogManager(options: LogManagerOptions): Promise<LogManager> {
+  const { platform, logger, config, share } = options
+  const settings = { ...defaultSettingsFor(share?.count ?? 1), ...options.settings }
+  const tailCache = new TailCache({ budgetBytes: settings.tailCacheBytes, mayGetSharedMemory: share !== undefined })
+  const environment: LogEnvironment = {
+    platform,
+    logger,
+    scheduler: options.scheduler ?? new FlushScheduler({ maxConcurrent: defaultConcurrentSyncs }),
+    probe: new LogProbe(options.metrics),
+    handles: options.handles ?? new HandlePool(platform.files, { maxOpen: settings.maxOpenFiles }),
+    buffers: new ReadBuffers({ maxIdleBytes: settings.readBufferBytes }),
+    tailCache,
+    writeBehind: new WriteBehind(tailCache, platform.timers),
+    journalLimits: { ...defaultJournalLimits, ...settings.journal },
+    indexCache: new IndexCache({ maxBytes: settings.indexCacheBytes }),
+    producerIdExpirationMs: config.values.producerIdExpirationMs,
+    recordValidator: options.recordValidator,
+    checkSchemas: options.checkSchemas,
+    isInCluster: !config.isAlone,
+    share,
+  }
+  const claims = options.claims ?? (await DirectoryClaims.take(options))
+  const manager = new DirectoryLogManager(environment, config, claims, options.retentionTimers)
+  await manager.open(options.identity)
+  manager.startTasks(settings.diskFullProbeIntervalMs)
+  return manager
+}
