@@ -1,10 +1,14 @@
 /**
- * `rookery/queue`: a worker that takes jobs from a topic, as a member of a share group (KIP-932).
+ * `rookery/queue`: jobs in a topic, and a worker that takes them as a member of a share group (KIP-932).
+ *
+ *     const queue = await openQueue({ bootstrapServers: 'localhost:9092', topic: 'emails' })
+ *     await queue.add({ to: 'anna' })
  *
  *     const worker = await work({ bootstrapServers: 'localhost:9092', topic: 'emails', group: 'mailers' }, async (job) => {
  *       await send(job.json())
  *     })
  *
- * It speaks only Kafka's protocol, so it works with Kafka too. It loads no broker code.
+ * It speaks only Kafka's protocol, so it works with Kafka too, except for delayed jobs. It loads no broker code.
  */
-export { type Job, type JobHandler, QueueError, type Worker, type WorkOptions, work } from './queue/index.ts'
+export type { AddedJob, AddOptions, Job, JobHandler, Queue, QueueOptions, Worker, WorkOptions } from './queue/index.ts'
+export { openQueue, QueueError, work } from './queue/index.ts'

@@ -87,6 +87,7 @@ export {
   type TransactionDescription,
 } from './admin/transactions.ts'
 export { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from './admin/users.ts'
+export { BatchingProducer } from './batching-producer.ts'
 export { type Address, Cluster, type ClusterOptions, parseBootstrapServers, type TopicMetadata } from './cluster.ts'
 export { appendIfEndsAt } from './conditional-append.ts'
 export { BrokerConnection } from './connection.ts'
@@ -116,7 +117,8 @@ export {
   probeOffsets,
 } from './offsets.ts'
 export { partitionOfKey } from './partitioner.ts'
-export { Producer, type ProducerOptions } from './producer.ts'
+export { knownOrCreated, Producer, type ProducerOptions } from './producer.ts'
+export { deadLetterPrefix, ensureScheduleTopic, ensureTopic, groupSettingsOf } from './queue-topics.ts'
 export { badField, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
 export { isConnectionFault } from './retry-state.ts'
 export { SecurityError } from './security-faults.ts'

@@ -21,7 +21,7 @@ export interface ProducedRange {
 }
 
 /** A batch is closed before its records take more than this; well below the 1 MiB that brokers accept by default. */
-const maxBatchBytes = 900 * 1024
+export const maxBatchBytes = 900 * 1024
 /** Maximum size of a record without its key, value and headers. */
 const recordOverheadBytes = 32
 
@@ -95,7 +95,7 @@ export class Producer {
   add(record: RecordInput, partition?: number): void {
     const target = partition ?? this.#choose(record.key ?? null)
     this.checkPartition(target)
-    const sizeBytes = sizeOf(record)
+    const sizeBytes = recordSizeOf(record)
     const batches = this.#pending.get(target) ?? []
     this.#pending.set(target, batches)
     const last = batches.at(-1)
@@ -174,7 +174,10 @@ export class Producer {
 }
 
 /** Asks without auto-creation first, to learn whether the topic existed. */
-async function knownOrCreated(cluster: Cluster, name: string): Promise<{ topic: TopicMetadata; isCreated: boolean }> {
+export async function knownOrCreated(
+  cluster: Cluster,
+  name: string,
+): Promise<{ topic: TopicMetadata; isCreated: boolean }> {
   try {
     return { topic: await cluster.topic(name), isCreated: false }
   } catch (unknown) {
@@ -195,7 +198,8 @@ interface Batch {
   sizeBytes: number
 }
 
-function sizeOf({ key, value, headers = [] }: RecordInput): number {
+/** An upper bound for the bytes of a record in a batch. */
+export function recordSizeOf({ key, value, headers = [] }: RecordInput): number {
   let sizeBytes = recordOverheadBytes + (key?.length ?? 0) + (value?.length ?? 0)
   for (const header of headers) sizeBytes += 10 + header.key.length * 3 + (header.value?.length ?? 0)
   return sizeBytes

@@ -2,7 +2,7 @@ import { RookeryError } from '../base/index.ts'
 import { connectionFaultText, RequestRefusedError, SecurityError } from '../client/index.ts'
 import { errorName } from '../protocol/index.ts'
 
-/** A problem of a worker, as opposed to an exception of its handler. */
+/** A problem of a queue or a worker, as opposed to an exception of a handler. */
 export class QueueError extends RookeryError {
   /** `CONFIG_INVALID`, `LOCK_LOST` and the like, or the name of the broker's error: `GROUP_AUTHORIZATION_FAILED`. */
   readonly code: string

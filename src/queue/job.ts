@@ -1,18 +1,31 @@
+import { inspect } from 'node:util'
+import { maxTimerMs } from '../base/index.ts'
 import type { Delivery } from '../client/share/index.ts'
 import { QueueError } from './errors.ts'
+import { check, invalid } from './options.ts'
 import type { Job } from './types.ts'
+
+export const jobIdHeader = 'job-id'
+
+/** The end of a handler. `message` is for a dead letter, and `waitMs` is from `job.retryAfter`. */
+type JobEnd =
+  | { readonly outcome: 'accept' }
+  | { readonly outcome: 'reject'; readonly message: string }
+  | { readonly outcome: 'release'; readonly message: string; readonly waitMs: number | undefined }
 
 /** A job, and the worker's side of it. */
 export class RunningJob {
   readonly job: Job
   /** Created on demand, because most handlers never read the signal. */
   #controller: AbortController | undefined
-  #isRejected = false
+  #rejection: { readonly reason: unknown } | undefined
+  #waitMs: number | undefined
   #hasEnded = false
 
   constructor({ record, deliveryCount }: Delivery) {
     const { topic, partition, offset, timestamp, key, value, headers } = record
     const signal = () => this.#abortController.signal
+    const header = (name: string) => headers.findLast((each) => each.key === name)?.value?.toString()
     // Closures, so that a handler can destructure its job.
     this.job = {
       topic,
@@ -23,6 +36,9 @@ export class RunningJob {
       value,
       headers,
       deliveryCount,
+      get id() {
+        return header(jobIdHeader)
+      },
       get keyText() {
         return key?.toString() ?? null
       },
@@ -33,13 +49,10 @@ export class RunningJob {
         return signal()
       },
       json: () => JSON.parse(value?.toString() ?? 'null'),
-      header: (name) => headers.findLast((header) => header.key === name)?.value?.toString(),
-      reject: () => this.#reject(),
+      header,
+      reject: (reason) => this.#reject(reason),
+      retryAfter: (waitMs) => this.#retryAfter(waitMs),
     }
-  }
-
-  get isAborted(): boolean {
-    return this.#controller?.signal.aborted === true
   }
 
   /** Has no effect after the handler has ended. */
@@ -47,11 +60,16 @@ export class RunningJob {
     if (!this.#hasEnded) this.#abortController.abort(reason)
   }
 
-  /** Returns the job's outcome. */
-  end(hasFailed: boolean): 'accept' | 'release' | 'reject' {
+  end(failure: { readonly error: unknown } | undefined): JobEnd {
     this.#hasEnded = true
-    if (this.#isRejected) return 'reject'
-    return hasFailed ? 'release' : 'accept'
+    const waitMs = this.#waitMs
+    if (this.#rejection !== undefined) {
+      return { outcome: 'reject', message: textOf(this.#rejection.reason ?? failure?.error, 'job.reject() was called') }
+    }
+    if (failure === undefined && waitMs === undefined) return { outcome: 'accept' }
+    const fallback =
+      failure === undefined ? 'job.retryAfter() was called in the last delivery' : 'The handler has thrown'
+    return { outcome: 'release', message: textOf(failure?.error, fallback), waitMs }
   }
 
   get #abortController(): AbortController {
@@ -59,13 +77,30 @@ export class RunningJob {
     return this.#controller
   }
 
-  #reject(): void {
-    if (this.#hasEnded) {
-      const message = `job.reject() was called after the handler of ${jobName(this.job)} had ended. Is an await missing?`
-      throw new QueueError('JOB_ENDED', message)
-    }
-    this.#isRejected = true
+  #reject(reason: unknown): void {
+    if (this.#mayDecide('reject')) this.#rejection = { reason }
   }
+
+  #retryAfter(waitMs: number): void {
+    const isValid = typeof waitMs === 'number' && waitMs >= 0 && waitMs <= maxTimerMs
+    if (!isValid) throw invalid(check('The wait of job.retryAfter()', waitMs, false, `0 to ${maxTimerMs} milliseconds`))
+    if (this.#mayDecide('retryAfter')) this.#waitMs = waitMs
+  }
+
+  /** A handler that was left behind at its timeout is not at fault, so its call is only ignored. */
+  #mayDecide(method: string): boolean {
+    if (!this.#hasEnded) return true
+    if (this.#controller?.signal.aborted === true) return false
+    const message = `job.${method}() was called after the handler of ${jobName(this.job)} had ended. Is an await missing?`
+    throw new QueueError('JOB_ENDED', message)
+  }
+}
+
+/** A handler can throw anything, even an object that has no text. */
+function textOf(reason: unknown, fallback: string): string {
+  if (reason === undefined) return fallback
+  const hasMessage = typeof (reason as Error | null)?.message === 'string'
+  return (hasMessage ? (reason as Error).message : typeof reason === 'string' ? reason : inspect(reason)) || fallback
 }
 
 /** `emails-0@17` */

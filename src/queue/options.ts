@@ -4,7 +4,7 @@ import { parseBootstrapServers } from '../client/index.ts'
 import type { ClientSecurity } from '../network/index.ts'
 import { loadTlsIdentity, type NamedText, type Platform, type TlsConfig, TlsError } from '../platform/index.ts'
 import { QueueError } from './errors.ts'
-import type { WorkOptions } from './types.ts'
+import type { ConnectOptions, QueueOptions, WorkOptions } from './types.ts'
 
 const optionNames = [
   'bootstrapServers',
@@ -17,18 +17,32 @@ const optionNames = [
   'clientId',
   'timeoutMs',
   'onError',
+  'backoff',
+  'jobTimeoutMs',
+  'rate',
+  'deadLetters',
 ] satisfies (keyof WorkOptions)[]
+const queueNames = [
+  'bootstrapServers',
+  'topic',
+  'tls',
+  'sasl',
+  'clientId',
+  'timeoutMs',
+] satisfies (keyof QueueOptions)[]
 const tlsNames = ['ca', 'cert', 'key', 'passphrase']
 const mechanisms = ['PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER']
 
-/** The names that other Kafka clients use. */
-const foreignNames: ReadonlyMap<string, keyof WorkOptions> = new Map([
+/** The names that other Kafka clients and BullMQ use. */
+const foreignNames: ReadonlyMap<string, string> = new Map([
   ['brokers', 'bootstrapServers'],
   ['bootstrapBrokers', 'bootstrapServers'],
   ['topics', 'topic'],
   ['groupId', 'group'],
   ['fromBeginning', 'from'],
   ['ssl', 'tls'],
+  ['limiter', 'rate'],
+  ['jobId', 'id'],
 ])
 
 export const defaultTimeoutMs = 30_000
@@ -39,20 +53,36 @@ const maxNameBytes = 32_767
 /** Throws a `QueueError` that names every problem. */
 export function checkOptions(options: WorkOptions, handler: unknown): void {
   if (!isObject(options)) throw invalid([`work: expected an object with bootstrapServers, topic and group`])
-  const { bootstrapServers, topic, group, concurrency, from, tls, sasl, clientId, timeoutMs, onError } = options
+  const { topic, group, concurrency, from, onError, backoff, jobTimeoutMs, rate, deadLetters } = options
   const problems = [
     ...unknownNames(options, optionNames, 'work'),
-    ...serverProblems(bootstrapServers),
+    ...connectProblems(options),
     ...topicProblems(topic),
     ...check('group', group, isName(group) && group.trim() !== '', 'the id of a share group'),
     ...integerProblems('concurrency', concurrency, 1, maxConcurrency),
     ...check('from', from, [undefined, 'earliest', 'latest'].includes(from), "'earliest' or 'latest'"),
-    ...tlsProblems(tls),
-    ...saslProblems(sasl),
-    ...check('clientId', clientId, clientId === undefined || isName(clientId), 'a string'),
-    ...integerProblems('timeoutMs', timeoutMs, 1, maxTimerMs),
+    ...backoffProblems(backoff),
+    ...integerProblems('jobTimeoutMs', jobTimeoutMs, 1, maxTimerMs),
+    ...check(
+      'rate',
+      rate,
+      rate === undefined || (Number.isFinite(rate) && Number(rate) > 0),
+      'jobs per second, above 0',
+    ),
+    ...check('deadLetters', deadLetters, [undefined, true, false].includes(deadLetters), 'true or false'),
     ...check('onError', onError, onError === undefined || typeof onError === 'function', 'a function'),
     ...check('The handler', handler, typeof handler === 'function', 'a function'),
+  ]
+  if (problems.length > 0) throw invalid(problems)
+}
+
+export function checkQueueOptions(options: QueueOptions): void {
+  if (!isObject(options)) throw invalid(['openQueue: expected an object with bootstrapServers and topic'])
+  const { topic } = options
+  const problems = [
+    ...unknownNames(options, queueNames, 'openQueue'),
+    ...connectProblems(options),
+    ...(typeof topic === 'string' ? topicProblems(topic) : check('topic', topic, false, 'a topic name')),
   ]
   if (problems.length > 0) throw invalid(problems)
 }
@@ -63,7 +93,7 @@ export function checkStopTimeout(timeoutMs: unknown): void {
 }
 
 /** Reads the keys and certificates of checked options. Throws `QueueError`. */
-export async function securityOf(options: WorkOptions, { files, clock, timers }: Platform): Promise<ClientSecurity> {
+export async function securityOf(options: ConnectOptions, { files, clock, timers }: Platform): Promise<ClientSecurity> {
   const { tls, sasl, timeoutMs = defaultTimeoutMs } = options
   const login =
     sasl?.mechanism === 'OAUTHBEARER' ? { ...sasl, token: () => tokenWithin(timeoutMs, sasl, timers) } : sasl
@@ -108,6 +138,27 @@ function tlsConfigOf({ ca, cert, key, passphrase }: Exclude<WorkOptions['tls'], 
     checksHostNames: true,
     versions: ['TLSv1.2', 'TLSv1.3'],
   }
+}
+
+function connectProblems({ bootstrapServers, tls, sasl, clientId, timeoutMs }: ConnectOptions): string[] {
+  return [
+    ...serverProblems(bootstrapServers),
+    ...tlsProblems(tls),
+    ...saslProblems(sasl),
+    ...check('clientId', clientId, clientId === undefined || isName(clientId), 'a string'),
+    ...integerProblems('timeoutMs', timeoutMs, 1, maxTimerMs),
+  ]
+}
+
+function backoffProblems(backoff: unknown): string[] {
+  if (backoff === undefined || backoff === false) return []
+  if (!isObject(backoff)) return check('backoff', backoff, false, 'false, or an object with initialMs and maxMs')
+  const { initialMs, maxMs } = backoff
+  return [
+    ...unknownNames(backoff, ['initialMs', 'maxMs'], 'backoff'),
+    ...integerProblems('backoff.initialMs', initialMs, 1, maxTimerMs),
+    ...integerProblems('backoff.maxMs', maxMs, Number.isInteger(initialMs) ? Number(initialMs) : 1, maxTimerMs),
+  ]
 }
 
 function serverProblems(servers: unknown): string[] {
@@ -165,7 +216,7 @@ function saslProblems(sasl: unknown): string[] {
   ]
 }
 
-function unknownNames(object: object, names: readonly string[], owner: string): string[] {
+export function unknownNames(object: object, names: readonly string[], owner: string): string[] {
   return Object.keys(object)
     .filter((name) => !names.includes(name))
     .map((name) => {
@@ -180,11 +231,11 @@ function integerProblems(name: string, value: unknown, min: number, max: number)
   return check(name, value, isValid, `a whole number between ${min} and ${max}`)
 }
 
-function check(name: string, value: unknown, isValid: boolean, expected: string): string[] {
+export function check(name: string, value: unknown, isValid: boolean, expected: string): string[] {
   return isValid ? [] : [`${name} must be ${expected}, got ${inspect(value, { depth: 0, maxStringLength: 100 })}`]
 }
 
-function invalid(problems: readonly string[]): QueueError {
+export function invalid(problems: readonly string[]): QueueError {
   const list = [`${problems.length} options cannot be used:`, ...problems].join('\n  - ')
   return new QueueError('CONFIG_INVALID', problems.length === 1 ? problems[0]! : list)
 }
@@ -193,6 +244,6 @@ function isName(value: unknown): value is string {
   return typeof value === 'string' && Buffer.byteLength(value) <= maxNameBytes
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Broker, startBroker, startCluster } from '../../src/index.ts'
-import { type Job, type JobHandler, type WorkOptions, work } from '../../src/queue.ts'
+import { type Job, type JobHandler, openQueue, type WorkOptions, work } from '../../src/queue.ts'
 import { createAuthority } from '../support/certificates.ts'
 import { until } from '../support/condition.ts'
 import { freePorts } from '../support/free-ports.ts'
@@ -18,7 +18,7 @@ describe.concurrent('a worker on Rookery', () => {
     broker = await startBroker({ config: queueBrokerConfig })
   })
   afterAll(() => broker.stop())
-  queueScenarios(() => ({ bootstrapServers: broker.bootstrapServers, work }))
+  queueScenarios(() => ({ bootstrapServers: broker.bootstrapServers, work, openQueue }))
 })
 
 type Target = Pick<Broker, 'bootstrapServers' | 'produce'>
@@ -117,6 +117,56 @@ describe.concurrent('a worker in trouble', () => {
   })
 })
 
+describe.concurrent('add()', () => {
+  const open = ({ bootstrapServers }: Target, timeoutMs?: number) =>
+    openQueue({ bootstrapServers, topic: 'jobs', timeoutMs })
+  const stored = async (broker: Broker) => (await broker.records('jobs')).map((record) => record.valueText)
+
+  test('rejects only the job that is too large for the topic', async () => {
+    await using broker = await startBroker({ topics: [{ name: 'jobs', configs: { 'max.message.bytes': 1000 } }] })
+    await using queue = await open(broker)
+    const results = await Promise.allSettled([1, 2, 'x'.repeat(1000), 3].map((value) => queue.add(value)))
+    expect(results.map((each) => each.status === 'rejected' && each.reason.code)).toEqual([
+      false,
+      false,
+      'MESSAGE_TOO_LARGE',
+      false,
+    ])
+    expect(await stored(broker)).toEqual(['1', '2', '3'])
+  })
+
+  test('refuses to delay a job through a topic that would never deliver it', async () => {
+    await using broker = await startBroker({ topics: ['jobs', 'jobs.scheduled'] })
+    await using queue = await open(broker)
+    await expect(queue.add(1, { delay: '1h' })).rejects.toThrow('jobs.scheduled: It is no schedule topic')
+    expect(await broker.records('jobs.scheduled')).toEqual([])
+  })
+
+  test('creates the schedule topic again after reset()', async () => {
+    await using broker = await startBroker({ topics: ['jobs'] })
+    await using queue = await open(broker)
+    await Promise.all([queue.add(1), queue.add(2, { delay: '1h' })])
+    await broker.reset()
+    await Promise.all([queue.add(3), queue.add(4, { delay: '1h', id: 'later' })])
+    expect(await stored(broker)).toEqual(['3'])
+    expect(await broker.records('jobs.scheduled')).toMatchObject([{ keyText: 'later', valueText: '4' }])
+    await using worker = await startWorker(broker)
+    expect(worker.errors).toMatchObject([
+      { code: 'READ_UNCOMMITTED', message: expect.stringContaining('=read_committed') },
+    ])
+  })
+
+  test('is finished by close(), and refused after it', async () => {
+    await using broker = await startBroker({ topics: ['jobs'] })
+    const queue = await open(broker)
+    const adding = [queue.add(1), queue.add(2, { delay: '1h' })]
+    await queue.close()
+    await Promise.all(adding)
+    await expect(queue.add(3)).rejects.toMatchObject({ code: 'QUEUE_CLOSED' })
+    expect(await stored(broker)).toEqual(['1'])
+  })
+})
+
 describe('a failed job', () => {
   test('is a warning of the process by default, and if onError throws', async () => {
     const warn = vi.spyOn(process, 'emitWarning').mockReturnValue()
@@ -157,9 +207,13 @@ describe('a worker with TLS and a login', () => {
   beforeAll(async () => {
     const allow = [
       { user: 'app', topic: 'jobs', operations: ['read'] },
+      { user: 'web', topic: 'jobs', operations: ['write'] },
       { user: 'app', group: 'workers-*', operations: ['read'] },
     ] as const
-    broker = await startBroker({ topics: ['jobs'], security: { tls: 'self-signed', users: { app: 'secret' }, allow } })
+    broker = await startBroker({
+      topics: ['jobs'],
+      security: { tls: 'self-signed', users: { app: 'secret', web: 'secret' }, allow },
+    })
     tls = { ca: broker.certificateAuthority! }
     await produce(broker, ['secret job'])
   })
@@ -180,6 +234,17 @@ describe('a worker with TLS and a login', () => {
     ['from, without ALTER_CONFIGS', () => ({ tls, sasl, from: 'earliest' }), /^Settings of group workers-1: /],
   ])('names the cause for %s', async (_title, options, message) => {
     await expect(startWorker(broker, { group: 'workers-1', ...options() })).rejects.toThrow(message)
+  })
+
+  test('gets a job from a queue whose user has only WRITE, which cannot delay one', async () => {
+    const options = { bootstrapServers: broker.bootstrapServers, topic: 'jobs', tls }
+    await using queue = await openQueue({ ...options, sasl: { ...sasl, username: 'web' } })
+    await using worker = await startWorker(broker, { group: 'workers-3', tls, sasl })
+    await queue.add(Buffer.from('added'))
+    await worker.untilRun(['added'])
+    expect(worker.jobs.map(({ deliveryCount }) => deliveryCount)).toEqual([1, 1])
+    await expect(queue.add(1, { delay: 1 })).rejects.toMatchObject({ code: 'TOPIC_AUTHORIZATION_FAILED' })
+    await expect(openQueue(options)).rejects.toThrow(/requires a login with .* Check the option sasl$/)
   })
 
   test('stops with an error when it loses a permission', async () => {

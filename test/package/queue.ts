@@ -27,7 +27,7 @@ export function describeInstalledQueue(project: () => string | undefined): void 
     const servers = useBroker(project, () => startKafkaBroker(kafka, { config: queueBrokerConfig }))
     workerProcesses(project, servers)
     const installed = () => createRequire(join(project()!, 'package.json'))('rookery/queue')
-    queueScenarios(() => ({ bootstrapServers: servers(), work: installed().work }))
+    queueScenarios(() => ({ bootstrapServers: servers(), ...installed() }))
   })
 }
 

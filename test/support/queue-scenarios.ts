@@ -2,7 +2,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { CompressionTypes } from 'kafkajs'
 import { type TestContext, test } from 'vitest'
 import { apis } from '../../src/protocol/index.ts'
-import type { Job, JobHandler, Worker, WorkOptions, work } from '../../src/queue.ts'
+import type { Job, JobHandler, openQueue, Worker, WorkOptions, work } from '../../src/queue.ts'
 import { until } from './condition.ts'
 import { jobValues, QueueAdmin } from './queues.ts'
 
@@ -10,6 +10,7 @@ export interface QueueTarget {
   /** Of a broker with `queueBrokerConfig`. */
   readonly bootstrapServers: string
   readonly work: typeof work
+  readonly openQueue: typeof openQueue
 }
 
 /** The behaviour of a worker that is the same on Rookery and on Kafka. The tests run side by side. */
@@ -180,6 +181,45 @@ export function queueScenarios(target: () => QueueTarget): void {
     await until(() => values.includes('b'), 'the last job has run')
     await admin.untilWorkedOff(name)
     context.expect(values).toEqual(expected)
+  })
+
+  test.concurrent('a new group that starts at the end gets the jobs that are added right after work()', async (context) => {
+    const { admin, name, errors, start } = await setUp(context, 3)
+    await using queue = await target().openQueue({ bootstrapServers: target().bootstrapServers, topic: name })
+    await queue.add('too early')
+    const jobs: Job[] = []
+    await start((job) => jobs.push(job), { from: 'latest' })
+    const added = await queue.addMany(jobValues(6).map((value) => ({ value })))
+    await until(() => jobs.length >= 6, 'all jobs have run')
+    await admin.untilWorkedOff(name)
+    const byValue = jobs.toSorted((left, right) => left.json().localeCompare(right.json()))
+    context
+      .expect(byValue.map((job) => [job.json(), job.id]))
+      .toEqual(added.map(({ id }, index) => [`job-${index}`, id]))
+    context.expect(jobs.map(({ partition }) => partition).sort()).toEqual([0, 0, 1, 1, 2, 2])
+    context.expect(errors).toEqual([])
+  })
+
+  test.concurrent("deadLetters writes one letter with the error's text and the job's headers", async (context) => {
+    const { admin, name, start } = await setUp(context)
+    await admin.configureGroup(name, { 'share.delivery.count.limit': 2 })
+    await using queue = await target().openQueue({ bootstrapServers: target().bootstrapServers, topic: name })
+    await queue.add('fails', { key: 'anna', headers: { trace: 'abc' }, id: 'first' })
+    await queue.add('rejected', { id: 'second' })
+    const handler: JobHandler = (job) =>
+      job.id === 'first' ? Promise.reject(new Error('No printer')) : job.reject('No such user')
+    await start(handler, { deadLetters: true })
+    const letters: Job[] = []
+    await start((job) => letters.push(job), { topic: `dlq.${name}`, group: `${name}-letters` })
+    await until(() => letters.length >= 2, 'both letters are written')
+    await admin.untilWorkedOff(name)
+    await admin.untilWorkedOff(`${name}-letters`)
+    const fields = ['topic', 'offset', 'group', 'delivery.count', 'message'].map((field) => `__dlq.errors.${field}`)
+    const shown = letters.map((job) => [job.id, job.keyText, job.json(), ...['trace', ...fields].map(job.header)])
+    context.expect(shown.sort()).toEqual([
+      ['first', 'anna', 'fails', 'abc', name, '0', name, '2', 'No printer'],
+      ['second', null, 'rejected', undefined, name, '1', name, '1', 'No such user'],
+    ])
   })
 
   test.concurrent('the id of a consumer group is refused with advice', async (context) => {

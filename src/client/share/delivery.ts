@@ -21,6 +21,8 @@ export class Delivery {
   readonly deliveryCount: number
   /** Called at most once, before or after `settle`. The outcome has no effect then. */
   onLost: ((error: LockLostError) => void) | undefined
+  /** True from the moment at which `onLost` is due. */
+  isLost = false
   readonly #onSettled: (outcome: Outcome) => void
   #isSettled = false
 

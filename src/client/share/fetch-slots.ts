@@ -3,6 +3,13 @@ export interface SlotUser {
   wake(): void
 }
 
+/** A further limit on the records that are acquired. Its owner calls the consumer's `wake` when the allowance grows. */
+export interface FetchGate {
+  /** The number of records that may be acquired now. */
+  allowance(): number
+  onAcquired(count: number): void
+}
+
 /** The terms of one ShareFetch. */
 export interface FetchGrant {
   readonly maxRecords: number
@@ -22,6 +29,7 @@ const restMs = 50
  */
 export class FetchSlots {
   readonly #capacity: number
+  readonly #gate: FetchGate | undefined
   #held = 0
   #reserved = 0
   /** Records that may still be acquired, in total. */
@@ -31,14 +39,24 @@ export class FetchSlots {
   readonly #busy = new Set<SlotUser>()
   /** Sessions that have partitions to fetch. */
   sessionCount = 1
+  /** Slots in addition to the capacity. */
+  extra = 0
+  /** Every session must fetch, even if another has taken the last slot. */
+  isStarting = false
 
-  constructor(capacity: number, limit: number) {
+  constructor(capacity: number, limit: number, gate?: FetchGate) {
     this.#capacity = capacity
+    this.#gate = gate
     this.#remaining = limit
   }
 
   /** Undefined puts the session in line: it is woken at its turn, unless it calls `withdraw`. */
   reserve(session: SlotUser, holdsLocks: boolean): FetchGrant | undefined {
+    if (this.isStarting && !holdsLocks) {
+      this.#reserved++
+      this.withdraw(session)
+      return { maxRecords: 1, maxWaitMs: 0, restMs }
+    }
     this.#waiting.add(session)
     const free = this.#free
     if (free <= 0 || this.#first !== session) return undefined
@@ -50,13 +68,13 @@ export class FetchSlots {
     const isOtherBusy = this.#busy.size > (isBusy ? 1 : 0)
     if (isOtherBusy || (isBusy && this.sessionCount > 1))
       return { maxRecords, maxWaitMs: 0, restMs: isBusy ? 0 : restMs }
-    const isScarce = Math.min(this.#capacity - this.#held, this.#remaining) < this.sessionCount
+    const isScarce = this.#room < this.sessionCount
     return { maxRecords, maxWaitMs: holdsLocks || isScarce ? shortWaitMs : longWaitMs, restMs: 0 }
   }
 
   /** Call it before any other request, which may hang and would hold up the line. */
   withdraw(session: SlotUser): void {
-    if (this.#waiting.delete(session)) this.#wakeFirst()
+    if (this.#waiting.delete(session)) this.wakeFirst()
   }
 
   /** Ends a reservation. The acquired records keep their slots. */
@@ -64,9 +82,10 @@ export class FetchSlots {
     this.#reserved -= maxRecords
     this.#held += acquiredCount
     this.#remaining -= acquiredCount
+    if (acquiredCount > 0) this.#gate?.onAcquired(acquiredCount)
     if (acquiredCount > 0) this.#busy.add(session)
     else this.#busy.delete(session)
-    this.#wakeFirst()
+    this.wakeFirst()
   }
 
   /** The session has nothing to fetch any more. */
@@ -78,18 +97,25 @@ export class FetchSlots {
   /** Frees the slot of one record. */
   release(): void {
     this.#held--
-    this.#wakeFirst()
+    this.wakeFirst()
+  }
+
+  /** Call it when the room for records has grown. */
+  wakeFirst(): void {
+    if (this.#free > 0) this.#first?.wake()
+  }
+
+  get #room(): number {
+    if (this.isStarting) return 0
+    const allowance = this.#gate?.allowance() ?? Number.POSITIVE_INFINITY
+    return Math.min(this.#capacity + this.extra - this.#held, this.#remaining, allowance)
   }
 
   get #free(): number {
-    return Math.min(this.#capacity - this.#held, this.#remaining) - this.#reserved
+    return this.#room - this.#reserved
   }
 
   get #first(): SlotUser | undefined {
     return this.#waiting.values().next().value
-  }
-
-  #wakeFirst(): void {
-    if (this.#free > 0) this.#first?.wake()
   }
 }

@@ -137,6 +137,7 @@ export class PartitionLocks {
   #lose(lock: Lock, reason: unknown): void {
     if (!this.#remove(lock) || lock.delivery === undefined) return
     const cause = reason instanceof Error ? reason : undefined
+    lock.delivery.isLost = true
     lock.delivery.onLost?.(new LockLostError(lock.delivery.record, cause, messageOf(reason)))
   }
 

@@ -1,15 +1,17 @@
 import { deferred, type RookeryError } from '../../base/index.ts'
+import { pause } from '../../platform/index.ts'
 import { apis, ErrorCode, type MetadataResponse } from '../../protocol/index.ts'
 import { alterConfigs } from '../admin/configs.ts'
 import type { Cluster } from '../cluster.ts'
 import { ClusterUnreachableError, RequestRefusedError } from '../errors.ts'
 import { Alarm } from './alarm.ts'
 import type { Delivery } from './delivery.ts'
-import { FetchSlots } from './fetch-slots.ts'
+import { type FetchGate, FetchSlots } from './fetch-slots.ts'
 import { Outage, type OutageOptions } from './outage.ts'
 import type { SharePartition } from './partition-locks.ts'
 import { type Assignment, ShareMember } from './share-member.ts'
 import { ShareSession } from './share-session.ts'
+import { StartOffsets } from './start-offsets.ts'
 
 export interface ShareConsumerOptions extends Omit<OutageOptions, 'platform'> {
   readonly groupId: string
@@ -20,6 +22,7 @@ export interface ShareConsumerOptions extends Omit<OutageOptions, 'platform'> {
   readonly capacity: number
   /** The most records that are acquired in total. */
   readonly limit?: number | undefined
+  readonly gate?: FetchGate | undefined
   /** Must not throw, and must settle each delivery in the end. */
   readonly onDeliveries: (deliveries: readonly Delivery[]) => void
 }
@@ -27,8 +30,9 @@ export interface ShareConsumerOptions extends Omit<OutageOptions, 'platform'> {
 /** A broker that hangs is noticed in the metadata, long before a request to it times out. */
 const metadataIntervalMs = 5000
 const leaveTimeoutMs = 2000
+const startCheckIntervalMs = 50
 
-/** A consumer in a share group. Call `join`, then `run`, then `stop`. The caller closes the cluster. */
+/** A consumer in a share group. Call `prepare`, `join`, `run` and `stop`, in that order. The caller closes the cluster. */
 export class ShareConsumer {
   readonly #cluster: Cluster
   readonly #options: ShareConsumerOptions & OutageOptions
@@ -40,13 +44,17 @@ export class ShareConsumer {
   readonly #stopRequested = deferred<void>()
   readonly #aborted = deferred<void>()
   #assignment: Assignment = new Map()
+  /** The assigned partitions, with or without a leader. */
+  #partitions: readonly SharePartition[] = []
+  /** Set during `fixStartOffsets`. */
+  #startOffsets: StartOffsets | undefined
   #isStopping = false
   #failure: { readonly error: unknown } | undefined
 
   constructor(cluster: Cluster, options: ShareConsumerOptions) {
     this.#cluster = cluster
     this.#options = { ...options, platform: cluster.platform }
-    this.#slots = new FetchSlots(options.capacity, options.limit ?? Number.POSITIVE_INFINITY)
+    this.#slots = new FetchSlots(options.capacity, options.limit ?? Number.POSITIVE_INFINITY, options.gate)
     this.#routingAlarm = new Alarm(cluster.platform.timers)
     const onAssignment = (assignment: Assignment) => {
       this.#assignment = assignment
@@ -55,8 +63,8 @@ export class ShareConsumer {
     this.#member = new ShareMember({ ...this.#options, cluster, onAssignment })
   }
 
-  /** Throws if the brokers are too old, a topic is missing, or the group cannot be joined within the cluster's timeout. */
-  async join(): Promise<void> {
+  /** Throws if the brokers are too old, or a topic is missing. */
+  async prepare(): Promise<void> {
     const { topics, from } = this.#options
     for (const topic of topics) await this.#cluster.topic(topic)
     const { served } = await this.#cluster.any()
@@ -65,7 +73,55 @@ export class ShareConsumer {
       throw new ClusterUnreachableError(message, { retriable: false })
     }
     if (from !== undefined) await this.#cluster.retrying(() => this.#setOffsetReset(from))
+  }
+
+  /** Throws if the group cannot be joined within the cluster's timeout. */
+  async join(): Promise<void> {
     await this.#member.join()
+  }
+
+  /**
+   * Waits until the group has chosen its first record in each assigned partition, which the first fetch makes it do.
+   * Returns false after the cluster's timeout. Call it in the same turn as `run`.
+   */
+  async fixStartOffsets(): Promise<boolean> {
+    const { platform, timeoutMs } = this.#cluster
+    const startOffsets = new StartOffsets(this.#cluster, this.#options.groupId)
+    this.#startOffsets = startOffsets
+    this.#slots.isStarting = true
+    const timeout = deferred<boolean>()
+    const timer = platform.timers.set(timeoutMs, () => timeout.resolve(false))
+    const wait = async () => {
+      // A group that has run before need not wait for an assignment.
+      const topics = await Promise.all(this.#options.topics.map((topic) => this.#cluster.topic(topic)))
+      const all = topics.flatMap(({ name, partitions }) =>
+        partitions.map(({ partition }) => ({ topic: name, partition })),
+      )
+      while (this.#slots.isStarting && !this.#isStopping) {
+        if (await startOffsets.areFixed(this.#partitions.length > 0 ? this.#partitions : all)) return true
+        await pause(platform.timers, startCheckIntervalMs)
+      }
+      return false
+    }
+    try {
+      return await Promise.race([wait().catch(() => false), timeout.promise])
+    } finally {
+      timer.cancel()
+      this.#startOffsets = undefined
+      this.#slots.isStarting = false
+      this.wake()
+    }
+  }
+
+  /** Allows `count` records in addition to the capacity. */
+  setExtraCapacity(count: number): void {
+    this.#slots.extra = count
+    this.wake()
+  }
+
+  /** Fetches if there is room. */
+  wake(): void {
+    this.#slots.wakeFirst()
   }
 
   /** Resolves when the consumer has stopped and left the group. Throws the failure that stopped it. */
@@ -129,17 +185,20 @@ export class ShareConsumer {
   /** Gives each session the assigned partitions that its broker leads. Throws afterwards if any is left over. */
   #route({ brokers, topics }: MetadataResponse): void {
     const byLeader = new Map(brokers.map(({ nodeId }) => [nodeId, [] as SharePartition[]]))
+    const assigned: SharePartition[] = []
     let problem: RookeryError | undefined
     for (const { name, topicId, errorCode, partitions } of topics) {
       const topic = name ?? topicId
       if (errorCode !== ErrorCode.NONE) problem = new RequestRefusedError(`Topic ${topic}`, errorCode)
       const leaders = new Map(partitions.map(({ partitionIndex, leaderId }) => [partitionIndex, leaderId]))
       for (const partition of this.#assignment.get(topicId) ?? []) {
+        assigned.push({ topic, topicId, partition })
         const led = byLeader.get(leaders.get(partition) ?? -1)
         if (led !== undefined) led.push({ topic, topicId, partition })
         else problem ??= new RequestRefusedError(`Partition ${topic}-${partition}`, ErrorCode.LEADER_NOT_AVAILABLE)
       }
     }
+    this.#partitions = assigned
     for (const [brokerId, led] of byLeader) if (led.length > 0 && !this.#sessions.has(brokerId)) this.#open(brokerId)
     for (const [brokerId, { session }] of this.#sessions) {
       session.assign(byLeader.get(brokerId) ?? [])
@@ -156,6 +215,7 @@ export class ShareConsumer {
       brokerId,
       memberId: this.#member.memberId,
       slots: this.#slots,
+      onFetched: (partitions) => this.#startOffsets?.onFetched(partitions),
       onStaleMetadata: () => this.#routingAlarm.wake(),
     })
     this.#sessions.set(brokerId, { session, ended: session.run().catch((error: unknown) => this.#fail(error)) })

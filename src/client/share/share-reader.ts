@@ -32,7 +32,10 @@ export class ShareReader {
 
   /** Resolves after `stop`, when the taken records are accepted and the group is left. */
   async run(): Promise<void> {
-    this.#running = this.#consumer.join().then(() => this.#consumer.run())
+    this.#running = this.#consumer
+      .prepare()
+      .then(() => this.#consumer.join())
+      .then(() => this.#consumer.run())
     await this.#running
     if (this.#failure !== undefined) throw this.#failure.error
   }

@@ -19,6 +19,8 @@ export interface ShareSessionOptions extends OutageOptions {
   readonly memberId: string
   readonly slots: FetchSlots
   readonly onDeliveries: (deliveries: readonly Delivery[]) => void
+  /** Called with the partitions of each fetch that had no error. */
+  readonly onFetched: (partitions: Iterable<SharePartition>) => void
   /** Called after a failure that fresh metadata may cure. */
   readonly onStaleMetadata: () => void
 }
@@ -175,6 +177,7 @@ export class ShareSession {
       this.disconnect(error)
     }
     slots.fetched(this, grant, deliveries.length)
+    if (failure === undefined) this.#options.onFetched(this.#registered.values())
     if (deliveries.length > 0) onDeliveries(deliveries)
     if (this.#state !== 'running') return
     if (failure === undefined) this.#fetchOutage.clear()

@@ -1,0 +1,95 @@
+import { isLegalTopicName } from '../base/index.ts'
+import {
+  alterConfigs,
+  BatchingProducer,
+  type Cluster,
+  type ConfigResource,
+  deadLetterPrefix,
+  describeConfigs,
+  ensureTopic,
+  groupSettingsOf,
+  isPermissionFault,
+} from '../client/index.ts'
+import { QueueError } from './errors.ts'
+import type { Job } from './types.ts'
+
+const topicKey = 'errors.deadletterqueue.topic.name'
+const copyKey = 'errors.deadletterqueue.copy.record.enable'
+const enableKey = 'errors.deadletterqueue.group.enable'
+const maxMessageLength = 2000
+
+/** Writes dead letters in the broker's format. An acknowledgement has no room for the error's text. */
+export class DeadLetterWriter {
+  readonly #cluster: Cluster
+  readonly #groupId: string
+  readonly #producer: BatchingProducer
+
+  /** Also turns on the broker's letters, which cover crashes. Changes only the settings that are missing. */
+  static async open(cluster: Cluster, groupId: string): Promise<DeadLetterWriter> {
+    const settings = await cluster.retrying(() => groupSettingsOf(cluster, groupId))
+    const topic = settings.get(topicKey) || (await defaultTopicOf(cluster, groupId))
+    const prepare = async () => {
+      const wanted = { [enableKey]: 'true' }
+      await setMissing(cluster, { kind: 'topic', name: topic }, await ensureTopic(cluster, topic, wanted), wanted)
+    }
+    const producer = new BatchingProducer(cluster, topic, prepare)
+    await producer.open()
+    const wanted = { [topicKey]: topic, [copyKey]: 'true' }
+    await cluster.retrying(() => setMissing(cluster, { kind: 'group', name: groupId }, settings, wanted))
+    return new DeadLetterWriter(cluster, groupId, producer)
+  }
+
+  private constructor(cluster: Cluster, groupId: string, producer: BatchingProducer) {
+    this.#cluster = cluster
+    this.#groupId = groupId
+    this.#producer = producer
+  }
+
+  write(job: Job, message: string): Promise<void> {
+    const { topic, partition, offset, timestamp, key, value, deliveryCount } = job
+    const fields = {
+      topic,
+      partition,
+      offset,
+      group: this.#groupId,
+      'delivery.count': deliveryCount,
+      message: message.slice(0, maxMessageLength),
+      // The broker's letters lack this one. It tells `queues retry` that the letter has the job's headers.
+      timestamp,
+    }
+    const headers = [
+      ...job.headers.filter((header) => !header.key.startsWith(deadLetterPrefix)),
+      ...Object.entries(fields).map(([name, text]) => ({
+        key: deadLetterPrefix + name,
+        value: Buffer.from(`${text}`),
+      })),
+    ]
+    return this.#producer.send({ timestamp: this.#cluster.platform.clock.now(), key, value, headers }, partition)
+  }
+}
+
+/** The broker writes only to topics whose names have its prefix. */
+async function defaultTopicOf(cluster: Cluster, groupId: string): Promise<string> {
+  const { brokers } = await cluster.refresh([])
+  const reading = cluster.retrying(() => describeConfigs(cluster, { kind: 'broker', name: `${brokers[0]?.nodeId}` }))
+  const entries = await reading.catch((error: unknown) => (isPermissionFault(error) ? [] : Promise.reject(error)))
+  const name = (entries.find(({ key }) => key === `${topicKey}.prefix`)?.value ?? 'dlq.') + groupId
+  if (isLegalTopicName(name)) return name
+  throw new QueueError(
+    'CONFIG_INVALID',
+    `deadLetters: ${name} cannot be the name of a topic. Set the group's ${topicKey}`,
+  )
+}
+
+async function setMissing(
+  cluster: Cluster,
+  resource: ConfigResource,
+  actual: ReadonlyMap<string, string | null>,
+  wanted: Readonly<Record<string, string>>,
+): Promise<void> {
+  const changes = Object.entries(wanted)
+    .filter(([key, value]) => actual.get(key) !== value)
+    .map(([key, value]) => ({ operation: 'set' as const, key, value }))
+  const error = changes.length === 0 ? undefined : await alterConfigs(cluster, resource, changes, false)
+  if (error !== undefined) throw error
+}

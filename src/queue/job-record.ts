@@ -1,0 +1,101 @@
+import { types } from 'node:util'
+import { messageOf, type ParsedTime, parseDelay, parseTime, scheduleHeaders } from '../base/index.ts'
+import type { RecordInput } from '../protocol/index.ts'
+import { jobIdHeader } from './job.ts'
+import { check, invalid, isObject, unknownNames } from './options.ts'
+import type { AddOptions } from './types.ts'
+
+/** A job as it is produced. */
+export interface JobRecord {
+  readonly id: string
+  readonly record: RecordInput
+  /** The record belongs in the schedule topic. */
+  readonly isScheduled: boolean
+}
+
+interface Defaults {
+  newId(): string
+  now(): number
+}
+
+const optionNames = ['key', 'headers', 'id', 'delay', 'at'] satisfies (keyof AddOptions)[]
+/** The headers that an option writes. */
+const optionOfHeader: ReadonlyMap<string, keyof AddOptions> = new Map([
+  [scheduleHeaders.at, 'at'],
+  [scheduleHeaders.after, 'delay'],
+  [scheduleHeaders.key, 'key'],
+  [jobIdHeader, 'id'],
+])
+
+/** Throws a `QueueError` that names every problem. `owner` names the call in it. */
+export function jobRecordOf(value: unknown, given: unknown, owner: string, defaults: Defaults): JobRecord {
+  if (given !== undefined) checkAddOptions(given, owner)
+  const { key, headers: own = {}, id = defaults.newId(), delay, at }: AddOptions = given ?? {}
+  const headers = Object.entries(own).map(([name, text]) => ({ key: name, value: Buffer.from(text) }))
+  const add = (name: string, text: string | Uint8Array) => headers.push({ key: name, value: Buffer.from(text) })
+  add(jobIdHeader, id)
+  const record = { timestamp: defaults.now(), value: bytesOf(value, owner), headers }
+  if (delay === undefined && at === undefined) {
+    return { id, record: { ...record, key: key === undefined ? null : Buffer.from(key) }, isScheduled: false }
+  }
+  if (key !== undefined) add(scheduleHeaders.key, key)
+  if (delay !== undefined) add(scheduleHeaders.after, `${millisecondsOf('delay', delay, parseDelay)}`)
+  if (at !== undefined) add(scheduleHeaders.at, new Date(millisecondsOf('at', at, parseTime)).toISOString())
+  return { id, record: { ...record, key: Buffer.from(id) }, isScheduled: true }
+}
+
+export function checkId(id: unknown): void {
+  const problems = idProblems(id)
+  if (problems.length > 0) throw invalid(problems)
+}
+
+function checkAddOptions(options: unknown, owner: string): asserts options is AddOptions {
+  if (!isObject(options)) throw invalid(check(`The options of ${owner}`, options, false, 'an object'))
+  const { key, headers = {}, id, delay, at } = options
+  const problems = [
+    ...unknownNames(options, optionNames, owner),
+    ...check('key', key, key === undefined || isBytes(key), 'a string or a Buffer'),
+    ...headerProblems(headers, delay !== undefined || at !== undefined),
+    ...(id === undefined ? [] : idProblems(id)),
+    ...(delay !== undefined && at !== undefined ? ['delay and at cannot be set together'] : []),
+  ]
+  if (problems.length > 0) throw invalid(problems)
+}
+
+function idProblems(id: unknown): string[] {
+  return check('id', id, typeof id === 'string' && id !== '', 'a string that is not empty')
+}
+
+function headerProblems(headers: unknown, isScheduled: boolean): string[] {
+  if (!isObject(headers) || Symbol.iterator in headers) return check('headers', headers, false, 'an object of strings')
+  return Object.entries(headers).flatMap(([name, value]) => {
+    if (optionOfHeader.has(name)) return `headers.${name} cannot be set: use the option ${optionOfHeader.get(name)}`
+    if (name === scheduleHeaders.repeat && !isScheduled)
+      return `headers.${name} requires delay or at, for the first run`
+    return check(`headers.${name}`, value, isBytes(value), 'a string or a Buffer')
+  })
+}
+
+function millisecondsOf(name: string, value: unknown, parse: (text: string) => ParsedTime): number {
+  const plain = name === 'at' && types.isDate(value) ? value.getTime() : value
+  const parsed = parse(typeof plain === 'number' ? `${Math.ceil(plain)}` : typeof plain === 'string' ? plain : '')
+  if (parsed.ok) return parsed.ms
+  throw invalid([`${name} is ${String(value)}: ${parsed.error}`])
+}
+
+/** Bytes are copied, because the caller may change them before the batch is sent. */
+function bytesOf(value: unknown, owner: string): Buffer {
+  if (types.isUint8Array(value)) return Buffer.from(value)
+  let text: string | undefined
+  try {
+    text = JSON.stringify(value)
+  } catch (error) {
+    throw invalid([`The value of ${owner} cannot be written as JSON: ${messageOf(error)}`])
+  }
+  if (text === undefined) throw invalid(check(`The value of ${owner}`, value, false, 'a JSON value or a Buffer'))
+  return Buffer.from(text)
+}
+
+function isBytes(value: unknown): boolean {
+  return typeof value === 'string' || types.isUint8Array(value)
+}

@@ -1,0 +1,70 @@
+import { scheduleSuffix } from '../base/index.ts'
+import { BatchingProducer, type Cluster, ensureScheduleTopic, knownOrCreated } from '../client/index.ts'
+import { createRealPlatform, type Platform } from '../platform/index.ts'
+import { checkNodeVersion, connect } from './connect.ts'
+import { QueueError, queueErrorOf } from './errors.ts'
+import { checkId, type JobRecord, jobRecordOf } from './job-record.ts'
+import { checkQueueOptions, invalid, isObject } from './options.ts'
+import type { AddedJob, Queue, QueueOptions } from './types.ts'
+
+/** Opens a topic for adding jobs. Rejects with a `QueueError` if no broker answers, or the topic cannot be had. */
+export async function openQueue<Value = unknown>(options: QueueOptions): Promise<Queue<Value>> {
+  checkNodeVersion()
+  return await openQueueOn(createRealPlatform(), options)
+}
+
+/** `openQueue` on any platform. */
+export async function openQueueOn(platform: Platform, options: QueueOptions): Promise<Queue> {
+  checkQueueOptions(options)
+  return await connect(platform, options, (cluster) => open(cluster, options.topic))
+}
+
+async function open(cluster: Cluster, topic: string): Promise<Queue> {
+  const { clock, random } = cluster.platform
+  const immediate = new BatchingProducer(cluster, topic, () => knownOrCreated(cluster, topic))
+  const scheduled = new BatchingProducer(cluster, topic + scheduleSuffix, () => ensureScheduleTopic(cluster, topic))
+  await immediate.open()
+  // A counter is much cheaper than a UUID for each job.
+  const idPrefix = random.uuid()
+  let idCount = 0
+  const defaults = { newId: () => `${idPrefix}.${idCount++}`, now: () => clock.now() }
+  let closing: Promise<void> | undefined
+
+  const send = async ({ id, record, isScheduled }: JobRecord): Promise<AddedJob> => {
+    if (closing !== undefined) throw new QueueError('QUEUE_CLOSED', `The queue ${topic} is closed`)
+    try {
+      await (isScheduled ? scheduled : immediate).send(record)
+      return { id }
+    } catch (error) {
+      throw queueErrorOf(error)
+    }
+  }
+  const close = () => {
+    closing ??= Promise.all([immediate.idle(), scheduled.idle()]).then(() => cluster.close())
+    return closing
+  }
+  return {
+    add: async (value, options) => await send(jobRecordOf(value, options, 'add', defaults)),
+    async addMany(jobs) {
+      if (!Array.isArray(jobs)) throw invalid(['addMany: expected a list of objects with a value'])
+      const records = jobs.map((job: unknown, index) => {
+        const owner = `job ${index} of addMany`
+        if (!isObject(job) || !('value' in job)) throw invalid([`${owner} must be an object with a value`])
+        const { value, ...options } = job
+        return jobRecordOf(value, options, owner, defaults)
+      })
+      // A caller that handles a failure must not have records that are still under way.
+      const results = await Promise.allSettled(records.map(send))
+      return results.map((result) => {
+        if (result.status === 'rejected') throw result.reason
+        return result.value
+      })
+    },
+    async cancel(id) {
+      checkId(id)
+      await send({ id, record: { timestamp: clock.now(), key: Buffer.from(id), value: null }, isScheduled: true })
+    },
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}

@@ -1,0 +1,184 @@
+import { expect, test } from 'vitest'
+import { alterConfigs, createTopics, describeGroup, latest, listOffsets } from '../../src/client/index.ts'
+import type { Job, JobHandler, WorkOptions } from '../../src/queue/index.ts'
+import { openQueueOn } from '../../src/queue/queue.ts'
+import { workOn } from '../../src/queue/worker.ts'
+import { loadShareParts } from '../../src/share/share-service.ts'
+import { Site } from './copies/site.ts'
+import { History } from './node/history.ts'
+import { sleep } from './node/world.ts'
+import { createSimulation } from './platform/index.ts'
+
+// `rookery/queue` in virtual time, where waits and rates are exact.
+
+await Promise.all([loadShareParts(), import('../../src/config/index.ts')])
+
+/** A cluster with the topic `jobs`, which holds `jobCount` numbers. */
+async function setUp(jobCount: number, { nodes = 1 as 1 | 3, partitions = 1 } = {}) {
+  const simulation = createSimulation({ seed: 1, tracing: 'none' })
+  const site = new Site(simulation, new History([]), 's', nodes)
+  for (const server of site.servers) server.start()
+  await simulation.runUntil(() => site.servers.every(({ isUp }) => isUp))
+  const { platform } = simulation.host('app')
+  const cluster = await simulation.run(site.connect(platform))
+  await simulation.run(createTopics(cluster, [{ name: 'jobs', partitions, replicationFactor: -1, configs: {} }]))
+  await simulation.runFor(500)
+  const target = { bootstrapServers: site.servers.map(({ host }) => host.name), topic: 'jobs' }
+  const queue = await simulation.run(openQueueOn(platform, { ...target, timeoutMs: 5000 }))
+  await simulation.run(queue.addMany(Array.from({ length: jobCount }, (_, value) => ({ value }))))
+  const calls: { job: Job; atMs: number }[] = []
+  const errors: unknown[] = []
+  const start = (handler: JobHandler, options: Partial<WorkOptions> = {}) => {
+    const all = {
+      ...target,
+      group: 'workers',
+      from: 'earliest',
+      onError: (error) => errors.push(error),
+      ...options,
+    } satisfies WorkOptions
+    return simulation.run(workOn(platform, all, (job) => calls.push({ job, atMs: simulation.nowMs }) && handler(job)))
+  }
+  const configure = (key: string, value: string) =>
+    simulation.run(alterConfigs(cluster, { kind: 'group', name: 'workers' }, [{ operation: 'set', key, value }], false))
+  const lag = async () => (await simulation.run(describeGroup(cluster, 'workers'))).offsets[0]!.lag
+  const sinceFirstCallMs = () => simulation.nowMs - calls[0]!.atMs
+  return { simulation, site, platform, cluster, queue, calls, errors, start, configure, lag, sinceFirstCallMs }
+}
+
+function fail(): never {
+  throw new Error('The mail server is down')
+}
+
+/** Returns the number of jobs that succeed, of 200. */
+async function survivors(outageMs: number, options: Partial<WorkOptions>): Promise<number> {
+  const { simulation, start, lag, sinceFirstCallMs } = await setUp(200)
+  const accepted: number[] = []
+  await start((job) => (sinceFirstCallMs() < outageMs ? fail() : accepted.push(job.json())), options)
+  await simulation.runFor(outageMs)
+  for (let rounds = 0; (await lag()) !== 0 && rounds < 40; rounds++) await simulation.runFor(2000)
+  expect(await lag()).toBe(0)
+  expect(new Set(accepted).size).toBe(accepted.length)
+  return accepted.length
+}
+
+test.each([1, 200])(
+  'an outage of 2 s loses no job with the default backoff and a concurrency of %i',
+  async (concurrency) => {
+    expect(await survivors(2000, { concurrency })).toBe(200)
+  },
+)
+
+test('an outage of 2 s loses jobs without backoff', async () => {
+  expect(await survivors(2000, { backoff: false })).toBeLessThan(200)
+})
+
+test("an outage of 60 s loses no job with the manual's backoff", async () => {
+  expect(await survivors(60_000, { concurrency: 10, backoff: { initialMs: 10_000 } })).toBe(200)
+})
+
+test('an outage that outlasts the backoff does not drain the queue', async () => {
+  expect(await survivors(60_000, { concurrency: 10 })).toBeGreaterThan(130)
+})
+
+test.each([5, 10])('20 jobs that always fail are archived within 4 s at a delivery limit of %i', async (limit) => {
+  const { simulation, calls, start, configure, lag, sinceFirstCallMs } = await setUp(20)
+  await configure('share.delivery.count.limit', `${limit}`)
+  await start(fail)
+  await simulation.runUntil(() => calls.length === 20 * limit)
+  await simulation.runFor(100)
+  expect(await lag()).toBe(0)
+  expect(sinceFirstCallMs()).toBeLessThan(4000)
+})
+
+test('a job waits for retryAfter() beyond its lock duration, while others run in its slot', async () => {
+  const { simulation, calls, errors, start } = await setUp(3)
+  await start((job) => job.offset === 0 && job.deliveryCount === 1 && job.retryAfter(70_000))
+  await simulation.runUntil(() => calls.length === 4, { maxVirtualMs: 80_000 })
+  const seen = calls.map(({ job, atMs }) => [job.offset, job.deliveryCount, Math.floor((atMs - calls[0]!.atMs) / 1000)])
+  expect(seen).toEqual([
+    [0, 1, 0],
+    [1, 1, 0],
+    [2, 1, 0],
+    [0, 2, 70],
+  ])
+  expect(errors).toEqual([])
+})
+
+test('stop() releases a waiting job at once', async () => {
+  const { simulation, calls, start, sinceFirstCallMs } = await setUp(1)
+  const worker = await start(fail, { backoff: { initialMs: 60_000 } })
+  await simulation.runUntil(() => calls.length === 1)
+  await simulation.runFor(100)
+  await simulation.run(worker.stop())
+  await start(() => undefined)
+  await simulation.runUntil(() => calls.length === 2)
+  expect(sinceFirstCallMs()).toBeLessThan(5000)
+})
+
+test('jobTimeoutMs aborts a handler that hangs, and retries its job', async () => {
+  const { simulation, calls, errors, start, lag } = await setUp(1)
+  const worker = await start((job) => job.deliveryCount === 1 && new Promise(() => undefined), { jobTimeoutMs: 5000 })
+  await simulation.runUntil(() => calls.length === 2)
+  await simulation.run(worker.stop(), { maxVirtualMs: 1000 })
+  expect(calls[1]!.atMs - calls[0]!.atMs).toBeGreaterThan(5000)
+  expect(errors).toMatchObject([{ code: 'JOB_TIMEOUT' }])
+  expect(calls[0]!.job.signal.reason).toBe(errors[0])
+  expect(await lag()).toBe(0)
+})
+
+test.each([0.5, 10, 200])('a rate of %d is kept and reached', async (rate) => {
+  const { simulation, calls, start } = await setUp(rate * 4 + 1)
+  await start(() => undefined, { rate, concurrency: 50 })
+  await simulation.runUntil(() => calls.length === rate * 4 + 1)
+  const elapsedMs = calls.at(-1)!.atMs - calls[0]!.atMs
+  expect(elapsedMs).toBeGreaterThan(3900)
+  expect(elapsedMs).toBeLessThan(4400)
+})
+
+test('work() fixes the start offsets on every leader, although jobs arrive meanwhile and one may run', async () => {
+  const { simulation, platform, queue, calls, errors, start } = await setUp(0, { nodes: 3, partitions: 3 })
+  let isStarted = false
+  const traffic = async () => {
+    while (!isStarted) await queue.add('early', { key: 'one partition' })
+  }
+  void traffic()
+  const gate = Promise.withResolvers<void>()
+  await start(() => gate.promise.then(() => sleep(platform.timers, 1)), { from: 'latest' })
+  expect(calls).toEqual([])
+  isStarted = true
+  await simulation.run(queue.addMany([{ value: 'late' }, { value: 'late' }, { value: 'late' }]))
+  await simulation.runFor(1000)
+  expect(calls).toHaveLength(1)
+  gate.resolve()
+  await simulation.runUntil(() => calls.filter(({ job }) => job.json() === 'late').length === 3)
+  expect(errors).toEqual([])
+})
+
+test('add() stores each job once when leaders die', async () => {
+  const { simulation, site, cluster, queue, calls, start } = await setUp(0, { nodes: 3, partitions: 3 })
+  const outcomes = new Map<number, 'added' | 'failed'>()
+  let count = 0
+  for (const server of site.servers) {
+    for (let step = 0; step < 20; step++) {
+      const value = count++
+      queue.add(value).then(
+        () => outcomes.set(value, 'added'),
+        () => outcomes.set(value, 'failed'),
+      )
+      await simulation.runFor(1)
+      if (step === 10) server.end(false)
+    }
+    await simulation.runUntil(() => outcomes.size === count)
+    server.start()
+    await simulation.runFor(5000)
+  }
+  const partitions = [0, 1, 2].map((partition) => ({ topic: 'jobs', partition }))
+  const ends = await simulation.run(listOffsets(cluster, partitions, latest))
+  await start(() => undefined, { concurrency: 10 })
+  await simulation.runUntil(() => calls.length === [...ends.values()].reduce((sum, end) => sum + end))
+  const values = calls.map(({ job }) => job.json())
+  const added = [...outcomes.keys()].filter((value) => outcomes.get(value) === 'added')
+  expect(added.length).toBeGreaterThan(40)
+  expect(values).toEqual(expect.arrayContaining(added))
+  expect(new Set(values).size).toBe(values.length)
+})
