@@ -74,6 +74,11 @@ function warningsOf({ offline, narrowedPartitions }: MovePlan): string[] {
   ]
 }
 
+/** Internal topics have many partitions, and would fill the list. */
+function isInternal({ topic }: Move): boolean {
+  return topic.startsWith('__')
+}
+
 function planText({ brokers, moves }: MovePlan, { throttle }: MoveOptions): string {
   const change = (title: string, text: (load: BrokerChange['before']) => string | number) => ({
     title,
@@ -98,7 +103,7 @@ function planText({ brokers, moves }: MovePlan, { throttle }: MoveOptions): stri
       { title: 'TO', value: ({ to }) => to.join(',') },
       sizeColumn('COPIES', (move: Move) => (addedReplicas(move).length > 0 ? bytesToCopy([move]) : null)),
     ],
-    moves.slice(0, maxShownMoves),
+    moves.toSorted((left, right) => Number(isInternal(left)) - Number(isInternal(right))).slice(0, maxShownMoves),
   )
   const more = moves.length > maxShownMoves ? `and ${moves.length - maxShownMoves} more; --json lists all\n` : ''
   return `${brokerTable}\n${moveTable}${more}\n${summaryText(moves, throttle)}\n`

@@ -17,6 +17,8 @@ export {
   describeQuorum,
   downNodesText,
   findDownNodes,
+  findNodesWithoutVote,
+  missingVoteText,
   type NodeDescription,
   type QuorumDescription,
   type QuorumMember,
@@ -41,6 +43,7 @@ export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/feature
 export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
 export { deleteGroup, describeGroup, type GroupDescription, type GroupOffset, listGroups } from './admin/groups.ts'
 export { abortHanging, findHanging, type OpenTransaction, openTransactions } from './admin/hanging-transactions.ts'
+export { findOverloadedLeader, overloadedLeaderAdvice, overloadedLeaderText } from './admin/leader-spread.ts'
 export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
 export { applyReset, type OffsetReset, planCopy, planReset, shiftedReset } from './admin/offset-reset.ts'

@@ -52,7 +52,7 @@ beforeAll(async () => {
     },
   })
   httpPorts = await freePorts(6)
-  // The manual's cluster starts with fixed voters, and the runbooks begin by replacing that setting.
+  // The runbooks say how a cluster with fixed voters replaces that setting.
   const fixed = {
     'controller.quorum.voters': votersOf(cluster.ports.slice(0, 3)),
     'controller.quorum.bootstrap.servers': '',
@@ -171,7 +171,9 @@ test('the runbook for new brokers grows a cluster from three to five', { timeout
       await untilObserver(id)
       await runRunbook('vote', servers(), `${id}`)
     }
-    expect(await runRunbook('add', servers())).toMatch(/^ +5 +- +0 -> 6 +0 -> 2 /m)
+    const plan = await runRunbook('add', servers())
+    expect(plan).toMatch(/^ +5 +- +0 -> 6 +0 -> 2 /m)
+    expect(plan, "the user's topics come first").toMatch(/^PARTITION .*\norders-/m)
   })
   expect(fewest).toBe(3)
   await expectEven()
@@ -219,6 +221,13 @@ test('the runbook for a dead machine replaces it under the same node id', { time
   await rm(join(cluster.folder, 'node-4'), { recursive: true })
   await launch(4)
   await untilObserver(4)
+  const output = async (command: string) => (await rookeryInProcess(command, '-b', servers())).stdout
+  for (const command of ['cluster', 'doctor']) {
+    await expect
+      .poll(() => output(command), patient)
+      .toMatch(/Node 4 has no vote.*rookery quorum add-voter 4 --replace/s)
+    expect(await output(command)).not.toContain('Node 4 is down')
+  }
   await runRunbook('same-id', servers(), '4')
   await cluster.untilInSync(['orders', '__consumer_offsets', '__transaction_state'], members)
   await expectNoAlert()

@@ -1,5 +1,11 @@
 import { addressText } from '../../base/index.ts'
-import { type ClusterDescription, describeCluster, downNodesText, type NodeDescription } from '../../client/index.ts'
+import {
+  type ClusterDescription,
+  describeCluster,
+  downNodesText,
+  missingVoteText,
+  type NodeDescription,
+} from '../../client/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes } from '../exit.ts'
 import { counted, note, show, table } from '../output.ts'
@@ -25,17 +31,23 @@ export async function cluster(options: ClusterOptions): Promise<void> {
   })
 }
 
-function problemsOf({ nodes, downNodes, partitions }: ClusterDescription): string[] {
+function problemsOf({ nodes, downNodes, nodesWithoutVote, partitions }: ClusterDescription): string[] {
   const unreachable = nodes.filter(({ id, fault }) => fault !== null && !downNodes.includes(id))
   const inState = (state: string, { length }: readonly unknown[]) =>
     length === 0 ? [] : [`${counted(length, 'partition')} ${length === 1 ? 'is' : 'are'} ${state}`]
   return [
     ...(downNodes.length === 0 ? [] : [downNodesText(downNodes)]),
+    ...nodesWithoutVote.map(voteText),
     ...unreachable.map(({ id }) => `Node ${id} is unreachable`),
     ...inState('offline', partitions.offline),
     ...inState('unreadable', partitions.failed),
     ...inState('under-replicated', partitions.underReplicated),
   ]
+}
+
+function voteText(id: number): string {
+  const { summary, advice } = missingVoteText(id)
+  return `${summary}. ${advice}`
 }
 
 /** `3 nodes`, or `2 of 3 nodes`. Controllers without the broker role count too. */
@@ -45,12 +57,13 @@ function nodeCountText({ nodes, downNodes, quorum }: ClusterDescription): string
 }
 
 function textOf(description: ClusterDescription, withApis: boolean): string {
-  const { clusterId, controllerId, nodes, quorum, downNodes } = description
+  const { clusterId, controllerId, nodes, quorum, downNodes, nodesWithoutVote } = description
   const controller = controllerId === null ? 'no controller' : `controller ${controllerId}`
   const parts = [
     `Cluster ${printable(clusterId ?? '(no id)')}: ${nodeCountText(description)}, ${controller}\n\n`,
     nodesText(nodes),
     downNodes.length === 0 ? '' : `${downNodesText(downNodes)}\n`,
+    ...nodesWithoutVote.map((id) => `${voteText(id)}\n`),
     '\n',
     partitionsText(description),
   ]

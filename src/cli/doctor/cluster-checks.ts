@@ -7,6 +7,11 @@ import {
   describeQuorum,
   downNodesText,
   findDownNodes,
+  findNodesWithoutVote,
+  findOverloadedLeader,
+  missingVoteText,
+  overloadedLeaderAdvice,
+  overloadedLeaderText,
   registeredBrokers,
   storageAdvice,
   type TopicMetadata,
@@ -25,8 +30,14 @@ export async function checkNodes(cluster: Cluster): Promise<readonly DoctorFindi
   if (quorumFault !== null)
     return [fail('nodes', quorumFault, 'Until then, no leader can be elected and no topic can be created')]
   const down = await findDownNodes(cluster, quorum)
-  if (down.length === 0) return [ok('nodes', 'No node is known to be down')]
-  return [warn('nodes', downNodesText(down), `Start ${down.length === 1 ? 'it' : 'them'} before another node fails`)]
+  const findings = findNodesWithoutVote(quorum)
+    .map(missingVoteText)
+    .map(({ summary, advice }) => warn('nodes', summary, advice))
+  if (down.length > 0)
+    findings.push(
+      warn('nodes', downNodesText(down), `Start ${down.length === 1 ? 'it' : 'them'} before another node fails`),
+    )
+  return findings.length > 0 ? findings : [ok('nodes', 'No node is known to be down')]
 }
 
 /** The broker's clock beside this machine's. No API asks for the time; the leader of a quorum tells it when it is described. */
@@ -76,8 +87,11 @@ export async function checkPartitions(
       warn('partitions', message, 'A broker is down or too slow; `rookery cluster` shows which brokers are reachable'),
     )
   }
-  if (findings.length > 0) return findings
-  return [ok('partitions', `All ${partitions} partitions have a leader and all their replicas in sync`)]
+  if (findings.length === 0)
+    findings.push(ok('partitions', `All ${partitions} partitions have a leader and all their replicas in sync`))
+  const overloaded = findOverloadedLeader(topics)
+  if (overloaded !== null) findings.push(warn('leaders', overloadedLeaderText(overloaded), overloadedLeaderAdvice))
+  return findings
 }
 
 /** Compares the replication of new and existing topics with the number of brokers. */

@@ -6,6 +6,7 @@ import { ClusterUnreachableError, connectionFaultText, RequestRefusedError } fro
 import { latest, type Place, probeOffsets } from '../offsets.ts'
 import { isConnectionFault } from '../retry-state.ts'
 import { featuresOf } from './features.ts'
+import { findOverloadedLeader, type OverloadedLeader } from './leader-spread.ts'
 import { findUnderReplicated } from './reassignments.ts'
 
 export interface ClusterDescription {
@@ -22,6 +23,9 @@ export interface ClusterDescription {
   readonly quorumFault: string | null
   /** Ids of fenced brokers and of silent voters, sorted. */
   readonly downNodes: readonly number[]
+  /** Ids of running nodes whose vote belongs to a data directory that they no longer have. */
+  readonly nodesWithoutVote: readonly number[]
+  readonly overloadedLeader: OverloadedLeader | null
 }
 
 export interface NodeDescription {
@@ -105,6 +109,8 @@ export async function describeCluster(cluster: Cluster): Promise<ClusterDescript
     quorum,
     quorumFault,
     downNodes: await findDownNodes(cluster, quorum),
+    nodesWithoutVote: findNodesWithoutVote(quorum),
+    overloadedLeader: findOverloadedLeader(topics),
   }
 }
 
@@ -113,9 +119,31 @@ const silentVoterMs = 5000
 
 export async function findDownNodes(cluster: Cluster, quorum: QuorumDescription | null): Promise<readonly number[]> {
   const fenced = (await registeredBrokers(cluster)).map(({ id }) => id).filter((id) => !cluster.addresses.has(id))
-  const silent =
-    quorum?.voters.filter((voter) => quorum.leaderTimestamp - voter.lastFetchTimestamp > silentVoterMs) ?? []
+  const running = findNodesWithoutVote(quorum)
+  const silent = quorum?.voters.filter((voter) => isSilent(quorum, voter) && !running.includes(voter.id)) ?? []
   return [...new Set([...fenced, ...silent.map(({ id }) => id)])].sort((left, right) => left - right)
+}
+
+/** A voter that has started with an empty directory follows the quorum as an observer. */
+export function findNodesWithoutVote(quorum: QuorumDescription | null): number[] {
+  if (quorum === null) return []
+  const replaces = (observer: QuorumMember, voter: QuorumMember) =>
+    observer.id === voter.id &&
+    observer.directoryId !== voter.directoryId &&
+    observer.lastFetchTimestamp > voter.lastFetchTimestamp
+  const observers = quorum.observers.filter((observer) => !isSilent(quorum, observer))
+  return quorum.voters.filter((voter) => observers.some((observer) => replaces(observer, voter))).map(({ id }) => id)
+}
+
+function isSilent({ leaderTimestamp }: QuorumDescription, { lastFetchTimestamp }: QuorumMember): boolean {
+  return leaderTimestamp - lastFetchTimestamp > silentVoterMs
+}
+
+export function missingVoteText(id: number): { readonly summary: string; readonly advice: string } {
+  return {
+    summary: `Node ${id} has no vote, because its data directory was replaced`,
+    advice: `Run \`rookery quorum add-voter ${id} --replace\``,
+  }
 }
 
 /** `Node 1 is down`, `Nodes 1 and 2 are down` */

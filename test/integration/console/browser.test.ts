@@ -558,7 +558,9 @@ describeWithPeer('chromium', 'the console in a browser', () => {
       .toContainEqual(expect.stringMatching(/^Node 3 is down: \d+ partitions have 2 of 3 replicas, 1 is offline$/))
     await link('Topics').click()
     await link('What to do').click()
-    await shows(/Node 3 is down: .* Start node 3.* rookery brokers drain 3 .* Up .*% .* free .*Node 3 Down.*Leader/)
+    await shows(
+      /Node 3 is down: .* Start node 3.* rookery quorum add-voter 3 --replace.* Up .*% .* free .*Node 3 Down.*Leader/,
+    )
     await untilCharted('Messages written', (round) => write(cluster, 'orders', orders(0, 30 + ((round * 7) % 90))))
     await inspect('cluster')
     await page.getByRole('article').filter({ hasText: 'Node 3 is down' }).getByText('affected topics').click()

@@ -74,9 +74,17 @@ test('the console suggests an unclean election only if another replica could lea
 
 test('the console groups unreadable partitions by their error, and names a silent controller', () => {
   const failed = ['a-b-0', 'a-b-1'].map((partition) => ({ partition, errorName: 'KAFKA_STORAGE_ERROR' }))
-  const description = { quorumFault: null, downNodes: [3, 7], partitions: { failed } }
+  const description = {
+    quorumFault: null,
+    downNodes: [3, 7],
+    nodesWithoutVote: [2],
+    overloadedLeader: { id: 1, leads: 6, partitions: 6 },
+    partitions: { failed },
+  }
   expect(probedCauses(description as never, imageOf({ 3: down }, { 'a-b': [2, {}] }))).toMatchObject([
     { summary: 'Node 7 is down: the metadata quorum lacks a voter' },
+    { summary: 'Node 2 has no vote, because its data directory was replaced' },
+    { summary: 'Node 1 leads all 6 replicated partitions', isCritical: false },
     {
       summary: 'A disk or a log has failed on node 1: 2 partitions cannot be read',
       topics: [{ name: 'a-b', partitions: [0, 1] }],

@@ -1,5 +1,12 @@
 import { type BrokerId, isUnderReplicated, listText, zeroUuid } from '../../../base/index.ts'
-import { type ClusterDescription, type LogDir, storageAdvice } from '../../../client/index.ts'
+import {
+  type ClusterDescription,
+  type LogDir,
+  missingVoteText,
+  overloadedLeaderAdvice,
+  overloadedLeaderText,
+  storageAdvice,
+} from '../../../client/index.ts'
 import { isInternalTopic } from '../../../config/index.ts'
 import { directoryOf, type MetadataImage, noLeader, type PartitionImage } from '../../../metadata/index.ts'
 import { effectiveMinIsr } from '../../../replication/index.ts'
@@ -131,7 +138,7 @@ function explain(fault: Fault, ids: readonly number[], { offline }: Tally): { ti
         advice: [
           `Start ${nodes}. Replicas catch up by themselves${offline > 0 ? ', and offline partitions come back' : ''}.`,
           'If the process is running, `rookery health` on its machine says why it does not join.',
-          `If a machine is lost, \`rookery brokers drain ${id}\` plans the move of its replicas, and \`rookery brokers remove ${id}\` its removal. The runbook "Replace a dead machine" in the manual has all steps.`,
+          `If a machine is lost, start a new one with the same node id and an empty data directory. If it had a vote, run \`rookery quorum add-voter ${id} --replace\`. The runbook "Replace a dead machine" in the manual has all steps.`,
         ],
       }
     case 'directory':
@@ -196,7 +203,7 @@ function counted(count: number, one: string, many: string): string {
 
 /** The trouble that only asking the other nodes shows. */
 export function probedCauses(
-  { quorumFault, downNodes, partitions }: ClusterDescription,
+  { quorumFault, downNodes, nodesWithoutVote, overloadedLeader, partitions }: ClusterDescription,
   image: MetadataImage,
 ): Cause[] {
   const causes: Cause[] = []
@@ -216,6 +223,13 @@ export function probedCauses(
       advice,
       topics: [],
     })
+  }
+  for (const { summary, advice } of nodesWithoutVote.map(missingVoteText)) {
+    causes.push({ summary, isCritical: false, advice: [`${advice}.`], topics: [] })
+  }
+  if (overloadedLeader !== null) {
+    const summary = overloadedLeaderText(overloadedLeader)
+    causes.push({ summary, isCritical: false, advice: [`${overloadedLeaderAdvice}.`], topics: [] })
   }
   for (const [errorName, failed] of Map.groupBy(partitions.failed, (each) => each.errorName)) {
     const tally = new Tally()
