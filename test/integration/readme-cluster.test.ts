@@ -11,30 +11,39 @@ import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const address = 'localhost:9092'
 
-test("the manual's three machines form a quorum", async () => {
+test("the manual's three machines form a quorum, and the runbook adds a broker to them", async () => {
   await using example = await prepare([])
   const { run, log } = example
-  const ports = await portsOfNodes(3)
+  const ports = await portsOfNodes(4)
   const here = (text: string) =>
     text.replace(/rookery-(\d):(\d+)/g, (_address, id, port) => {
       const { client, controller } = ports[id - 1]!
       return `127.0.0.1:${port === '9092' ? client : controller}`
     })
-  for (const id of [1, 2, 3]) {
-    const settings = readmeExample('file=node.properties', '')
+  const settingsOf = (id: number) =>
+    readmeExample('file=node.properties', '')
       .replace('node.id=1', `node.id=${id}`)
       .replaceAll('//rookery-1', `//rookery-${id}`)
       .replace('/var/lib/rookery', `data-${id}`)
+  const launch = async (id: number, settings: string) => {
     // The nodes keep the standard error open.
     const start = `rookery start --config ${id}.properties > node-${id}.log & echo $! >> pids`
     await run(`exec 2> errors\necho '${here(settings)}' > ${id}.properties\n${start}`)
   }
+  for (const id of [1, 2, 3]) await launch(id, settingsOf(id))
   for (const id of [1, 2, 3]) {
     await until(async () => (await log(`node-${id}`)).includes('node started'), `node ${id}`)
   }
   const status = await run(here(readmeExample('quorum', '')))
   expect(status.exitCode, status.output).toBe(0)
   expect(status.stdout).toMatch(/^Leader [123] in epoch \d+; \d of 3 voters have all \d+ entries$/m)
+
+  const changed = readmeExample('runbook-broker', '')
+  const kept = settingsOf(4)
+    .split('\n')
+    .filter((line) => !`\n${changed}`.includes(`\n${line.split('=')[0]}=`))
+  await launch(4, [...kept, changed].join('\n'))
+  await until(async () => (await log('node-4')).includes('node started'), 'node 4')
 })
 
 test("README's controller and broker, and a second controller that gets a vote", async () => {

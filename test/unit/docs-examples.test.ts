@@ -87,7 +87,7 @@ test('every example that is marked is run here or from the package', () => {
     'roles',
     'second',
     'vote',
-    ...['vote', 'add', 'drain', 'remove', 'same-id', 'new-id'].map((step) => `runbook-${step}`),
+    ...['broker', 'vote', 'add', 'drain', 'remove', 'same-id', 'new-id'].map((step) => `runbook-${step}`),
     ...['find', 'free', 'after'].map((step) => `runbook-disk-${step}`),
     'file=cluster.test.ts',
     'file=queue.test.js',
