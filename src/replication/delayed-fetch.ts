@@ -35,7 +35,6 @@ export class DelayedFetch implements PartitionWatcher {
     watched: readonly WatchedPartition[],
     missingBytes: number,
     maxWaitMs: number,
-    signal: AbortSignal | undefined,
     onEnd: () => void,
   ) {
     this.#timers = timers
@@ -45,12 +44,10 @@ export class DelayedFetch implements PartitionWatcher {
       if (this.#hasEnded) return
       this.#hasEnded = true
       this.#timer.cancel()
-      signal?.removeEventListener('abort', this.#end)
       for (const { partition, limit } of watched) partition.unwatch(limit, this)
       onEnd()
     }
     this.#timer = timers.set(maxWaitMs, this.#end)
-    signal?.addEventListener('abort', this.#end)
     for (const { partition, limit } of watched) partition.watch(limit, this)
     // Bytes that became readable during the last read count too.
     this.#check()

@@ -60,8 +60,6 @@ type Read = ReadResult | ReplicaRefused
  */
 export class FetchAttempt implements FetchAnswer {
   readonly partitions: FetchedPartition[]
-  /** The size limit of this attempt. */
-  readonly limitBytes: number
   readonly watched: WatchedPartition[] = []
   sizeBytes = 0
   /** The positions of throttled partitions. They are read last, so that they take no room from the others. */
@@ -70,8 +68,8 @@ export class FetchAttempt implements FetchAnswer {
   throttledBytes = 0
   /** Time until the quota allows the skipped partitions; 0 if none was skipped. */
   throttledMs = 0
-  /** There is an error, or nothing was asked, so waiting is of no use. */
-  mustAnswer: boolean
+  /** There is an error, so waiting is of no use. */
+  mustAnswer: boolean = false
   readonly #sources: ReadSources
   readonly #request: FetchRequest
   readonly #reader: FetchReader
@@ -93,13 +91,11 @@ export class FetchAttempt implements FetchAnswer {
       brokerEpoch: follower?.brokerEpoch ?? -1,
     }
     this.partitions = new Array(partitions.length)
-    this.limitBytes = limitBytes
-    this.mustAnswer = partitions.length === 0
     this.#leftBytes = limitBytes
     this.#nowMs = sources.platform.clock.monotonic()
   }
 
-  async readAll(): Promise<void> {
+  async readAll(): Promise<this> {
     const count = this.partitions.length
     for (let next = 0; next < count + this.throttledIndexes.length; next++) {
       const mayPostpone = next < count
@@ -114,6 +110,7 @@ export class FetchAttempt implements FetchAnswer {
       if (this.#underWay.length === maxReadsUnderWay) await this.#waitFor(Promise.all(this.#underWay.splice(0)))
     }
     if (this.#underWay.length > 0) await Promise.all(this.#underWay)
+    return this
   }
 
   release(): void {
@@ -130,7 +127,7 @@ export class FetchAttempt implements FetchAnswer {
     const idleRead = this.#request.partitions[index]!.idleRead as IdleRead | undefined
     if (idleRead === undefined || idleRead.untilMs <= this.#nowMs) return false
     const { partition } = idleRead.watched
-    if (partition.changeCount !== idleRead.changeCount || !isSameReader(idleRead.reader, this.#reader)) return false
+    if (partition.changes.count !== idleRead.changeCount || !isSameReader(idleRead.reader, this.#reader)) return false
     partition.traffic?.countFetch()
     this.partitions[index] = idleRead.fetched
     this.watched.push(idleRead.watched)
@@ -169,14 +166,16 @@ export class FetchAttempt implements FetchAnswer {
       this.#read(index, partition, asked, endOffset)
       return
     }
-    const fetched = fetchedFrom(partition, emptyRead)
+    // A follower's reads of an idle partition show that it is still caught up.
+    const watch = follower === undefined ? asked.watch : undefined
+    watch?.start(partition.changes)
+    const fetched = fetchedFrom(partition, emptyRead, undefined, watch !== undefined)
     this.partitions[index] = fetched
     // Any fetch of a follower outside the ISR may bring it in.
     if (isOutOfSync) return
-    const { changeCount } = partition
     const idleRead: IdleRead = {
       reader: this.#reader,
-      changeCount,
+      changeCount: partition.changes.count,
       untilMs: this.#nowMs + idleReadMs,
       watched,
       fetched,
@@ -323,6 +322,7 @@ function fetchedFrom(
   { highWatermark, lastStableOffset, log }: Partition,
   { chunks, sizeBytes, abortedTransactions }: ReadResult,
   divergingEpoch?: FetchedPartition['divergingEpoch'],
+  isWatched = false,
 ): FetchedPartition {
   const { logStartOffset } = log
   return {
@@ -334,6 +334,7 @@ function fetchedFrom(
     abortedTransactions,
     chunks,
     sizeBytes,
+    isWatched,
   }
 }
 

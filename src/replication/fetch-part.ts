@@ -4,18 +4,18 @@ import type { FetchRequest } from './service.ts'
 
 export type PartRead = Pick<
   FetchAttempt,
-  'partitions' | 'sizeBytes' | 'throttledIndexes' | 'throttledMs' | 'mustAnswer'
+  'partitions' | 'sizeBytes' | 'throttledIndexes' | 'throttledBytes' | 'throttledMs' | 'mustAnswer'
 >
 
 /**
- * The partitions of one fetch that are on one thread. The caller runs the long poll, and so the request's times and sizes
+ * The partitions of one fetch, or those of them that are on one thread. `longPoll` drives it, and so the request's times and sizes
  * are not used. Each call releases the last read and ends the last wait.
  */
 export interface FetchPart {
   /** No other call may be made until it has settled. */
   read(limitBytes: number): Promise<PartRead>
-  /** Resolves when `missingBytes` have become readable since the last read, or as a `DelayedFetch` ends otherwise. */
-  wait(missingBytes: number, maxWaitMs: number): Promise<void>
+  /** Calls `onEnd` when `missingBytes` have become readable since the last read, or as a `DelayedFetch` ends otherwise. */
+  wait(missingBytes: number, maxWaitMs: number, onEnd: () => void): void
   close(): void
 }
 
@@ -30,20 +30,17 @@ export class LocalFetchPart implements FetchPart {
     this.#request = request
   }
 
-  async read(limitBytes: number): Promise<PartRead> {
+  read(limitBytes: number): Promise<PartRead> {
     this.close()
     const attempt = new FetchAttempt(this.#sources, this.#request, limitBytes)
     this.#attempt = attempt
-    await attempt.readAll()
-    return attempt
+    return attempt.readAll()
   }
 
-  wait(missingBytes: number, maxWaitMs: number): Promise<void> {
+  wait(missingBytes: number, maxWaitMs: number, onEnd: () => void): void {
     this.close()
     const { timers } = this.#sources.platform
-    return new Promise((resolve) => {
-      this.#wait = new DelayedFetch(timers, this.#attempt!.watched, missingBytes, maxWaitMs, undefined, resolve)
-    })
+    this.#wait = new DelayedFetch(timers, this.#attempt!.watched, missingBytes, maxWaitMs, onEnd)
   }
 
   close(): void {

@@ -1,6 +1,7 @@
 import { type Brand, type LeaderEpoch, type Offset, type Uuid, zeroUuid } from '../base/index.ts'
+import { ChangeWatch } from './partition-changes.ts'
 import { PartitionMap } from './partition-map.ts'
-import type { FetchedPartition, FetchPartition } from './service.ts'
+import type { FetchChanges, FetchedPartition, FetchPartition } from './service.ts'
 
 /** 1 to 2^31-1; 0 on the wire is "no session". */
 export type FetchSessionId = Brand<number, 'FetchSessionId'>
@@ -29,7 +30,7 @@ export type PartitionIdentity = Pick<AskedPartition, 'topic' | 'topicId' | 'part
  * A partition in a session, with its last request and last answer. `ReplicaService.fetch` takes it directly, so an
  * incremental fetch creates no objects for its partitions.
  */
-export class SessionPartition implements FetchPartition {
+export class SessionPartition extends ChangeWatch implements FetchPartition {
   /** The topic as the client names it: its id or its name. */
   readonly topicKey: string
   /** '' while no topic has the id that the client gave; a topic keeps its name, so it is looked up once. */
@@ -43,13 +44,18 @@ export class SessionPartition implements FetchPartition {
   lastFetchedEpoch: LeaderEpoch | -1
   logStartOffset: Offset
   idleRead: object | undefined
-  /** Position in the session's read order; -1 if it is not in the session. */
-  place = -1
+  /** Partitions are read in the order of this number. */
+  place = 0
+  /** It has changed since the current request began, so a read may be out of date. */
+  hasChanged: boolean = false
+  readonly #session: FetchSession
   /** The value last sent. It is -1 after an error or a divergence, so that the recovery is sent too. */
   #highWatermark: Offset = -1
   #logStartOffset: Offset = -1
 
-  constructor(asked: AskedPartition) {
+  constructor(session: FetchSession, asked: AskedPartition) {
+    super()
+    this.#session = session
     this.topicKey = topicKeyOf(asked)
     this.topic = asked.topic ?? ''
     this.topicId = asked.topicId === zeroUuid ? undefined : asked.topicId
@@ -59,6 +65,15 @@ export class SessionPartition implements FetchPartition {
     this.currentLeaderEpoch = asked.currentLeaderEpoch
     this.lastFetchedEpoch = asked.lastFetchedEpoch
     this.logStartOffset = asked.logStartOffset
+  }
+
+  get watch(): ChangeWatch {
+    return this
+  }
+
+  onChanged(): void {
+    this.hasChanged = true
+    this.#session.onChanged(this)
   }
 
   /** Memory use, as a rough upper estimate. */
@@ -105,6 +120,9 @@ export const maxFetchEpoch = 2 ** 31 - 1
 /**
  * One client's fetch state, so that requests and responses carry only changes (KIP-227).
  *
+ * A partition is on the session's list, or it is idle: a consumer has read it to the end, and it watches for the next
+ * change. A fetch reads only the list, so idle partitions cost nothing. Unread records and errors keep a partition on it.
+ *
  * Partitions that returned records move to the end of the read order. So a busy partition can't fill every response.
  */
 export class FetchSession {
@@ -116,8 +134,12 @@ export class FetchSession {
   /** The epoch that the client's next request must have. */
   epoch = 1
   readonly #partitions = new PartitionMap<SessionPartition>()
-  /** The read order. A partition that moved or left leaves a gap, until `partitions` closes it. */
-  #order: (SessionPartition | undefined)[] = []
+  readonly #listed = new Set<SessionPartition>()
+  #lastPlace = 0
+  /** The arguments of the last `begin`. */
+  #conditions: readonly unknown[] = []
+  /** Set while a request waits for idle partitions. */
+  #changes: SessionChanges | undefined
   #sizeBytes = 0
 
   constructor(id: FetchSessionId, usesTopicIds: boolean, nowMs: number) {
@@ -136,14 +158,44 @@ export class FetchSession {
     return this.#sizeBytes
   }
 
-  /** A new array, in the order in which they are to be read. */
+  /** All partitions, in read order. */
   get partitions(): SessionPartition[] {
-    const partitions = this.#order.filter((partition) => partition !== undefined)
-    if (partitions.length < this.#order.length) {
-      for (let place = 0; place < partitions.length; place++) partitions[place]!.place = place
-      this.#order = partitions.slice()
-    }
-    return partitions
+    return this.#partitions.values().sort(byPlace)
+  }
+
+  /**
+   * Begins a request, and returns the partitions that it has to read, in order. `conditions` are the other values that a
+   * response depends on. If one differs from the last request's, no partition stays idle.
+   */
+  begin(conditions: readonly unknown[]): SessionPartition[] {
+    this.#changes = undefined
+    if (conditions.some((value, index) => value !== this.#conditions[index])) this.listAll()
+    this.#conditions = conditions
+    const listed = [...this.#listed].sort(byPlace)
+    for (const partition of listed) partition.hasChanged = false
+    return listed
+  }
+
+  /** Call it in the turn of `begin`, with the partitions that the request reads. Undefined if none is idle. */
+  changesBeside(partitions: readonly SessionPartition[]): SessionChanges | undefined {
+    if (this.#listed.size < this.size) this.#changes = new SessionChanges(this, partitions)
+    return this.#changes
+  }
+
+  onChanged(partition: SessionPartition): void {
+    if (this.#listed.has(partition)) return
+    this.#listed.add(partition)
+    this.#changes?.add(partition)
+  }
+
+  listAll(): void {
+    for (const partition of this.#partitions.values()) this.onChanged(partition)
+  }
+
+  /** Ends the watches of a session that is no longer kept. A request that waits goes on without them. */
+  close(): void {
+    this.listAll()
+    for (const partition of this.#partitions.values()) partition.end()
   }
 
   /** A later entry for the same partition replaces the earlier one. */
@@ -151,11 +203,13 @@ export class FetchSession {
     const present = this.#partitions.get(topicKeyOf(asked), asked.partition)
     if (present !== undefined) {
       present.ask(asked)
+      this.#listed.add(present)
       return present
     }
-    const added = new SessionPartition(asked)
+    const added = new SessionPartition(this, asked)
     this.#partitions.set(added.topicKey, added.partition, added)
-    added.place = this.#order.push(added) - 1
+    added.place = ++this.#lastPlace
+    this.#listed.add(added)
     this.#sizeBytes += added.sizeBytes
     return added
   }
@@ -164,21 +218,61 @@ export class FetchSession {
     const present = this.#partitions.get(topicKeyOf(partition), partition.partition)
     if (present === undefined) return
     this.#partitions.delete(present.topicKey, present.partition)
-    this.#order[present.place] = undefined
-    present.place = -1
+    this.#listed.delete(present)
+    present.end()
     this.#sizeBytes -= present.sizeBytes
   }
 
   /**
    * Records an answer, and returns whether it must be sent. A partition that returned records is read last next time.
-   * Not called if the session has gone on to another request.
+   * `staysListed`: the next request must report it again. Not called if the session has gone on to another request.
    */
-  tell(partition: SessionPartition, fetched: FetchedPartition): boolean {
-    const isTold = partition.tell(fetched)
-    if (fetched.sizeBytes > 0 && partition.place >= 0) {
-      this.#order[partition.place] = undefined
-      partition.place = this.#order.push(partition) - 1
-    }
-    return isTold
+  tell(partition: SessionPartition, fetched: FetchedPartition, staysListed = false): boolean {
+    this.#changes = undefined
+    if (fetched.sizeBytes > 0) partition.place = ++this.#lastPlace
+    else if (fetched.isWatched === true && !partition.hasChanged && !staysListed) this.#listed.delete(partition)
+    return partition.tell(fetched)
   }
+}
+
+/** The partitions of one request, and the idle ones that change while it waits. */
+class SessionChanges implements FetchChanges {
+  /** The result of the last `take`. */
+  taken: readonly SessionPartition[]
+  readonly #session: FetchSession
+  readonly #changed: SessionPartition[] = []
+  /** Partitions of this request that were read again because others joined. */
+  #repeatCount = 0
+  #listener: (() => void) | undefined
+
+  constructor(session: FetchSession, partitions: readonly SessionPartition[]) {
+    this.#session = session
+    this.taken = partitions
+  }
+
+  add(partition: SessionPartition): void {
+    this.#changed.push(partition)
+    const listener = this.#listener
+    this.#listener = undefined
+    listener?.()
+  }
+
+  take(): readonly SessionPartition[] {
+    this.#listener = undefined
+    if (this.#changed.length === 0) return this.taken
+    // With a large fetch.min.bytes, partitions that join one by one would cost the square of their number.
+    this.#repeatCount += this.taken.length
+    if (this.#repeatCount > this.#session.size) this.#session.listAll()
+    this.taken = [...this.taken, ...this.#changed.splice(0)].sort(byPlace)
+    return this.taken
+  }
+
+  onNextChange(listener: () => void): void {
+    if (this.#changed.length > 0) listener()
+    else this.#listener = listener
+  }
+}
+
+export function byPlace(a: SessionPartition, b: SessionPartition): number {
+  return a.place - b.place
 }

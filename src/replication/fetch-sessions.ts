@@ -175,6 +175,7 @@ export class FetchSessions {
 
   #remove(session: FetchSession): void {
     this.#sessions.delete(session.id)
+    session.close()
     this.#count(-session.sizeBytes, -session.size)
   }
 

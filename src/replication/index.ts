@@ -4,7 +4,8 @@
  * In reading order: `ReplicaService` (the contract for the APIs), `ReplicaManager` (follows the metadata, opens logs),
  * `PendingAppends` (a Produce request), `ReplicaReads` and `FetchAttempt` (fetches),
  * `Partition` (role, high watermark, waiting answers), `partition-state.ts` (the high watermark's rule),
- * `DelayedFetch` (a long poll), `FetchSessions` (state of incremental fetches).
+ * `longPoll` and `DelayedFetch` (its wait), `FetchSessions` (state of incremental fetches),
+ * `PartitionChanges` (wakes the readers of an idle partition).
  *
  * A leader uses `InSyncReplicas` (progress of followers, and the ISR) and `IsrChanges` (requests to the controller). A follower
  * uses `Fetchers` (assigns partitions to fetchers), `ReplicaFetcher` (one leader) and `FetchSessionClient` (its fetch session).
@@ -29,13 +30,15 @@
  * - The usual path of a request makes no promise, closure or string for a partition: a request may have thousands.
  * - Replicas that are throttled (`ReplicationQuotas`, KIP-73) are left out of fetches while above their rate, those in the ISR never.
  *   They come last in an answer, and their withheld bytes end no wait, so they slow no others.
+ * - A consumer's session reads only its list of changes. A partition leaves the list only while its watch is started, and
+ *   every change that a read could show goes through `PartitionChanges.tell`.
  * - A fetch session may be evicted at any moment. Sessions add no cost to a fetch without one.
  *
  * Everything runs on the event loop. Called by `api/` (requests), by `node/` (metadata changes), by the logs (flushed offsets).
  * Sources: KIP-101, KIP-207, KIP-227, KIP-320, KIP-966.
  */
 
-export { type AskedPartition, FetchSession, type FetchSessionId } from './fetch-session.ts'
+export { type AskedPartition, byPlace, FetchSession, type FetchSessionId } from './fetch-session.ts'
 export { type FetchSessionRefusal, FetchSessions } from './fetch-sessions.ts'
 export { FollowerWatch } from './follower-watch.ts'
 export type { IsrAnswer } from './in-sync-replicas.ts'
@@ -59,6 +62,7 @@ export type {
   DeleteRecordsRequest,
   EndOffsetOutcome,
   FetchAnswer,
+  FetchChanges,
   FetchedPartition,
   FetchPartition,
   FetchRequest,

@@ -15,6 +15,7 @@ import { appendOptionsOf, type LogSettings } from './append-options.ts'
 import { type FollowerFetch, InSyncReplicas, type IsrAnswer, type WantedIsr } from './in-sync-replicas.ts'
 import { MissedDeletions } from './missed-deletions.ts'
 import { type OffsetWaiter, OffsetWaiters, type WaitOutcome } from './offset-waiters.ts'
+import { PartitionChanges } from './partition-changes.ts'
 import { effectiveMinIsr, highWatermarkAfter } from './partition-state.ts'
 import { type PartitionWatcher, PartitionWatchers } from './partition-watchers.ts'
 import type { TopicTraffic } from './probe.ts'
@@ -68,6 +69,7 @@ export class Partition implements LogListener {
   readonly log: PartitionLog
   readonly wasEmptied: boolean
   readonly traffic: TopicTraffic | undefined
+  readonly changes: PartitionChanges = new PartitionChanges()
   /** The topic's settings name this replica in `leader.replication.throttled.replicas`. */
   isThrottledAsLeader: boolean = false
   /** Likewise in `follower.replication.throttled.replicas`. */
@@ -107,7 +109,6 @@ export class Partition implements LogListener {
   readonly #commitWaiters = new OffsetWaiters()
   readonly #flushWaiters = new OffsetWaiters()
   readonly #watchers = new PartitionWatchers()
-  #changeCount = 0
   /** Answers that wait for the low watermark (DeleteRecords). */
   readonly #lowWatermarkWaiters = new Set<() => void>()
 
@@ -203,11 +204,6 @@ export class Partition implements LogListener {
     return limit === 'committed' ? this.#highWatermark : this.lastStableOffset
   }
 
-  /** Grows with every change of an offset, the role or the ISR. While it stays, a fetch has the same result. */
-  get changeCount(): number {
-    return this.#changeCount
-  }
-
   /** See `ReadableBytes.stableJumps`. */
   get stableJumps(): number {
     return this.#readable.stableJumps
@@ -215,7 +211,7 @@ export class Partition implements LogListener {
 
   /** Takes the role that the metadata gives this replica; harmless when nothing changed. */
   applyImage(image: PartitionImage): void {
-    this.#changeCount++
+    this.changes.tell()
     this.#replicaCount = image.replicas.length
     this.#leaderId = image.leader
     if (image.leader === this.#localId) this.#becomeLeader(image)
@@ -486,7 +482,7 @@ export class Partition implements LogListener {
 
   /** The controller's answer to `wanted`. */
   onIsrAnswer(wanted: WantedIsr, answer: IsrAnswer): void {
-    this.#changeCount++
+    this.changes.tell()
     this.#inSync?.onAnswer(wanted, answer)
     this.#maybeAdvanceHighWatermark()
   }
@@ -591,7 +587,7 @@ export class Partition implements LogListener {
 
   async #truncate(work: () => Promise<void>): Promise<void> {
     await work()
-    this.#changeCount++
+    this.changes.tell()
     const { logStartOffset, logEndOffset } = this.log
     this.#highWatermark = Math.max(Math.min(this.#highWatermark, logEndOffset), logStartOffset)
     this.log.setHighWatermark(this.#highWatermark)
@@ -615,7 +611,7 @@ export class Partition implements LogListener {
   }
 
   #noteAppended(endOffset: Offset, sizeBytes: number): void {
-    this.#changeCount++
+    this.changes.tell('appended')
     this.#readable.noteAppended(endOffset, sizeBytes)
   }
 
@@ -633,6 +629,7 @@ export class Partition implements LogListener {
   onLogStartMoved(logStartOffset: Offset): void {
     if (logStartOffset > this.#highWatermark) this.#moveHighWatermark(logStartOffset)
     else this.#countReadable()
+    this.changes.tell()
     this.#watchers.tellLogStartMoved()
   }
 
@@ -667,7 +664,7 @@ export class Partition implements LogListener {
   }
 
   #countReadable(): void {
-    this.#changeCount++
+    this.changes.tell('committed')
     if (this.#readable.advance(this.#highWatermark, this.lastStableOffset)) this.#watchers.wake('stable')
   }
 
@@ -680,7 +677,7 @@ export class Partition implements LogListener {
   }
 
   #answerAll(outcome: WaitOutcome): void {
-    this.#changeCount++
+    this.changes.tell()
     this.#commitWaiters.answerAll(outcome)
     this.#flushWaiters.answerAll(outcome)
     this.#watchers.wake('stable')

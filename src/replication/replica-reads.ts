@@ -1,7 +1,7 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
-import { DelayedFetch } from './delayed-fetch.ts'
-import { FetchAttempt, type ReadSources, readLimitOf } from './fetch-attempt.ts'
+import { type ReadSources, readLimitOf } from './fetch-attempt.ts'
 import { type FetchPart, LocalFetchPart } from './fetch-part.ts'
+import { longPoll } from './long-poll.ts'
 import { Partition } from './partition.ts'
 import type { FetchAnswer, FetchRequest, ListOffsetOutcome, ListOffsetRequest, ReplicaRefused } from './service.ts'
 
@@ -13,42 +13,11 @@ export class ReplicaReads {
     this.#options = options
   }
 
-  async fetch(request: FetchRequest): Promise<FetchAnswer> {
-    const startedMs = this.#options.platform.clock.monotonic()
-    for (;;) {
-      const attempt = await this.#readWithin(request)
-      const waitedMs = this.#options.platform.clock.monotonic() - startedMs
-      const leftMs = Math.min(request.maxWaitMs - waitedMs, attempt.throttledMs || Number.POSITIVE_INFINITY)
-      const isEnough = attempt.mustAnswer || attempt.sizeBytes >= Math.min(request.minBytes, attempt.limitBytes)
-      if (isEnough || waitedMs >= request.maxWaitMs || request.signal?.aborted) {
-        this.#options.quotas.leader.record(attempt.throttledBytes)
-        return attempt
-      }
-      attempt.release()
-      await new Promise<void>((resolve) => {
-        const missingBytes = Math.min(request.minBytes, attempt.limitBytes) - attempt.sizeBytes
-        new DelayedFetch(this.#options.platform.timers, attempt.watched, missingBytes, leftMs, request.signal, resolve)
-      })
-      // Without a wait the read has to borrow in this same microtask.
-      const memory = request.waitForMemory?.()
-      if (memory !== undefined) await memory
-    }
+  fetch(request: FetchRequest): Promise<FetchAnswer> {
+    return longPoll(request, this.openPart, this.#options.platform, this.#options.quotas.leader)
   }
 
-  openPart(request: FetchRequest): FetchPart {
-    return new LocalFetchPart(this.#options, request)
-  }
-
-  async #readWithin(request: FetchRequest): Promise<FetchAttempt> {
-    const loan = request.lend?.(request.maxBytes)
-    try {
-      const attempt = new FetchAttempt(this.#options, request, loan?.bytes ?? request.maxBytes)
-      await attempt.readAll()
-      return attempt
-    } finally {
-      loan?.giveBack()
-    }
-  }
+  readonly openPart = (request: FetchRequest): FetchPart => new LocalFetchPart(this.#options, request)
 
   async listOffset(request: ListOffsetRequest): Promise<ListOffsetOutcome> {
     const partition = await this.#options.find(request)

@@ -1,6 +1,7 @@
 import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 import type { AbortedTransaction, ActiveProducer, AppendOrigin, AppendRefusal, PartitionLog } from '../log/index.ts'
 import type { TransactionMarker } from '../protocol/index.ts'
+import type { ChangeWatch } from './partition-changes.ts'
 import type { MembershipRefusal } from './transaction-membership.ts'
 
 /**
@@ -149,8 +150,17 @@ export interface FetchRequest {
   /** True: a follower here may answer (KIP-392). */
   readonly anyReplica?: boolean
   readonly partitions: readonly FetchPartition[]
+  /** Set if the fetch's session has idle partitions. They are not in `partitions`, and join the fetch when they change. */
+  readonly changes?: FetchChanges | undefined
   /** Aborted when the client's connection closes: the wait ends at once. */
   readonly signal?: AbortSignal
+}
+
+export interface FetchChanges {
+  /** The request's partitions and those that have changed since. The same array as before if there are no new ones. */
+  take(): readonly FetchPartition[]
+  /** Calls `listener` once, as soon as `take` has new partitions. Replaces an earlier listener. */
+  onNextChange(listener: () => void): void
 }
 
 export interface FetchPartition extends PartitionRef {
@@ -164,10 +174,12 @@ export interface FetchPartition extends PartitionRef {
   readonly logStartOffset?: Offset
   /** Opaque. Set by `fetch`, for later reads with the same object. Clear it when another field changes. */
   idleRead?: object | undefined
+  /** Started when a consumer has read the partition to its end. */
+  readonly watch?: ChangeWatch | undefined
 }
 
 export interface FetchAnswer {
-  /** In the order asked. */
+  /** In the order asked, or in that of the last `FetchChanges.take`. */
   readonly partitions: readonly FetchedPartition[]
   release(): void
 }
@@ -187,6 +199,8 @@ export interface FetchedPartition {
   readonly abortedTransactions?: readonly AbortedTransaction[] | undefined
   readonly chunks: readonly Buffer[]
   readonly sizeBytes: number
+  /** There was nothing to read, and the partition's `watch` was started. */
+  readonly isWatched?: boolean
 }
 
 export interface ListOffsetRequest extends PartitionRef {

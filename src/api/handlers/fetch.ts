@@ -1,12 +1,14 @@
 import { type BrokerEpoch, type BrokerId, type LeaderEpoch, type Uuid, zeroUuid } from '../../base/index.ts'
 import { apis, ErrorCode, type FetchRequest, type FetchResponse, type MessageInput } from '../../protocol/index.ts'
-import type {
-  AskedPartition,
-  FetchAnswer,
-  FetchedPartition,
-  FetchPartition,
-  FetchSession,
-  FetchSessionId,
+import {
+  type AskedPartition,
+  byPlace,
+  type FetchAnswer,
+  type FetchChanges,
+  type FetchedPartition,
+  type FetchPartition,
+  type FetchSession,
+  type FetchSessionId,
 } from '../../replication/index.ts'
 import { type Quota, unrestricted } from '../../security/index.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
@@ -33,7 +35,7 @@ import { charge, quotaOf } from '../throttling.ts'
  * what changed. In a session by topic ids a topic that was deleted is UNKNOWN_TOPIC_OR_PARTITION and one that was made anew
  * INCONSISTENT_TOPIC_ID; UNKNOWN_TOPIC_ID is only for what has not been there at all.
  *
- * Permissions are checked for every partition of a session on each fetch, so a revocation takes effect at once. A fetch above
+ * New ACLs or metadata make a session check all its partitions again, so a revocation takes effect at once. A fetch above
  * its quota is answered empty, and its session goes on.
  */
 export const fetch = defineApi({
@@ -164,8 +166,19 @@ async function answerIncremental(
   session: FetchSession,
   nextEpoch: number,
 ): Promise<Reply<Body>> {
-  const { topics } = context.services.coordination.image
-  const { partitions } = session
+  const { topics, index } = context.services.coordination.image
+  const { isolationLevel, rackId } = request
+  const { apiVersion, permissions, connection } = context
+  const replica = replicaOf(request, apiVersion)
+  const partitions = session.begin([
+    index,
+    permissions,
+    connection.listenerName,
+    apiVersion,
+    replica,
+    isolationLevel,
+    rackId,
+  ])
   for (const each of partitions) {
     if (each.topic === '' && each.topicId !== undefined) each.topic = topics.byId(each.topicId)?.name ?? ''
   }
@@ -174,9 +187,11 @@ async function answerIncremental(
   const preferred = preferredReplicas(request, context)
   const mayRead = readPermission(request, context)
   const readable = mayRead === always ? known : known.filter(({ topic }) => mayRead(topic))
-  const endsNow = known !== partitions || readable.length === 0 || preferred?.concern(readable) === true
+  const changes = session.changesBeside(readable)
+  const isAllDenied = readable.length === 0 && changes === undefined
+  const endsNow = known !== partitions || isAllDenied || preferred?.concern(readable) === true
   const quota = consumerQuota(request, context)
-  const read = readRequest(request, context, readable, endsNow, quota)
+  const read = readRequest(request, context, readable, endsNow, quota, changes)
   const answered = await context.services.replicas.fetch(read)
   const release = () => answered.release()
   if (session.epoch !== nextEpoch) {
@@ -190,12 +205,14 @@ async function answerIncremental(
   let last: TopicAnswer | undefined
   let lastName = ''
   let next = 0
-  for (const each of partitions) {
+  const asked = changes?.taken ?? readable
+  const told = asked === readable ? partitions : [...new Set([...asked, ...partitions])].sort(byPlace)
+  for (const each of told) {
     const isFound = isKnown(each)
     const unread = isFound || mayRead === never ? denied : unknownTopicId
-    const fetched = each === readable[next] ? answered.partitions[next++]! : unread
+    const fetched = each === asked[next] ? answered.partitions[next++]! : unread
     const readReplica = preferred?.for(each, fetched)
-    if (!session.tell(each, fetched) && readReplica === undefined) continue
+    if (!session.tell(each, fetched, readReplica !== undefined) && readReplica === undefined) continue
     const { topic, topicId = zeroUuid, partition } = each
     if (last === undefined || lastName !== topic || last.topicId !== topicId) {
       last = { topic, topicId, partitions: [] }
@@ -259,6 +276,7 @@ function readRequest(
   partitions: readonly FetchPartition[],
   endsNow: boolean,
   quota: Quota | undefined,
+  changes?: FetchChanges,
 ) {
   // A consumer that takes the first record at once gets the same records with a shorter wait.
   const mayEndEarly = request.minBytes <= 1 && replicaOf(request, apiVersion) < 0
@@ -272,6 +290,7 @@ function readRequest(
     isolation: isReadCommitted(request) ? 'read-committed' : 'read-uncommitted',
     ...readerOf(request, apiVersion),
     partitions,
+    changes,
     signal: connection.signal,
   } as const
 }

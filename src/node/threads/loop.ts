@@ -112,6 +112,7 @@ export class Loop implements ReplicasThread {
 
   /** Offers this thread's replicas to the others, and returns the replicas of all. */
   joinReplicas({ manager, quotas }: Replicas, clock: Clock): ReplicaService {
+    const time = { clock, timers: this.#options.platform.timers }
     const { index, threads, arena, arenas, channels, usage } = this
     for (const [other, channel] of channels.entries()) channel?.serve(replicaCalls(manager, arena, arenas[other]!))
     for (const end of ['leader', 'follower'] as const) {
@@ -119,6 +120,6 @@ export class Loop implements ReplicasThread {
       quotas[end].onRecord = (bytes) => usage.add(end, '', bytes)
     }
     const others = channels.map((channel) => channel?.as<ReplicaCalls>())
-    return new SpreadReplicas({ index, threads, own: manager, others, arenas, clock, leaderQuota: quotas.leader })
+    return new SpreadReplicas({ index, threads, own: manager, others, arenas, time, leaderQuota: quotas.leader })
   }
 }

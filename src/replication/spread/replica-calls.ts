@@ -2,15 +2,17 @@ import { asBuffer, type SharedArena } from '../../base/index.ts'
 import type { FetchPart } from '../fetch-part.ts'
 import type { ReplicaManager } from '../replica-manager.ts'
 import type { AppendOutcome, AppendRequest, ReplicaService } from '../service.ts'
+import { ServedWatches, type WatchCalls } from './remote-watches.ts'
 import { receivedAppends, type SentAppends, type SentOutcomes, sentOutcomes } from './sent-appends.ts'
 import { receivedFetch, type SentFetch, type SentRead, sentRead } from './sent-fetch.ts'
 
 /** The calls with which one thread reaches the replicas of another. */
 export interface ReplicaCalls
   extends Pick<
-    ReplicaService,
-    'appendMarker' | 'listOffset' | 'deleteRecords' | 'endOffsetForEpoch' | 'activeProducers'
-  > {
+      ReplicaService,
+      'appendMarker' | 'listOffset' | 'deleteRecords' | 'endOffsetForEpoch' | 'activeProducers'
+    >,
+    WatchCalls {
   appendAll(sent: SentAppends): Promise<SentOutcomes>
   append(request: Omit<AppendRequest, 'records'> & { readonly records: Uint8Array }): Promise<AppendOutcome>
   /** These three are those of `FetchPart`. The caller chooses `id`, and only the first read has `sent`. */
@@ -27,6 +29,7 @@ interface ServedPart {
 
 /** Serves one other thread, whose arena is `theirs`. */
 export function replicaCalls(replicas: ReplicaManager, arena: SharedArena, theirs: SharedArrayBuffer): ReplicaCalls {
+  const watches = new ServedWatches()
   const parts = new Map<number, ServedPart>()
   const released = (id: number): ServedPart => {
     const served = parts.get(id)!
@@ -35,6 +38,7 @@ export function replicaCalls(replicas: ReplicaManager, arena: SharedArena, their
     return served
   }
   return {
+    ...watches.calls,
     appendAll: (sent) => replicas.appendAll(receivedAppends(sent, theirs)).then(sentOutcomes),
     append: (request) => replicas.append({ ...request, records: asBuffer(request.records) }),
     appendMarker: (request) => replicas.appendMarker(request),
@@ -43,7 +47,8 @@ export function replicaCalls(replicas: ReplicaManager, arena: SharedArena, their
     endOffsetForEpoch: (...input) => replicas.endOffsetForEpoch(...input),
     activeProducers: (partition) => replicas.activeProducers(partition),
     async readFetch(id, limitBytes, sent) {
-      if (sent !== undefined) parts.set(id, { part: replicas.openFetchPart(receivedFetch(sent)), piece: undefined })
+      if (sent !== undefined)
+        parts.set(id, { part: replicas.openFetchPart(receivedFetch(sent, watches)), piece: undefined })
       const served = released(id)
       const read = await served.part.read(limitBytes)
       served.piece = read.sizeBytes === 0 ? undefined : arena.take(read.sizeBytes)
@@ -51,7 +56,8 @@ export function replicaCalls(replicas: ReplicaManager, arena: SharedArena, their
       served.part.close()
       return copy
     },
-    waitFetch: (id, missingBytes, maxWaitMs) => released(id).part.wait(missingBytes, maxWaitMs),
+    waitFetch: (id, missingBytes, maxWaitMs) =>
+      new Promise((resolve) => released(id).part.wait(missingBytes, maxWaitMs, resolve)),
     closeFetch(id) {
       released(id).part.close()
       parts.delete(id)

@@ -1,18 +1,19 @@
 import { asBuffer, copyChunks, type LeaderEpoch, type Uuid } from '../../base/index.ts'
 import type { PartRead } from '../fetch-part.ts'
 import type { FetchedPartition, FetchPartition, FetchRequest } from '../service.ts'
+import type { RemoteWatches, ServedWatches } from './remote-watches.ts'
 
 /** The partitions of a fetch that go to one thread. */
 export interface SentFetch {
   readonly reader: Pick<FetchRequest, 'isolation' | 'follower' | 'anyReplica'>
-  /** For each partition: index, fetch offset, size limit, leader epoch, last fetched epoch, log start offset. */
+  /** For each partition: index, fetch offset, size limit, leader epoch, last fetched epoch, log start offset, watch id. */
   readonly topics: readonly { readonly topic: string; readonly topicId: Uuid | undefined; readonly numbers: number[] }[]
 }
 
 type Rare = Pick<FetchedPartition, 'outcome' | 'divergingEpoch' | 'abortedTransactions'>
 
 export interface SentRead extends Omit<PartRead, 'partitions'> {
-  /** For each partition: high watermark, last stable offset, log start offset, size. */
+  /** For each partition: high watermark, last stable offset, log start offset, size, 1 if it is watched. */
   readonly numbers: readonly number[]
   /** By position in the fetch, for the partitions that have any of it. */
   readonly rare: ReadonlyMap<number, Rare> | undefined
@@ -20,7 +21,11 @@ export interface SentRead extends Omit<PartRead, 'partitions'> {
   readonly records: number | Uint8Array
 }
 
-export function sentFetch(request: FetchRequest, partitions: readonly FetchPartition[]): SentFetch {
+export function sentFetch(
+  request: FetchRequest,
+  partitions: readonly FetchPartition[],
+  watches: RemoteWatches,
+): SentFetch {
   const { isolation, follower, anyReplica = false } = request
   const topics: SentFetch['topics'][number][] = []
   let last: SentFetch['topics'][number] | undefined
@@ -37,15 +42,16 @@ export function sentFetch(request: FetchRequest, partitions: readonly FetchParti
       each.currentLeaderEpoch,
       lastFetchedEpoch,
       logStartOffset,
+      watches.idOf(follower === undefined ? each.watch : undefined),
     )
   }
   return { reader: follower === undefined ? { isolation, anyReplica } : { isolation, anyReplica, follower }, topics }
 }
 
-export function receivedFetch({ reader, topics }: SentFetch): FetchRequest {
+export function receivedFetch({ reader, topics }: SentFetch, watches: ServedWatches): FetchRequest {
   const partitions: FetchPartition[] = []
   for (const { topic, topicId, numbers } of topics) {
-    for (let at = 0; at < numbers.length; at += 6) {
+    for (let at = 0; at < numbers.length; at += 7) {
       partitions.push({
         topic,
         topicId,
@@ -56,6 +62,7 @@ export function receivedFetch({ reader, topics }: SentFetch): FetchRequest {
         lastFetchedEpoch: numbers[at + 4] as LeaderEpoch,
         logStartOffset: numbers[at + 5]!,
         idleRead: undefined,
+        watch: numbers[at + 6] === 0 ? undefined : watches.watchOf(numbers[at + 6]!),
       })
     }
   }
@@ -64,7 +71,7 @@ export function receivedFetch({ reader, topics }: SentFetch): FetchRequest {
 
 /** Copies the records into `piece`, which lies in the arena. Without one they go into the message. */
 export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
-  const { sizeBytes, throttledIndexes, throttledMs, mustAnswer } = read
+  const { sizeBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer } = read
   const target = piece ?? (sizeBytes === 0 ? undefined : Buffer.allocUnsafeSlow(sizeBytes))
   const numbers: number[] = []
   let rare: Map<number, Rare> | undefined
@@ -72,24 +79,34 @@ export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
   for (const [index, fetched] of read.partitions.entries()) {
     const { outcome, divergingEpoch, abortedTransactions } = fetched
     numbers.push(fetched.highWatermark, fetched.lastStableOffset, fetched.logStartOffset, fetched.sizeBytes)
+    numbers.push(fetched.isWatched === true ? 1 : 0)
     if (!outcome.ok || divergingEpoch !== undefined || abortedTransactions !== undefined) {
       rare = (rare ?? new Map<number, Rare>()).set(index, { outcome, divergingEpoch, abortedTransactions })
     }
     if (fetched.sizeBytes > 0) filled = copyChunks(fetched.chunks, target!, filled)
   }
   const records = piece?.byteOffset ?? target ?? 0
-  return { sizeBytes, throttledIndexes, throttledMs, mustAnswer, numbers, rare, records }
+  return { sizeBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer, numbers, rare, records }
 }
 
 const served = { ok: true } as const
 const noChunks: readonly Buffer[] = []
 
 export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead {
-  const { numbers, rare, records, sizeBytes: allBytes, throttledIndexes, throttledMs, mustAnswer } = sent
+  const {
+    numbers,
+    rare,
+    records,
+    sizeBytes: allBytes,
+    throttledIndexes,
+    throttledBytes,
+    throttledMs,
+    mustAnswer,
+  } = sent
   const bytes = typeof records === 'number' ? Buffer.from(arena, records, allBytes) : asBuffer(records)
   const partitions: FetchedPartition[] = []
-  for (let at = 0, position = 0; at < numbers.length; at += 4) {
-    const more = rare?.get(at / 4)
+  for (let at = 0, position = 0; at < numbers.length; at += 5) {
+    const more = rare?.get(at / 5)
     const sizeBytes = numbers[at + 3]!
     partitions.push({
       outcome: more?.outcome ?? served,
@@ -100,8 +117,9 @@ export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead
       abortedTransactions: more?.abortedTransactions,
       chunks: sizeBytes === 0 ? noChunks : [bytes.subarray(position, position + sizeBytes)],
       sizeBytes,
+      isWatched: numbers[at + 4] === 1,
     })
     position += sizeBytes
   }
-  return { partitions, sizeBytes: allBytes, throttledIndexes, throttledMs, mustAnswer }
+  return { partitions, sizeBytes: allBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer }
 }

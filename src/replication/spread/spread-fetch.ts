@@ -1,9 +1,7 @@
 import { allFinished } from '../../base/index.ts'
-import type { Clock } from '../../platform/index.ts'
 import { BatchView } from '../../protocol/index.ts'
 import type { FetchPart, PartRead } from '../fetch-part.ts'
-import type { ReplicationQuota } from '../replication-quota.ts'
-import type { FetchAnswer, FetchedPartition, FetchRequest } from '../service.ts'
+import type { FetchedPartition, FetchRequest } from '../service.ts'
 
 /** Each thread may read at least this much, so that a small limit is filled in the order of the request. */
 const minPartBytes = 1024 * 1024
@@ -14,40 +12,18 @@ export interface PlacedPart {
   readonly indexes: readonly number[]
 }
 
-/** The long poll of `ReplicaReads.fetch` over the parts of several threads. It closes the parts. */
-export async function fetchFromParts(
-  request: FetchRequest,
-  parts: readonly PlacedPart[],
-  clock: Clock,
-  quota: ReplicationQuota,
-): Promise<FetchAnswer> {
-  const startedMs = clock.monotonic()
-  let isClosed = false
-  const release = (): void => {
-    if (!isClosed) for (const { part } of parts) part.close()
-    isClosed = true
-  }
-  try {
-    for (;;) {
-      const loan = request.lend?.(request.maxBytes)
-      const limitBytes = loan?.bytes ?? request.maxBytes
-      const reads = await readAll(request, parts, limitBytes).finally(() => loan?.giveBack())
-      const missingBytes = Math.min(request.minBytes, limitBytes) - reads.reduce((sum, read) => sum + read.sizeBytes, 0)
-      const leftMs = request.maxWaitMs - (clock.monotonic() - startedMs)
-      if (missingBytes <= 0 || leftMs <= 0 || request.signal?.aborted || reads.some((read) => read.mustAnswer)) {
-        const { partitions, throttledBytes } = merged(request, parts, reads, limitBytes)
-        quota.record(throttledBytes)
-        return { partitions, release }
-      }
-      const waitMs = Math.min(leftMs, ...reads.map((read) => read.throttledMs || leftMs))
+/** The parts of one fetch on several threads, as one part. */
+export function joinParts(request: FetchRequest, parts: readonly PlacedPart[]): FetchPart {
+  return {
+    read: (limitBytes) =>
+      readAll(request, parts, limitBytes).then((reads) => merged(request, parts, reads, limitBytes)),
+    wait(missingBytes, maxWaitMs, onEnd) {
       // When the missing bytes are there, at least one thread has its equal share of them.
-      await waitForAny(parts, Math.ceil(missingBytes / parts.length), waitMs, request.signal)
-      const memory = request.waitForMemory?.()
-      if (memory !== undefined) await memory
-    }
-  } catch (error) {
-    release()
-    throw error
+      for (const { part } of parts) part.wait(Math.ceil(missingBytes / parts.length), maxWaitMs, onEnd)
+    },
+    close() {
+      for (const { part } of parts) part.close()
+    },
   }
 }
 
@@ -60,23 +36,6 @@ function readAll(request: FetchRequest, parts: readonly PlacedPart[], limitBytes
   return allFinished(parts.map(({ part, indexes }) => part.read(limitOf(indexes))))
 }
 
-function waitForAny(
-  parts: readonly PlacedPart[],
-  missingBytes: number,
-  maxWaitMs: number,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      signal?.removeEventListener('abort', end)
-      resolve()
-    }
-    signal?.addEventListener('abort', end)
-    // The next read reports a failure.
-    for (const { part } of parts) part.wait(missingBytes, maxWaitMs).then(end, end)
-  })
-}
-
 /**
  * Each thread has exceeded the limits for its own first batch, which only one batch of the response may do. Throttled
  * partitions get the room that the others leave, as on one thread.
@@ -86,7 +45,7 @@ function merged(
   parts: readonly PlacedPart[],
   reads: readonly PartRead[],
   limitBytes: number,
-): { readonly partitions: FetchedPartition[]; readonly throttledBytes: number } {
+): PartRead {
   const partitions = new Array<FetchedPartition>(request.partitions.length)
   const throttled = new Set<number>()
   for (const [p, { indexes }] of parts.entries()) {
@@ -103,8 +62,17 @@ function merged(
   }
   for (let i = 0; i < partitions.length; i++) if (!throttled.has(i)) keepWithinLimits(i)
   const unthrottledBytes = sizeBytes
-  for (const i of [...throttled].sort((a, b) => a - b)) keepWithinLimits(i)
-  return { partitions, throttledBytes: sizeBytes - unthrottledBytes }
+  const throttledIndexes = [...throttled].sort((a, b) => a - b)
+  for (const i of throttledIndexes) keepWithinLimits(i)
+  return {
+    partitions,
+    // The bytes that were cut count too, or a full response could wait for more.
+    sizeBytes: reads.reduce((sum, read) => sum + read.sizeBytes, 0),
+    throttledIndexes,
+    throttledBytes: sizeBytes - unthrottledBytes,
+    throttledMs: Math.max(...reads.map((read) => read.throttledMs)),
+    mustAnswer: reads.some((read) => read.mustAnswer),
+  }
 }
 
 /** Keeps the whole batches that fit. Clients ignore an aborted transaction that begins after the last of them. */

@@ -1,6 +1,7 @@
 import type { LeaderEpoch, Remote } from '../../base/index.ts'
-import type { Clock } from '../../platform/index.ts'
+import type { Time } from '../../platform/index.ts'
 import type { FetchPart } from '../fetch-part.ts'
+import { longPoll } from '../long-poll.ts'
 import type { ReplicaManager } from '../replica-manager.ts'
 import type { ReplicationQuota } from '../replication-quota.ts'
 import type {
@@ -22,10 +23,11 @@ import type {
   TopicBatches,
 } from '../service.ts'
 import type { PartitionThreads } from './partition-threads.ts'
+import { RemoteWatches } from './remote-watches.ts'
 import type { ReplicaCalls } from './replica-calls.ts'
 import { addBatch, cloneable, receivedOutcomes, type SentAppends } from './sent-appends.ts'
 import { receivedRead, type SentFetch, sentFetch } from './sent-fetch.ts'
-import { fetchFromParts, type PlacedPart } from './spread-fetch.ts'
+import { joinParts, type PlacedPart } from './spread-fetch.ts'
 
 interface SpreadReplicasOptions {
   /** The index of this thread. */
@@ -36,7 +38,7 @@ interface SpreadReplicasOptions {
   readonly others: readonly (Remote<ReplicaCalls> | undefined)[]
   /** By thread. */
   readonly arenas: readonly SharedArrayBuffer[]
-  readonly clock: Clock
+  readonly time: Time
   readonly leaderQuota: ReplicationQuota
 }
 
@@ -44,11 +46,14 @@ interface SpreadReplicasOptions {
 export class SpreadReplicas implements ReplicaService {
   readonly #options: SpreadReplicasOptions
   readonly #own: ReplicaManager
+  /** By thread; undefined for this one. */
+  readonly #watches: readonly (RemoteWatches | undefined)[]
   #lastFetchId = 0
 
   constructor(options: SpreadReplicasOptions) {
     this.#options = options
     this.#own = options.own
+    this.#watches = options.others.map((other) => other && new RemoteWatches(other))
   }
 
   appendAll(request: AppendAllRequest): Promise<readonly AppendOutcome[]> {
@@ -88,12 +93,19 @@ export class SpreadReplicas implements ReplicaService {
   }
 
   fetch(request: FetchRequest): Promise<FetchAnswer> {
-    const { index: here, threads, others, clock, leaderQuota } = this.#options
+    const { time, leaderQuota } = this.#options
+    const reports = request.changes === undefined ? [] : this.#watches.flatMap((each) => each?.pendingReport ?? [])
+    if (reports.length === 0) return longPoll(request, this.#openPart, time, leaderQuota)
+    return Promise.all(reports).then(() => longPoll(request, this.#openPart, time, leaderQuota))
+  }
+
+  readonly #openPart = (request: FetchRequest): FetchPart => {
+    const { index: here, threads, others } = this.#options
     const indexes = others.map((): number[] => [])
     for (const [i, { topic, partition }] of request.partitions.entries()) {
       indexes[threads.threadOf(topic, partition)]!.push(i)
     }
-    if (indexes[here]!.length === request.partitions.length) return this.#own.fetch(request)
+    if (indexes[here]!.length === request.partitions.length) return this.#own.openFetchPart(request)
     const parts = indexes.flatMap((ofThread, thread): PlacedPart[] => {
       if (ofThread.length === 0) return []
       const partitions = ofThread.map((i) => request.partitions[i]!)
@@ -103,23 +115,27 @@ export class SpreadReplicas implements ReplicaService {
           : this.#openPartOn(thread, request, partitions)
       return [{ part, indexes: ofThread }]
     })
-    return fetchFromParts(request, parts, clock, leaderQuota)
+    return joinParts(request, parts)
   }
 
   #openPartOn(thread: number, request: FetchRequest, partitions: readonly FetchPartition[]): FetchPart {
     const other = this.#options.others[thread]!
     const arena = this.#options.arenas[thread]!
     const id = ++this.#lastFetchId
-    let unsent: SentFetch | undefined = sentFetch(request, partitions)
+    let unsent: SentFetch | undefined = sentFetch(request, partitions, this.#watches[thread]!)
+    let isClosed = false
     return {
       read(limitBytes) {
         const read = other.call('readFetch', id, limitBytes, unsent)
         unsent = undefined
         return read.then((sent) => receivedRead(sent, arena))
       },
-      wait: (missingBytes, maxWaitMs) => other.call('waitFetch', id, missingBytes, maxWaitMs),
+      // The next read reports a failure.
+      wait: (missingBytes, maxWaitMs, onEnd) =>
+        void other.call('waitFetch', id, missingBytes, maxWaitMs).then(onEnd, onEnd),
       close() {
-        if (unsent === undefined) other.tell('closeFetch', id)
+        if (unsent === undefined && !isClosed) other.tell('closeFetch', id)
+        isClosed = true
       },
     }
   }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { buildBatch } from '../../../src/protocol/index.ts'
-import { fetchFromParts } from '../../../src/replication/spread/spread-fetch.ts'
+import { joinParts } from '../../../src/replication/spread/spread-fetch.ts'
 
 const batch = buildBatch({ records: [{ timestamp: 0, key: null, value: Buffer.alloc(100) }] })
 
@@ -14,12 +14,10 @@ async function fetchBatches(throttled: boolean[], maxBatchCount: number) {
   })
   const partitions = throttled.map(() => ({ maxBytes: sizeBytes }))
   const request = { partitions, minBytes: 1, maxBytes: maxBatchCount * batch.length, maxWaitMs: 0 }
-  let chargedBytes = 0
-  const quota = { record: (bytes: number) => (chargedBytes += bytes) }
-  const answer = await fetchFromParts(request as never, parts as never, { monotonic: () => 0 } as never, quota as never)
+  const answer = await joinParts(request as never, parts as never).read(request.maxBytes)
   return {
     batchCounts: answer.partitions.map((each) => each.sizeBytes / batch.length),
-    chargedCount: chargedBytes / batch.length,
+    chargedCount: answer.throttledBytes / batch.length,
   }
 }
 

@@ -1,0 +1,108 @@
+import type { LeaderEpoch } from '../../../src/base/index.ts'
+import { parseConfig } from '../../../src/config/index.ts'
+import { KafkaClient } from '../../../src/network/index.ts'
+import { type RunningNode, startNode } from '../../../src/node/index.ts'
+import { loadDataThreads } from '../../../src/node/threads-loading.ts'
+import { inlineThreads, pause } from '../../../src/platform/index.ts'
+import { apis, ErrorCode, type FetchResponse } from '../../../src/protocol/index.ts'
+import { loadNodeMessages } from '../../../src/rpc/index.ts'
+import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
+import { produceBatch } from '../../support/producing.ts'
+import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
+import { createSocketRpc } from '../../support/socket-rpc.ts'
+import { createSimulation } from '../platform/index.ts'
+
+const ids = [1, 2, 3]
+
+interface QuietClusterOptions {
+  /** The data threads of each node. */
+  readonly threads?: readonly number[]
+  /** The time that a message between two threads takes. */
+  readonly threadDelayMs?: number
+  readonly settingsOf?: (nodeId: number) => readonly string[]
+  readonly logger?: Logger
+}
+
+/** Three simulated nodes without faults, and a client of node 1. Call its functions inside `simulation.run`. */
+export async function startQuietCluster(options: QuietClusterOptions = {}) {
+  const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [], logger = silentLogger } = options
+  const messages = await loadNodeMessages()
+  await loadDataThreads()
+  const simulation = createSimulation({ seed: 1 })
+  const start = (id: number): Promise<RunningNode> => {
+    const host = simulation.host(`n${id}`)
+    const platform = host.isUp ? host.platform : host.restart()
+    const overrides = [
+      `node.id=${id}`,
+      'log.dirs=/data',
+      'process.roles=broker,controller',
+      `controller.quorum.voters=${ids.map((each) => `${each}@n${each}:9093`)}`,
+      `listeners=PLAINTEXT://n${id}:9092,CONTROLLER://n${id}:9093`,
+      'controller.listener.names=CONTROLLER',
+      ...settingsOf(id),
+    ]
+    return startNode({
+      config: parseConfig({ overrides }),
+      platform,
+      logger,
+      loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
+      openRaftStorage: openSimulatedRaftStorage,
+      dataThreads: { count: threads[id - 1]!, threads: inlineThreads(platform, { delayMs: () => threadDelayMs }) },
+    })
+  }
+  const nodes = await simulation.run(Promise.all(ids.map(start)))
+  const { platform } = simulation.host('client')
+  const connect = (id = 1) =>
+    KafkaClient.connect({ platform, host: `n${id}`, port: 9092, clientId: 'test', timeoutMs: 60_000 })
+  const client = await simulation.run(connect())
+  const sleep = (ms: number) => pause(platform.timers, ms)
+
+  /** Node 1 leads all partitions, and is the first of `replicas`. */
+  async function createTopic(name: string, count: number, replicas: readonly number[], configs = {}): Promise<void> {
+    const assignments = Array.from({ length: count }, (_, partitionIndex) => ({ partitionIndex, brokerIds: replicas }))
+    const entries = Object.entries<string>(configs).map(([key, value]) => ({ name: key, value }))
+    const topic = { name, numPartitions: -1, replicationFactor: -1, assignments, configs: entries }
+    const { topics } = await client.request(apis.CreateTopics, 7, { topics: [topic], timeoutMs: 5000 })
+    if (topics[0]!.errorCode !== ErrorCode.NONE) throw new Error(`${name}: ${topics[0]!.errorMessage}`)
+    await sleep(1000)
+  }
+
+  /** With acks=all. Resolves with the offset. */
+  const produce = (topic: string, partition: number, value = Buffer.from('tea'), through = client) =>
+    produceBatch(through, topic, partition, { records: [{ key: null, value, timestamp: platform.clock.now() }] })
+
+  return { simulation, nodes, client, start, connect, sleep, createTopic, produce }
+}
+
+/** A consumer with one fetch session over all partitions of its topics. Every batch has to be one record. */
+export class SessionConsumer {
+  readonly #client: KafkaClient
+  #changed: { topic: string; partition: number; fetchOffset: number }[]
+  #sessionId = 0
+  #epoch = 0
+
+  constructor(client: KafkaClient, partitionCounts: Readonly<Record<string, number>>) {
+    this.#client = client
+    this.#changed = Object.entries(partitionCounts).flatMap(([topic, length]) =>
+      Array.from({ length }, (_, partition) => ({ topic, partition, fetchOffset: 0 })),
+    )
+  }
+
+  /** Resolves with the partitions of the response, by name. */
+  async poll(maxWaitMs: number, minBytes = 1): Promise<Map<string, FetchResponse['responses'][0]['partitions'][0]>> {
+    const topics = this.#changed.splice(0).map(({ topic, ...partition }) => ({
+      topic,
+      partitions: [{ ...partition, currentLeaderEpoch: -1 as LeaderEpoch, partitionMaxBytes: 100_000 }],
+    }))
+    const session = { sessionId: this.#sessionId, sessionEpoch: this.#epoch++ }
+    const response = await this.#client.request(apis.Fetch, 12, { ...session, maxWaitMs, minBytes, topics })
+    if (response.errorCode !== ErrorCode.NONE) throw new Error(`Fetch failed with ${response.errorCode}`)
+    this.#sessionId = response.sessionId
+    const all = response.responses.flatMap(({ topic, partitions }) => partitions.map((each) => ({ topic, each })))
+    for (const { topic, each } of all) {
+      if (each.records?.length)
+        this.#changed.push({ topic, partition: each.partitionIndex, fetchOffset: each.highWatermark })
+    }
+    return new Map(all.map(({ topic, each }) => [`${topic}-${each.partitionIndex}`, each]))
+  }
+}
