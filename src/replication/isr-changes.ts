@@ -23,10 +23,13 @@ export type AskForIsrs = (changes: readonly IsrChangeRequest[]) => Promise<reado
 const maxChangesPerRequest = 10_000
 /** Between a request that failed and the next. */
 const retryMs = 50
+const maxLoggedChanges = 10
 
 interface PendingChange {
   readonly request: IsrChangeRequest
   readonly onAnswer: (answer: IsrAnswer) => void
+  readonly name: string
+  isLogged: boolean
 }
 
 /**
@@ -49,9 +52,9 @@ export class IsrChanges {
     this.#logger = logger
   }
 
-  /** Replaces an earlier request for the same partition: only the latest change can still be made. */
-  request(request: IsrChangeRequest, onAnswer: (answer: IsrAnswer) => void): void {
-    this.#pending.set(`${request.topicId}-${request.partition}`, { request, onAnswer })
+  /** Replaces an earlier request for the same partition: only the latest change can still be made. `name` is for the log. */
+  request(request: IsrChangeRequest, onAnswer: (answer: IsrAnswer) => void, name: string): void {
+    this.#pending.set(`${request.topicId}-${request.partition}`, { request, onAnswer, name, isLogged: false })
     this.#schedule(0)
   }
 
@@ -81,6 +84,7 @@ export class IsrChanges {
     if (this.#pending.size === 0) return // all were forgotten meanwhile
     this.#isAsking = true
     const asked = [...this.#pending].slice(0, maxChangesPerRequest)
+    this.#logRequest(asked.map(([, change]) => change))
     let delayMs = 0
     try {
       const answers = await this.#ask(asked.map(([, { request }]) => request))
@@ -96,6 +100,17 @@ export class IsrChanges {
       this.#isAsking = false
     }
     this.#schedule(delayMs)
+  }
+
+  /** One line for a request: a line for each partition would delay heartbeats just when a broker comes or goes. */
+  #logRequest(changes: readonly PendingChange[]): void {
+    const fresh = changes.filter(({ isLogged }) => !isLogged)
+    if (fresh.length === 0) return
+    for (const change of fresh) change.isLogged = true
+    const isrs = fresh
+      .slice(0, maxLoggedChanges)
+      .map(({ name, request }) => `${name}: ${request.isr.map(({ brokerId }) => brokerId).join()}`)
+    this.#logger.info({ partitions: fresh.length, isrs }, 'isr changes requested')
   }
 
   #settle(key: string, change: PendingChange, answer: IsrAnswer): void {

@@ -328,8 +328,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       partitionEpoch: wanted.partitionEpoch,
       isr: wanted.isr.map((brokerId) => ({ brokerId, brokerEpoch: epochOf(brokerId) ?? null })),
     }
-    this.#options.logger.info({ partition: name, ...wanted }, 'isr change requested')
-    this.#isrChanges.request(request, (answer) => this.#onIsrAnswer(name, wanted, answer))
+    this.#isrChanges.request(request, (answer) => this.#onIsrAnswer(name, wanted, answer), name)
   }
 
   /** Also handles answers to requests from before the partition's log was reopened. */

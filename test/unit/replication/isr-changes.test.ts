@@ -38,7 +38,7 @@ function setUp() {
   )
   const answers: [partition: number, answer: IsrAnswer][] = []
   const request = (partition: number, partitionEpoch = 0) =>
-    changes.request(change(partition, partitionEpoch), (answer) => answers.push([partition, answer]))
+    changes.request(change(partition, partitionEpoch), (answer) => answers.push([partition, answer]), `t-${partition}`)
   const pass = async (ms: number) => {
     time.advance(ms)
     await turn()
