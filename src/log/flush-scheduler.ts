@@ -1,4 +1,6 @@
 import { assert, Deque } from '../base/index.ts'
+import type { Clock } from '../platform/index.ts'
+import { type RunningSync, SyncWatch } from './sync-watch.ts'
 
 /** 'raft' goes first: an election or a commit must not wait behind a produce storm. */
 export type FlushLane = 'raft' | 'log'
@@ -17,14 +19,17 @@ interface Waiting {
  * lane the order is that of the calls.
  */
 export class FlushScheduler {
+  /** Times the syncs that run here, and the journal's. Undefined without a clock. */
+  readonly watch: SyncWatch | undefined
   readonly #maxConcurrent: number
   readonly #lanes: Record<FlushLane, Deque<Waiting>> = { raft: new Deque(), log: new Deque() }
   #running = 0
 
   /** `maxConcurrent`: 1 or more, less than the threads of the pool. One more may run for Raft alone. */
-  constructor(options: { readonly maxConcurrent: number }) {
+  constructor(options: { readonly maxConcurrent: number; readonly clock?: Clock }) {
     assert(options.maxConcurrent >= 1, 'at least one sync may run')
     this.#maxConcurrent = options.maxConcurrent
+    this.watch = options.clock && new SyncWatch(options.clock)
   }
 
   /** Runs `work` when it is its turn; settles as `work` does. */
@@ -47,19 +52,21 @@ export class FlushScheduler {
 
   #start(waiting: Waiting): void {
     this.#running++
+    const sync = this.watch?.begin()
     waiting.work().then(
       () => {
-        this.#finish()
+        this.#finish(sync)
         waiting.resolve()
       },
       (error: unknown) => {
-        this.#finish()
+        this.#finish(sync)
         waiting.reject(error)
       },
     )
   }
 
-  #finish(): void {
+  #finish(sync: RunningSync | undefined): void {
+    if (sync !== undefined) this.watch?.end(sync)
     this.#running--
     for (const lane of ['raft', 'log'] as const) {
       while (this.#mayStart(lane)) {

@@ -231,8 +231,9 @@ export class Journal {
   }
 
   async #writeDurably(file: JournalFile, bytes: Buffer, commit: OpenCommit, fences: readonly Fence[]): Promise<void> {
-    const { platform, probe } = this.#environment
+    const { platform, probe, scheduler } = this.#environment
     const startedMs = platform.clock.monotonic()
+    const sync = scheduler.watch?.begin()
     const { position } = file
     try {
       await file.appendDurably(bytes)
@@ -242,6 +243,8 @@ export class Journal {
       this.#fences.push(...fences)
       this.#onError(error)
       return
+    } finally {
+      if (sync !== undefined) scheduler.watch?.end(sync)
     }
     probe.flushTimeUs.record((platform.clock.monotonic() - startedMs) * 1000)
     this.#lastSynced = { fileNumber: file.number, position }
