@@ -43,7 +43,7 @@
  *     core/progress.ts     flow control            storage/quorum-state.ts   the independent witness
  *     core/quorum.ts       majorities              storage/*-store.ts        Level (loaded when needed), memory
  *     core/membership.ts   config entries          storage/open.ts           on disk or in memory
- *     raft-node.ts         the loop
+ *     raft-node.ts         the loop                slow-write.ts             acts while the loop waits for its disk
  *     core/snapshot-receiver.ts  chunks come in    voter-change.ts           a voter is added or removed
  *     storage/full-disk.ts waits for room           transport.ts              the port to the peers
  *     rescue.ts            going on without a majority

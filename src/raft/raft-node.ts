@@ -30,6 +30,7 @@ import type {
   TransferResult,
 } from './node-types.ts'
 import { RaftProbe } from './probe.ts'
+import { SlowWrite, type WriteStall } from './slow-write.ts'
 import { RaftStorageError } from './storage/errors.ts'
 import type { RaftStorage } from './storage/raft-storage.ts'
 import { Ticker } from './ticker.ts'
@@ -60,6 +61,7 @@ export class RaftNode {
   readonly #storage: RaftStorage
   readonly #transport: RaftTransport | undefined
   readonly #ticker: Ticker
+  readonly #slowWrite: SlowWrite
   readonly #timers: Timers
   readonly #logger: RaftLogger
   readonly #probe: RaftProbe | undefined
@@ -72,6 +74,7 @@ export class RaftNode {
   readonly #faultListeners: ((error: unknown) => void)[] = []
   readonly #leaderListeners: ((leaderId: NodeId | null) => void)[] = []
   readonly #fullDiskListeners: (() => void)[] = []
+  readonly #stallListeners: (() => void)[] = []
 
   /** Messages and transport reports queued for the loop. */
   #inbox: (() => void)[] = []
@@ -113,6 +116,13 @@ export class RaftNode {
       random: platform.random,
     })
     this.#probe = options.metrics && new RaftProbe(options.metrics, this.#core, platform.clock)
+    this.#slowWrite = new SlowWrite({
+      core: this.#core,
+      tickMs,
+      electionTicks: this.#config.electionTicks,
+      send: (message) => transport?.send(message),
+      onChange: () => this.#guard(() => this.#tell(this.#stallListeners, undefined)),
+    })
     this.#core.setContacts(options.contacts ?? [])
     this.#appliedIndex = log.snapshot.index
     this.#keptEntries = options.keptEntries
@@ -218,6 +228,16 @@ export class RaftNode {
 
   get waitsForRoom(): boolean {
     return this.#storage.waitsForRoom
+  }
+
+  /** While a write is slow, `state` stands still and this says more. */
+  get writeStall(): WriteStall {
+    return this.#slowWrite.stall
+  }
+
+  /** Called when `writeStall` changes. */
+  onWriteStall(listener: () => void): void {
+    this.#stallListeners.push(listener)
   }
 
   /** Called once, last, on a fatal error. The process must exit to keep Raft's guarantees. */
@@ -413,6 +433,7 @@ export class RaftNode {
   }
 
   #enqueueMessage(message: Message): void {
+    if (this.#lifecycle === 'running') this.#slowWrite.onMessage(message)
     const bytes = payloadOf(message)
     if (this.#inbox.length >= maxInboxMessages || this.#inboxBytes + bytes > maxInboxBytes) return
     this.#inboxBytes += bytes
@@ -440,8 +461,10 @@ export class RaftNode {
         }
         this.#probe?.onReady(ready)
         if (ready.sendsFirst) this.#send(ready)
-        if (ready.mustSync || ready.snapshotChunks.length > 0) await this.#storage.persist(ready)
-        else if (ready.hardState !== undefined) this.#storage.noteCommit(ready.hardState)
+        if (ready.mustSync || ready.snapshotChunks.length > 0) {
+          this.#slowWrite.begin(ready)
+          await this.#storage.persist(ready)
+        } else if (ready.hardState !== undefined) this.#storage.noteCommit(ready.hardState)
         // Don't report a write that finished after stop().
         if (this.#lifecycle === 'running') this.#finish(ready)
         await this.#maybeAssembleSnapshot(ready)
@@ -464,6 +487,7 @@ export class RaftNode {
     this.#inbox = []
     this.#inboxBytes = 0
     for (const work of inbox) work()
+    this.#slowWrite.end()
     if (this.#isTickDue) {
       this.#isTickDue = false
       this.#core.tick()
@@ -569,6 +593,7 @@ export class RaftNode {
 
   #noteTick(): void {
     this.#isTickDue = true
+    this.#slowWrite.onTick()
     this.#wake()
   }
 

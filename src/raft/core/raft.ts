@@ -745,8 +745,7 @@ export class RaftCore {
    * The message with which a stopping leader makes its best successor campaign at once. Undefined without a successor.
    * It is safe to send in any state, because it promises nothing.
    */
-  farewell(): Message | undefined {
-    const to = this.bestSuccessor
+  farewell(to = this.bestSuccessor): Message | undefined {
     const lastIndex = to === undefined ? noIndex : this.#followers.get(to)!.matchIndex
     const lastTerm = this.#log.term(lastIndex)
     if (to === undefined || typeof lastTerm !== 'number') return undefined
