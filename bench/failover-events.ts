@@ -48,6 +48,8 @@ export interface RunContext {
 const configs = { 'min.insync.replicas': '2' }
 /** How long everything runs before the signal. */
 const steadyMs = 300
+/** Rookery gives a node that has just started the whole session timeout. */
+const steadyBeforePauseMs = 4000
 /** How long a probe goes on when all is said to be over. */
 const afterMs = 400
 const shutdownPartitions = 1000
@@ -73,13 +75,13 @@ export const failoverEvents: readonly FailoverEvent[] = [
   {
     name: 'SIGSTOP of the controller',
     targets: { 'new controller': { worst: 2500 }, 'first ack, it led': { worst: 4000 } },
-    seconds: { rookery: 5, kafka: 42, 'tuned-kafka': 12 },
+    seconds: { rookery: 8, kafka: 55, 'tuned-kafka': 25 },
     run: (context) => onController(context, 'SIGSTOP'),
   },
   {
     name: 'SIGSTOP of a leader',
     targets: { 'first ack, it led': { worst: 4000 }, 'stall, it followed': { worst: 4000 } },
-    seconds: { rookery: 5, kafka: 12, 'tuned-kafka': 6 },
+    seconds: { rookery: 8, kafka: 25, 'tuned-kafka': 19 },
     run: (context) => onLeader(context, 'SIGSTOP'),
   },
   {
@@ -279,7 +281,7 @@ async function measured(
 ): Promise<Figures> {
   try {
     await Promise.all(probes.map((probe) => probe.start()))
-    await sleep(steadyMs)
+    await sleep(signal === 'SIGSTOP' ? steadyBeforePauseMs : steadyMs)
     const sinceMs = clockMs()
     cluster.signal(victim, signal)
     return await measure(sinceMs)
@@ -332,12 +334,9 @@ async function untilEnded(cluster: ClusterUnderTest, id: number): Promise<void> 
 
 async function bringBack(context: RunContext, victim: number, signal: NodeJS.Signals, topic: string): Promise<void> {
   const { cluster, client } = context
-  if (signal === 'SIGSTOP') {
-    client.drop(victim)
-    cluster.signal(victim, 'SIGCONT')
-  } else {
-    await restart(context, victim)
-  }
+  // A pause stands for a dead machine. A node that resumed would teach the others that pauses are normal here.
+  if (signal === 'SIGSTOP') cluster.signal(victim, 'SIGKILL')
+  await restart(context, victim)
   await client.untilInSync(topic, replicasOfThree.length)
 }
 
