@@ -11,7 +11,7 @@ import {
   validateGroupOverrides,
   validateTopicOverrides,
 } from '../config/index.ts'
-import type { PeerContact } from '../controller/index.ts'
+import type { PeerContact, Witnesses } from '../controller/index.ts'
 import type { Endpoint, MetadataImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { type Membership, type NodeId, RaftNode, type RaftStorage, type Voter } from '../raft/index.ts'
@@ -226,9 +226,13 @@ export class LocalControlPlane implements ControlPlane {
     await Promise.all([this.#peerServices?.stop(), this.#peers?.stop()])
   }
 
+  get #voterIds(): number[] {
+    return this.#raft?.state.membership.voters.map(({ id }) => id) ?? []
+  }
+
   /** Undefined until the node knows the voters. */
   #clusterView(): ClusterView | undefined {
-    const voterIds = this.#raft?.state.membership.voters.map(({ id }) => id) ?? []
+    const voterIds = this.#voterIds
     return this.#quorum === undefined || voterIds.length === 0 ? undefined : { image: this.#quorum.image, voterIds }
   }
 
@@ -252,6 +256,19 @@ export class LocalControlPlane implements ControlPlane {
       onCrashed: (node) => quorum.onNodeCrashed(node as BrokerId),
     })
     quorum.onBrokersChanged(() => watch.look())
+    const { silence } = peers
+    silence?.start({
+      onMissed: (node) => {
+        raft.forgetLeader(node as NodeId) // the pre-vote is the second witness
+        quorum.onWitness()
+      },
+      onWitness: () => quorum.onWitness(),
+      onOneWay: () => {
+        // Raft would go on over this node's own links, but no heartbeat arrives, and it would fence all other brokers.
+        const isUnreachable = this.#voterIds.every((id) => id === this.#options.config.nodeId || silence.isOneWay(id))
+        if (isUnreachable) quorum.resign('no voter can connect to it')
+      },
+    })
   }
 
   #quorumOptions(raft: RaftNode, { clusterId, metadataDirectoryId }: NodeFolders): LocalQuorumOptions {
@@ -260,6 +277,7 @@ export class LocalControlPlane implements ControlPlane {
     return {
       raft,
       ...this.#amongOthers(clusterId, metadataDirectoryId),
+      witnesses: this.#witnesses(),
       platform,
       logger: logger.child({ part: 'coordination' }),
       metrics: this.#metrics,
@@ -269,6 +287,15 @@ export class LocalControlPlane implements ControlPlane {
       ...controllerOptionsOf(config),
       maxBytesBetweenSnapshots: values.metadataLogMaxRecordBytesBetweenSnapshots,
       maxSnapshotIntervalMs: values.metadataLogMaxSnapshotIntervalMs,
+    }
+  }
+
+  #witnesses(): Witnesses | undefined {
+    const silence = this.#peers?.silence
+    if (silence === undefined) return undefined
+    return {
+      isMissed: (brokerId) => silence.isMissedByTwo(brokerId, this.#voterIds),
+      responds: (brokerId) => brokerId === this.#options.config.nodeId || silence.responds(brokerId),
     }
   }
 

@@ -15,6 +15,10 @@ export interface ControllerClientOptions {
   readonly platform: { readonly clock: Clock; readonly timers: Timers }
 }
 
+export interface AskOptions {
+  readonly waitsForImage?: boolean
+}
+
 /** Delay before a retry when the controller has moved or is unreachable. */
 const retryMs = 20
 /** Time that a replaced controller gets to report the outcome of a request that cannot be retried. */
@@ -44,11 +48,12 @@ export class ControllerClient {
     await this.#options.gate.until(() => this.controllerId !== undefined, deadlineMs, 'an active controller')
   }
 
-  /** Throws `CoordinationError`. */
+  /** With `waitsForImage` false, the response may be ahead of the local image. Throws `CoordinationError`. */
   async ask<Kind extends ControllerRequestKind>(
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     deadlineMs: number,
+    { waitsForImage = true }: AskOptions = {},
   ): Promise<ControllerRequests[Kind]['response']> {
     const { quorum, gate, platform } = this.#options
     for (;;) {
@@ -59,7 +64,8 @@ export class ControllerClient {
       const asked = quorum.ask(controller, kind, request, leftMs)
       const answer = await this.#answerOf(asked, controller, kind, deadlineMs)
       if (answer.ok) {
-        await gate.until(() => quorum.image.index >= answer.index, deadlineMs, `metadata entry ${answer.index}`)
+        const isApplied = () => !waitsForImage || quorum.image.index >= answer.index
+        await gate.until(isApplied, deadlineMs, `metadata entry ${answer.index}`)
         return answer.response
       }
       if (answer.reason === 'overloaded') {

@@ -10,13 +10,13 @@
  *
  * `ControlPlane` is a node's part in the metadata quorum: peers, formation, Raft and controller. `LocalControlPlane` runs
  * it on the caller's event loop, `ControlThread` in a thread of its own, and `ZooKeeperControlPlane` is loaded on demand.
- * `peers/` has the CONTROLLER listener and the links to other nodes.
+ * `peers/` has the CONTROLLER listener and the links to other nodes. Its `SilenceWatch` notices a silent node.
  *
  * Invariants:
  * - Listeners see every image once, in order, and before anyone gets an answer that rests on it.
  * - No image is published before it has this run's own registration: a leadership of a run before is never acted on.
  * - A request is answered when it is committed and this broker's image has it; a client that reads its own write finds
- *   it.
+ *   it. Periodic heartbeats don't wait for the image, which a stalled disk holds back.
  * - No producer id is handed out twice, whatever crashes: a block is used only after its entry is committed.
  * - The cluster's id is in meta.properties of every node's folders, which is checked before anything is opened, and in
  *   the first entry of the metadata log and every snapshot, which catches a log that was put under another node's

@@ -47,6 +47,8 @@ export interface QuorumState {
   readonly isActive: boolean
   /** A write found the disk full, and is made again when there is room: until then nothing is stored. */
   readonly waitsForRoom: boolean
+  /** Duration of the running write of the metadata log, in steps of some ticks. Absent or 0 unless it is slow. */
+  readonly slowWriteMs?: number
   /** A sentence for users. Set while ZooKeeper is not reached. */
   readonly outageReason?: string
 }

@@ -23,6 +23,7 @@ import type { Coordination, CoordinationState, MetadataListener, Outage, Standin
 import { CoordinationError } from './coordination-error.ts'
 import { Gate } from './gate.ts'
 import { BrokerLifecycle, type BrokerLifecycleOptions, type DirectoryStates } from './lifecycle/broker-lifecycle.ts'
+import { TroubleDetector, type Vitals } from './lifecycle/trouble-detector.ts'
 import type { MetadataQuorum } from './metadata-quorum.ts'
 
 export interface CoordinationOptions {
@@ -43,6 +44,8 @@ export interface CoordinationOptions {
   /** If omitted, the directories of the registration never change. */
   readonly logDirectories?: () => DirectoryStates
   readonly hungThreads?: BrokerLifecycleOptions['hungThreads']
+  /** Read before each heartbeat, after `hungThreads`. */
+  readonly vitals?: Vitals
   /** Adds the node's own checks to `admin`. */
   readonly wrapAdmin?: (admin: Admin) => Admin
 }
@@ -162,8 +165,9 @@ class QuorumCoordination implements Coordination {
     assert(this.#lifecycle === undefined, 'a coordination is started once')
     assert(registration.brokerId === this.#options.brokerId, 'a node registers its own broker')
     const { platform, heartbeatIntervalMs, sessionTimeoutMs, logDirectories } = this.#options
+    const detector = new TroubleDetector(this.#vitals, sessionTimeoutMs)
     const lifecycle = new BrokerLifecycle({
-      ask: (kind, request, deadlineMs) => this.#client.ask(kind, request, deadlineMs),
+      ask: (...input) => this.#client.ask(...input),
       platform,
       logger: this.#logger,
       registration,
@@ -171,7 +175,9 @@ class QuorumCoordination implements Coordination {
       heartbeatTimeoutMs: sessionTimeoutMs,
       appliedIndex: () => this.#quorum.image.index,
       logDirectories: logDirectories ?? (() => ({ online: registration.logDirs, offline: [] })),
+      isFenced: () => this.#published.cluster.broker(registration.brokerId)?.fenced !== false,
       hungThreads: this.#options.hungThreads,
+      findTrouble: (lateMs) => detector.judge(lateMs, platform.clock.monotonic()),
       onFault: (error) => this.#onFault(error),
     })
     this.#lifecycle = lifecycle
@@ -244,6 +250,15 @@ class QuorumCoordination implements Coordination {
     if (this.#lifecycle?.brokerEpoch === undefined) return { ok: false, reason: 'stale-broker-epoch' }
     const deadlineMs = this.#options.platform.clock.monotonic() + alterPartitionTimeoutMs
     return await this.#client.ask('assignReplicasToDirs', { ...this.#lifecycle.run, assignments }, deadlineMs)
+  }
+
+  /** Adds the metadata log's write to the syncs of the data threads. */
+  get #vitals(): Vitals {
+    const { vitals } = this.#options
+    return {
+      takeLongestSyncMs: () => Math.max(vitals?.takeLongestSyncMs() ?? 0, this.#quorum.state.slowWriteMs ?? 0),
+      isUnreachable: (limitMs) => vitals?.isUnreachable(limitMs) === true,
+    }
   }
 
   /** Publishes the whole current image, and each step from then on. */

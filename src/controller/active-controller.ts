@@ -13,6 +13,7 @@ import { ControllerProbe } from './loop/probe.ts'
 import type { RecordSink } from './loop/record-sink.ts'
 import { type DecisionContext, type MetadataRequestKind, metadataRequests, type RequestTypes } from './request-table.ts'
 import type { BrokerRegistration, BrokerRun } from './requests.ts'
+import { StepBacks } from './step-backs.ts'
 
 export interface ActiveControllerOptions {
   readonly sink: RecordSink
@@ -31,6 +32,10 @@ export interface ActiveControllerOptions {
    * directories.
    */
   readonly liveness?: BrokerLiveness
+  /** Undefined if only heartbeats tell that a broker lives. */
+  readonly witnesses?: Witnesses | undefined
+  /** See `StepBacks`. */
+  readonly resignFor?: (brokerId: BrokerId) => boolean
   /** Reports a bug in a decision that the controller started itself, which has no request to reject. */
   readonly onFault: (error: unknown) => void
 }
@@ -40,6 +45,13 @@ export interface BrokerLiveness {
   isAlive(run: BrokerRun, nowMs: number): boolean
   /** Returns the runs that are dead and must be fenced. */
   expired(runs: readonly BrokerRun[], nowMs: number): readonly BrokerRun[]
+}
+
+/** The voters' view of the brokers' nodes. It comes from pings, which don't pass a broker's event loop. */
+export interface Witnesses {
+  /** True if this node and another voter both miss the broker's node. */
+  isMissed(brokerId: BrokerId): boolean
+  responds(brokerId: BrokerId): boolean
 }
 
 /** Contact with a peer from before this node became the controller. */
@@ -54,6 +66,8 @@ export interface PeerContact {
 const maxQueuedRequests = 10_000
 /** A few MB: well below what the Raft log takes before it refuses. */
 const maxUnstoredRecords = 50_000
+/** Sessions that a broker gets while another one recovers, if its node responds. */
+const sessionsDuringRecovery = 3
 
 type MetadataRequests = RequestTypes<typeof metadataRequests>
 
@@ -65,14 +79,21 @@ export class ActiveController {
   readonly loop: ControllerLoop
   readonly #options: ActiveControllerOptions
   #sessions: BrokerSessions
+  #stepBacks: StepBacks
   /** The configs at the last run of `electUncleanLeaders`. */
   #configsOfElection: MetadataImage['configs'] | undefined
 
   constructor(options: ActiveControllerOptions) {
     this.#options = options
     const probe = options.metrics && new ControllerProbe(options.metrics, options.platform.clock)
-    this.loop = new ControllerLoop({ sink: options.sink, probe, maxQueuedRequests, maxUnstoredRecords })
+    this.loop = new ControllerLoop({
+      sink: this.#notingFences(options.sink),
+      probe,
+      maxQueuedRequests,
+      maxUnstoredRecords,
+    })
     this.#sessions = new BrokerSessions(options.sessionTimeoutMs)
+    this.#stepBacks = new StepBacks(options)
   }
 
   /**
@@ -85,6 +106,9 @@ export class ActiveController {
       const run = image.cluster.broker(brokerId)
       if (run !== undefined) this.#sessions.seed(run, lastHeardMs, isConnected)
     }
+    this.#stepBacks = new StepBacks(this.#options)
+    const nowMs = this.#options.platform.clock.monotonic()
+    for (const broker of image.cluster.brokers()) if (broker.fenced) this.#sessions.fenced(broker, image.index, nowMs)
     this.#configsOfElection = undefined
     this.loop.activate(image)
     const { clusterId, settings } = this.#options
@@ -101,15 +125,23 @@ export class ActiveController {
     return this.loop.submit(decide as Decide<MetadataRequests[Kind]['response']>)
   }
 
-  /** Fences the brokers that were silent for the session timeout; gives their ids. */
-  fenceSilentBrokers(): readonly BrokerId[] {
-    const { head } = this.loop
-    if (head === undefined) return []
-    const { localBrokerId, platform, settings } = this.#options
-    const others = [...head.cluster.brokers()].filter((broker) => !broker.fenced && broker.brokerId !== localBrokerId)
-    const silent = this.#liveness.expired(others, platform.clock.monotonic()).map((broker) => broker.brokerId)
-    for (const brokerId of silent) this.#decide((image) => fenceBroker(image, brokerId, settings))
-    return silent
+  /**
+   * Fences the brokers that were silent for the session timeout, and returns their ids. `stallMs` is the time for which
+   * this controller has just stood still.
+   */
+  fenceSilentBrokers(stallMs = 0): readonly BrokerId[] {
+    const nowMs = this.#options.platform.clock.monotonic()
+    this.#sessions.excuse(stallMs, nowMs)
+    return this.#fenceEach(this.#liveness.expired(this.#fenceable, nowMs), (run) => !this.#getsMoreTime(run, nowMs))
+  }
+
+  /** Fences the brokers that two voters miss, and returns their ids. */
+  fenceMissedBrokers(): readonly BrokerId[] {
+    const { witnesses, platform } = this.#options
+    return this.#fenceEach(
+      this.#fenceable,
+      (run) => witnesses?.isMissed(run.brokerId) === true && this.#sessions.missed(run, platform.clock.monotonic()),
+    )
   }
 
   /** Fences a broker reported as crashed, unless a recent report about it was wrong. */
@@ -124,8 +156,9 @@ export class ActiveController {
 
   /** Runs one round of `auto.leader.rebalance.enable`. The next round does any remaining work. */
   balanceLeaders(maxImbalancePercentage: number): void {
-    const { settings } = this.#options
-    this.#decide((head) => balanceLeaders(head, { maxImbalancePercentage }, settings).records)
+    const { settings, platform } = this.#options
+    const mayRebalanceTo = (run: BrokerRun) => this.#stepBacks.mayRebalanceTo(run, platform.clock.monotonic())
+    this.#decide((head) => balanceLeaders(head, { maxImbalancePercentage, mayRebalanceTo }, settings).records)
   }
 
   /** Elects leaders for leaderless partitions that now allow unclean election. Runs only after a config change. */
@@ -152,6 +185,45 @@ export class ActiveController {
     return !this.#sessions.hasHeartbeat(registered) && logDirs.some((id) => registered.logDirs.includes(id))
   }
 
+  get #fenceable(): BrokerRun[] {
+    const brokers = [...(this.loop.head?.cluster.brokers() ?? [])]
+    return brokers.filter(({ fenced, brokerId }) => !fenced && brokerId !== this.#options.localBrokerId)
+  }
+
+  /** `isDue` sees the fences before it in the head. */
+  #fenceEach(runs: readonly BrokerRun[], isDue: (run: BrokerRun) => boolean): BrokerId[] {
+    const fenced: BrokerId[] = []
+    for (const run of runs) {
+      if (!isDue(run)) continue
+      this.#decide((image) => fenceBroker(image, run.brokerId, this.#options.settings))
+      fenced.push(run.brokerId)
+    }
+    return fenced
+  }
+
+  /** A fence makes work for the other brokers, which delays their heartbeats. Without patience, one leads to the next. */
+  #getsMoreTime(run: BrokerRun, nowMs: number): boolean {
+    const { witnesses, sessionTimeoutMs } = this.#options
+    const { head } = this.loop
+    if (head === undefined || witnesses?.responds(run.brokerId) !== true) return false
+    if (this.#sessions.silentMs(run, nowMs) >= sessionsDuringRecovery * sessionTimeoutMs) return false
+    return isAnotherOutOfSync(head, run.brokerId)
+  }
+
+  /** Notes the index of each fence. A fence is the last record of its decision, whoever made that. */
+  #notingFences(sink: RecordSink): RecordSink {
+    return {
+      nextIndex: () => sink.nextIndex(),
+      append: (records) => {
+        const last = records.at(-1)
+        if (last?.type === 'BrokerRegistrationChange' && last.fenced === true) {
+          this.#sessions.fenced(last, sink.nextIndex(), this.#options.platform.clock.monotonic())
+        }
+        return sink.append(records)
+      },
+    }
+  }
+
   get #liveness(): BrokerLiveness {
     return this.#options.liveness ?? this.#sessions
   }
@@ -175,9 +247,21 @@ export class ActiveController {
       random: platform.random,
       voterIds,
       sessions: this.#sessions,
+      stepBacks: this.#stepBacks,
       headOnArrival: this.loop.head,
       isStillAlive: (registered, registration) =>
         !this.#isRestartOf(registered, registration) && this.#liveness.isAlive(registered, platform.clock.monotonic()),
     }
   }
+}
+
+/** True if a broker other than `brokerId` is missing from an ISR. Scans all partitions. */
+function isAnotherOutOfSync(image: MetadataImage, brokerId: BrokerId): boolean {
+  return [...image.topics.all()].some(({ partitions }) =>
+    partitions.some(
+      ({ replicas, isr, addingReplicas }) =>
+        isr.length < replicas.length &&
+        replicas.some((id) => id !== brokerId && !isr.includes(id) && !addingReplicas.includes(id)),
+    ),
+  )
 }

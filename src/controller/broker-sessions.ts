@@ -17,6 +17,12 @@ interface Session {
   isGone: boolean
   /** Crash reports are ignored until this time, because an earlier one was wrong. */
   hintsSuspendedUntilMs: number
+  /** It was fenced because two voters missed it, and it wasn't heard from since. */
+  isMissed: boolean
+  /** Like `hintsSuspendedUntilMs`, for witnesses. Its streams may be broken while its heartbeats arrive. */
+  witnessesSuspendedUntilMs: number
+  /** The entry that last fenced it, or a later one. */
+  fenceIndex: number | undefined
   /** Last metadata entry that its image is known to hold; -1 when it did not say. */
   appliedIndex: number
   /** Index that other brokers must reach to know of its controlled shutdown. Set once, so that they can catch up. */
@@ -43,6 +49,8 @@ export class BrokerSessions {
   heard(run: BrokerRun & { readonly appliedIndex?: number }, nowMs: number): void {
     const session = this.#sessionOf(run, nowMs)
     if (session.isGone) session.hintsSuspendedUntilMs = nowMs + hintSuspensionMs
+    if (session.isMissed) session.witnessesSuspendedUntilMs = nowMs + hintSuspensionMs
+    session.isMissed = false
     session.lastHeardMs = nowMs
     session.isDisconnected = false
     session.isGone = false
@@ -68,6 +76,32 @@ export class BrokerSessions {
     if (nowMs < session.hintsSuspendedUntilMs) return false
     session.isGone = true
     return true
+  }
+
+  /** Two voters miss the broker. Returns false, ignoring them, if it came back from such a silence in the last minute. */
+  missed(run: BrokerRun, nowMs: number): boolean {
+    const session = this.#sessionOf(run, nowMs)
+    if (nowMs < session.witnessesSuspendedUntilMs) return false
+    session.isMissed = true
+    return true
+  }
+
+  fenced(run: BrokerRun, index: number, nowMs: number): void {
+    this.#sessionOf(run, nowMs).fenceIndex = index
+  }
+
+  fenceIndexOf(run: BrokerRun): number | undefined {
+    const session = this.#sessions.get(run.brokerId)
+    return session?.brokerEpoch === run.brokerEpoch ? session.fenceIndex : undefined
+  }
+
+  /** The controller stood still for `stallMs` and could hear nobody, so that time is no silence. */
+  excuse(stallMs: number, nowMs: number): void {
+    for (const session of this.#sessions.values()) session.lastHeardMs = Math.min(nowMs, session.lastHeardMs + stallMs)
+  }
+
+  silentMs(run: BrokerRun, nowMs: number): number {
+    return nowMs - this.#sessionOf(run, nowMs).lastHeardMs
   }
 
   evidence(run: BrokerRun, nowMs: number): Evidence {
@@ -117,6 +151,9 @@ export class BrokerSessions {
       isDisconnected: false,
       isGone: false,
       hintsSuspendedUntilMs: 0,
+      isMissed: false,
+      witnessesSuspendedUntilMs: 0,
+      fenceIndex: undefined,
       appliedIndex: -1,
       shutdownIndex: undefined,
     }

@@ -1,11 +1,11 @@
 import type { BrokerId } from '../base/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
-import type { Timer, Timers } from '../platform/index.ts'
+import type { Clock, Timer, Timers } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import type { ActiveController, PeerContact } from './active-controller.ts'
 
 interface ControllerActivationOptions {
-  readonly platform: { readonly timers: Timers }
+  readonly platform: { readonly clock: Clock; readonly timers: Timers }
   readonly logger: Logger
   readonly sessionTimeoutMs: number
   /** Undefined: leaderships don't return to preferred replicas by themselves. */
@@ -13,7 +13,7 @@ interface ControllerActivationOptions {
 }
 
 /** A hung broker is fenced at most one check after its session ends. */
-const checksPerSession = 8
+const checksPerSession = 16
 /** As in KRaft, every partition returns to its preferred replica. */
 const maxImbalancePercentage = 0
 
@@ -45,6 +45,7 @@ export class ControllerActivation {
     this.#controllerEpoch = controllerEpoch
     this.#controller.activate(image, contacts)
     for (const node of this.#crashed) this.#fenceCrashed(node)
+    this.fenceMissed()
     this.#watchSessions()
     this.#watchBalance()
   }
@@ -70,14 +71,24 @@ export class ControllerActivation {
     this.#crashed.delete(node)
   }
 
+  /** Call when a node may have got its second witness. */
+  fenceMissed(): void {
+    for (const brokerId of this.#controller.fenceMissedBrokers()) {
+      this.#options.logger.warn({ brokerId }, 'broker missed by two voters, fencing it')
+    }
+  }
+
   #fenceCrashed(brokerId: BrokerId): void {
     if (this.#controller.brokerGone(brokerId)) this.#options.logger.warn({ brokerId }, 'broker gone, fencing it')
   }
 
   #watchSessions(): void {
     const { platform, logger, sessionTimeoutMs } = this.#options
-    this.#sessionTimer = platform.timers.set(sessionTimeoutMs / checksPerSession, () => {
-      for (const brokerId of this.#controller.fenceSilentBrokers()) {
+    const intervalMs = sessionTimeoutMs / checksPerSession
+    const dueMs = platform.clock.monotonic() + intervalMs
+    this.#sessionTimer = platform.timers.set(intervalMs, () => {
+      const stallMs = Math.max(0, platform.clock.monotonic() - dueMs)
+      for (const brokerId of this.#controller.fenceSilentBrokers(stallMs)) {
         logger.warn({ brokerId, sessionTimeoutMs }, 'broker silent, fencing it')
       }
       this.#controller.growInternalTopics()

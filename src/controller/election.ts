@@ -2,7 +2,7 @@ import type { MetadataImage, MetadataRecord, PartitionImage, TopicImage } from '
 import { noLeader } from '../metadata/index.ts'
 import { type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { isActive, type PartitionChange, PartitionRules } from './partition-change.ts'
-import type { ElectLeaderResult, ElectLeadersRequest } from './requests.ts'
+import type { BrokerRun, ElectLeaderResult, ElectLeadersRequest } from './requests.ts'
 
 type Refusal = Extract<ElectLeaderResult, { ok: false }>
 
@@ -71,6 +71,8 @@ function isWorthTelling(result: ElectLeaderResult): boolean {
 export interface BalanceContext {
   /** Percentage of a broker's preferred partitions that others may lead before it gets them back. */
   readonly maxImbalancePercentage: number
+  /** Selects the brokers that may get leaderships back. Defaults to all. */
+  readonly mayRebalanceTo?: (run: BrokerRun) => boolean
 }
 
 /**
@@ -79,13 +81,14 @@ export interface BalanceContext {
  */
 export function balanceLeaders(
   image: MetadataImage,
-  { maxImbalancePercentage }: BalanceContext,
+  { maxImbalancePercentage, mayRebalanceTo }: BalanceContext,
   settings: ControllerSettings,
 ): Decision<{ readonly isUnfinished: boolean }> {
   const rules = new PartitionRules(image, settings)
   const records: PartitionChange[] = []
-  for (const { brokerId } of image.cluster.brokers()) {
-    if (!isActive(image, brokerId)) continue
+  for (const broker of image.cluster.brokers()) {
+    const { brokerId } = broker
+    if (!isActive(image, brokerId) || mayRebalanceTo?.(broker) === false) continue
     let preferring = 0
     const misplaced: { readonly topic: TopicImage; readonly partition: PartitionImage }[] = []
     for (const topic of image.topics.onBroker(brokerId)) {

@@ -18,12 +18,14 @@ export interface HeartbeatContext {
    * `BrokerSessions.othersHave`.
    */
   readonly othersKnowOfShutdown: boolean
+  /** The entry that last fenced this run. A broker that lacks it would resume leaderships that have moved. */
+  readonly fenceIndex?: number | undefined
 }
 
 /**
  * Moves a broker between these states:
  *
- *   fenced ──appliedIndex ≥ its registration──> active ──wantShutdown──> shutting down ──may stop──> fenced
+ *   fenced ──has its registration and fence───> active ──wantShutdown──> shutting down ──may stop──> fenced
  *      ^──────────────── wantFence ───────────────┘
  *
  * One that shuts down may stop when it leads nothing that another could lead, and the others know that. Then it is
@@ -51,7 +53,8 @@ export function handleHeartbeat(
     return { records, response: { ok: true, fenced: true, inControlledShutdown, mayStop: false } }
   }
   const hasDirectory = broker.logDirs.length > 0 || reported.length === 0
-  const unfences = fenced && hasDirectory && heartbeat.appliedIndex >= broker.brokerEpoch
+  const isCurrent = heartbeat.appliedIndex >= Math.max(broker.brokerEpoch, context.fenceIndex ?? 0)
+  const unfences = fenced && hasDirectory && isCurrent
   return {
     records: unfences ? unfenceBroker(image, broker, settings) : [],
     response: { ok: true, fenced: fenced && !unfences, inControlledShutdown, mayStop: false },

@@ -3,9 +3,10 @@
  *
  * Main types, in reading order: `Decision` (records and an answer), the decisions themselves (`createTopics`,
  * `registerBroker`, `fenceBroker`, `alterPartition` ...), `PartitionRules` (what follows from a change of a partition:
- * its leader, its eligible replicas, its epochs), `BrokerSessions` (broker liveness), `ControllerLoop` (runs decisions
- * on the head image and holds answers) over a `RecordSink`, `metadataRequests` (each request's shape, retry rule and
- * decision), `ActiveController` (supplies the decisions' impure inputs), `ControllerActivation` (its periodic work).
+ * its leader, its eligible replicas, its epochs), `BrokerSessions` (broker liveness), `StepBacks` (sick brokers),
+ * `ControllerLoop` (runs decisions on the head image and holds answers) over a `RecordSink`, `metadataRequests` (each
+ * request's shape, retry rule and decision), `ActiveController` (supplies the decisions' impure inputs),
+ * `ControllerActivation` (its periodic work).
  *
  * Invariants:
  * - A decision is a pure function of the head image, the request and a context; it reads no clock and draws nothing at
@@ -29,7 +30,7 @@
  */
 
 export { createAcls, deleteAcls } from './acls.ts'
-export { ActiveController, type PeerContact } from './active-controller.ts'
+export { ActiveController, type PeerContact, type Witnesses } from './active-controller.ts'
 export { alterConfigs } from './alter-configs.ts'
 export { alterPartition } from './alter-partition.ts'
 export { BrokerSessions } from './broker-sessions.ts'

@@ -41,6 +41,7 @@ import type {
   FeatureUpdate,
   ListReassignmentsRequest,
 } from './requests.ts'
+import type { StepBacks } from './step-backs.ts'
 
 export interface TimeLimit {
   readonly timeoutMs: number
@@ -58,6 +59,7 @@ export interface DecisionContext {
   readonly clock: Clock
   readonly random: Random
   readonly sessions: BrokerSessions
+  readonly stepBacks: StepBacks
   readonly voterIds: (() => readonly number[]) | undefined
   /** The head image when the request arrived. The decision runs later, on a newer one. */
   readonly headOnArrival: MetadataImage | undefined
@@ -195,19 +197,22 @@ export const metadataRequests = {
   heartbeat: {
     shape: struct(
       { ...incarnation, appliedIndex: whole, wantFence: flag, wantShutdown: flag },
-      { offlineLogDirs: arrayOf(uuid) },
+      { offlineLogDirs: arrayOf(uuid), trouble: text, nearTrouble: text },
     ),
     isIdempotent: true,
-    decide(heartbeat: BrokerHeartbeat, { settings, clock, sessions, headOnArrival }) {
+    decide(heartbeat: BrokerHeartbeat, { settings, clock, sessions, stepBacks, headOnArrival }) {
       const nowMs = clock.monotonic()
       const { brokerId, brokerEpoch } = heartbeat
       // Count the heartbeat on arrival, however long the queue. Another incarnation must not replace the session.
       if (headOnArrival?.cluster.broker(brokerId)?.brokerEpoch === brokerEpoch) sessions.heard(heartbeat, nowMs)
-      return (head) => {
+      return (head, nextIndex) => {
+        const stepBack = stepBacks.decide(head, heartbeat, nextIndex, nowMs)
+        if (stepBack !== undefined) return stepBack
+        const fenceIndex = sessions.fenceIndexOf(heartbeat)
         const othersKnowOfShutdown =
           head.cluster.broker(brokerId)?.inControlledShutdown === true &&
           sessions.othersHave(heartbeat, otherActiveBrokers(head, brokerId), head.index, nowMs)
-        return handleHeartbeat(head, heartbeat, { settings, othersKnowOfShutdown })
+        return handleHeartbeat(head, heartbeat, { settings, othersKnowOfShutdown, fenceIndex })
       }
     },
   },

@@ -169,6 +169,10 @@ export interface BrokerHeartbeat extends BrokerRun {
   readonly wantShutdown: boolean
   /** Log directories that failed since the broker started; none when absent. */
   readonly offlineLogDirs?: readonly Uuid[]
+  /** The broker asks to step back. */
+  readonly trouble?: Trouble
+  /** Set from half the limit of a trouble on, so that a cause which all brokers share is known before one steps back. */
+  readonly nearTrouble?: Trouble
 }
 
 export type BrokerHeartbeatResult =
@@ -178,6 +182,8 @@ export type BrokerHeartbeatResult =
       readonly inControlledShutdown: boolean
       /** Controlled shutdown is complete: all movable leaderships have moved, and the other brokers know. */
       readonly mayStop: boolean
+      /** Set while the broker is fenced because of this trouble. */
+      readonly steppedBackFor?: Trouble
     }
   /** The controller knows no such run: the broker must register again. */
   | { readonly ok: false; readonly reason: 'stale-broker-epoch' }

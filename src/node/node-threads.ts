@@ -47,6 +47,8 @@ export interface NodeThreads {
 export interface ThreadsWatch {
   /** Resolves with the threads that have not responded for `limitMs`. */
   unresponsive(limitMs: number): Promise<readonly number[]>
+  /** The longest sync that a thread reported in its last response to `unresponsive`. */
+  readonly longestSyncMs: number
   /** Never rejects, and has a time limit. */
   measure(): Promise<readonly ThreadReport[]>
   /** The replicas of all threads. */

@@ -9,6 +9,7 @@ import type { Replicas } from './replicas.ts'
 export class SingleThread implements NodeThreads {
   readonly watch: ThreadsWatch = {
     unresponsive: async () => [],
+    longestSyncMs: 0,
     measure: async () => [],
     viewWith: (own) => own,
     recoveryWith: (own) => own,

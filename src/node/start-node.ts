@@ -141,7 +141,7 @@ class Node implements RunningNode {
       files: options.platform.files,
       state: () => this.#state,
     }
-    this.#scheduler = new FlushScheduler({ maxConcurrent: this.#maxConcurrentSyncs })
+    this.#scheduler = new FlushScheduler({ maxConcurrent: this.#maxConcurrentSyncs, clock: options.platform.clock })
     this.#followers = new FollowerWatch(options.config.nodeId, options.platform.timers)
     this.#ended.promise.catch(() => undefined) // the fault is logged even if nobody listens
   }
@@ -519,6 +519,11 @@ class Node implements RunningNode {
       sessionTimeoutMs: values.brokerSessionTimeoutMs,
       waitsForQuorum: this.#options.waitsForQuorum,
       hungThreads: (limitMs) => this.#threads.watch.unresponsive(limitMs),
+      vitals: {
+        takeLongestSyncMs: () =>
+          Math.max(this.#scheduler.watch?.takeLongestMs() ?? 0, this.#threads.watch.longestSyncMs),
+        isUnreachable: (limitMs) => this.#followers.isUnreachable(values.replicaFetchWaitMaxMs + limitMs),
+      },
       wrapAdmin: (admin) => {
         const image = () => quorum.image
         const guarded = this.#hasSchemaRegistry ? keepingSchemaStore(admin, image) : admin

@@ -33,6 +33,7 @@ export type {
   NodeDescription,
   NodeMessages,
   PeerMessage,
+  Probe,
   RaftBodies,
   RaftEntry,
   RaftMessage,

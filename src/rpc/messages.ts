@@ -4,12 +4,16 @@
 export interface PeerMessage {
   readonly content?: 'hello' | 'ping' | 'pong' | 'raft'
   readonly hello?: Hello
-  readonly ping?: Empty
-  readonly pong?: Empty
+  readonly ping?: Probe
+  readonly pong?: Probe
   readonly raft?: RaftMessage
 }
 
-type Empty = Readonly<Record<string, never>>
+/** A ping or a pong. */
+export interface Probe {
+  readonly isWatching?: boolean
+  readonly missedNodeIds?: readonly number[]
+}
 
 export interface Hello {
   readonly protocolVersion: number

@@ -72,11 +72,11 @@ export const brokerKeys = declareKeys({
     default: 3000,
     kafkaDefault: 9000,
     min: 1,
-    doc: 'A broker is fenced after this long without a heartbeat. A broker whose process has exited is fenced immediately',
+    doc: 'A broker is fenced after this long without a heartbeat. A broker whose process has exited is fenced immediately, and one that two voters cannot hear after a fifth of this time, at least 600 ms. Raising it also delays the step back of a broker with a slow disk',
   }),
   crashDetectionEnable: boolean('crash.detection.enable', {
     default: true,
-    doc: 'Treats refused connections as proof that a node crashed, so it is fenced or replaced as controller immediately. If false, only timeouts count. Only Rookery has this key',
+    doc: 'Treats refused connections as proof that a node crashed, and its silence towards two voters as a sign that it is gone, so it is fenced or replaced as controller early. If false, only timeouts count. Only Rookery has this key',
   }),
   brokerHeartbeatIntervalMs: int('broker.heartbeat.interval.ms', {
     default: 500,

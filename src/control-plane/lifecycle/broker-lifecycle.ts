@@ -1,16 +1,19 @@
 import { assert, type BrokerEpoch, errorOf, type Uuid } from '../../base/index.ts'
-import type { BrokerHeartbeatResult, BrokerRegistration, BrokerRun } from '../../controller/index.ts'
+import type { BrokerHeartbeatResult, BrokerRegistration, BrokerRun, Trouble } from '../../controller/index.ts'
 import { type Clock, pause, type Timer, type Timers } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
+import type { AskOptions } from '../controller-client.ts'
 import type { Standing } from '../coordination.ts'
 import { CoordinationError } from '../coordination-error.ts'
+import type { TroubleReport } from './trouble-detector.ts'
 
-/** Sends a request to the active controller. Resolves once this broker's image reflects the response. */
+/** Sends a request to the active controller. By default it resolves once this broker's image has the result. */
 export type AskController = <Kind extends ControllerRequestKind>(
   kind: Kind,
   request: ControllerRequests[Kind]['request'],
   deadlineMs: number,
+  options?: AskOptions,
 ) => Promise<ControllerRequests[Kind]['response']>
 
 /** This broker's log directories, as they are now. */
@@ -29,18 +32,25 @@ export interface BrokerLifecycleOptions {
   readonly heartbeatTimeoutMs: number
   /** Last metadata entry that this broker's image holds. */
   readonly appliedIndex: () => number
+  /** Whether this broker's own image shows it fenced. */
+  readonly isFenced: () => boolean
   readonly logDirectories: () => DirectoryStates
   /**
    * Set if the broker has several data threads. Resolves when all have responded, or with those that have not for
    * `limitMs`. Never rejects.
    */
   readonly hungThreads?: ((limitMs: number) => Promise<readonly number[]>) | undefined
+  /** Called before each periodic heartbeat, with the time by which that is late. */
+  readonly findTrouble: (lateMs: number) => TroubleReport
   /** The broker can't be part of the cluster any more. */
   readonly onFault: (error: Error) => void
 }
 
 /** Heartbeat interval while waiting to be unfenced or allowed to stop. */
 const askAgainMs = 50
+/** Interval and number of the heartbeats after a first sign of trouble, so that the trouble is reported in time. */
+const hurriedIntervalMs = 125
+const maxHurriedBeats = 24
 
 /**
  * One run of a broker, as the controller sees it. States, and what moves between them:
@@ -64,6 +74,10 @@ export class BrokerLifecycle {
   /** Log directories that the controller was told to be offline. */
   #reportedOffline: readonly Uuid[] = []
   #confirmedAtMs: number | undefined
+  #report: TroubleReport = {}
+  #hurriedBeatsLeft = 0
+  /** `isOver`: the controller has unfenced the broker since, which its image may not show yet. */
+  #stepBack: { readonly trouble: Trouble; isOver: boolean } | undefined
 
   constructor(options: BrokerLifecycleOptions) {
     this.#options = options
@@ -75,7 +89,8 @@ export class BrokerLifecycle {
   }
 
   get standing(): Standing {
-    return { confirmedAtMs: this.#confirmedAtMs, steppedBackFor: undefined, trouble: undefined }
+    const steppedBackFor = this.#hasReturned ? undefined : this.#stepBack?.trouble
+    return { confirmedAtMs: this.#confirmedAtMs, steppedBackFor, trouble: this.#report.trouble }
   }
 
   /** This run, as it is registered. */
@@ -127,8 +142,12 @@ export class BrokerLifecycle {
   beginHeartbeats(): void {
     if (this.#isStopped) return
     const { platform, heartbeatIntervalMs } = this.#options
-    this.#timer = platform.timers.set(this.#isDueAgain ? 0 : heartbeatIntervalMs, () => {
-      void this.#beat()
+    const intervalMs =
+      this.#hurriedBeatsLeft > 0 ? Math.min(hurriedIntervalMs, heartbeatIntervalMs) : heartbeatIntervalMs
+    const delayMs = this.#isDueAgain ? 0 : intervalMs
+    const dueMs = platform.clock.monotonic() + delayMs
+    this.#timer = platform.timers.set(delayMs, () => {
+      void this.#beat(dueMs)
     })
   }
 
@@ -140,7 +159,7 @@ export class BrokerLifecycle {
       return
     }
     this.#timer.cancel()
-    void this.#beat()
+    void this.#beat(this.#options.platform.clock.monotonic())
   }
 
   /** Hands leaderships over, as far as others can take them before the deadline. */
@@ -159,16 +178,19 @@ export class BrokerLifecycle {
     this.#timer?.cancel()
   }
 
-  async #beat(): Promise<void> {
-    const { platform, heartbeatTimeoutMs, logger, hungThreads, onFault } = this.#options
+  async #beat(dueMs: number): Promise<void> {
+    const { platform, heartbeatTimeoutMs, logger, hungThreads, findTrouble, onFault } = this.#options
     this.#isBeating = true
     this.#isDueAgain = false
     // A hung data thread holds the heartbeat back, as a hung event loop does.
     if (hungThreads !== undefined) this.#noteHung(await hungThreads(heartbeatTimeoutMs))
     if (this.#isStopped) return
-    const deadlineMs = platform.clock.monotonic() + heartbeatTimeoutMs
+    const nowMs = platform.clock.monotonic()
+    this.#noteReport(findTrouble(Math.max(0, nowMs - dueMs)))
+    const deadlineMs = nowMs + heartbeatTimeoutMs
     try {
-      const result = await this.#heartbeat(deadlineMs)
+      // With a stalled metadata disk the image never catches up, and waiting for it would cost the session.
+      const result = await this.#heartbeat(deadlineMs, { waitsForImage: false })
       // A broker that shuts down is fenced before it exits, and may be removed in that time.
       if (!this.#wantShutdown && (!result.ok || this.#hasDirectoryBack)) await this.register(deadlineMs)
     } catch (error) {
@@ -192,21 +214,50 @@ export class BrokerLifecycle {
     this.#hasHungThread = threads.length > 0
   }
 
+  #noteReport(report: TroubleReport): void {
+    const { logger } = this.#options
+    const { trouble, nearTrouble } = report
+    const before = this.#report
+    this.#report = report
+    if (nearTrouble === undefined) this.#hurriedBeatsLeft = 0
+    else this.#hurriedBeatsLeft = before.nearTrouble === undefined ? maxHurriedBeats : this.#hurriedBeatsLeft - 1
+    if (trouble === before.trouble) return
+    if (trouble === undefined) logger.info({ trouble: before.trouble }, 'broker no longer has trouble')
+    else logger.warn({ trouble }, 'broker has trouble, asking to step back')
+  }
+
+  #noteStanding({ fenced, steppedBackFor }: Extract<BrokerHeartbeatResult, { ok: true }>): void {
+    const { platform, logger } = this.#options
+    if (this.#hasReturned) this.#stepBack = undefined
+    if (steppedBackFor !== undefined) {
+      if (this.#stepBack === undefined) logger.warn({ trouble: steppedBackFor }, 'broker stepped back')
+      this.#stepBack = { trouble: steppedBackFor, isOver: false }
+    } else if (!fenced) {
+      this.#confirmedAtMs = platform.clock.monotonic()
+      if (this.#stepBack !== undefined) this.#stepBack.isOver = true
+    }
+  }
+
+  /** The image alone can't tell: it also shows the broker unfenced while it lacks the fence. */
+  get #hasReturned(): boolean {
+    return this.#stepBack?.isOver === true && !this.#options.isFenced()
+  }
+
   get #hasDirectoryBack(): boolean {
     const { online } = this.#options.logDirectories()
     return this.#reportedOffline.some((directory) => online.includes(directory))
   }
 
-  async #heartbeat(deadlineMs: number): Promise<BrokerHeartbeatResult> {
+  async #heartbeat(deadlineMs: number, options?: AskOptions): Promise<BrokerHeartbeatResult> {
     const { ask, appliedIndex, logDirectories } = this.#options
     const wantShutdown = this.#wantShutdown
     const wantFence = this.#hasHungThread
     const { offline } = logDirectories()
     const reported = offline.length === 0 ? {} : { offlineLogDirs: offline }
     const heartbeat = { ...this.run, appliedIndex: appliedIndex(), wantFence, wantShutdown, ...reported }
-    const result = await ask('heartbeat', heartbeat, deadlineMs)
+    const result = await ask('heartbeat', { ...heartbeat, ...this.#report }, deadlineMs, options)
     if (result.ok) this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
-    if (result.ok && !result.fenced) this.#confirmedAtMs = this.#options.platform.clock.monotonic()
+    if (result.ok) this.#noteStanding(result)
     return result
   }
 

@@ -12,12 +12,14 @@ import {
 import type { Logger } from '../../telemetry/index.ts'
 import { maxPeerTimeoutMs } from './growing-timeout.ts'
 import { helloTo, type NodeIdentity, refusalOf } from './identity.ts'
+import type { SilenceWatch } from './silence-watch.ts'
 
 export interface AcceptedStreamsOptions {
   readonly platform: { readonly clock: Clock; readonly timers: Timers }
   readonly messages: NodeMessages
   readonly logger: Logger
   readonly identity: () => NodeIdentity
+  readonly silence?: SilenceWatch | undefined
   /** Called when a peer's hello is accepted. */
   readonly onCall?: (hello: Hello) => void
   /** Called when a peer opens a message stream. `onClosed` follows when its last one closes. */
@@ -57,6 +59,7 @@ export class AcceptedStreams {
   accept(method: StreamMethod, stream: RpcStream, remote: string): RpcStreamHandlers {
     const { clock, timers } = this.#options.platform
     const { peerMessage } = this.#options.messages
+    const { silence } = this.#options
     let caller: Caller | undefined
     const refuse = (error: RpcError): void => {
       timer.cancel()
@@ -74,10 +77,12 @@ export class AcceptedStreams {
           if (caller === undefined) {
             caller = this.#greet(message.hello, method, stream)
             timer.cancel()
+            silence?.onHeard(caller.hello, 'accepted')
             return
           }
           caller.lastHeardMs = clock.monotonic()
-          if (message.ping !== undefined) stream.send(peerMessage.encode({ pong: {} }))
+          silence?.onHeard(caller.hello, 'accepted', message.ping)
+          if (message.ping !== undefined) stream.send(peerMessage.encode({ pong: silence?.probe ?? {} }))
           else if (message.raft !== undefined) this.#onRaft(message.raft, caller)
         } catch (error) {
           refuse(

@@ -20,6 +20,7 @@ import { Contacts } from './contacts.ts'
 import { protocolVersion } from './identity.ts'
 import { NodeServer } from './node-server.ts'
 import { PeerTransport } from './raft-transport.ts'
+import { SilenceWatch } from './silence-watch.ts'
 
 /** The id of a directory that is about to become a voter's; gone once its log is begun. */
 const formingFile = 'forming.id'
@@ -49,6 +50,8 @@ type PeersConfig = Pick<
 /** A node's connection to its peers: its CONTROLLER listener, its streams and its self-description. */
 export class NodePeers {
   readonly transport: PeerTransport
+  /** Undefined if `crash.detection.enable` is false. The caller starts it. */
+  readonly silence: SilenceWatch | undefined
   readonly services: PeerServices
   readonly #config: PeersConfig
   readonly #platform: Platform
@@ -86,6 +89,14 @@ export class NodePeers {
       incarnationId,
       term: this.#quorum().term,
     })
+    if (config.values.crashDetectionEnable) {
+      this.silence = new SilenceWatch({
+        platform,
+        sessionTimeoutMs: config.values.brokerSessionTimeoutMs,
+        electionTimeoutMs: config.values.controllerQuorumFetchTimeoutMs,
+        ping: (nodeId) => this.transport.ping(nodeId as NodeId),
+      })
+    }
     this.#watch = new BrokerWatch({
       platform,
       placeOf: (nodeId, incarnation) => this.#brokers?.placeOf(nodeId, incarnation),
@@ -97,6 +108,7 @@ export class NodePeers {
       messages: services.messages,
       logger: this.#logger,
       identity,
+      silence: this.silence,
       onCall: ({ nodeId, clusterId }) => {
         if (clusterId !== '') this.#caller ??= { nodeId, clusterId }
       },
@@ -116,6 +128,7 @@ export class NodePeers {
       configured: this.#targets,
       ignoresCrashes: !config.values.crashDetectionEnable,
       accepted: this.#accepted,
+      silence: this.silence,
     })
   }
 
@@ -249,6 +262,7 @@ export class NodePeers {
     this.giveUp()
     this.#contacts?.stop()
     this.#watch.stop()
+    this.silence?.stop()
     await this.#listener?.close()
   }
 

@@ -29,7 +29,7 @@ export interface PeerLinkOptions {
   /** First message of every stream. */
   readonly hello: () => Uint8Array
   /** A message that the peer answers with one of its own, sent when nothing came for a while. */
-  readonly ping: Uint8Array
+  readonly ping: () => Uint8Array
   readonly listener: PeerLinkListener
 }
 
@@ -176,7 +176,7 @@ export class PeerLink {
         this.#fail(new RpcError('unavailable', `No message from the peer for ${Math.round(silentMs)} ms`))
         return
       }
-      if (silentMs >= pingAfterMs) this.#state.stream.send(ping)
+      if (silentMs >= pingAfterMs) this.#state.stream.send(ping())
       this.#state.timer = this.#watch()
     })
   }

@@ -2,6 +2,7 @@ import { addressText } from '../../base/index.ts'
 import type { Clock, Random, Timers } from '../../platform/index.ts'
 import type { Membership, Message, NodeId, RaftReceiver, RaftTransport, Voter } from '../../raft/index.ts'
 import {
+  type Hello,
   type NodeMessages,
   type RaftMessage,
   RpcError,
@@ -14,6 +15,7 @@ import type { AcceptedStreams } from './accepted-streams.ts'
 import { helloTo, type NodeIdentity, rescueRefusalOf } from './identity.ts'
 import { PeerLink } from './peer-link.ts'
 import { fromWire, toWire } from './raft-codec.ts'
+import type { SilenceWatch } from './silence-watch.ts'
 
 export interface PeerTransportOptions {
   readonly network: RpcNetwork
@@ -25,6 +27,7 @@ export interface PeerTransportOptions {
   readonly configured: ReadonlyMap<number, RpcTarget>
   /** Incoming streams, used to reach nodes that this one cannot connect to. */
   readonly accepted: AcceptedStreams
+  readonly silence?: SilenceWatch | undefined
   /** Refused connections are not reported as a crash, so only timeouts reveal a dead peer. */
   readonly ignoresCrashes?: boolean
 }
@@ -167,6 +170,17 @@ export class PeerTransport implements RaftTransport {
     }
   }
 
+  /** No effect without an open link to the node. */
+  ping(id: NodeId): void {
+    const link = this.#peers.get(id)?.converse
+    if (link?.isOpen) link.send(this.#encodePing())
+  }
+
+  #encodePing(): Uint8Array {
+    const { messages, silence } = this.#options
+    return messages.peerMessage.encode({ ping: silence?.probe ?? {} })
+  }
+
   stop(): void {
     this.#receiver = undefined
     for (const [id, peer] of this.#peers) this.#disconnect(id, peer)
@@ -237,20 +251,22 @@ export class PeerTransport implements RaftTransport {
     const log = logger.child({ peer: id, address: addressText(target) })
     /** Reasons logged during this outage, with their varying numbers removed. */
     const told = new Set<string>()
+    let hello: Hello | undefined
     return new PeerLink({
       network,
       target,
       method,
       platform,
       hello: () => messages.peerMessage.encode({ hello: helloTo(id, identity()) }),
-      ping: messages.peerMessage.encode({ ping: {} }),
+      ping: () => this.#encodePing(),
       listener: {
-        onOpen: () => {
+        onOpen: (bytes) => {
+          hello = this.#onHello(bytes, log)
           told.clear()
           events.onOpen()
           log.info({ stream: method }, 'peer connected')
         },
-        onMessage: (bytes) => this.#onAnswer(bytes, log),
+        onMessage: (bytes) => this.#onAnswer(bytes, hello, log),
         onDown: (error) => {
           const what = error.message.replace(/\d+/g, '')
           // A refused connection adds nothing to an earlier warning. A new reason from a live peer does.
@@ -266,10 +282,22 @@ export class PeerTransport implements RaftTransport {
     })
   }
 
-  /** A peer that has no link of its own to this node answers on this one's. */
-  #onAnswer(bytes: Buffer, log: Logger): void {
+  #onHello(bytes: Buffer, log: Logger): Hello | undefined {
     try {
-      const { raft } = this.#options.messages.peerMessage.decode(bytes)
+      const { hello } = this.#options.messages.peerMessage.decode(bytes)
+      if (hello !== undefined) this.#options.silence?.onHeard(hello, 'link')
+      return hello
+    } catch (error) {
+      log.warn({ error }, 'peer sent an invalid response')
+      return undefined
+    }
+  }
+
+  /** A peer that has no link of its own to this node answers on this one's. */
+  #onAnswer(bytes: Buffer, hello: Hello | undefined, log: Logger): void {
+    try {
+      const { raft, pong } = this.#options.messages.peerMessage.decode(bytes)
+      if (hello !== undefined) this.#options.silence?.onHeard(hello, 'link', pong)
       if (raft !== undefined) this.receive(raft)
     } catch (error) {
       log.warn({ error }, 'peer sent an invalid response')

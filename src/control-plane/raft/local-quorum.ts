@@ -1,6 +1,6 @@
 import { assert, type BrokerId, errorOf } from '../../base/index.ts'
 import type { ConfigRules, ControllerAnswer, ControllerSettings, RecordSink } from '../../controller/index.ts'
-import { ActiveController, ControllerActivation, type PeerContact } from '../../controller/index.ts'
+import { ActiveController, ControllerActivation, type PeerContact, type Witnesses } from '../../controller/index.ts'
 import { encodeRecords, type MetadataImage } from '../../metadata/index.ts'
 import type { Clock, Random, Timers } from '../../platform/index.ts'
 import type { Entry, Leadership, RaftNode, Snapshot } from '../../raft/index.ts'
@@ -38,6 +38,7 @@ export interface LocalQuorumOptions {
   readonly remote?: RemoteControllers
   /** Last contacts with peers, which seed the broker sessions when this node becomes the controller. */
   readonly contacts?: () => Iterable<PeerContact>
+  readonly witnesses?: Witnesses | undefined
   /** The node's id, also of one that is no broker. */
   readonly brokerId: BrokerId
   /** The local broker has its own event loop and can hang independently, so its session can expire. */
@@ -87,6 +88,8 @@ export class LocalQuorum implements MetadataQuorum {
   #listener: QuorumListener | undefined
   #onBrokersChanged: (() => void) | undefined
   #controllerLifecycle: ControllerLifecycle | undefined
+  /** The term in which this node last tried to resign. */
+  #resignedTerm: number | undefined
   #isStopping = false
   #fault: Error | undefined
 
@@ -110,6 +113,8 @@ export class LocalQuorum implements MetadataQuorum {
       voterIds: () => raft.state.membership.voters.map(({ id }) => id),
       localBrokerId: isBrokerApart ? undefined : options.brokerId,
       sessionTimeoutMs,
+      witnesses: options.witnesses,
+      resignFor: (brokerId) => brokerId === options.brokerId && this.resign('its disk is slow'),
       onFault: (error) => this.#onFault(error),
     })
     this.#activation = new ControllerActivation(this.#controller, options)
@@ -135,6 +140,11 @@ export class LocalQuorum implements MetadataQuorum {
     })
     raft.onLeadership((leadership) => this.#onLeadership(leadership))
     raft.onLeaderChange(() => this.#changed())
+    raft.onWriteStall(() => {
+      // Requests that wait for this controller must go to the new one now, however long the write takes.
+      if (raft.writeStall.leader !== undefined) this.#activation.end()
+      this.#changed()
+    })
     raft.onFault((error) => this.#onFault(error))
     raft.onFullDisk(() => {
       if (this.#isStopping) void raft.stop()
@@ -143,12 +153,14 @@ export class LocalQuorum implements MetadataQuorum {
   }
 
   get state(): QuorumState {
-    const { term, leaderId } = this.#raft.state
+    const { state, writeStall, waitsForRoom } = this.#raft
+    const { id, term } = writeStall.leader ?? { id: state.leaderId, term: state.term }
     return {
-      leaderId: leaderId as BrokerId | null,
+      leaderId: id as BrokerId | null,
       term,
       isActive: this.#controller.loop.head !== undefined,
-      waitsForRoom: this.#raft.waitsForRoom,
+      waitsForRoom,
+      slowWriteMs: waitsForRoom ? 0 : writeStall.durationMs,
     }
   }
 
@@ -178,6 +190,21 @@ export class LocalQuorum implements MetadataQuorum {
 
   onNodeConnected(node: BrokerId): void {
     this.#activation.onNodeConnected(node)
+  }
+
+  /** A node may have got its second witness. */
+  onWitness(): void {
+    this.#activation.fenceMissed()
+  }
+
+  /** Begins to pass the quorum's leadership on. Returns false if there is nothing to do, or it was tried in this term. */
+  resign(reason: string): boolean {
+    const { role, term, membership } = this.#raft.state
+    if (role !== 'leader' || membership.voters.length < 2 || this.#resignedTerm === term) return false
+    this.#resignedTerm = term
+    this.#logger.warn({ reason }, 'controller resigns')
+    void this.#raft.transferLeadership()
+    return true
   }
 
   async start(): Promise<void> {

@@ -28,7 +28,7 @@ class ControlHost {
   readonly #plane: LocalControlPlane
   #quorum: MetadataQuorum | undefined
   /** The state last sent to the node. */
-  #state: QuorumState = { leaderId: null, term: 0, isActive: false, waitsForRoom: false }
+  #state: QuorumState = { leaderId: null, term: 0, isActive: false, waitsForRoom: false, slowWriteMs: 0 }
 
   constructor(port: ThreadPort, { config, incarnationId }: ControlInput) {
     this.#channel = new ThreadChannel(port, { errors: errorCodec })

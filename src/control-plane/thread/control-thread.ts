@@ -106,7 +106,7 @@ class ThreadQuorum implements MetadataQuorum {
   readonly #control: Remote<ControlCalls>
   readonly #loader: MetadataLoader
   #listener: QuorumListener | undefined
-  #state: QuorumState = { leaderId: null, term: 0, isActive: false, waitsForRoom: false }
+  #state: QuorumState = { leaderId: null, term: 0, isActive: false, waitsForRoom: false, slowWriteMs: 0 }
   #fault: Error | undefined
   #stopped: Promise<void> | undefined
 

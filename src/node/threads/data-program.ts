@@ -64,6 +64,7 @@ class DataThread {
   readonly #logger: Logger
   readonly #metrics = new Metrics()
   readonly #certificates: ListenerCertificates
+  readonly #scheduler: FlushScheduler
   readonly #keyRefreshes = new AbortController()
   /** By follower: the monotonic time at which a fetch was last reported. */
   readonly #fetchReportedMs = new Map<BrokerId, number>()
@@ -76,6 +77,7 @@ class DataThread {
     this.#member = member
     this.#input = input
     this.#inline = (member.shared ?? {}) as InlineParts
+    this.#scheduler = new FlushScheduler({ maxConcurrent: input.maxConcurrentSyncs, clock: platform.clock })
     this.#gate = new StepGate(input.publishedSteps)
     this.#loop = new Loop({
       index,
@@ -104,6 +106,7 @@ class DataThread {
       deleteStrays: () => this.#opened.replicas.manager.deleteStrays(),
       describeDirectories: () => this.#describeDirectories(),
       measure: () => this.#measure(),
+      takeLongestSyncMs: () => this.#scheduler.watch?.takeLongestMs() ?? 0,
       surveyReplicas: () => this.#plane && surveyReplicas(this.#plane.replicas.manager, this.#member.platform.timers),
       move: (...input) => this.#logs!.move(...input),
       reloadCertificates: () => this.#certificates.reload(),
@@ -152,7 +155,7 @@ class DataThread {
       metrics: this.#metrics,
       claims: DirectoryClaims.borrow(options, labels, errors),
       share: this.#loop.share,
-      scheduler: new FlushScheduler({ maxConcurrent: this.#input.maxConcurrentSyncs }),
+      scheduler: this.#scheduler,
       handles: new HandlePool(platform.files, this.#input.handleLimits),
       checkSchemas: (batch, topic, rules) =>
         this.#first

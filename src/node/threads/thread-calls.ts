@@ -85,6 +85,8 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 'de
   applyStep(step: Step): void
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
   measure(): MetricValues
+  /** See `SyncWatch`. The response also shows that the thread doesn't hang. */
+  takeLongestSyncMs(): number
   /** Undefined before `openDataPlane`. */
   surveyReplicas(): Promise<SentSurvey> | undefined
   readonly move: LogManager['move']

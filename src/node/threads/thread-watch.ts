@@ -15,7 +15,7 @@ export class ThreadWatch {
   readonly #loop: Loop
   readonly #timers: Timers
   /** The threads from 1 on. */
-  readonly #pings: readonly Polled<void>[]
+  readonly #pings: readonly Polled<number>[]
   readonly #measurements: readonly Polled<ThreadReport['values']>[]
   /** By thread. */
   readonly #recoveries = new Map<number, RecoveryProgress>()
@@ -24,7 +24,7 @@ export class ThreadWatch {
     const others = loop.others<LoopCalls & DataThreadCalls>()
     this.#loop = loop
     this.#timers = timers
-    this.#pings = others.map((other) => new Polled(timers, () => other.call('ping')))
+    this.#pings = others.map((other) => new Polled(timers, () => other.call('takeLongestSyncMs')))
     this.#measurements = others.map((other) => new Polled(timers, () => other.call('measure')))
   }
 
@@ -32,6 +32,10 @@ export class ThreadWatch {
   async unresponsive(limitMs: number): Promise<number[]> {
     const responses = await Promise.all(this.#pings.map((ping) => ping.poll(limitMs)))
     return responses.flatMap((hasResponded, i) => (hasResponded ? [] : i + 1))
+  }
+
+  get longestSyncMs(): number {
+    return Math.max(0, ...this.#pings.map(({ value }) => value ?? 0))
   }
 
   measure(): Promise<ThreadReport[]> {

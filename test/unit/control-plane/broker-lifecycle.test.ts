@@ -40,6 +40,8 @@ function setUp(answers: { registerBroker?: unknown[]; heartbeat?: unknown[] }, h
     heartbeatTimeoutMs: 500,
     appliedIndex: () => 42,
     logDirectories: () => directories,
+    isFenced: () => false,
+    findTrouble: () => ({}),
     hungThreads,
     onFault: (error) => faults.push(error),
   })

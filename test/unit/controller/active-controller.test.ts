@@ -1,8 +1,8 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch } from '../../../src/base/index.ts'
 import type { ControllerRequests } from '../../../src/control-plane/controller-channel.ts'
-import { ActiveController, type BrokerLiveness } from '../../../src/controller/active-controller.ts'
-import type { MetadataRequestKind, RecordSink } from '../../../src/controller/index.ts'
+import { ActiveController, type BrokerLiveness, type Witnesses } from '../../../src/controller/active-controller.ts'
+import type { BrokerHeartbeat, MetadataRequestKind, RecordSink } from '../../../src/controller/index.ts'
 import { emptyImage, type MetadataRecord, supportedFeatures } from '../../../src/metadata/index.ts'
 import { brokerId, brokerIds, registration, uuid } from '../metadata/support.ts'
 import { anyConfig, settings } from './support.ts'
@@ -10,7 +10,7 @@ import { anyConfig, settings } from './support.ts'
 const sessionTimeoutMs = 3000
 
 /** A controller whose log stores everything at once, on node 1. */
-function newController(options: { liveness?: BrokerLiveness } = {}) {
+function newController(options: { liveness?: BrokerLiveness; witnesses?: Witnesses } = {}) {
   let nowMs = 0
   let uuids = 100
   const entries: (readonly MetadataRecord[])[] = []
@@ -203,4 +203,141 @@ test('a new controller lets a broker with the same directory replace a run that 
   expect(await registerAgain(2)).toMatchObject({ ok: true })
   await ask('heartbeat', { ...runs[2]!, ...live })
   expect(await registerAgain(3)).toMatchObject({ reason: 'duplicate-registration' })
+})
+
+/** Three brokers that each lead a partition of 'orders', with a replica on all. */
+async function startReplicated(witnesses?: Witnesses) {
+  const world = newController(witnesses && { witnesses })
+  const { controller, ask } = world
+  const runs = [await register(world, 1), await register(world, 2), await register(world, 3)]
+  const beat = (id: number, report: Partial<BrokerHeartbeat> = {}) =>
+    ask('heartbeat', { ...runs[id - 1]!, ...live, ...report })
+  const head = () => controller.loop.head!
+  const create = (name: string, ...replicas: number[][]) => {
+    const assignments = new Map(replicas.map((ids, i) => [i, ids.map(brokerId)]))
+    const topic = { name, partitionCount: -1, replicationFactor: -1, configs: new Map(), assignments }
+    return ask('createTopics', { requests: [topic], validateOnly: false })
+  }
+  /** Lets time pass, and the others report that they are well. */
+  const later = async (ms: number, ...ids: number[]) => {
+    world.passMs(ms)
+    for (const id of ids) await beat(id)
+  }
+  await later(0, 1, 2, 3)
+  await create('orders', [1, 2, 3], [2, 3, 1], [3, 1, 2])
+  const leaders = (name = 'orders') =>
+    head()
+      .topics.byName(name)!
+      .partitions.map(({ leader }) => leader)
+  /** The leader of partition 1 takes broker 2 back into the ISR. */
+  const rejoin = () => {
+    const { topicId, partitions } = head().topics.byName('orders')!
+    const { leader, leaderEpoch, partitionEpoch } = partitions[1]!
+    const isr = [1, 2, 3].map((id) => ({ brokerId: brokerId(id), brokerEpoch: null }))
+    const change = { topicId, partition: 1, leaderEpoch, partitionEpoch, isr }
+    return ask('alterPartition', { ...runs[leader - 1]!, changes: [{ ...change, leaderRecoveryState: 'recovered' }] })
+  }
+  return { ...world, beat, head, create, later, leaders, rejoin }
+}
+
+describe('a broker with trouble', () => {
+  const disk = { trouble: 'disk' } as const
+  const unreachable = { trouble: 'unreachable' } as const
+
+  test('steps back, and no second one does', async () => {
+    const { beat, leaders } = await startReplicated()
+    expect(await beat(2, disk)).toMatchObject({ fenced: true, steppedBackFor: 'disk' })
+    expect(await beat(2)).toMatchObject({ fenced: true, steppedBackFor: 'disk' })
+    expect(await beat(3, disk)).toMatchObject({ fenced: false })
+    expect(leaders()).toEqual([1, 3, 3])
+  })
+
+  test('stays while another broker is near the same trouble, or has not been heard for a second', async () => {
+    const { beat, later } = await startReplicated()
+    await beat(3, { nearTrouble: 'disk' })
+    expect(await beat(2, disk)).toMatchObject({ fenced: false })
+    await later(0, 3)
+    await later(1001, 1)
+    expect(await beat(2, unreachable)).toMatchObject({ fenced: false })
+    await later(0, 3)
+    expect(await beat(2, unreachable)).toMatchObject({ fenced: true })
+  })
+
+  test('steps back for its disk although that makes its leader seem unreachable', async () => {
+    const { beat } = await startReplicated()
+    await beat(2, { nearTrouble: 'disk' })
+    expect(await beat(3, unreachable)).toMatchObject({ fenced: false })
+    expect(await beat(2, disk)).toMatchObject({ fenced: true })
+  })
+
+  test('keeps the leaderships that nobody can take, and is then not fenced', async () => {
+    const { beat, create, leaders, head, later } = await startReplicated()
+    await create('single', [2])
+    expect(await beat(2, unreachable)).toMatchObject({ fenced: false })
+    expect([leaders(), leaders('single')]).toEqual([[1, 3, 3], [2]])
+    const { index } = head()
+    await later(10_000, 1, 3)
+    await beat(2, disk)
+    expect(head().index).toBe(index)
+  })
+
+  test('waits twice as long for its return and for its leaderships after a repeat', async () => {
+    const { beat, later, rejoin, leaders, controller } = await startReplicated()
+    for (const factor of [1, 2]) {
+      await beat(2, unreachable)
+      await later(5000 * factor - 1, 1, 3)
+      expect(await beat(2)).toMatchObject({ fenced: true })
+      await later(1, 1, 3)
+      expect(await beat(2)).toMatchObject({ fenced: false })
+      await rejoin()
+      await later(295_000 * factor - 1, 1, 2, 3)
+      controller.balanceLeaders(0)
+      expect(leaders()).toEqual([1, 3, 3])
+      await later(1, 1, 2, 3)
+      controller.balanceLeaders(0)
+      expect(leaders()).toEqual([1, 2, 3])
+    }
+  })
+
+  test('returns at once when another broker is lost', async () => {
+    const { beat, controller } = await startReplicated()
+    await beat(2, unreachable)
+    controller.brokerGone(brokerId(3))
+    expect(await beat(2)).toMatchObject({ fenced: false })
+  })
+})
+
+test.each([false, true])(
+  'a broker is unfenced only once it has applied its fence (new controller: %s)',
+  async (isNew) => {
+    const { beat, controller, head } = await startReplicated()
+    controller.brokerGone(brokerId(2))
+    const image = head()
+    if (isNew) {
+      controller.loop.deactivate()
+      controller.activate(image)
+    }
+    expect(await beat(2, { appliedIndex: image.index - 1 })).toMatchObject({ fenced: true })
+    expect(await beat(2, { appliedIndex: image.index })).toMatchObject({ fenced: false })
+  },
+)
+
+test('while one broker is out of sync, another whose node responds gets three sessions', async () => {
+  const { controller, later } = await startReplicated({ isMissed: () => false, responds: () => true })
+  await later(sessionTimeoutMs)
+  expect(controller.fenceSilentBrokers()).toEqual([2])
+  await later(2 * sessionTimeoutMs - 1)
+  expect(controller.fenceSilentBrokers()).toEqual([])
+  await later(1)
+  expect(controller.fenceSilentBrokers()).toEqual([3])
+})
+
+test('witnesses are ignored for a minute after the broker that they missed sent a heartbeat', async () => {
+  const { controller, later } = await startReplicated({ isMissed: (id) => id === 2, responds: () => false })
+  expect(controller.fenceMissedBrokers()).toEqual([2])
+  await later(0, 2)
+  await later(59_999, 2)
+  expect(controller.fenceMissedBrokers()).toEqual([])
+  await later(1)
+  expect(controller.fenceMissedBrokers()).toEqual([2])
 })

@@ -41,7 +41,7 @@ function linkFrom(host: SimulatedHost, to: string): Events {
     method: 'Converse',
     platform: host.platform,
     hello: () => Buffer.from('hello'),
-    ping: Buffer.from('ping'),
+    ping: () => Buffer.from('ping'),
     listener: {
       onOpen: () => events.opened++,
       onMessage() {},

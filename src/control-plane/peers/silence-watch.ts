@@ -1,0 +1,211 @@
+import type { Clock, Timer, Timers } from '../../platform/index.ts'
+import type { Hello, Probe } from '../../rpc/index.ts'
+import { RecentMaximum } from '../recent-maximum.ts'
+
+export interface SilenceWatchOptions {
+  readonly platform: { readonly clock: Clock; readonly timers: Timers }
+  /** `broker.session.timeout.ms`. */
+  readonly sessionTimeoutMs: number
+  /** `controller.quorum.fetch.timeout.ms`. */
+  readonly electionTimeoutMs: number
+  /** Sends a ping with `probe`, if this node has an open link to the peer. */
+  readonly ping: (nodeId: number) => void
+}
+
+export interface SilenceListener {
+  /** This node has begun to miss the peer. */
+  onMissed(nodeId: number): void
+  /** A peer may have got another witness. */
+  onWitness(): void
+  /** Called repeatedly while some peer responds on this node's link, but cannot connect to it. */
+  onOneWay(): void
+}
+
+/** 'link': on a stream that this node opened. 'accepted': on one that the peer opened. */
+export type HeardOn = 'link' | 'accepted'
+
+/** Times are monotonic. Those of silence are moved forward by stalls of this process. */
+interface Peer {
+  readonly incarnationId: string
+  readonly knownSinceMs: number
+  /** False for a peer that neither pings often nor can be pinged: a broker of an older release without a vote. */
+  isWatched: boolean
+  heardAtMs: number
+  acceptedAtMs: number
+  /** Time of the first ping since it was last heard. */
+  pingedAtMs: number | undefined
+  readonly delays: RecentMaximum
+  isMissed: boolean
+  /** The nodes that the peer misses. */
+  misses: readonly number[]
+}
+
+/** Interval of the checks, and the quiet time before a ping. */
+const tickMs = 100
+/** TCP resends a lost packet after 200 ms, and again after 600 ms. */
+const minLimitMs = 600
+/** The limit is at least this many times the longest recent delay. */
+const delayFactor = 4
+/** Time for which a peer is only observed. A starved machine shows its delays within it. */
+const observeMs = 2000
+const maxMemoryMs = 600_000
+/** A peer is forgotten after this many sessions of silence. */
+const forgetSessions = 20
+
+/**
+ * Notices a silent peer well before its session ends. It runs beside Raft's loop and away from the broker's, so neither
+ * a slow disk nor a busy broker makes a node silent.
+ *
+ * A peer is *missed* when nothing came from it, on any stream, for its limit. Pings and pongs carry the missed ids, so
+ * that the controller can ask for a second witness.
+ *
+ * The limit adapts to the longest recent delay of the peer and stall of this node, up to the session timeout. It takes
+ * the maximum, because pauses are far from normally distributed. This node's own stalls never count as silence
+ * (Lifeguard, Dadgar et al. 2018).
+ */
+export class SilenceWatch {
+  readonly #options: SilenceWatchOptions
+  readonly #peers = new Map<number, Peer>()
+  readonly #stalls = new RecentMaximum()
+  readonly #startedMs: number
+  /** Longer timeouts in the settings ask for more patience here too. */
+  readonly #floorMs: number
+  #listener: SilenceListener | undefined
+  #timer: Timer | undefined
+  /** Time at which the next check is due. */
+  #dueMs = Number.POSITIVE_INFINITY
+  /** The missed peers have changed since the others were told. */
+  #hasNews = false
+
+  constructor(options: SilenceWatchOptions) {
+    this.#options = options
+    this.#startedMs = options.platform.clock.monotonic()
+    this.#floorMs = Math.max(minLimitMs, options.sessionTimeoutMs / 5, 0.6 * options.electionTimeoutMs)
+  }
+
+  /** The content of this node's pings and pongs. */
+  get probe(): Probe {
+    return { isWatching: true, missedNodeIds: [...this.#peers].flatMap(([id, { isMissed }]) => (isMissed ? id : [])) }
+  }
+
+  start(listener: SilenceListener): void {
+    this.#listener = listener
+    this.#schedule()
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.#listener = undefined
+  }
+
+  /** Call for every message of a peer. `probe` is given for a ping or a pong. */
+  onHeard({ nodeId, incarnationId }: Hello, on: HeardOn, probe?: Probe): void {
+    const nowMs = this.#excuseStall()
+    const peer = this.#peerOf(nodeId, incarnationId, nowMs)
+    if (peer.isWatched && peer.pingedAtMs !== undefined) this.#remember(peer.delays, nowMs - peer.pingedAtMs, nowMs)
+    this.#hasNews ||= peer.isMissed
+    peer.isMissed = false
+    peer.isWatched ||= on === 'link' || probe?.isWatching === true
+    peer.heardAtMs = nowMs
+    peer.pingedAtMs = undefined
+    if (on === 'accepted') peer.acceptedAtMs = nowMs
+    if (probe === undefined) return
+    const before = peer.misses
+    peer.misses = probe.missedNodeIds ?? []
+    if (peer.misses.some((id) => !before.includes(id))) this.#listener?.onWitness()
+  }
+
+  /** True if this node misses the peer, and so does one of `voterIds` that it hears. */
+  isMissedByTwo(nodeId: number, voterIds: readonly number[]): boolean {
+    const agrees = (witness: Peer | undefined) => witness?.isMissed === false && witness.misses.includes(nodeId)
+    return this.#peers.get(nodeId)?.isMissed === true && voterIds.some((id) => agrees(this.#peers.get(id)))
+  }
+
+  /** True if the peer was heard within half a session. */
+  responds(nodeId: number): boolean {
+    const peer = this.#peers.get(nodeId)
+    return peer !== undefined && this.#excuseStall() - peer.heardAtMs < this.#options.sessionTimeoutMs / 2
+  }
+
+  /** True if the peer responds on this node's link, while its own has been silent for half a session. */
+  isOneWay(nodeId: number): boolean {
+    const peer = this.#peers.get(nodeId)
+    const limitMs = Math.max(this.#options.sessionTimeoutMs / 2, 2.5 * this.#floorMs)
+    return peer !== undefined && !peer.isMissed && peer.heardAtMs - peer.acceptedAtMs >= limitMs
+  }
+
+  #peerOf(nodeId: number, incarnationId: string, nowMs: number): Peer {
+    const known = this.#peers.get(nodeId)
+    if (known?.incarnationId === incarnationId) return known
+    this.#hasNews ||= known?.isMissed === true
+    const peer: Peer = {
+      incarnationId,
+      knownSinceMs: nowMs,
+      isWatched: false,
+      heardAtMs: nowMs,
+      acceptedAtMs: nowMs,
+      pingedAtMs: undefined,
+      delays: new RecentMaximum(),
+      isMissed: false,
+      misses: [],
+    }
+    this.#peers.set(nodeId, peer)
+    return peer
+  }
+
+  #schedule(): void {
+    const { clock, timers } = this.#options.platform
+    this.#dueMs = clock.monotonic() + tickMs
+    this.#timer = timers.set(tickMs, () => this.#check())
+  }
+
+  #check(): void {
+    const nowMs = this.#excuseStall()
+    this.#schedule()
+    const missed: number[] = []
+    for (const [nodeId, peer] of this.#peers) {
+      const silentMs = nowMs - peer.heardAtMs
+      if (silentMs >= forgetSessions * this.#options.sessionTimeoutMs) this.#peers.delete(nodeId)
+      if (!peer.isWatched || peer.isMissed || silentMs < this.#limitMs(peer, nowMs)) continue
+      peer.isMissed = true
+      missed.push(nodeId)
+    }
+    const hasNews = this.#hasNews || missed.length > 0
+    this.#hasNews = false
+    for (const [nodeId, peer] of this.#peers) {
+      const isQuiet = nowMs - peer.heardAtMs >= tickMs
+      if (isQuiet) peer.pingedAtMs ??= nowMs
+      if (isQuiet || hasNews) this.#options.ping(nodeId)
+      if (this.isOneWay(nodeId)) this.#listener?.onOneWay()
+    }
+    for (const nodeId of missed) this.#listener?.onMissed(nodeId)
+  }
+
+  #limitMs({ knownSinceMs, heardAtMs, delays }: Peer, nowMs: number): number {
+    const maxMs = Math.max(this.#floorMs, this.#options.sessionTimeoutMs)
+    if (heardAtMs - knownSinceMs < observeMs) return maxMs
+    const delayMs = Math.max(delays.at(nowMs), this.#stalls.at(nowMs))
+    return Math.min(maxMs, Math.max(this.#floorMs, delayFactor * delayMs))
+  }
+
+  /** Takes the time by which the next check is overdue off every silence. Returns the current time. */
+  #excuseStall(): number {
+    const nowMs = this.#options.platform.clock.monotonic()
+    const lateMs = nowMs - this.#dueMs
+    if (lateMs <= 0) return nowMs
+    this.#dueMs = nowMs
+    this.#remember(this.#stalls, lateMs, nowMs)
+    for (const peer of this.#peers.values()) {
+      peer.heardAtMs += lateMs
+      peer.acceptedAtMs += lateMs
+      if (peer.pingedAtMs !== undefined) peer.pingedAtMs += lateMs
+    }
+    return nowMs
+  }
+
+  /** A delay is kept for as long as this node had run before it. So the delays of a start are soon forgotten. */
+  #remember(delays: RecentMaximum, delayMs: number, nowMs: number): void {
+    if (delayFactor * delayMs <= this.#floorMs) return
+    delays.add(delayMs, nowMs + Math.min(maxMemoryMs, Math.max(observeMs, nowMs - this.#startedMs)))
+  }
+}
