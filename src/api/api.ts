@@ -25,8 +25,11 @@ export interface RequestContext<Services = ApiServices> {
 export type DataContext = RequestContext<DataServices>
 
 export type Reply<Body> =
-  /** `release` runs once the response is written or never will be: record data in `body` stays untouched until then. */
-  | { readonly body: Body; readonly release?: () => void }
+  /**
+   * `release` runs once the response is written or never will be: record data in `body` stays untouched until then.
+   * With `isLast`, the connection closes after this response.
+   */
+  | { readonly body: Body; readonly release?: () => void; readonly isLast?: boolean }
   /** The request has no response. */
   | 'none'
   /** The connection closes, with this reason in the log. */

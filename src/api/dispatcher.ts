@@ -93,13 +93,18 @@ export class Dispatcher implements RequestHandler {
     const session = new Session(connection)
     session.principal = principal
     this.#software.open(session)
+    if (!connection.isInProcess) session.steering = this.#services.steering?.open(session)
     const forward = this.#forwarding?.(connection)
     const conversation: Conversation = {
       handle: (frame) =>
-        forward === undefined || frame.length < 8 || dataApiKeys.has(frame.readInt16BE(0))
+        session.steering?.screen(frame) ??
+        (forward === undefined || frame.length < 8 || dataApiKeys.has(frame.readInt16BE(0))
           ? this.#handle(frame, session)
-          : forward(frame, { principal: session.principal, isLibrdkafka: session.isLibrdkafka }),
-      close: () => this.#software.close(session),
+          : forward(frame, { principal: session.principal, isLibrdkafka: session.isLibrdkafka })),
+      close: () => {
+        this.#software.close(session)
+        session.steering?.close()
+      },
     }
     const authenticator = this.#services.authenticators.get(connection.listenerName)
     return authenticator === undefined || connection.isInProcess
@@ -154,6 +159,7 @@ export class Dispatcher implements RequestHandler {
     } else if (apiKey === apis.ApiVersions.key) {
       const { clientSoftwareName, clientSoftwareVersion } = request as MessageType<typeof apis.ApiVersions.request>
       this.#software.identify(session, clientSoftwareName, clientSoftwareVersion)
+      session.steering?.onIdentified()
     }
   }
 
@@ -179,6 +185,7 @@ export class Dispatcher implements RequestHandler {
     const quota = startMs === undefined ? undefined : requestQuotaOf(served, request as Fields, context)
     const done = (reply: Reply<MessageInput<ApiMessage>>): Answer => {
       if (reply !== 'none' && 'body' in reply) probe.countErrors(apiVersion, reply.body)
+      if (reply !== 'none' && 'isLast' in reply && reply.isLast) return encodeLast(served, header, reply)
       const nowMs = clock.monotonic()
       const muteMs = Math.ceil(session.throttledUntilMs - nowMs)
       const response = muteMs > 0 ? encodeThrottled(served, header, reply, muteMs) : encode(served, header, reply)
@@ -199,15 +206,21 @@ export class Dispatcher implements RequestHandler {
     }
     let reply: ReturnType<ServedApi['handle']>
     try {
-      reply = this.#interceptor?.isActive
-        ? this.#interceptor.intercept(served, request, context)
-        : served.handle(request as never, context)
+      reply = session.steering?.isActive
+        ? session.steering.intercept(served, request, context, () => this.#callHandler(served, request, context))
+        : this.#callHandler(served, request, context)
     } catch (fault) {
       return failed(fault)
     }
     // Waits for disks and other nodes leave the event loop free, so they don't count.
     if (quota !== undefined) charge(quota, clock.monotonic() - startMs!, context)
     return reply instanceof Promise ? reply.then(done, failed) : done(reply)
+  }
+
+  #callHandler(served: ServedApi, request: object, context: RequestContext): ReturnType<ServedApi['handle']> {
+    return this.#interceptor?.isActive
+      ? this.#interceptor.intercept(served, request, context)
+      : served.handle(request as never, context)
   }
 }
 
@@ -225,6 +238,16 @@ function encodeBody(served: ServedApi, header: RequestHeader, body: MessageInput
     release?.()
     throw error
   }
+}
+
+function encodeLast(
+  served: ServedApi,
+  header: RequestHeader,
+  { body, release }: Extract<Reply<MessageInput<ApiMessage>>, { body: unknown }>,
+): CloseAnswer {
+  const farewell = Buffer.concat(encodeBody(served, header, body, release).chunks)
+  release?.()
+  return { close: 'The last response was sent', farewell, isLogged: true }
 }
 
 function encodeThrottled(

@@ -10,6 +10,7 @@ import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { TransactionCoordinator } from '../transaction/index.ts'
 import { type AccessServices, createAccessServices } from './access-services.ts'
+import type { ClientSteering } from './client-steering.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import { TopicCreator } from './topic-creator.ts'
 
@@ -93,6 +94,8 @@ export interface ApiServicesOptions {
   readonly metrics: Metrics
   /** Set if the broker has several data threads. */
   readonly threads?: ApiThreads | undefined
+  /** Undefined with `client.steering.enable=false`. */
+  readonly steering?: ClientSteering | undefined
 }
 
 export interface ApiThreads {
@@ -114,6 +117,7 @@ export type DataServicesOptions = Pick<
   | 'log'
   | 'metrics'
   | 'threads'
+  | 'steering'
 > & { readonly coordination: Pick<Coordination, 'image'> & Partial<Pick<Coordination, 'outage'>> }
 
 /** The services that the dispatcher, ApiVersions, Produce and Fetch call. */

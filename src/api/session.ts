@@ -1,5 +1,6 @@
 import type { ConnectionFacts } from '../network/index.ts'
 import { anonymous, type Principal } from '../security/index.ts'
+import type { SteeredClient } from './client-steering.ts'
 
 /** The state of one client connection that outlasts a request. */
 export class Session {
@@ -10,6 +11,10 @@ export class Session {
   throttledUntilMs = Number.NEGATIVE_INFINITY
   /** True if ApiVersions named librdkafka, or a client built on it. */
   isLibrdkafka = false
+  /** True if ApiVersions named Kafka's Java client. */
+  isJava = false
+  /** Undefined with `client.steering.enable=false`, and for forwarded and in-process connections. */
+  steering: SteeredClient | undefined
 
   constructor(connection: ConnectionFacts) {
     this.connection = connection

@@ -10,6 +10,7 @@ import { openAuthenticators } from '../security/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
 import { createCoordinators } from './coordinators.ts'
 import { DirectoryAssignments } from './directory-assignments.ts'
+import { ClientFailover } from './failover/client-failover.ts'
 import type { Instruments } from './instruments.ts'
 import { askForIsrs } from './isr-answers.ts'
 import type { ListenerCertificates } from './listener-certificates.ts'
@@ -117,6 +118,8 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   coordination.onMetadata((delta, image) => schedules.applyDelta(delta, image))
   addStop(async () => followers.stop())
   coordination.onMetadata((delta) => followers.applyDelta(delta))
+  const failover = new ClientFailover({ ...options, publish: (order) => threads.steerClients(order) })
+  addStop(async () => failover.stop())
   addStop(async () => assignments.stop())
   coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))
   const keyRefreshes = new AbortController()
@@ -154,9 +157,10 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     log: logger,
     metrics,
     threads: threads.loop?.usage,
+    steering: failover.steering,
   })
   const dispatcher = new Dispatcher(services, servedApis, options.interceptor)
-  await threads.openDataPlanes(dispatcher)
+  await threads.openDataPlanes(dispatcher, failover.onBootstrap)
   const listeners = new Listeners({
     config,
     platform,

@@ -1,4 +1,4 @@
-import type { ApiThreads, Dispatcher, LogDirectoryFacts } from '../api/index.ts'
+import type { ApiThreads, BootstrapEvent, Dispatcher, LogDirectoryFacts, SteeringOrder } from '../api/index.ts'
 import type { DirectoryClaims, LogManager, LogManagerOptions, RecoveryProgress } from '../log/index.ts'
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import type { Clock } from '../platform/index.ts'
@@ -33,10 +33,11 @@ export interface NodeThreads {
   /** Returns the leading replicas of all threads, for share groups. */
   joinLeaders(own: LedReplicas, service: ReplicaService, image: () => MetadataImage): LedReplicas
   /** The other threads get their replicas and servers. Requests wait until the listeners resume. */
-  openDataPlanes(dispatcher: Dispatcher): Promise<void>
+  openDataPlanes(dispatcher: Dispatcher, onBootstrap: (client: string, event: BootstrapEvent) => void): Promise<void>
   /** Call with every change of the metadata, before any response can show it. */
   publish(delta: MetadataDelta, image: MetadataImage): void
-  /** This method and the next three concern the other threads only. */
+  /** This method and the next four concern the other threads only. */
+  steerClients(order: SteeringOrder): void
   whenOpened(): Promise<void>
   deleteStrays(): Promise<void>
   reloadCertificates(): Promise<void>

@@ -50,6 +50,7 @@ export class SingleThread implements NodeThreads {
   }
 
   readonly publish = (): void => undefined
+  readonly steerClients = (): void => undefined
   readonly openDataPlanes = nothingToDo
   readonly whenOpened = nothingToDo
   readonly deleteStrays = nothingToDo

@@ -272,7 +272,7 @@ function usesTopicIds({ apiVersion }: DataContext): boolean {
 /** `endsNow`: there is something to answer beside records, so nothing is waited for. */
 function readRequest(
   request: FetchRequest,
-  { services, connection, apiVersion }: DataContext,
+  { services, connection, session, apiVersion }: DataContext,
   partitions: readonly FetchPartition[],
   endsNow: boolean,
   quota: Quota | undefined,
@@ -291,7 +291,7 @@ function readRequest(
     ...readerOf(request, apiVersion),
     partitions,
     changes,
-    signal: connection.signal,
+    signal: session.steering?.waitSignal ?? connection.signal,
   } as const
 }
 
@@ -430,12 +430,35 @@ function isMissing(errorCode: ErrorCode): boolean {
   return errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION || errorCode === ErrorCode.UNKNOWN_TOPIC_ID
 }
 
-/** From version 7 on the error stands at the top, with no topics. */
-function faultAnswer(request: FetchRequest, errorCode: ErrorCode, apiVersion = 7): Body {
-  const responses = request.topics.map((topic) => ({
+/**
+ * A refusal that makes the client refresh its metadata. An incremental fetch names too few partitions for that. Before
+ * version 13 it can only be made to start over, and `causesRefresh` is false.
+ */
+export function staleMetadataResponse(request: FetchRequest, context: DataContext) {
+  const { sessionId, sessionEpoch } = request
+  if (sessionId !== noSession) context.services.fetchSessions.close(sessionId)
+  if (sessionEpoch === initialEpoch || sessionEpoch === finalEpoch) {
+    const responses = refusedTopics(request, ErrorCode.NOT_LEADER_OR_FOLLOWER)
+    return { body: { errorCode: ErrorCode.NONE, sessionId: noSession, responses }, causesRefresh: true }
+  }
+  const causesRefresh = usesTopicIds(context)
+  const errorCode = causesRefresh ? ErrorCode.FETCH_SESSION_TOPIC_ID_ERROR : ErrorCode.FETCH_SESSION_ID_NOT_FOUND
+  return { body: faultAnswer(request, errorCode), causesRefresh }
+}
+
+export function hasRecords(response: object): boolean {
+  return (response as Body).responses.some(({ partitions }) => partitions.some(({ records }) => records?.length))
+}
+
+function refusedTopics(request: FetchRequest, errorCode: ErrorCode): TopicAnswer[] {
+  return request.topics.map((topic) => ({
     topic: topic.topic,
     topicId: topic.topicId,
     partitions: topic.partitions.map(({ partition }) => refusedPartition(partition, errorCode)),
   }))
-  return apiVersion >= 7 ? { errorCode, sessionId: 0, responses: [] } : { errorCode, sessionId: 0, responses }
+}
+
+/** From version 7 on the error stands at the top, with no topics. */
+function faultAnswer(request: FetchRequest, errorCode: ErrorCode, apiVersion = 7): Body {
+  return { errorCode, sessionId: 0, responses: apiVersion >= 7 ? [] : refusedTopics(request, errorCode) }
 }

@@ -78,6 +78,10 @@ export const brokerKeys = declareKeys({
     default: true,
     doc: 'Treats refused connections as proof that a node crashed, and its silence towards two voters as a sign that it is gone, so it is fenced or replaced as controller early. If false, only timeouts count. Only Rookery has this key',
   }),
+  clientSteeringEnable: boolean('client.steering.enable', {
+    default: true,
+    doc: 'After a leader fails, the other brokers refuse one request of each client, which makes it refresh its metadata. A broker that is cut off from the cluster closes its client connections and refuses writes. If false, clients wait for their own timeouts, as with Kafka. Only Rookery has this key',
+  }),
   brokerHeartbeatIntervalMs: int('broker.heartbeat.interval.ms', {
     default: 500,
     kafkaDefault: 2000,

@@ -1,4 +1,4 @@
-import { createDataServices, Dispatcher, servedApis } from '../../api/index.ts'
+import { ClientSteering, createDataServices, Dispatcher, servedApis } from '../../api/index.ts'
 import { assert, type BrokerEpoch, type BrokerId, messageOf, ownCopy, type Remote } from '../../base/index.ts'
 import { DynamicConfig, type ParsedConfig, receivedConfig } from '../../config/index.ts'
 import { MetadataLoader, PostedLogger, receivedError, sentError } from '../../control-plane/index.ts'
@@ -51,6 +51,7 @@ interface DataPlane {
   readonly schedules: ScheduleHost
   readonly listeners: Listeners
   readonly loader: MetadataLoader
+  readonly steering: ClientSteering | undefined
 }
 
 class DataThread {
@@ -264,8 +265,17 @@ class DataThread {
       replicas.applyConfig(next)
       schedules.applyDelta(delta, next)
     })
+    const steering = config.values.clientSteeringEnable
+      ? new ClientSteering({
+          brokerId: config.nodeId,
+          clock: platform.clock,
+          image,
+          onBootstrap: (...input) => first.tell('onBootstrap', ...input),
+        })
+      : undefined
     const services = createDataServices({
       ...parts,
+      steering,
       brokerId: config.nodeId,
       clusterId: logs.clusterId,
       authenticators,
@@ -285,7 +295,7 @@ class DataThread {
       maxConnections: Number.POSITIVE_INFINITY,
       threads: { count: loop.threads.count, arena: loop.arena },
     })
-    this.#plane = { replicas, schedules, listeners, loader }
+    this.#plane = { replicas, schedules, listeners, loader, steering }
     this.#inline.onAssembled?.({ index, replicas: replicas.manager, logs })
   }
 
@@ -299,9 +309,10 @@ class DataThread {
   }
 
   #applyStep(step: Step): void {
-    const { listeners, loader } = this.#opened
+    const { listeners, loader, steering } = this.#opened
     if (step.kind === 'records') loader.onRecords(decodeRecords(step.payload), step.index, step.term)
     else if (step.kind === 'snapshot') loader.onSnapshot(decodeRecords(step.payload), step.index, step.term)
+    else if (step.kind === 'steer') steering?.apply(step.order)
     else if (step.kind === 'pause') listeners.pause()
     else listeners.resume()
     this.#gate.onApplied()

@@ -12,7 +12,7 @@
  *   shared-usage.ts        quotas and throttles over all threads
  *   thread-watch.ts        metrics and health of all threads; `polled.ts` limits the wait for one
  */
-import type { Dispatcher, LogDirectoryFacts } from '../../api/index.ts'
+import type { Dispatcher, LogDirectoryFacts, SteeringOrder } from '../../api/index.ts'
 import { allFinished, asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
 import { type ParsedConfig, sentConfig } from '../../config/index.ts'
 import { receivedError, sentError, writeSentLine } from '../../control-plane/index.ts'
@@ -180,7 +180,8 @@ export class DataThreads implements NodeThreads {
     return leaders
   }
 
-  async openDataPlanes(dispatcher: Dispatcher): Promise<void> {
+  async openDataPlanes(dispatcher: Dispatcher, onBootstrap: FirstThreadCalls['onBootstrap']): Promise<void> {
+    this.#serve(() => ({ onBootstrap }))
     this.#serve(() => forwardCalls((connection) => dispatcher.openForwarded(connection)))
     await allFinished(this.#others.map((other) => other.call('openDataPlane')))
   }
@@ -193,6 +194,10 @@ export class DataThreads implements NodeThreads {
       index: image.index,
       term: image.term,
     })
+  }
+
+  steerClients(order: SteeringOrder): void {
+    this.#publish({ kind: 'steer', order })
   }
 
   async whenOpened(): Promise<void> {

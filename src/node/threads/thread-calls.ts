@@ -1,5 +1,5 @@
 /** The calls between the threads of a broker. `ReplicaCalls` and `LeaderCalls` are among them too. */
-import type { ForwardedClient, Interceptor, LogDirectoryFacts } from '../../api/index.ts'
+import type { BootstrapEvent, ForwardedClient, Interceptor, LogDirectoryFacts, SteeringOrder } from '../../api/index.ts'
 import type { BrokerEpoch, Uuid } from '../../base/index.ts'
 import type { AppendRules, SentConfig } from '../../config/index.ts'
 import type { SentError, SentLogLine } from '../../control-plane/index.ts'
@@ -74,6 +74,7 @@ export interface FirstThreadCalls
   ): Promise<SentAnswer>
   /** The connection's signal was aborted. No request follows. */
   endForwarding(connectionId: number): void
+  onBootstrap(client: string, event: BootstrapEvent): void
   /** The socket that came with this id has closed. */
   onSocketClosed(socketId: number): void
 }
@@ -108,6 +109,7 @@ export type Step =
       readonly term: number
     }
   | { readonly kind: 'pause' | 'resume' }
+  | { readonly kind: 'steer'; readonly order: SteeringOrder }
 
 /** Comes with a socket. */
 export interface SocketNote {

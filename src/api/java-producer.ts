@@ -1,0 +1,48 @@
+import type { Answer } from '../network/index.ts'
+import { apis, ErrorCode, encodeResponse, type ProduceRequest } from '../protocol/index.ts'
+import { isIdempotent } from './refused-batches.ts'
+
+/** The version of Metadata with REBOOTSTRAP_REQUIRED, and the version of Produce that came with it. */
+const metadataVersion = 13
+const minProduceVersion = 12
+/** A producer with a shorter `request.timeout.ms` recovers sooner by itself. */
+const minTimeoutMs = 15_000
+const withholdMs = 2000
+
+/**
+ * A notice for Java's producer. It keeps its batches on the dead connection until they time out, and new metadata makes
+ * things worse: the next batch waits for those at the new leader, and holds up the other partitions there.
+ *
+ * Only REBOOTSTRAP_REQUIRED (KIP-1102) makes it close that connection. It then forgets all brokers except its bootstrap
+ * servers, and stops for good if those are dead. So only a broker that is one of them sends it. The producer asks a random
+ * broker for metadata, so the other brokers briefly give it an empty response, which makes it ask again.
+ */
+export class JavaProducer {
+  /** False if closing its connections could duplicate records, or would not help. */
+  readonly #mayRebootstrap: boolean
+  #response: { readonly errorCode: ErrorCode; readonly untilMs: number } | undefined
+
+  /** Takes the first Produce request of the connection. */
+  constructor(request: ProduceRequest, apiVersion: number) {
+    this.#mayRebootstrap = apiVersion >= minProduceVersion && request.timeoutMs >= minTimeoutMs && isIdempotent(request)
+  }
+
+  /** Returns the monotonic time until which a Produce is to be refused once; undefined if none is. */
+  onNotice(hasBootstrappedHere: boolean, nowMs: number): number | undefined {
+    if (!this.#mayRebootstrap) return undefined
+    this.#response = hasBootstrappedHere
+      ? { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED, untilMs: nowMs + minTimeoutMs }
+      : { errorCode: ErrorCode.NONE, untilMs: nowMs + withholdMs }
+    return hasBootstrappedHere ? this.#response.untilMs : undefined
+  }
+
+  /** The response to a Metadata request. Undefined leaves it to the handler. */
+  screenMetadata(frame: Buffer, nowMs: number): Answer | undefined {
+    if (this.#response === undefined || this.#response.untilMs <= nowMs) return undefined
+    if (frame.readInt16BE(2) !== metadataVersion) return undefined
+    const { errorCode } = this.#response
+    if (errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) this.#response = undefined
+    const body = { errorCode, brokers: [], topics: [] }
+    return { chunks: encodeResponse(apis.Metadata.response, metadataVersion, frame.readInt32BE(4), body) }
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * The part of a failover that concerns clients. docs/internals/failover.md has the design.
+ *
+ *   client-failover.ts    connects the parts below to the `ClientSteering` of every thread
+ *   fence-notices.ts      decides when clients are told about another broker's failure
+ *   cut-off.ts            decides when this broker turns its clients away
+ *   bootstrap-history.ts  the Java producers that can safely be sent back to their bootstrap servers
+ */
+import { type BootstrapEvent, ClientSteering, type SteeringOrder } from '../../api/index.ts'
+import type { ParsedConfig } from '../../config/index.ts'
+import type { Coordination } from '../../control-plane/index.ts'
+import type { Platform } from '../../platform/index.ts'
+import type { FollowerWatch } from '../../replication/index.ts'
+import type { Logger, Metrics } from '../../telemetry/index.ts'
+import { BootstrapHistory } from './bootstrap-history.ts'
+import { CutOff } from './cut-off.ts'
+import { FenceNotices } from './fence-notices.ts'
+
+interface ClientFailoverOptions {
+  readonly config: ParsedConfig
+  readonly platform: Platform
+  readonly logger: Logger
+  readonly metrics: Metrics
+  readonly coordination: Coordination
+  readonly followers: FollowerWatch
+  /** Passes an order to the other data threads. */
+  readonly publish: (order: SteeringOrder) => void
+}
+
+export class ClientFailover {
+  /** The first thread's. Undefined with `client.steering.enable=false`. */
+  readonly steering: ClientSteering | undefined
+  readonly #cutOff: CutOff
+  readonly #notices: FenceNotices
+  readonly #bootstraps: BootstrapHistory
+
+  constructor({ config, platform, logger, metrics, coordination, followers, publish }: ClientFailoverOptions) {
+    const { nodeId: brokerId, values } = config
+    const { clock, timers } = platform
+    const image = () => coordination.image
+    const noticeCount = metrics.counter('ClientNotices')
+    const order = (order: SteeringOrder): void => {
+      if (this.steering === undefined) return
+      publish(order)
+      this.steering.apply(order)
+    }
+    this.steering = values.clientSteeringEnable
+      ? new ClientSteering({ brokerId, clock, image, onBootstrap: this.onBootstrap })
+      : undefined
+    this.#bootstraps = new BootstrapHistory(clock)
+    this.#notices = new FenceNotices({
+      brokerId,
+      listenerName: config.interBrokerListenerName,
+      platform,
+      image,
+      onFence: () => order({ kind: 'fence' }),
+      onNotice: (fencedIds) => {
+        noticeCount.value++
+        logger.info({ fencedIds }, 'making clients refresh their metadata')
+        order({ kind: 'notice', bootstraps: this.#bootstraps.snapshot() })
+      },
+    })
+    this.#cutOff = new CutOff({
+      brokerId,
+      timers,
+      coordination,
+      followers,
+      heartbeatIntervalMs: values.brokerHeartbeatIntervalMs,
+      sessionTimeoutMs: values.brokerSessionTimeoutMs,
+      fetchWaitMs: values.replicaFetchWaitMaxMs,
+      onChange: (access) => {
+        const fields = {
+          steppedBackFor: coordination.standing.steppedBackFor,
+          refusesWrites: this.steering !== undefined,
+        }
+        if (access === 'closed') logger.warn(fields, 'broker is cut off from the cluster')
+        if (access === 'open') logger.info({}, 'broker is no longer cut off')
+        order({ kind: 'access', access })
+      },
+    })
+    coordination.onMetadata((delta, next) => {
+      if (this.steering !== undefined) this.#notices.applyDelta(delta, next)
+      this.#cutOff.onMetadata()
+    })
+  }
+
+  get isCutOff(): boolean {
+    return this.#cutOff.isCutOff
+  }
+
+  /** For the connections of all threads. */
+  readonly onBootstrap = (client: string, event: BootstrapEvent): void => this.#bootstraps.record(client, event)
+
+  stop(): void {
+    this.#notices.stop()
+    this.#cutOff.stop()
+  }
+}

@@ -1,0 +1,106 @@
+import type { ClientAccess } from '../../api/index.ts'
+import type { BrokerId } from '../../base/index.ts'
+import type { Coordination } from '../../control-plane/index.ts'
+import type { Timer, Timers } from '../../platform/index.ts'
+import type { FollowerWatch } from '../../replication/index.ts'
+
+interface CutOffOptions {
+  readonly brokerId: BrokerId
+  readonly timers: Timers
+  readonly coordination: Pick<Coordination, 'standing' | 'image'>
+  readonly followers: Pick<FollowerWatch, 'inSyncCount' | 'silentFor'>
+  /** `broker.heartbeat.interval.ms`. */
+  readonly heartbeatIntervalMs: number
+  /** `broker.session.timeout.ms`. */
+  readonly sessionTimeoutMs: number
+  /** `replica.fetch.wait.max.ms`. */
+  readonly fetchWaitMs: number
+  readonly onChange: (access: ClientAccess) => void
+}
+
+const tickMs = 250
+const minUnconfirmedMs = 1500
+/** A follower has stopped when its next fetch is this late. */
+const fetchDelayMs = 1000
+const closedMs = 10_000
+
+/**
+ * Decides whether this broker is cut off: the cluster has probably replaced it as a leader, and its metadata can't show that.
+ *
+ *   open --no heartbeat is confirmed and followers stop, or it steps back--> closed --10 s--> read-only
+ *   closed, read-only --it is confirmed and unfenced, or all followers fetch--> open
+ *
+ * Time is counted in timer ticks, so a pause of this event loop counts as one tick.
+ */
+export class CutOff {
+  readonly #options: CutOffOptions
+  #access: ClientAccess = 'open'
+  #confirmedAtMs: number | undefined
+  #unconfirmedMs = 0
+  #cutOffMs = 0
+  #timer: Timer | undefined
+  #isStopped = false
+
+  constructor(options: CutOffOptions) {
+    this.#options = options
+  }
+
+  get isCutOff(): boolean {
+    return this.#access !== 'open'
+  }
+
+  /** Call after each change of the metadata. The only broker of a cluster is never cut off, and runs no timer. */
+  onMetadata(): void {
+    if (this.#timer === undefined && this.#options.coordination.image.cluster.size > 1) this.#scheduleTick()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  #scheduleTick(): void {
+    if (this.#isStopped) return
+    this.#timer = this.#options.timers.set(tickMs, () => {
+      this.#scheduleTick()
+      this.#tick()
+    })
+  }
+
+  #tick(): void {
+    const { confirmedAtMs, steppedBackFor } = this.#options.coordination.standing
+    this.#unconfirmedMs = confirmedAtMs === this.#confirmedAtMs ? this.#unconfirmedMs + tickMs : tickMs
+    this.#confirmedAtMs = confirmedAtMs
+    if (confirmedAtMs === undefined) return
+    const isCutOff = steppedBackFor !== undefined || (this.isCutOff ? !this.#isBack() : this.#isLeftOut())
+    this.#cutOffMs = isCutOff ? this.#cutOffMs + tickMs : 0
+    const phase = this.#cutOffMs <= closedMs ? 'closed' : 'read-only'
+    const access = isCutOff ? phase : 'open'
+    if (access === this.#access) return
+    this.#access = access
+    this.#options.onChange(access)
+  }
+
+  get #limitMs(): number {
+    return Math.max(minUnconfirmedMs, 3 * this.#options.heartbeatIntervalMs)
+  }
+
+  get #silentCount(): number {
+    return this.#options.followers.silentFor(this.#options.fetchWaitMs + fetchDelayMs).length
+  }
+
+  #isLeftOut(): boolean {
+    if (this.#unconfirmedMs < this.#limitMs) return false
+    const { followers, sessionTimeoutMs } = this.#options
+    const silentCount = this.#silentCount
+    // If most are still with this broker, the silent one may be a dead controller. Its successor needs time.
+    const isInMajority = 2 * silentCount < followers.inSyncCount + 1
+    return silentCount > 0 && (!isInMajority || this.#unconfirmedMs >= this.#limitMs + sessionTimeoutMs)
+  }
+
+  #isBack(): boolean {
+    const { brokerId, coordination, followers } = this.#options
+    if (followers.inSyncCount > 0 && this.#silentCount === 0) return true
+    return this.#unconfirmedMs < this.#limitMs && coordination.image.cluster.broker(brokerId)?.fenced === false
+  }
+}

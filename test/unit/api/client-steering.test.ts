@@ -1,0 +1,290 @@
+import { describe, expect, test } from 'vitest'
+import { ClientSteering, Dispatcher, servedApis } from '../../../src/api/index.ts'
+import { BootstrapHistory } from '../../../src/node/failover/bootstrap-history.ts'
+import {
+  type Api,
+  type ApiMessage,
+  apis,
+  buildBatch,
+  decodeMessage,
+  ErrorCode,
+  encodeRequest,
+  type MessageInput,
+  type MessageType,
+  Reader,
+  readResponseHeader,
+} from '../../../src/protocol/index.ts'
+import { brokerImage, harness, topicId } from './harness.ts'
+
+const { NONE, NOT_LEADER_OR_FOLLOWER, REBOOTSTRAP_REQUIRED, FETCH_SESSION_TOPIC_ID_ERROR } = ErrorCode
+const java = 'apache-kafka-java'
+
+function plain(...values: string[]): Buffer {
+  return buildBatch({ records: values.map((value) => ({ timestamp: 1000, key: null, value: Buffer.from(value) })) })
+}
+
+function numbered(baseSequence: number, producerEpoch = 0): Buffer {
+  const records = [{ timestamp: 1000, key: null, value: Buffer.from('v') }]
+  return buildBatch({ records, producerId: 7, producerEpoch, baseSequence })
+}
+
+function setUp() {
+  const { services, coordination, replicas, time } = harness()
+  coordination.addTopic('orders')
+  const history = new BootstrapHistory(time.clock)
+  const steering = new ClientSteering({
+    brokerId: services.brokerId,
+    clock: time.clock,
+    image: () => coordination.image,
+    onBootstrap: (client, event) => history.record(client, event),
+  })
+  const dispatcher = new Dispatcher({ ...services, steering }, servedApis)
+
+  async function connect(software: string, { clientId = 'app', isInProcess = false } = {}) {
+    const state = { isClosed: false }
+    const conversation = dispatcher.open({
+      peer: '10.0.0.9:50000',
+      remoteAddress: '10.0.0.9',
+      localAddress: '10.0.0.1',
+      localPort: 9092,
+      listenerName: 'PLAINTEXT',
+      isInProcess,
+      signal: new AbortController().signal,
+      destroy: () => {
+        state.isClosed = true
+      },
+      lendResponseBytes: (bytes) => ({ bytes, giveBack: () => undefined }),
+      waitForResponseMemory: () => undefined,
+    })
+    /** Undefined if there is no response. */
+    async function ask<Request extends ApiMessage, Response extends ApiMessage>(
+      api: Api<Request, Response>,
+      version: number,
+      body: MessageInput<Request>,
+    ): Promise<MessageType<Response> | undefined> {
+      const request = encodeRequest(api.request as ApiMessage, version, { correlationId: 5, clientId }, body as never)
+      const answer = await conversation.handle(Buffer.concat(request).subarray(4))
+      if (answer === 'none') return undefined
+      state.isClosed ||= 'close' in answer
+      const chunks = 'close' in answer ? answer.farewell && [answer.farewell] : answer.chunks
+      if (chunks === undefined) return undefined
+      const reader = new Reader(Buffer.concat(chunks), 4)
+      expect(readResponseHeader(api, version, reader)).toBe(5)
+      return decodeMessage(api.response, version, reader) as MessageType<Response>
+    }
+    await ask(apis.ApiVersions, 3, { clientSoftwareName: software, clientSoftwareVersion: '1' })
+    const produceResponse = async (records: Buffer, { index = 0, acks = -1, timeoutMs = 30_000 } = {}) => {
+      const topicData = [{ name: 'orders', partitionData: [{ index, records }] }]
+      const response = await ask(apis.Produce, 12, { transactionalId: null, acks, timeoutMs, topicData })
+      return response?.responses[0]?.partitionResponses[0]
+    }
+    const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }]
+    const topics = [{ topic: 'orders', topicId: topicId(0), partitions }]
+    return {
+      state,
+      ask,
+      produceResponse,
+      close: () => conversation.close?.(),
+      produce: async (...input: Parameters<typeof produceResponse>) => (await produceResponse(...input))?.errorCode,
+      metadata: async () => (await ask(apis.Metadata, 13, { topics: [], allowAutoTopicCreation: false }))?.errorCode,
+      fetch: (changes: Partial<MessageInput<typeof apis.Fetch.request>> = {}, version = 16) =>
+        ask(apis.Fetch, version, { maxWaitMs: 500, minBytes: 1, topics, forgottenTopicsData: [], ...changes }),
+    }
+  }
+  const notify = () => {
+    steering.apply({ kind: 'fence' })
+    steering.apply({ kind: 'notice', bootstraps: history.snapshot() })
+  }
+  return { steering, coordination, replicas, time, connect, notify }
+}
+
+describe('a notice', () => {
+  test('refuses one Produce without appending it or naming a leader, and takes its retry', async () => {
+    const { connect, notify, replicas } = setUp()
+    const client = await connect('librdkafka')
+    notify()
+    expect(await client.produceResponse(plain('a'))).toMatchObject({
+      errorCode: NOT_LEADER_OR_FOLLOWER,
+      currentLeader: { leaderId: -1 },
+    })
+    expect(replicas.appends).toEqual([])
+    expect(await client.produce(plain('other'), { index: 1 })).toBe(NONE)
+    expect([await client.produce(plain('a', 'b')), await client.produce(plain('c'))]).toEqual([NONE, NONE])
+    expect(client.state.isClosed).toBe(false)
+  })
+
+  test('ends the connection of a producer without idempotence whose next batch comes first, however late', async () => {
+    const { connect, notify, replicas, time } = setUp()
+    const client = await connect('librdkafka')
+    notify()
+    await client.produce(plain('a'))
+    await client.metadata()
+    time.advance(600_000)
+    expect([await client.produce(plain('b')), client.state.isClosed]).toEqual([NOT_LEADER_OR_FOLLOWER, true])
+    expect(await client.produce(plain('a'))).toBeUndefined()
+    expect(replicas.appends).toEqual([])
+  })
+
+  test("refuses an idempotent producer's later batches until the first is back, on the open connection", async () => {
+    const { connect, notify } = setUp()
+    const client = await connect('kgo')
+    notify()
+    const errors = []
+    for (const sequence of [0, 1, 2, 0, 1, 2]) errors.push(await client.produce(numbered(sequence)))
+    expect(errors).toEqual([...Array(3).fill(NOT_LEADER_OR_FOLLOWER), NONE, NONE, NONE])
+    expect(client.state.isClosed).toBe(false)
+  })
+
+  test('ends the connection of an idempotent producer that has retried elsewhere, and takes a new epoch', async () => {
+    const { connect, notify, time } = setUp()
+    const [moved, bumped] = [await connect('kgo'), await connect('kgo')]
+    notify()
+    for (const client of [moved, bumped]) await client.produce(numbered(4))
+    time.advance(2000)
+    expect([await moved.produce(numbered(5)), moved.state.isClosed]).toEqual([NOT_LEADER_OR_FOLLOWER, true])
+    expect(await bumped.produce(numbered(0, 1))).toBe(NONE)
+  })
+
+  test('spares acks=0, other producers without idempotence, in-process clients, and those with new metadata', async () => {
+    const { connect, steering, replicas } = setUp()
+    const [unacknowledged, other] = [await connect('librdkafka'), await connect('sarama')]
+    const [inProcess, informed] = [await connect('librdkafka', { isInProcess: true }), await connect('librdkafka')]
+    steering.apply({ kind: 'fence' })
+    await informed.metadata()
+    const later = await connect('librdkafka')
+    steering.apply({ kind: 'notice', bootstraps: new Map() })
+    await unacknowledged.produce(plain('a'), { acks: 0 })
+    for (const client of [other, inProcess, informed, later]) await client.produce(plain('a'))
+    expect(replicas.appends).toHaveLength(5)
+  })
+
+  test('refuses one Fetch of a consumer, ends its long poll, and spares a follower', async () => {
+    const { connect, notify, replicas } = setUp()
+    const [consumer, follower] = [await connect('librdkafka'), await connect('none')]
+    await consumer.fetch()
+    notify()
+    expect(replicas.fetches[0]!.signal!.aborted).toBe(true)
+    const refused = await consumer.fetch()
+    expect(refused!.responses[0]!.partitions).toMatchObject([
+      { errorCode: NOT_LEADER_OR_FOLLOWER, currentLeader: { leaderId: -1 } },
+    ])
+    await consumer.fetch()
+    await follower.fetch({ replicaState: { replicaId: 2, replicaEpoch: 1 } })
+    expect(replicas.fetches.map(({ signal }) => signal!.aborted)).toEqual([true, false, false])
+  })
+
+  test('refuses an incremental Fetch at the top, and before version 13 the full one that follows', async () => {
+    const { connect, notify } = setUp()
+    const [current, old] = [await connect(java), await connect(java)]
+    const { sessionId } = (await current.fetch({ sessionEpoch: 0 }))!
+    const { sessionId: oldId } = (await old.fetch({ sessionEpoch: 0 }, 12))!
+    notify()
+    expect((await current.fetch({ sessionId, sessionEpoch: 1 }))!.errorCode).toBe(FETCH_SESSION_TOPIC_ID_ERROR)
+    expect((await current.fetch({ sessionId, sessionEpoch: 0 }))!.responses[0]!.partitions[0]!.errorCode).toBe(NONE)
+    const { errorCode } = (await old.fetch({ sessionId: oldId, sessionEpoch: 1 }, 12))!
+    expect(errorCode).toBe(ErrorCode.FETCH_SESSION_ID_NOT_FOUND)
+    const full = await old.fetch({ sessionEpoch: 0 }, 12)
+    expect(full!.responses[0]!.partitions[0]!.errorCode).toBe(NOT_LEADER_OR_FOLLOWER)
+  })
+
+  test.each(['open', 'closed'])(
+    "sends Java's producer back to a bootstrap server (connection: %s), once",
+    async (is) => {
+      const { connect, notify, time } = setUp()
+      const [bootstrap, producer] = [await connect(java), await connect(java)]
+      await producer.produce(numbered(0))
+      time.advance(1)
+      if (is === 'closed') bootstrap.close()
+      notify()
+      expect(await producer.produce(numbered(1))).toBe(NOT_LEADER_OR_FOLLOWER)
+      expect([await producer.metadata(), await producer.metadata()]).toEqual([REBOOTSTRAP_REQUIRED, NONE])
+      expect(await producer.produce(numbered(1))).toBe(NONE)
+    },
+  )
+
+  test("makes Java's producer ask elsewhere for 2 s if it did not bootstrap here, and refuses nothing", async () => {
+    const { connect, notify, time } = setUp()
+    ;(await connect(java)).close()
+    time.advance(1)
+    const producer = await connect(java)
+    await producer.produce(numbered(0))
+    notify()
+    const metadata = () => producer.ask(apis.Metadata, 13, { topics: [], allowAutoTopicCreation: false })
+    expect(await producer.produce(numbered(1))).toBe(NONE)
+    expect(await metadata()).toMatchObject({ errorCode: NONE, brokers: [] })
+    time.advance(2000)
+    expect((await metadata())!.brokers).toHaveLength(1)
+  })
+
+  test("leaves Java's producer alone if it has no idempotence, or a short timeout", async () => {
+    const { connect, notify } = setUp()
+    await connect(java)
+    const [unnumbered, tuned] = [await connect(java), await connect(java)]
+    const produce = async () => [
+      await unnumbered.produce(plain('a')),
+      await tuned.produce(numbered(0), { timeoutMs: 2000 }),
+    ]
+    await produce()
+    notify()
+    expect([...(await produce()), await unnumbered.metadata(), await tuned.metadata()]).toEqual([
+      NONE,
+      NONE,
+      NONE,
+      NONE,
+    ])
+  })
+})
+
+describe('a broker that is cut off', () => {
+  test('closes the connections of clients, but not those of brokers and its own console', async () => {
+    const { connect, steering } = setUp()
+    const clients = [
+      await connect(java),
+      await connect('none', { clientId: 'broker-2-fetcher' }),
+      await connect('none', { isInProcess: true }),
+    ]
+    steering.apply({ kind: 'access', access: 'closed' })
+    expect(clients.map(({ state }) => state.isClosed)).toEqual([true, false, false])
+  })
+
+  test.each([-1, 1, 0])('refuses acks=%i, and appends nothing more from that connection', async (acks) => {
+    const { connect, steering, replicas } = setUp()
+    steering.apply({ kind: 'access', access: 'read-only' })
+    const client = await connect('none')
+    expect(await client.produce(plain('a'), { acks })).toBe(acks === 0 ? undefined : NOT_LEADER_OR_FOLLOWER)
+    steering.apply({ kind: 'access', access: 'open' })
+    await client.produce(plain('b'))
+    expect([client.state.isClosed, replicas.appends]).toEqual([true, []])
+    expect(await (await connect('none')).produce(plain('a'))).toBe(NONE)
+  })
+
+  test("withholds its metadata at first, except from Rookery's tools", async () => {
+    const { connect, steering } = setUp()
+    steering.apply({ kind: 'access', access: 'closed' })
+    expect(await (await connect(java)).metadata()).toBeUndefined()
+    expect(await (await connect(java)).ask(apis.FindCoordinator, 1, { key: 'group' })).toBeUndefined()
+    expect(await (await connect('none', { clientId: 'rookery-cli' })).metadata()).toBe(NONE)
+    steering.apply({ kind: 'access', access: 'read-only' })
+    expect(await (await connect(java)).metadata()).toBe(NONE)
+  })
+
+  test('serves the records that it has, and closes after an empty fetch', async () => {
+    const { connect, steering, replicas } = setUp()
+    steering.apply({ kind: 'access', access: 'read-only' })
+    const client = await connect(java)
+    const empty = replicas.fetchAnswer
+    replicas.fetchAnswer = (request) => empty(request).map((each) => ({ ...each, chunks: [plain('a')], sizeBytes: 69 }))
+    await client.fetch()
+    expect(client.state.isClosed).toBe(false)
+    replicas.fetchAnswer = empty
+    expect((await client.fetch())!.responses[0]!.partitions).toMatchObject([{ errorCode: NONE, highWatermark: 10 }])
+    expect(client.state.isClosed).toBe(true)
+  })
+})
+
+test('a broker that sees all brokers fenced closes the connection instead of listing none', async () => {
+  const { connect, coordination } = setUp()
+  coordination.brokers.splice(0, 1, brokerImage(1, { fenced: true }), brokerImage(2, { fenced: true }))
+  const client = await connect('librdkafka')
+  expect([await client.metadata(), client.state.isClosed]).toEqual([undefined, true])
+})
