@@ -36,6 +36,8 @@ export interface KafkaClientOptions {
   readonly clientId: string
   /** Timeout for connecting, and the default for requests. */
   readonly timeoutMs: number
+  /** Replaces `timeoutMs` for connecting. */
+  readonly connectTimeoutMs?: number
   readonly security?: ClientSecurity | undefined
   /** True if the caller will call `releaseFetched`. */
   readonly reusesMemory?: boolean
@@ -65,6 +67,7 @@ export class KafkaClient {
   /** Sent and not answered, oldest first. */
   readonly #pending: Pending[] = []
   #correlationId = 0
+  #receivedBytes = 0
   #fault: KafkaClientError | undefined
   #renewalTimer: Timer | undefined
   #isRenewalDue = false
@@ -73,7 +76,8 @@ export class KafkaClient {
 
   /** Connects and logs in. Throws `NetworkError`, `LoginError`, or `KafkaClientError` if the login gets no answer. */
   static async connect(options: KafkaClientOptions): Promise<KafkaClient> {
-    const { platform, host, port, timeoutMs } = options
+    const { platform, host, port } = options
+    const timeoutMs = options.connectTimeoutMs ?? options.timeoutMs
     const tls = options.security?.tls?.()
     const socket = await platform.network.connect({ host, port, timeoutMs, ...(tls && { tls }) })
     const client = new KafkaClient(options, socket)
@@ -96,6 +100,15 @@ export class KafkaClient {
   /** False once a request can only fail. */
   get isOpen(): boolean {
     return this.#fault === undefined
+  }
+
+  get receivedBytes(): number {
+    return this.#receivedBytes
+  }
+
+  /** Fails the waiting requests with `reason`, and closes at once. */
+  abandon(reason: string): void {
+    this.#fail(reason)
   }
 
   /**
@@ -206,6 +219,7 @@ export class KafkaClient {
 
   #onData(chunk: Buffer): void {
     if (this.#fault !== undefined) return
+    this.#receivedBytes += chunk.length
     try {
       this.#reader.push(chunk)
       for (let frame = this.#reader.next(); frame !== undefined; frame = this.#reader.next()) this.#onFrame(frame)

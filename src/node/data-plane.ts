@@ -60,6 +60,11 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
     onFollowerFetch: (replica) => followers.onFetch(replica),
     scheduleCall: (request) => coordinators.scheduleCall(request),
+    onSlowFollower: (replica, isSlow) => {
+      if (!followers.onSlow(replica, isSlow)) return
+      if (isSlow) logger.warn({ replica }, 'follower is slow, removing it from ISRs')
+      else logger.info({ replica }, 'follower is no longer kept out of ISRs')
+    },
     // A broker with one directory fails as a whole, so report only to correct an existing assignment.
     onPlaced: (topicId, partition, directoryId) => {
       const known = coordination.image.topics.byId(topicId)?.partitions[partition]

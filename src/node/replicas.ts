@@ -16,6 +16,8 @@ export interface ReplicaPorts {
   readonly onPlaced: (topicId: Uuid, partition: number, directoryId: Uuid) => void
   /** A follower's fetch has arrived. */
   readonly onFollowerFetch: (replica: BrokerId) => void
+  /** A slow follower was removed from ISRs of this thread, or may return to them. */
+  readonly onSlowFollower: (replica: BrokerId, isSlow: boolean) => void
   readonly scheduleCall: ScheduleCall
 }
 
@@ -63,6 +65,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     askForIsrs: options.askForIsrs,
     membership: options.membership,
     onFollowerFetch: options.onFollowerFetch,
+    onSlowFollower: options.onSlowFollower,
     owns: thread && ((topic, partition) => thread.owns(topic, partition)),
     maxLagMs: values.replicaLagTimeMaxMs,
     fetching: {

@@ -21,6 +21,8 @@ export class FollowerWatch {
   readonly #localId: BrokerId
   readonly #timers: Timers
   readonly #followers = new Map<BrokerId, Follower>()
+  /** By follower: the threads on which it is slow. */
+  readonly #slowCounts = new Map<BrokerId, number>()
   /** Undefined while there is no in-sync follower. */
   #timer: Timer | undefined
   #isStopped = false
@@ -43,6 +45,19 @@ export class FollowerWatch {
   /** True if this broker has in-sync followers, and none has sent a fetch for `limitMs`. */
   isUnreachable(limitMs: number): boolean {
     return this.inSyncCount > 0 && this.silentFor(limitMs).length === this.inSyncCount
+  }
+
+  /** The followers that `SlowFollowers` keeps out of an ISR, in order. */
+  get slowIds(): BrokerId[] {
+    return [...this.#slowCounts.keys()].sort((a, b) => a - b)
+  }
+
+  /** Takes the report of one thread. Returns true if `slowIds` has changed. */
+  onSlow(replica: BrokerId, isSlow: boolean): boolean {
+    const count = (this.#slowCounts.get(replica) ?? 0) + (isSlow ? 1 : -1)
+    if (count > 0) this.#slowCounts.set(replica, count)
+    else this.#slowCounts.delete(replica)
+    return count === (isSlow ? 1 : 0)
   }
 
   onFetch(replica: BrokerId): void {

@@ -187,6 +187,30 @@ export class InSyncReplicas {
     return true
   }
 
+  /** The members that an early shrink must leave: a majority of the replicas, and min.insync.replicas. */
+  enoughCount(minInSyncReplicas: number): number {
+    return Math.max(minInSyncReplicas, Math.floor(this.#replicas.length / 2) + 1)
+  }
+
+  /** The highest offset that this leader and `count` members in all have stored. The ISR has at least `count`. */
+  offsetHeldBy(count: number, localOffset: Offset): Offset {
+    const offsets = this.#committed.map((each) => (each === this.#localId ? localOffset : this.offsetOf(each)))
+    return Math.min(localOffset, offsets.sort((a, b) => b - a)[count - 1]!)
+  }
+
+  /** The followers in the ISR that have not reached `offset`. */
+  below(offset: Offset): BrokerId[] {
+    return this.#committed.filter((replica) => replica !== this.#localId && this.offsetOf(replica) < offset)
+  }
+
+  /** Proposes to remove the followers below `offset`, if `enoughCount` members remain. Returns those that it proposes. */
+  shrinkEarly(offset: Offset, enoughCount: number): readonly BrokerId[] {
+    const slow = this.below(offset)
+    if (this.#wanted !== undefined || slow.length === 0 || this.#committed.length - slow.length < enoughCount) return []
+    this.#want(this.#committed.filter((replica) => !slow.includes(replica)))
+    return slow
+  }
+
   #lags(replica: BrokerId, leaderEndOffset: Offset, nowMs: number, maxLagMs: number): boolean {
     if (replica === this.#localId) return false
     const follower = this.#followers.get(replica)

@@ -10,7 +10,7 @@
  * A leader uses `InSyncReplicas` (progress of followers, and the ISR) and `IsrChanges` (requests to the controller). A follower
  * uses `Fetchers` (assigns partitions to fetchers), `ReplicaFetcher` (one leader) and `FetchSessionClient` (its fetch session).
  *
- * `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
+ * `SlowFollowers` removes a follower that holds up acks=all from the ISR. `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
  *
  * `spread/` joins the replica managers of several threads into one `ReplicaService`.
  *

@@ -49,6 +49,8 @@ export interface PartitionOptions {
   readonly mayJoinIsr: (replica: BrokerId, brokerEpoch: BrokerEpoch | undefined) => boolean
   /** Another ISR is to be asked for; the answer goes to `onIsrAnswer`. */
   readonly onIsrWanted: (partition: Partition, wanted: WantedIsr) => void
+  /** This leader has stored records that are not committed. */
+  readonly onHeld?: ((partition: Partition) => void) | undefined
   /** Reports an exception that is a bug and not a disk fault. */
   readonly onFault: (error: unknown) => void
 }
@@ -79,9 +81,10 @@ export class Partition implements LogListener {
   readonly #askedIsr: WantedIsr | undefined
   readonly #localId: BrokerId
   readonly #platform: Platform
-  readonly #minInSyncReplicas: () => number
+  readonly minInSyncReplicas: () => number
   readonly #mayJoinIsr: (replica: BrokerId) => boolean
   readonly #onIsrWanted: PartitionOptions['onIsrWanted']
+  readonly #onHeld: PartitionOptions['onHeld']
   readonly #onFault: (error: unknown) => void
 
   /** ISR state of the current leadership; undefined unless this replica leads. */
@@ -122,9 +125,10 @@ export class Partition implements LogListener {
     this.#membership = options.membership
     this.#localId = options.localId
     this.#platform = options.platform
-    this.#minInSyncReplicas = options.minInSyncReplicas
+    this.minInSyncReplicas = options.minInSyncReplicas
     this.#mayJoinIsr = (replica) => options.mayJoinIsr(replica, this.brokerEpochOf(replica))
     this.#onIsrWanted = options.onIsrWanted
+    this.#onHeld = options.onHeld
     this.#onFault = options.onFault
     this.#highWatermark = Math.min(
       Math.max(options.log.highWatermark, options.log.logStartOffset),
@@ -136,6 +140,10 @@ export class Partition implements LogListener {
 
   get isLeader(): boolean {
     return this.#inSync !== undefined && this.#failure === undefined
+  }
+
+  get inSync(): InSyncReplicas | undefined {
+    return this.isLeader ? this.#inSync : undefined
   }
 
   get leaderEpoch(): LeaderEpoch {
@@ -184,7 +192,7 @@ export class Partition implements LogListener {
   /** Whether an append with acks=-1 is taken: the ISR has min.insync.replicas, or every replica there is. */
   get hasEnoughInSync(): boolean {
     const isrCount = this.#inSync?.committed.length ?? 0
-    return isrCount >= effectiveMinIsr(this.#minInSyncReplicas(), this.#replicaCount)
+    return isrCount >= effectiveMinIsr(this.minInSyncReplicas(), this.#replicaCount)
   }
 
   /** The largest set that may be the ISR; empty where this replica doesn't lead. */
@@ -221,7 +229,7 @@ export class Partition implements LogListener {
   #becomeLeader(image: PartitionImage): void {
     if (this.#inSync !== undefined && image.leaderEpoch === this.#leaderEpoch) {
       this.#inSync.applyImage(image)
-      if (this.#inSync.recover()) this.#wantIsr(this.#inSync)
+      if (this.#inSync.recover()) this.requestIsr(this.#inSync)
       this.#maybeAdvanceHighWatermark()
       this.#lookAtLowWatermark()
       return
@@ -237,7 +245,7 @@ export class Partition implements LogListener {
     this.log.assignEpochStart(image.leaderEpoch)
     const nowMs = this.#platform.clock.monotonic()
     this.#inSync = new InSyncReplicas(image, this.#localId, this.log.logEndOffset, nowMs, this.#askedIsr)
-    if (this.#inSync.recover()) this.#wantIsr(this.#inSync)
+    if (this.#inSync.recover()) this.requestIsr(this.#inSync)
     this.#maybeAdvanceHighWatermark()
   }
 
@@ -439,7 +447,7 @@ export class Partition implements LogListener {
     slot: number,
   ): WaitOutcome | undefined {
     const isCommit = level === 'committed'
-    if (endOffset <= (isCommit ? this.#highWatermark : this.#countedOffset())) return 'reached'
+    if (endOffset <= (isCommit ? this.#highWatermark : this.log.storedOffset)) return 'reached'
     if (this.#failure !== undefined) return 'storage-error'
     if (this.#inSync === undefined) return 'not-leader-or-follower'
     const waiters = isCommit ? this.#commitWaiters : this.#flushWaiters
@@ -468,7 +476,7 @@ export class Partition implements LogListener {
     if (inSync === undefined || this.#failure !== undefined) return
     inSync.onFetch(fetch, this.log.logEndOffset, nowMs)
     this.deletionWatch?.onFetch(fetch, this.#highWatermark)
-    if (inSync.expand(fetch.replica, this.#highWatermark, this.#mayJoinIsr)) this.#wantIsr(inSync)
+    if (inSync.expand(fetch.replica, this.#highWatermark, this.#mayJoinIsr)) this.requestIsr(inSync)
     this.#maybeAdvanceHighWatermark()
     this.#lookAtLowWatermark()
   }
@@ -477,7 +485,7 @@ export class Partition implements LogListener {
   shrinkIsr(maxLagMs: number): void {
     const inSync = this.#inSync
     if (inSync === undefined || this.#failure !== undefined) return
-    if (inSync.shrink(this.log.logEndOffset, this.#platform.clock.monotonic(), maxLagMs)) this.#wantIsr(inSync)
+    if (inSync.shrink(this.log.logEndOffset, this.#platform.clock.monotonic(), maxLagMs)) this.requestIsr(inSync)
   }
 
   /** The controller's answer to `wanted`. */
@@ -502,7 +510,7 @@ export class Partition implements LogListener {
     return this.#inSync?.mayFollow(replica) ?? false
   }
 
-  #wantIsr({ wanted }: InSyncReplicas): void {
+  requestIsr({ wanted }: InSyncReplicas): void {
     assert(wanted !== undefined, 'an ISR is wanted')
     this.#onIsrWanted(this, wanted)
   }
@@ -616,7 +624,7 @@ export class Partition implements LogListener {
   }
 
   onFlushed(): void {
-    this.#flushWaiters.reach(this.#countedOffset())
+    this.#flushWaiters.reach(this.log.storedOffset)
     this.#maybeAdvanceHighWatermark()
   }
 
@@ -633,14 +641,10 @@ export class Partition implements LogListener {
     this.#watchers.tellLogStartMoved()
   }
 
-  #countedOffset(): Offset {
-    return this.log.storedOffset
-  }
-
   #maybeAdvanceHighWatermark(): void {
     const inSync = this.#inSync
     if (inSync === undefined || this.#failure !== undefined) return
-    const localOffset = this.#countedOffset()
+    const localOffset = this.log.storedOffset
     if (localOffset <= this.#highWatermark) return
     const offset = highWatermarkAfter({
       current: this.#highWatermark,
@@ -649,10 +653,11 @@ export class Partition implements LogListener {
       maximalIsr: inSync.maximal,
       committedIsrCount: inSync.committed.length,
       followers: inSync,
-      minInSyncReplicas: this.#minInSyncReplicas(),
+      minInSyncReplicas: this.minInSyncReplicas(),
       replicaCount: this.#replicaCount,
     })
     if (offset > this.#highWatermark) this.#moveHighWatermark(offset)
+    if (offset < localOffset && this.#replicaCount > 2) this.#onHeld?.(this)
   }
 
   #moveHighWatermark(offset: Offset): void {

@@ -15,6 +15,7 @@ import { FetchSessionClient, type PartitionFetch } from './fetch-session-client.
 import type { Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
 import type { ReplicationQuota } from './replication-quota.ts'
+import { SilenceLimit } from './silence-limit.ts'
 
 export interface FetcherSettings {
   /** `replica.fetch.wait.max.ms`. */
@@ -73,6 +74,8 @@ const firstBackoffMs = 25
 const firstRefusedMs = 5
 /** A new partition may cut a long poll short, but not more often than this. */
 const interruptMs = 10
+/** A longer attempt would wait in TCP's backoff after the network is repaired. */
+const maxConnectMs = 5000
 
 /**
  * Copies all partitions that this broker follows from one leader, one request at a time over one connection. Fetched
@@ -90,6 +93,7 @@ export class ReplicaFetcher {
   readonly #fetchedTopics = new Map<Uuid, string>()
   #fetchNumber = 0
   readonly #session = new FetchSessionClient()
+  readonly #silence: SilenceLimit
   #client: KafkaClient | undefined
   #failures = 0
   #isRunning = false
@@ -104,6 +108,7 @@ export class ReplicaFetcher {
 
   constructor(options: ReplicaFetcherOptions) {
     this.#options = options
+    this.#silence = new SilenceLimit(options.platform.timers, (ms) => this.#client?.abandon(`Silent for ${ms} ms`))
   }
 
   get isIdle(): boolean {
@@ -137,6 +142,7 @@ export class ReplicaFetcher {
     this.#isStopped = true
     this.#followed.clear()
     this.#interrupt?.cancel()
+    this.#silence.stop()
     this.#disconnect()
     this.#wake?.()
   }
@@ -195,6 +201,7 @@ export class ReplicaFetcher {
     const request = this.#session.next(this.#beginFetch(due))
     let response: FetchResponse
     this.#isPolling = true
+    this.#silence.begin(client, maxWaitMs)
     try {
       response = await client.request(
         apis.Fetch,
@@ -220,6 +227,7 @@ export class ReplicaFetcher {
       return this.#onRequestFault(client, error)
     } finally {
       this.#isPolling = false
+      this.#silence.end(client.isOpen)
       this.#interrupt?.cancel()
       this.#interrupt = undefined
     }
@@ -374,6 +382,7 @@ export class ReplicaFetcher {
         security: this.#options.security,
         clientId: `broker-${localId}-fetcher`,
         timeoutMs: settings.requestTimeoutMs,
+        connectTimeoutMs: Math.min(settings.requestTimeoutMs, maxConnectMs),
         reusesMemory: true,
       })
       if (this.#isStopped) {

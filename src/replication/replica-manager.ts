@@ -50,6 +50,7 @@ import type {
   PartitionRef,
   ReplicaService,
 } from './service.ts'
+import { SlowFollowers } from './slow-followers.ts'
 import type { TransactionMembership } from './transaction-membership.ts'
 
 /** The logs of this broker, as the replica manager needs them; `log/` implements it. */
@@ -97,6 +98,8 @@ export interface ReplicaManagerOptions {
   readonly membership?: TransactionMembership
   /** Called when a follower's fetch arrives. */
   readonly onFollowerFetch?: (replica: BrokerId) => void
+  /** Called when a slow follower is removed from ISRs, and when it may return. */
+  readonly onSlowFollower?: (replica: BrokerId, isSlow: boolean) => void
   /** False for the partitions of other threads. */
   readonly owns?: ((topic: string, partition: number) => boolean) | undefined
 }
@@ -129,6 +132,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly #listeners: LeadershipListener[] = []
   readonly #isrChanges: IsrChanges
   readonly #fetchers: Fetchers
+  readonly #slowFollowers: SlowFollowers
   readonly #reads: ReplicaReads
   readonly #background: BackgroundWork
   #image: MetadataImage | undefined
@@ -147,6 +151,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       quota: quotas.follower,
       ...options.fetching,
     })
+    this.#slowFollowers = new SlowFollowers(platform, (replica, isSlow) => options.onSlowFollower?.(replica, isSlow))
     this.#reads = new ReplicaReads({ platform, quotas, find: (ref) => this.#find(ref), image: () => this.#image })
     this.#background = new BackgroundWork(platform.clock, platform.timers)
   }
@@ -158,6 +163,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   stop(): void {
     this.#isStopped = true
     this.#lagTimer?.cancel()
+    this.#slowFollowers.stop()
     this.#isrChanges.stop()
     this.#fetchers.stop()
   }
@@ -175,6 +181,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const isNew = this.#image !== undefined
     this.#image = image
     this.#fetchers.applyBrokers(delta, image)
+    for (const id of delta.changedBrokers)
+      if (image.cluster.broker(id)?.fenced !== false) this.#slowFollowers.forget(id)
     if (delta.isSnapshot) this.#applySnapshot(image, isNew)
     const deleted = [...delta.deletedTopics.values()]
     for (const topic of deleted) this.#deleteTopic(topic)
@@ -276,7 +284,9 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       askedIsr: hosted.askedIsr,
       membership: this.#options.membership,
       minInSyncReplicas: () => hosted.config.minInSyncReplicas,
-      mayJoinIsr: (replica, brokerEpoch) => this.#mayJoinIsr(replica, brokerEpoch),
+      mayJoinIsr: (replica, brokerEpoch) =>
+        this.#mayJoinIsr(replica, brokerEpoch) && this.#slowFollowers.admits(hosted.partition!, replica),
+      onHeld: (partition) => this.#slowFollowers.watch(partition),
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),
       onFault: (error) => this.#options.logger.error({ partition: name, error }, 'request failed in a partition'),
     })

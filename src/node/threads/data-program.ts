@@ -243,6 +243,7 @@ class DataThread {
       membership: { confirm: (request) => first.call('confirmMembership', request) },
       onPlaced: (...input) => first.tell('onPlaced', ...input),
       onFollowerFetch: (replica) => this.#reportFetch(replica),
+      onSlowFollower: (...input) => first.tell('onSlowFollower', ...input),
       thread: loop,
     })
     loop.channels[0]!.serve(

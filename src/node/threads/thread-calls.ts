@@ -52,7 +52,7 @@ export interface LoopCalls {
 
 /** Served by the first thread. */
 export interface FirstThreadCalls
-  extends Pick<ReplicaPorts, 'onPlaced' | 'onFollowerFetch' | 'scheduleCall'>,
+  extends Pick<ReplicaPorts, 'onPlaced' | 'onFollowerFetch' | 'onSlowFollower' | 'scheduleCall'>,
     LeaderEvents {
   log(line: SentLogLine): void
   interBrokerToken(): Promise<string>

@@ -52,41 +52,41 @@ describe('CutOff', () => {
     })
     cutOff.onMetadata()
     time.advance(250)
-    const after = (ms: number, change: Record<string, unknown> = {}) => {
+    const changesIn = (ms: number, change: Record<string, unknown> = {}) => {
       Object.assign(world, change)
       time.advance(ms)
       return changes.splice(0)
     }
-    return { after }
+    return { changesIn }
   }
 
   test('closes after 1.5 s without controller and followers, serves reads 10 s later, and opens when unfenced', () => {
-    const { after } = setUp()
-    expect(after(1000, { isConfirmed: false, silent: [2, 3] })).toEqual([])
-    expect(after(250)).toEqual(['closed'])
-    expect(after(9750)).toEqual([])
-    expect(after(250)).toEqual(['read-only'])
+    const { changesIn } = setUp()
+    expect(changesIn(1000, { isConfirmed: false, silent: [2, 3] })).toEqual([])
+    expect(changesIn(250)).toEqual(['closed'])
+    expect(changesIn(9750)).toEqual([])
+    expect(changesIn(250)).toEqual(['read-only'])
     const fenced = { isConfirmed: true, silent: [], inSyncCount: 0, image: imageWith({ 1: { fenced: true } }) }
-    expect(after(5000, fenced)).toEqual([])
-    expect(after(250, { image: imageWith() })).toEqual(['open'])
+    expect(changesIn(5000, fenced)).toEqual([])
+    expect(changesIn(250, { image: imageWith() })).toEqual(['open'])
   })
 
   test('stays open if only the quorum is lost, or only the followers', () => {
-    expect(setUp().after(60_000, { isConfirmed: false })).toEqual([])
-    expect(setUp().after(60_000, { silent: [2, 3] })).toEqual([])
+    expect(setUp().changesIn(60_000, { isConfirmed: false })).toEqual([])
+    expect(setUp().changesIn(60_000, { silent: [2, 3] })).toEqual([])
   })
 
   test('outwaits the election after a follower that was the controller has died', () => {
-    const { after } = setUp()
-    expect(after(4000, { isConfirmed: false, silent: [2] })).toEqual([])
-    expect(after(250)).toEqual(['closed'])
-    expect(after(250, { silent: [] })).toEqual(['open'])
+    const { changesIn } = setUp()
+    expect(changesIn(4000, { isConfirmed: false, silent: [2] })).toEqual([])
+    expect(changesIn(250)).toEqual(['closed'])
+    expect(changesIn(250, { silent: [] })).toEqual(['open'])
   })
 
   test('closes while the broker has stepped back', () => {
-    const { after } = setUp()
-    expect(after(5000, { steppedBackFor: 'disk' })).toEqual(['closed'])
-    expect(after(250, { steppedBackFor: undefined })).toEqual(['open'])
+    const { changesIn } = setUp()
+    expect(changesIn(5000, { steppedBackFor: 'disk' })).toEqual(['closed'])
+    expect(changesIn(250, { steppedBackFor: undefined })).toEqual(['open'])
   })
 })
 
