@@ -1,4 +1,4 @@
-import type { ConnectionFacts } from '../network/index.ts'
+import type { CloseAnswer, ConnectionFacts } from '../network/index.ts'
 import type { Api, ApiMessage, ErrorCode, ErrorName, MessageInput, MessageType } from '../protocol/index.ts'
 import type { Permissions } from '../security/index.ts'
 import type { Access } from './access.ts'
@@ -33,7 +33,7 @@ export type Reply<Body> =
   /** The request has no response. */
   | 'none'
   /** The connection closes, with this reason in the log. */
-  | { readonly close: string }
+  | Pick<CloseAnswer, 'close' | 'isLogged'>
 
 /** One Kafka API as this broker serves it. The files of `handlers/` make them with `defineApi`. */
 export interface ApiDefinition<Request extends ApiMessage, Response extends ApiMessage> {

@@ -1,6 +1,6 @@
 import type { BrokerId } from '../base/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
-import type { Answer } from '../network/index.ts'
+import type { Answer, CloseAnswer } from '../network/index.ts'
 import type { Clock } from '../platform/index.ts'
 import { apis, ErrorCode, type FetchRequest, type ProduceRequest } from '../protocol/index.ts'
 import type { DataContext, ServedApi } from './api.ts'
@@ -10,8 +10,8 @@ import { isIdempotent, RefusedBatches } from './refused-batches.ts'
 import type { Session } from './session.ts'
 
 /**
- * 'closed' is the first phase of a cut-off, and 'read-only' the second. In both, writes are refused and an empty fetch ends
- * its connection. 'closed' also withholds this broker's stale metadata, so that clients ask another broker.
+ * 'closed' is the first phase of a cut-off, and 'read-only' the second. Both refuse writes. 'closed' also withholds records
+ * and this broker's stale metadata, so that clients ask another broker. 'read-only' closes a connection after an empty fetch.
  */
 export type ClientAccess = 'open' | 'closed' | 'read-only'
 
@@ -202,8 +202,9 @@ export class SteeredClient {
     const verdict = this.#judge(request as ProduceRequest)
     if (verdict === 'append') return handle()
     this.#isEnding = verdict === 'refuse-and-close'
-    if ((request as ProduceRequest).acks === 0)
-      return { close: 'Produce with acks=0 was rejected: the broker is cut off' }
+    // kafkajs would ask for metadata on the closing connection, and never try another broker.
+    const handlesLastResponse = this.#session.isJava || this.#session.isLibrdkafka || this.#isTool
+    if ((request as ProduceRequest).acks === 0 || (this.#isEnding && !handlesLastResponse)) return turnedAway
     // It names no leader (KIP-951): a client that gets one skips the refresh.
     const body = served.errorResponse(request as never, ErrorCode.NOT_LEADER_OR_FOLLOWER, context.apiVersion)
     return { body, isLast: this.#isEnding }
@@ -235,6 +236,7 @@ export class SteeredClient {
 
   #interceptFetch(request: FetchRequest, context: DataContext, handle: () => Handled): Handled {
     if (replicaOf(request, context.apiVersion) >= 0) return handle()
+    if (this.#steering.access === 'closed' && !this.#isTool) return turnedAway
     if (this.#steering.access !== 'open') {
       return Promise.resolve(handle()).then((reply) =>
         reply === 'none' || 'close' in reply || hasRecords(reply.body) ? reply : { ...reply, isLast: true },
@@ -284,4 +286,4 @@ export class SteeredClient {
   }
 }
 
-const turnedAway: Answer = { close: 'The broker sends its clients to another broker', isLogged: true }
+const turnedAway: CloseAnswer = { close: 'The broker sends its clients to another broker', isLogged: true }

@@ -226,7 +226,7 @@ export class Dispatcher implements RequestHandler {
 
 function encode(served: ServedApi, header: RequestHeader, reply: Reply<MessageInput<ApiMessage>>): Answer {
   if (reply === 'none') return reply
-  if ('close' in reply) return refusal(header, reply.close)
+  if ('close' in reply) return { ...reply, details: detailsOf(header) }
   return encodeBody(served, header, reply.body, reply.release)
 }
 
@@ -257,7 +257,7 @@ function encodeThrottled(
   muteMs: number,
 ): Answer {
   if (reply === 'none') return { chunks: [], muteMs }
-  if ('close' in reply) return refusal(header, reply.close)
+  if ('close' in reply) return { ...reply, details: detailsOf(header) }
   return { ...encodeBody(served, header, { ...reply.body, throttleTimeMs: muteMs }, reply.release), muteMs }
 }
 

@@ -18,8 +18,6 @@ test('a write does not wait for a follower behind a cut link, and an isolated le
   await send('without a follower', -1)
 
   // The old leader would acknowledge acks=1 for ever, and the cluster would never get a record.
-  cluster.healLinks()
-  await cluster.waitForInSync({ timeoutMs: 60_000 })
   cluster.isolate(leader.id)
   await until(() => ![leader.id, undefined].includes(cluster.leaderOf('orders', 0)), 'a new leader')
   await until(async () => {

@@ -141,7 +141,7 @@ describe('a notice', () => {
     notify()
     for (const client of [moved, bumped]) await client.produce(numbered(4))
     time.advance(2000)
-    expect([await moved.produce(numbered(5)), moved.state.isClosed]).toEqual([NOT_LEADER_OR_FOLLOWER, true])
+    expect([await moved.produce(numbered(5)), moved.state.isClosed]).toEqual([undefined, true])
     expect(await bumped.produce(numbered(0, 1))).toBe(NONE)
   })
 
@@ -250,7 +250,7 @@ describe('a broker that is cut off', () => {
   test.each([-1, 1, 0])('refuses acks=%i, and appends nothing more from that connection', async (acks) => {
     const { connect, steering, replicas } = setUp()
     steering.apply({ kind: 'access', access: 'read-only' })
-    const client = await connect('none')
+    const client = await connect('librdkafka')
     expect(await client.produce(plain('a'), { acks })).toBe(acks === 0 ? undefined : NOT_LEADER_OR_FOLLOWER)
     steering.apply({ kind: 'access', access: 'open' })
     await client.produce(plain('b'))
@@ -258,10 +258,11 @@ describe('a broker that is cut off', () => {
     expect(await (await connect('none')).produce(plain('a'))).toBe(NONE)
   })
 
-  test("withholds its metadata at first, except from Rookery's tools", async () => {
+  test("withholds metadata and records at first, except from Rookery's tools", async () => {
     const { connect, steering } = setUp()
     steering.apply({ kind: 'access', access: 'closed' })
     expect(await (await connect(java)).metadata()).toBeUndefined()
+    expect(await (await connect(java)).fetch()).toBeUndefined()
     expect(await (await connect(java)).ask(apis.FindCoordinator, 1, { key: 'group' })).toBeUndefined()
     expect(await (await connect('none', { clientId: 'rookery-cli' })).metadata()).toBe(NONE)
     steering.apply({ kind: 'access', access: 'read-only' })
