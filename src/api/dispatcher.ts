@@ -19,6 +19,7 @@ import { certificatePrincipal, unrestricted } from '../security/index.ts'
 import type { Fields } from './access.ts'
 import type { Reply, RequestContext, ServedApi } from './api.ts'
 import { ClientSoftware } from './client-software.ts'
+import type { ClientSteering, SteeredClient } from './client-steering.ts'
 import { withEnforcement } from './enforcement.ts'
 import { errorCodeOfFault } from './errors.ts'
 import { dataApiKeys, type Forward, type Forwarding } from './forwarding.ts'
@@ -39,29 +40,34 @@ export interface Interceptor {
   intercept(served: ServedApi, request: object, context: RequestContext): ReturnType<ServedApi['handle']>
 }
 
+interface Steering {
+  /** Undefined with `client.steering.enable=false`. */
+  readonly steering?: ClientSteering | undefined
+}
+
 /**
  * Routes a frame to its API and encodes the reply. As in Kafka, a malformed request or an unserved key or version closes
  * the connection. An exception in a handler becomes an error code.
  */
 export class Dispatcher implements RequestHandler {
   readonly #interceptor: Interceptor | undefined
-  readonly #services: DataServices
+  readonly #services: DataServices & Steering
   readonly #forwarding: Forwarding | undefined
   readonly #served: ReadonlyMap<number, ServedApi>
   readonly #software: ClientSoftware
   readonly #probes: ReadonlyMap<number, ApiProbe>
   readonly #fetchProbes: Readonly<Record<'FetchConsumer' | 'FetchFollower', ApiProbe>>
 
-  constructor(services: ApiServices, served: readonly ServedApi[], interceptor?: Interceptor)
+  constructor(services: ApiServices & Steering, served: readonly ServedApi[], interceptor?: Interceptor)
   /** A data thread's dispatcher. It handles only the APIs of `dataApiKeys`. */
   constructor(
-    services: DataServices,
+    services: DataServices & Steering,
     served: readonly ServedApi[],
     interceptor: Interceptor | undefined,
     forwarding: Forwarding,
   )
   constructor(
-    services: DataServices,
+    services: DataServices & Steering,
     served: readonly ServedApi[],
     interceptor?: Interceptor,
     forwarding?: Forwarding,
@@ -93,17 +99,18 @@ export class Dispatcher implements RequestHandler {
     const session = new Session(connection)
     session.principal = principal
     this.#software.open(session)
-    if (!connection.isInProcess) session.steering = this.#services.steering?.open(session)
+    const steered = connection.isInProcess ? undefined : this.#services.steering?.open(session)
+    session.steering = steered
     const forward = this.#forwarding?.(connection)
     const conversation: Conversation = {
       handle: (frame) =>
-        session.steering?.screen(frame) ??
+        steered?.screen(frame) ??
         (forward === undefined || frame.length < 8 || dataApiKeys.has(frame.readInt16BE(0))
-          ? this.#handle(frame, session)
+          ? this.#handle(frame, session, steered)
           : forward(frame, { principal: session.principal, isLibrdkafka: session.isLibrdkafka })),
       close: () => {
         this.#software.close(session)
-        session.steering?.close()
+        steered?.close()
       },
     }
     const authenticator = this.#services.authenticators.get(connection.listenerName)
@@ -124,7 +131,7 @@ export class Dispatcher implements RequestHandler {
     }
   }
 
-  #handle(frame: Buffer, session: Session): Answer | Promise<Answer> {
+  #handle(frame: Buffer, session: Session, steered?: SteeredClient): Answer | Promise<Answer> {
     if (frame.length < 8) return { close: `A request of ${frame.length} bytes has no header` }
     const reader = new Reader(frame)
     let header: RequestHeader = { ...headerStart(frame), clientId: null }
@@ -147,7 +154,7 @@ export class Dispatcher implements RequestHandler {
       if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
       throw error
     }
-    return this.#answer(served, header, request, frame.length, session, startMs)
+    return this.#answer(served, header, request, frame.length, session, steered, startMs)
   }
 
   /** Counts the kinds of fetches and of clients, which only a request's body shows. */
@@ -159,7 +166,6 @@ export class Dispatcher implements RequestHandler {
     } else if (apiKey === apis.ApiVersions.key) {
       const { clientSoftwareName, clientSoftwareVersion } = request as MessageType<typeof apis.ApiVersions.request>
       this.#software.identify(session, clientSoftwareName, clientSoftwareVersion)
-      session.steering?.onIdentified()
     }
   }
 
@@ -169,6 +175,7 @@ export class Dispatcher implements RequestHandler {
     request: object,
     requestBytes: number,
     session: Session,
+    steered: SteeredClient | undefined,
     /** The time before decoding. Undefined if no client has a request quota. */
     startMs: number | undefined,
   ): Answer | Promise<Answer> {
@@ -178,6 +185,7 @@ export class Dispatcher implements RequestHandler {
     const probe = this.#probes.get(header.apiKey)!
     probe.countRequest(apiVersion)
     this.#classify(header, request, session)
+    if (header.apiKey === apis.ApiVersions.key) steered?.onIdentified()
     // A data thread gets here only for the handlers that take a `DataContext`.
     const services = this.#services as ApiServices
     const permissions = services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted
@@ -206,8 +214,8 @@ export class Dispatcher implements RequestHandler {
     }
     let reply: ReturnType<ServedApi['handle']>
     try {
-      reply = session.steering?.isActive
-        ? session.steering.intercept(served, request, context, () => this.#callHandler(served, request, context))
+      reply = steered?.isActive
+        ? steered.intercept(served, request, context, () => this.#callHandler(served, request, context))
         : this.#callHandler(served, request, context)
     } catch (fault) {
       return failed(fault)

@@ -10,7 +10,6 @@ import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { TransactionCoordinator } from '../transaction/index.ts'
 import { type AccessServices, createAccessServices } from './access-services.ts'
-import type { ClientSteering } from './client-steering.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import { TopicCreator } from './topic-creator.ts'
 
@@ -94,8 +93,6 @@ export interface ApiServicesOptions {
   readonly metrics: Metrics
   /** Set if the broker has several data threads. */
   readonly threads?: ApiThreads | undefined
-  /** Undefined with `client.steering.enable=false`. */
-  readonly steering?: ClientSteering | undefined
 }
 
 export interface ApiThreads {
@@ -117,7 +114,6 @@ export type DataServicesOptions = Pick<
   | 'log'
   | 'metrics'
   | 'threads'
-  | 'steering'
 > & { readonly coordination: Pick<Coordination, 'image'> & Partial<Pick<Coordination, 'outage'>> }
 
 /** The services that the dispatcher, ApiVersions, Produce and Fetch call. */

@@ -1,6 +1,5 @@
 import type { ConnectionFacts } from '../network/index.ts'
 import { anonymous, type Principal } from '../security/index.ts'
-import type { SteeredClient } from './client-steering.ts'
 
 /** The state of one client connection that outlasts a request. */
 export class Session {
@@ -13,8 +12,8 @@ export class Session {
   isLibrdkafka = false
   /** True if ApiVersions named Kafka's Java client. */
   isJava = false
-  /** Undefined with `client.steering.enable=false`, and for forwarded and in-process connections. */
-  steering: SteeredClient | undefined
+  /** Its signal replaces the connection's in a long poll. Undefined for a client that is not steered. */
+  steering: { readonly waitSignal: AbortSignal } | undefined
 
   constructor(connection: ConnectionFacts) {
     this.connection = connection

@@ -162,9 +162,8 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     log: logger,
     metrics,
     threads: threads.loop?.usage,
-    steering: failover.steering,
   })
-  const dispatcher = new Dispatcher(services, servedApis, options.interceptor)
+  const dispatcher = new Dispatcher({ ...services, steering: failover.steering }, servedApis, options.interceptor)
   await threads.openDataPlanes(dispatcher, failover.onBootstrap)
   const listeners = new Listeners({
     config,

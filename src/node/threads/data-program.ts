@@ -276,7 +276,6 @@ class DataThread {
       : undefined
     const services = createDataServices({
       ...parts,
-      steering,
       brokerId: config.nodeId,
       clusterId: logs.clusterId,
       authenticators,
@@ -286,7 +285,12 @@ class DataThread {
       log: logger,
       threads: loop.usage,
     })
-    const dispatcher = new Dispatcher(services, servedApis, this.#inline.interceptor, forwardingTo(first))
+    const dispatcher = new Dispatcher(
+      { ...services, steering },
+      servedApis,
+      this.#inline.interceptor,
+      forwardingTo(first),
+    )
     const listeners = new Listeners({
       ...parts,
       platform,
