@@ -54,6 +54,12 @@ export interface ClusterNode {
   pause(): void
   /** Continues a paused node. */
   resume(): void
+  /** No sync of this node finishes until `healDisk`. The node itself runs on. */
+  stallDisk(): void
+  /** Each sync of this node takes `syncMs` longer, until `healDisk`. */
+  slowDisk(syncMs: number): void
+  /** Ends a stall or a slowdown. `stop` and `kill` do so too. */
+  healDisk(): void
 }
 
 /** A running cluster. */
@@ -79,8 +85,8 @@ export interface Cluster extends TestHelpers, AsyncDisposable {
    * Throws `ObservationError`.
    */
   waitForInSync(options?: WaitOptions): Promise<void>
-  /** Nothing passes between the two nodes, either way, until it is healed: what they send waits. */
-  cutLink(one: number, other: number): void
+  /** Nothing passes between the two nodes, either way, until it is healed: what they send waits. With `oneWay`, only the connections that `one` opens to `other` are cut, as by a firewall. */
+  cutLink(one: number, other: number, options?: { readonly oneWay?: boolean }): void
   /** Heals one link. The data that waited arrives. */
   healLink(one: number, other: number): void
   /** Cuts all links of a node to others: clients still reach it. */
@@ -90,7 +96,7 @@ export interface Cluster extends TestHelpers, AsyncDisposable {
   /** Faults for the requests of clients, on whichever node they arrive. `times` counts across the nodes. */
   readonly faults: Faults
   /**
-   * Heals all links, resumes or starts every node, and waits until the replicas are in sync. Then restores the initial
+   * Heals all links and disks, resumes or starts every node, and waits until the replicas are in sync. Then restores the initial
    * state as `Broker.reset` does. Throws `ResetError`.
    */
   reset(options?: ResetOptions): Promise<void>

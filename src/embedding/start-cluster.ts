@@ -81,7 +81,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     waitForInSync: (waitOptions) => waitForInSync(observation, knownOptions('waitForInSync', waitOptions)),
     faults: cluster.faults,
     reset: (resetOptions) => cluster.reset(resetOptions),
-    cutLink: (one, other) => cluster.cutLink(node(one).id, node(other).id),
+    cutLink: (one, other, cutOptions) =>
+      cluster.cutLink(node(one).id, node(other).id, knownOptions('cutLink', cutOptions).oneWay),
     healLink: (one, other) => cluster.healLink(node(one).id, node(other).id),
     isolate: (id) => {
       for (const other of others(id)) cluster.cutLink(id, other.id)

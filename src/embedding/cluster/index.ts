@@ -5,6 +5,7 @@
  *   local-cluster.ts   `LocalCluster`: settings, start, end
  *   local-node.ts      `LocalNode`: start, stop, kill, pause, resume of one node; its data outlives its runs
  *   client-requests.ts faults and pauses for the requests of clients, on every node
+ *   slow-disk.ts       syncs that a test can delay
  *   links.ts           links between nodes that can be cut, and Kafka connections over them
  *   switched-rpc.ts    gRPC over them, with names in place of ports
  *

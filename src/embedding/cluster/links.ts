@@ -1,12 +1,12 @@
 import { type Network, NetworkError, type Socket, type SocketHandlers, type Timers } from '../../platform/index.ts'
 import { Turnstile } from '../turnstile.ts'
 
-/** One link for each pair of nodes. Data sent over a cut link waits until it is healed, as with TCP. */
+/** One link for each node and peer, with the connections that the node opens to that peer. Data sent over a cut link waits until it is healed, as with TCP. */
 export class Links {
   readonly #ways = new Map<string, Turnstile>()
 
-  between(a: number, b: number): Turnstile {
-    const name = `${Math.min(a, b)}-${Math.max(a, b)}`
+  from(node: number, peer: number): Turnstile {
+    const name = `${node}-${peer}`
     let way = this.#ways.get(name)
     if (way === undefined) {
       way = new Turnstile()

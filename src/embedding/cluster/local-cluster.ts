@@ -193,7 +193,10 @@ export class LocalCluster {
   async #recover(): Promise<void> {
     if (this.#isEnded) throw new Error('it is stopped')
     this.healLinks()
-    for (const node of this.nodes) node.resume()
+    for (const node of this.nodes) {
+      node.resume()
+      node.healDisk()
+    }
     let failure: { readonly error: unknown } | undefined
     const starts = this.nodes.filter(({ state }) => state !== 'running').map((node) => node.start())
     Promise.all(starts).catch((error: unknown) => {
@@ -209,12 +212,14 @@ export class LocalCluster {
     await waitForInSync(this.observation, syncTimeout)
   }
 
-  cutLink(a: number, b: number): void {
-    this.#links.between(a, b).hold()
+  cutLink(a: number, b: number, isOneWay = false): void {
+    this.#links.from(a, b).hold()
+    if (!isOneWay) this.#links.from(b, a).hold()
   }
 
   healLink(a: number, b: number): void {
-    this.#links.between(a, b).letGo()
+    this.#links.from(a, b).letGo()
+    this.#links.from(b, a).letGo()
   }
 
   healLinks(): void {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Interceptor } from '../../api/index.ts'
-import type { ParsedConfig } from '../../config/index.ts'
+import { ConfigError, type ParsedConfig } from '../../config/index.ts'
 import { type RaftStorageRequest, raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type RunningNode, startNode } from '../../node/index.ts'
 import type { Platform } from '../../platform/index.ts'
@@ -9,10 +9,12 @@ import type { NodeMessages, RpcNetwork } from '../../rpc/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import { createHaltingPlatform, type HaltingPlatform } from '../halting-platform.ts'
 import { ObservedBroker } from '../helpers/observed-broker.ts'
+import { shown } from '../option-checks.ts'
 import { openSchemaRegistry } from '../schema-registry.ts'
 import { testThreadCount, testThreads } from '../test-threads.ts'
 import { haltingInterceptor } from './client-requests.ts'
 import { LinkedNetwork, type Links } from './links.ts'
+import { SlowDisk } from './slow-disk.ts'
 import { SwitchedRpc } from './switched-rpc.ts'
 
 /** State shared by all nodes of a cluster. */
@@ -63,6 +65,7 @@ export class LocalNode {
   readonly #options: LocalNodeOptions
   /** Replaces Level when the storage is in memory. */
   readonly #store = new MemoryStore()
+  readonly #disk: SlowDisk
   readonly #threadCount = testThreadCount()
   #run: Run | undefined
   #running: RunningNode | undefined
@@ -73,7 +76,9 @@ export class LocalNode {
   constructor(options: LocalNodeOptions) {
     this.id = options.id
     this.roles = options.roles
-    this.#options = options
+    const { platform } = options
+    this.#disk = new SlowDisk(platform.timers)
+    this.#options = { ...options, platform: { ...platform, files: this.#disk.wrap(platform.files) } }
   }
 
   get state(): NodeState {
@@ -127,6 +132,7 @@ export class LocalNode {
     const run = this.#run
     if (run === undefined) return
     this.resume()
+    this.healDisk()
     try {
       await (await run.node).stop()
     } finally {
@@ -155,6 +161,21 @@ export class LocalNode {
     this.#options.surroundings.onChange()
   }
 
+  stallDisk(): void {
+    this.#disk.slowDown(Number.POSITIVE_INFINITY)
+  }
+
+  slowDisk(syncMs: number): void {
+    if (!(Number.isFinite(syncMs) && syncMs > 0)) {
+      throw new ConfigError([{ key: undefined, message: `slowDisk: ${shown(syncMs)} ms: expected more than 0` }])
+    }
+    this.#disk.slowDown(syncMs)
+  }
+
+  healDisk(): void {
+    this.#disk.heal()
+  }
+
   #begin(): Run {
     const { id, platform: own, config, logger, surroundings } = this.#options
     const { links, grpc, messages, controllerPorts, idsByPort, interceptor, onChange } = surroundings
@@ -163,13 +184,13 @@ export class LocalNode {
     const { timers } = platform
     const wayTo = (port: number) => {
       const peer = idsByPort.get(port)
-      return peer === undefined || peer === id ? undefined : links.between(id, peer)
+      return peer === undefined || peer === id ? undefined : links.from(id, peer)
     }
     const rpc = new SwitchedRpc({
       network: grpc,
       timers,
       turnstile,
-      wayTo: (host) => links.between(id, Number(host.slice(nodeName(0).length - 1))),
+      wayTo: (host) => links.from(id, Number(host.slice(nodeName(0).length - 1))),
       ports: controllerPorts,
     })
     const linked = { ...platform, network: new LinkedNetwork({ network: platform.network, timers, wayTo }) }
@@ -200,7 +221,7 @@ export class LocalNode {
    */
   async #openRaftStorage({ directory, bootstrap }: RaftStorageRequest): Promise<RaftStorage> {
     const { platform, inMemory } = this.#options
-    const scheduleSync = (work: () => Promise<void>) => work()
+    const scheduleSync = this.#disk.sync
     if (!inMemory) return await raftStorageOnDisk({ directory, bootstrap, platform, scheduleSync })
     const { files, timers } = platform
     await files.makeDirectory(join(directory, 'log'))
@@ -215,13 +236,16 @@ export class LocalNode {
   }
 
   async #end(run: Run): Promise<void> {
-    if (this.#run === run) {
+    const isCurrent = this.#run === run
+    if (isCurrent) {
       this.#run = undefined
       this.#running = undefined
       this.#isPaused = false
     }
     run.broker?.halt()
     this.#options.surroundings.onChange()
-    await Promise.all([run.halting.end(), run.rpc.end()])
+    const ending = Promise.all([run.halting.end(), run.rpc.end()])
+    if (isCurrent) this.healDisk() // the end waits for the node's syncs
+    await ending
   }
 }

@@ -18,6 +18,7 @@ const optionNames = {
   waitForCatchUp: ['timeoutMs', 'topics', 'isolationLevel'],
   waitForLeader: ['timeoutMs'],
   waitForInSync: ['timeoutMs'],
+  cutLink: ['oneWay'],
   reset: ['topics', 'schemas'],
   'faults.disconnect': ['when'],
   clock: ['startAt'],
