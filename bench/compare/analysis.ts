@@ -71,6 +71,15 @@ function cellOf(system: System, scenario: Scenario, attempts: readonly Attempt[]
     brokersCpuMs: total(({ load }) => load.cpuMs.brokers),
     ensembleCpuMs: total(({ load }) => load.cpuMs.ensemble),
     othersCpuMs: total(({ load }) => load.cpuMs.others),
+    applications: medianRun.applications?.map(({ id }, i) => {
+      const own = runs.map((run) => run.applications![i]!)
+      return {
+        id,
+        writeMs: spreadOf(own.map(({ writeMs }) => writeMs ?? Number.POSITIVE_INFINITY)),
+        readMs: spreadOf(own.map(({ readMs }) => readMs ?? Number.POSITIVE_INFINITY)),
+        errors: spreadOf(own.map(({ errors }) => errors)),
+      }
+    }),
     groups: (medianRun.groups ?? []).map(({ size }, i) => ({
       size,
       waitMs: spreadOf(runs.map((run) => lengthOf(run.groups![i]!.gap, run))),

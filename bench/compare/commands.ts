@@ -5,6 +5,7 @@ import { brokerArguments, clusterId, formatArguments } from '../peers/kafka.ts'
 import { ownCheckout } from '../processes.ts'
 import { hostOf, hubHost } from './network.ts'
 import {
+  type ApplicationId,
   defaultTickMs,
   equalTimeouts,
   newestKafka,
@@ -114,10 +115,35 @@ export function zooKeeperCommand(setup: Setup, id: number, folder: string): stri
   ]
 }
 
+const bootstrapServers = nodeIds.map((id) => `${hostOf(id)}:${clientPort}`).join(',')
+
 export function consumersCommand(topic: string, sizes: readonly number[]): string[] {
-  const servers = nodeIds.map((id) => `${hostOf(id)}:${clientPort}`).join(',')
   const source = join(import.meta.dirname, 'Groups.java')
-  return [...java, '-Xmx512m', '-cp', join(jarsOf(newestKafka), '*'), source, servers, topic, ...sizes.map(String)]
+  return [
+    ...java,
+    '-Xmx512m',
+    '-cp',
+    join(jarsOf(newestKafka), '*'),
+    source,
+    bootstrapServers,
+    topic,
+    ...sizes.map(String),
+  ]
+}
+
+/** scripts/build-apps.sh installs confluent-kafka for Python here. */
+export function librdkafkaFolder(): string {
+  return join(realpathSync(join(ownCheckout, 'node_modules')), '.cache/apps/confluent-kafka')
+}
+
+export function applicationCommand(id: ApplicationId, topic: string, partitions: number, pauseMs: number): string[] {
+  const source = (name: string) => join(import.meta.dirname, 'applications', name)
+  const programs = {
+    java: [...java, '-Xmx256m', '-cp', join(jarsOf(newestKafka), '*'), source('Application.java')],
+    librdkafka: ['env', `PYTHONPATH=${librdkafkaFolder()}`, 'python3', source('librdkafka.py')],
+    kafkajs: [process.execPath, source('kafkajs.ts')],
+  }
+  return [...programs[id], bootstrapServers, topic, String(partitions), String(pauseMs)]
 }
 
 /** Kafka logs warnings, and the steps that log-marks.ts looks for. */

@@ -4,7 +4,7 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { machineText } from '../machine.ts'
 import { type BenchOptions, chosenRows, UsageError } from '../options.ts'
-import { jarsOf } from './commands.ts'
+import { jarsOf, librdkafkaFolder } from './commands.ts'
 import type { Job } from './measure.ts'
 import { filesOf, summaryIn } from './outputs.ts'
 import { newestKafka, type Scenario, type System, scenarios, systems, zooKeeperKafka } from './plan.ts'
@@ -78,7 +78,12 @@ function checkJava(chosenSystems: readonly System[], chosenScenarios: readonly S
   const versions = chosenSystems.flatMap(({ coordination, kafkaVersion }) =>
     coordination === 'zookeeper' ? zooKeeperKafka : (kafkaVersion ?? []),
   )
-  if (chosenScenarios.some(({ setup }) => setup === 'groups')) versions.push(newestKafka)
+  if (chosenScenarios.some(({ setup }) => setup === 'groups' || setup === 'applications')) versions.push(newestKafka)
+  if (chosenScenarios.some(({ setup }) => setup === 'applications') && !existsSync(librdkafkaFolder())) {
+    throw new UsageError(
+      'librdkafka for Python is not on this machine; `scripts/build-apps.sh confluent-kafka` brings it',
+    )
+  }
   const missing = versions.find((version) => !existsSync(jarsOf(version)))
   if (missing !== undefined)
     throw new UsageError(`Kafka ${missing} is not on this machine; \`scripts/kafka-jars.sh ${missing}\` brings it`)

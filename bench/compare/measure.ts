@@ -5,8 +5,9 @@ import { reasonOf } from '../failover-report.ts'
 import { commitOf } from '../machine.ts'
 import { figure } from '../table.ts'
 import { Network } from './network.ts'
-import type { Scenario, System } from './plan.ts'
+import { applicationCapMs, type Scenario, type System } from './plan.ts'
 import { longest } from './pulse.ts'
+import { seconds } from './report.ts'
 import { isDisturbed, needsAttempt, type Observation, RunStore } from './run-store.ts'
 import { Testbed } from './testbed.ts'
 
@@ -40,7 +41,8 @@ async function measure({ system, scenarios, runs, isQuick, machine, resultsFolde
         const head = { system: system.id, scenario: scenario.id, run, date: new Date().toISOString(), commit, machine }
         const logs = join(resultsFolder, 'logs', `${system.id}-${scenario.id}-${run}-${attempts().length + 1}`)
         try {
-          if (testbed?.setup !== scenario.setup) {
+          // Applications and brokers remember a failure, so each of their runs has new ones.
+          if (testbed?.setup !== scenario.setup || scenario.setup === 'applications') {
             say('starting a cluster')
             await testbed?.discard()
             testbed = new Testbed(system, scenario.setup, network, directory)
@@ -67,7 +69,11 @@ function summaryOf(observation: Observation): string {
   const { gaps, groups, recovered, lost, doubled } = observation
   const [fromMs, toMs] = longest(groups?.map(({ gap }) => gap) ?? gaps)
   const wait = recovered ? `clients waited ${figure(toMs - fromMs)} ms` : 'service did not return'
-  return `${wait}, ${lost} lost, ${doubled} doubled${isDisturbed(observation) ? ' (disturbed)' : ''}`
+  const clients = (observation.applications ?? []).map(
+    ({ id, writeMs, readMs }) =>
+      `, ${id} wrote after ${seconds(writeMs, applicationCapMs)} s and read after ${seconds(readMs, applicationCapMs)} s`,
+  )
+  return `${wait}${clients.join('')}, ${lost} lost, ${doubled} doubled${isDisturbed(observation) ? ' (disturbed)' : ''}`
 }
 
 function keepLogs({ servers }: Testbed, folder: string): void {

@@ -46,8 +46,24 @@ export class Network {
     await Promise.all([drop(a, b), drop(b, a)])
   }
 
+  /** Cuts a node off from the other nodes and from ZooKeeper. Clients still reach it. */
+  async cutFromPeers(node: number, ensemblePorts: readonly number[]): Promise<void> {
+    const peers = nodeIds.filter((id) => id !== node)
+    const rules = `ip saddr { ${peers.map(hostOf).join(', ')} } drop ; tcp sport { ${ensemblePorts.join(', ')} } drop`
+    await Promise.all([
+      this.#runOn(node, `nft table ip cut { ${chain('input', rules)} }`),
+      ...peers.map((peer) =>
+        this.#runOn(peer, `nft table ip cut { ${chain('input', `ip saddr ${hostOf(node)} drop`)} }`),
+      ),
+      run(
+        `nft table ip cut { ${chain('input', `ip saddr ${hostOf(node)} tcp dport { ${ensemblePorts.join(', ')} } drop`)} }`,
+      ),
+    ])
+  }
+
   async heal(): Promise<void> {
     for (const node of nodeIds) await this.#runOn(node, 'nft add table ip cut ; delete table ip cut')
+    await run('nft add table ip cut ; delete table ip cut')
   }
 
   /** True while an open or opening connection waits to retransmit. Its backoff would reach into the next run. */

@@ -45,7 +45,15 @@ export const setups = {
   equal: { name: 'Equal timeouts, 10 partitions', partitions: 10, idlePartitions: 0 },
   many: { name: 'Default timeouts, 1,000 partitions', partitions: 10, idlePartitions: 990 },
   groups: { name: 'Consumer groups, default timeouts, 100 partitions', partitions: 100, idlePartitions: 0 },
+  applications: { name: 'Applications, default timeouts', partitions: 10, idlePartitions: 0 },
 } as const
+
+/** The clients that run beside the probe in the setup `applications`. */
+export const applications = { java: 'Java', librdkafka: 'librdkafka', kafkajs: 'kafkajs' } as const
+
+export type ApplicationId = keyof typeof applications
+
+export const applicationIds = Object.keys(applications) as ApplicationId[]
 
 export type Setup = keyof typeof setups
 
@@ -56,8 +64,10 @@ export const defaultTickMs = 2000
 export const groupSizes: readonly number[] = [10, 100]
 /** A run ends this long after the fault, even if service is not back. */
 export const capMs = 60_000
+/** The same for applications. librdkafka's own timeout is 60 s. */
+export const applicationCapMs = 75_000
 
-export type Fault = 'SIGKILL' | 'SIGSTOP' | 'SIGTERM' | 'gone' | 'cut' | 'leave'
+export type Fault = 'SIGKILL' | 'SIGSTOP' | 'SIGTERM' | 'gone' | 'cut' | 'isolate' | 'stall' | 'leave'
 
 export interface Scenario {
   readonly id: string
@@ -105,6 +115,10 @@ export const scenarios: readonly Scenario[] = [
     fault: 'SIGKILL',
     victim: 'leader',
   },
+  { id: 'app-kill', name: 'Dead process', setup: 'applications', fault: 'SIGKILL', victim: 'leader' },
+  { id: 'app-gone', name: 'Dead machine', setup: 'applications', fault: 'gone', victim: 'leader' },
+  { id: 'app-isolate', name: 'Isolated node', setup: 'applications', fault: 'isolate', victim: 'leader' },
+  { id: 'app-stall', name: 'Stalled disk', setup: 'applications', fault: 'stall', victim: 'leader' },
 ]
 
 export function hitsController({ victim }: Scenario): boolean {

@@ -1,5 +1,16 @@
 import { type Cell, phaseNames, type Spread, type Summary } from './analysis.ts'
-import { capMs, groupSizes, type Scenario, type System, scenarios, setups, systems } from './plan.ts'
+import {
+  applicationCapMs,
+  applicationIds,
+  applications,
+  capMs,
+  groupSizes,
+  type Scenario,
+  type System,
+  scenarios,
+  setups,
+  systems,
+} from './plan.ts'
 
 type Row = readonly string[]
 
@@ -30,7 +41,7 @@ export function tablesOf(summary: Summary) {
       [...Map.groupBy(some, by)].flatMap(([title, group]) => [[`**${title}**`], ...group.flatMap(rowsOf)]),
     )
   const bySetup = ({ setup }: Scenario) => setups[setup].name
-  const producing = measured.filter(({ setup }) => setup !== 'groups')
+  const producing = measured.filter(({ setup }) => setup !== 'groups' && setup !== 'applications')
   const consuming = measured.filter(({ setup }) => setup === 'groups')
   return {
     machine: `Measured on ${summary.dates.join(' and ')} with ${summary.machines.join('; ')}.`,
@@ -66,6 +77,20 @@ export function tablesOf(summary: Summary) {
           row('… members that had to stop', scenario, ({ groups }) => spread(groups[i]?.stopped, whole)),
           row('… records read twice', scenario, ({ groups }) => spread(groups[i]?.readTwice, whole)),
         ]),
+    ),
+    applications: sections(
+      ({ name }) => name,
+      measured.filter(({ setup }) => setup === 'applications'),
+      (scenario) => [
+        row('The probe writes', scenario, ({ waitMs }) => spread(waitMs, applicationSeconds)),
+        ...applicationIds.flatMap((id, i) => [
+          row(`${applications[id]} writes`, scenario, (cell) =>
+            spread(cell.applications?.[i]?.writeMs, applicationSeconds),
+          ),
+          row('… reads', scenario, (cell) => spread(cell.applications?.[i]?.readMs, applicationSeconds)),
+          row('… errors', scenario, (cell) => spread(cell.applications?.[i]?.errors, whole)),
+        ]),
+      ],
     ),
     phases: phasesTable(cells, producing),
     requests: sections(bySetup, producing, (scenario) => [
@@ -117,6 +142,7 @@ export function reportOf(summary: Summary): string {
   )
   const parts = [
     ['Longest time without an acknowledgement: seconds, median (worst)', tables.producers],
+    ['Applications at their defaults: seconds without progress, median (worst)', tables.applications],
     ['Consumers: median (worst)', tables.consumers],
     ['Phases of the median run: milliseconds', tables.phases],
     ['Failed Produce requests: median (worst)', tables.requests],
@@ -127,8 +153,12 @@ export function reportOf(summary: Summary): string {
   return ['# Failover compared\n', `${tables.machine}\n`, ...sections].join('\n')
 }
 
-export function seconds(ms: number | null): string {
-  return ms === null ? `>${capMs / 1000}` : (ms / 1000).toFixed(ms < 995 ? 2 : 1)
+export function seconds(ms: number | null, limitMs = capMs): string {
+  return ms === null ? `>${limitMs / 1000}` : (ms / 1000).toFixed(ms < 995 ? 2 : 1)
+}
+
+function applicationSeconds(ms: number | null): string {
+  return seconds(ms, applicationCapMs)
 }
 
 function whole(value: number | null | undefined): string {

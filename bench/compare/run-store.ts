@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Mark } from './log-marks.ts'
+import type { ApplicationId } from './plan.ts'
 import type { Gap } from './pulse.ts'
 
 /** The raw observations of one run. Times are milliseconds after the fault. */
@@ -23,7 +24,17 @@ export interface Observation {
   readonly lost: number
   readonly doubled: number
   readonly groups?: readonly GroupObservation[] | undefined
+  readonly applications?: readonly ApplicationObservation[] | undefined
   readonly load: Load
+}
+
+/** The longest times in which a partition made no progress. Null if one had not resumed at the end. */
+export interface ApplicationObservation {
+  readonly id: ApplicationId
+  readonly writeMs: number | null
+  readonly readMs: number | null
+  /** Errors that reached the application. */
+  readonly errors: number
 }
 
 export interface GroupObservation {

@@ -1,5 +1,15 @@
-import { type ChildProcess, spawn } from 'node:child_process'
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, renameSync, rmSync, truncateSync } from 'node:fs'
+import { type ChildProcess, execFileSync, spawn } from 'node:child_process'
+import {
+  closeSync,
+  existsSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -36,6 +46,16 @@ export class Servers {
   /** Resolves before the brokers serve. */
   async start(): Promise<void> {
     const { coordination, kafkaVersion } = this.#system
+    if (this.#canStall) {
+      execFileSync('cc', [
+        '-shared',
+        '-fPIC',
+        '-o',
+        this.#stallLibrary,
+        join(import.meta.dirname, 'stalled-disk.c'),
+        '-ldl',
+      ])
+    }
     if (coordination === 'zookeeper') await this.#startEnsemble()
     else if (kafkaVersion !== undefined) await Promise.all(nodeIds.map((id) => this.#format(kafkaVersion, id)))
     for (const id of nodeIds) this.launch(id)
@@ -51,7 +71,10 @@ export class Servers {
       kafkaVersion === undefined
         ? rookeryCommand(settings)
         : kafkaCommand(kafkaVersion, settings, this.#home(id), javaOptions)
-    this.brokers.set(id, logged([...this.#network.enter(id), ...command], this.#logPath(id)))
+    const stalling = this.#canStall
+      ? ['env', `LD_PRELOAD=${this.#stallLibrary}`, `STALL_FILE=${this.#stallFile(id)}`]
+      : []
+    this.brokers.set(id, logged([...this.#network.enter(id), ...stalling, ...command], this.#logPath(id)))
   }
 
   /** Saves Kafka's loaded classes beside its jars, once. That shortens each restart. */
@@ -65,6 +88,11 @@ export class Servers {
     if (existsSync(partial)) renameSync(partial, this.#archive)
     this.launch(1)
     await untilServing()
+  }
+
+  setStalled(id: number, isStalled: boolean): void {
+    if (isStalled) writeFileSync(this.#stallFile(id), '')
+    else rmSync(this.#stallFile(id))
   }
 
   isRunning(id: number): boolean {
@@ -108,6 +136,18 @@ export class Servers {
 
   get #archive(): string {
     return `${jarsOf(this.#system.kafkaVersion ?? '')}.jsa`
+  }
+
+  get #canStall(): boolean {
+    return this.#setup === 'applications'
+  }
+
+  get #stallLibrary(): string {
+    return join(this.#folder, 'stalled-disk.so')
+  }
+
+  #stallFile(id: number): string {
+    return `${this.#home(id)}.stalled`
   }
 
   #home(id: number): string {

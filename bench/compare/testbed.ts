@@ -1,11 +1,15 @@
 import type { ChildProcess } from 'node:child_process'
 import { nodeIds, sleep, until } from '../cluster.ts'
 import { Admin, layout } from './admin.ts'
+import { type Application, startApplication, topicOf } from './applications.ts'
+import { ensemblePorts } from './commands.ts'
 import { type Groups, startGroups } from './groups.ts'
 import { meterLoad } from './load-meter.ts'
 import { marksIn } from './log-marks.ts'
 import type { Network } from './network.ts'
 import {
+  applicationCapMs,
+  applicationIds,
   capMs,
   equalTimeouts,
   type Fault,
@@ -29,6 +33,8 @@ const steadyMs = 1000
 /** After a cut, leaders may move more than once. A consumer may hear of a rebalance only with its next heartbeat. */
 const longSteadyMs = 4000
 const consumerHeartbeatMs = 3000
+/** Applications get a cluster that is at least this old, so that its start has no effect on the run. */
+const minAgeMs = 20_000
 
 interface Roles {
   readonly victim: number
@@ -45,6 +51,7 @@ export class Testbed {
   readonly #topics = [topic]
   readonly #idleLayout: readonly (readonly number[])[]
   #groups: Groups | undefined
+  #applications: readonly Application[] = []
 
   constructor(system: System, setup: Setup, network: Network, directory: string) {
     this.setup = setup
@@ -60,6 +67,7 @@ export class Testbed {
     const { partitions } = setups[this.setup]
     await this.servers.start()
     await admin.untilWhole([])
+    const startedMs = Date.now()
     if (this.#system.sessionsOnly) await admin.disableEligibleLeaders()
     await admin.createTopic(topic, layout(partitions, nodeIds), topicConfigs)
     if (!isQuick) await this.servers.archiveClasses(() => admin.untilWhole(this.#topics))
@@ -69,11 +77,16 @@ export class Testbed {
     } else if (this.setup === 'groups') {
       this.#groups = startGroups(topic, partitions)
       this.#topics.push(offsetsTopic)
+    } else if (this.setup === 'applications') {
+      for (const id of applicationIds)
+        await admin.createTopic(topicOf(id), layout(nodeIds.length, nodeIds), topicConfigs)
+      this.#applications = applicationIds.map(startApplication)
+      this.#topics.push(offsetsTopic, ...applicationIds.map(topicOf))
     }
     await admin.untilWhole(this.#topics)
     using producer = await this.#newProducer()
     await until(() => this.#isSteady(producer, steadyMs, false), 'steady service', 120_000)
-    await sleep(warmUpMs)
+    await sleep(Math.max(warmUpMs, this.setup === 'applications' ? startedMs + minAgeMs - Date.now() : 0))
   }
 
   async run(scenario: Scenario, say: (text: string) => void): Promise<Observation> {
@@ -103,9 +116,13 @@ export class Testbed {
 
   async discard(): Promise<void> {
     this.#admin.close()
-    this.#groups?.child.kill('SIGKILL')
+    for (const child of this.#clients) child.kill('SIGKILL')
     await this.servers.discard()
     await this.#network.heal()
+  }
+
+  get #clients(): ChildProcess[] {
+    return [this.#groups ?? [], this.#applications].flat().map(({ child }) => child)
   }
 
   async #arrange(scenario: Scenario): Promise<Roles> {
@@ -121,6 +138,10 @@ export class Testbed {
       ),
     )
     if (this.setup === 'groups') await admin.arrange(offsetsTopic, layout(1, [victim]))
+    if (this.setup === 'applications') {
+      await admin.arrange(offsetsTopic, layout(1, [controller]))
+      for (const id of applicationIds) await admin.arrange(topicOf(id), layout(nodeIds.length, nodeIds))
+    }
     if (this.setup === 'many') {
       await admin.arrange(idleTopic, this.#idleLayout)
       await this.#sweep(nodeIds, await admin.newProducerId())
@@ -137,7 +158,7 @@ export class Testbed {
     const endMeter = await meterLoad({
       brokers: pidsOf(servers.brokers.values()),
       ensemble: pidsOf(servers.ensemble),
-      clients: [process.pid, ...pidsOf([this.#groups?.child])],
+      clients: [process.pid, ...pidsOf(this.#clients)],
     })
     for (const tally of this.#groups?.tallies ?? []) tally.resetCounts()
     producer.failedRequests = 0
@@ -148,8 +169,9 @@ export class Testbed {
       // A broker that shuts down stays listed after it has handed over its partitions.
       if (fault === 'SIGTERM' || !brokers.includes(victim)) announced.set(node, Date.now() - faultMs)
     }
+    const endMs = faultMs + (this.setup === 'applications' ? applicationCapMs : capMs)
     const waitFor = async (isTrue: () => boolean): Promise<boolean> => {
-      while (!isTrue() && Date.now() < faultMs + capMs) await sleep(10)
+      while (!isTrue() && Date.now() < endMs) await sleep(10)
       return isTrue()
     }
     let allWritableMs: number | undefined
@@ -161,10 +183,12 @@ export class Testbed {
       allWritableMs = Date.now() - faultMs
     }
     if (fault === 'SIGTERM') await waitFor(() => !servers.isRunning(victim))
-    const forMs = fault === 'cut' || this.setup === 'groups' ? longSteadyMs : steadyMs
+    const forMs = fault === 'cut' || this.#clients.length > 0 ? longSteadyMs : steadyMs
     await sleep(forMs)
-    const recovered = await waitFor(() => this.#isSteady(producer, forMs, fault === 'leave'))
+    const isSteady = await waitFor(() => this.#isSteady(producer, forMs, fault === 'leave'))
     const nowMs = Date.now()
+    // An application that is still stuck has its own figure.
+    const recovered = isSteady || (this.setup === 'applications' && producer.pulse.isSteady(nowMs - forMs, nowMs))
     return {
       recovered,
       gaps: [...new Map(producer.pulse.gaps(faultMs, nowMs).map((gap) => [gap.join(), gap])).values()],
@@ -172,6 +196,10 @@ export class Testbed {
       allWritableMs,
       failedRequests: producer.failedRequests,
       groups: this.#groups?.tallies.map((tally) => tally.observe(faultMs, nowMs, fault === 'leave')),
+      applications:
+        this.setup === 'applications'
+          ? this.#applications.map(({ tally }) => tally.observe(faultMs, nowMs))
+          : undefined,
       load: await endMeter(),
       faultAtMs: faultMs,
       marks: nodeIds.flatMap((id) => (id === victim ? [] : marksIn(servers.log(id), id, victim, faultMs))),
@@ -184,17 +212,24 @@ export class Testbed {
       await (fault === 'gone' ? this.#network.isolate(victim) : this.#network.cut(victim, controller))
       return Date.now()
     }
+    if (fault === 'isolate') {
+      await this.#network.cutFromPeers(victim, ensemblePorts)
+      return Date.now()
+    }
     const faultMs = Date.now()
     if (fault === 'leave') this.#groups!.tell('leave')
+    else if (fault === 'stall') this.servers.setStalled(victim, true)
     else this.servers.brokers.get(victim)!.kill(fault)
     return faultMs
   }
 
   async #undo(fault: Fault, victim: number): Promise<void> {
     this.#admin.close()
+    for (const { child } of this.#applications) child.kill('SIGKILL')
     if (fault === 'leave') this.#groups!.tell('join')
     else if (fault === 'SIGSTOP') this.servers.brokers.get(victim)!.kill('SIGCONT')
-    else if (fault === 'gone' || fault === 'cut') {
+    else if (fault === 'stall') this.servers.setStalled(victim, false)
+    else if (fault === 'gone' || fault === 'cut' || fault === 'isolate') {
       await this.#network.heal()
       await until(() => !this.#network.isRetransmitting(), 'TCP to recover', 120_000, 250)
     } else {
@@ -219,7 +254,7 @@ export class Testbed {
 
   #isSteady(producer: Producer, forMs: number, hasLeft: boolean): boolean {
     const nowMs = Date.now()
-    const tallies = this.#groups?.tallies ?? []
+    const tallies = this.#groups?.tallies ?? this.#applications.map(({ tally }) => tally)
     return (
       producer.pulse.isSteady(nowMs - forMs, nowMs) &&
       tallies.every((tally) => tally.isSteady(nowMs - forMs, nowMs, hasLeft))

@@ -2,6 +2,7 @@ import { appendFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { phasesOf, summarize } from '../../../bench/compare/analysis.ts'
+import { ApplicationTally } from '../../../bench/compare/applications.ts'
 import { audit } from '../../../bench/compare/audit.ts'
 import { chartOf } from '../../../bench/compare/chart.ts'
 import { GroupTally } from '../../../bench/compare/groups.ts'
@@ -161,4 +162,16 @@ describe('the report', () => {
     const widths = [...chartOf(summary).matchAll(/width="([\d.]+)"[^>]*><title>detect: /g)].map(([, px]) => Number(px))
     expect(widths).toEqual([expect.closeTo(2.95, 0), 295])
   })
+})
+
+test("an application's wait is its longest gap, and null for a partition that has not resumed", () => {
+  const tally = new ApplicationTally('java')
+  for (const atMs of [900, 3900, 4000]) {
+    for (const partition of [0, 1, 2]) {
+      tally.take(`write ${partition}`, atMs)
+      tally.take(`read ${partition} ${partition === 2 ? 7 : atMs}`, atMs) // partition 2 repeats one record
+    }
+    tally.take('error TimeoutException', atMs)
+  }
+  expect(tally.observe(1000, 4100)).toEqual({ id: 'java', writeMs: 3000, readMs: null, errors: 2 })
 })

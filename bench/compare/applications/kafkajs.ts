@@ -1,0 +1,24 @@
+/** kafkajs with default settings. applications.ts has the arguments and the output. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import kafkajs from 'kafkajs'
+
+const [servers = '', topic = '', partitions, pauseMs] = process.argv.slice(2)
+const kafka = new kafkajs.Kafka({ brokers: servers.split(','), logLevel: kafkajs.logLevel.NOTHING })
+const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })
+const consumer = kafka.consumer({ groupId: topic })
+await producer.connect()
+for (let partition = 0; partition < Number(partitions); partition++) void write(partition)
+await consumer.subscribe({ topic })
+await consumer.run({
+  eachMessage: async ({ partition, message }) => console.log(`read ${partition} ${message.offset}`),
+})
+
+async function write(partition: number): Promise<never> {
+  for (;;) {
+    await producer.send({ topic, messages: [{ partition, value: Buffer.alloc(100) }] }).then(
+      () => console.log(`write ${partition}`),
+      (error: Error) => console.log(`error ${error.name}`),
+    )
+    await sleep(Number(pauseMs))
+  }
+}
