@@ -16,6 +16,8 @@ interface StepBacksOptions {
 interface Health {
   readonly brokerEpoch: BrokerEpoch
   heardAtMs: number
+  /** Its heartbeats have paused shortly before this time, so its fetches may have too. */
+  unsteadyUntilMs: number
   nearTrouble: Trouble | undefined
   /** Time of its last heartbeat with trouble. */
   troubledAtMs: number
@@ -30,6 +32,8 @@ interface Health {
 
 /** A broker vouches for its health only with a heartbeat this recent. A dead follower must not pass for a well one. */
 const freshMs = 1000
+/** Time after a pause of its heartbeats in which a broker's missing fetches are not blamed on their leader. */
+const unsteadyMs = 2000
 /** Time without trouble before a broker is unfenced. */
 const quietMs = 5000
 /** Time before its leaderships return. An unreachable leader looks well as a follower, so only this bounds repeats. */
@@ -67,6 +71,9 @@ export class StepBacks {
     if (broker === undefined) return undefined
     const { trouble, nearTrouble = trouble, wantFence, wantShutdown, offlineLogDirs = [] } = heartbeat
     const health = this.#healthOf(broker)
+    const hasPaused =
+      Number.isFinite(health.heardAtMs) && nowMs - health.heardAtMs >= this.#options.sessionTimeoutMs / 2
+    if (hasPaused) health.unsteadyUntilMs = nowMs + unsteadyMs
     health.heardAtMs = nowMs
     health.nearTrouble = nearTrouble
     if (nearTrouble === undefined) health.handOver = undefined
@@ -120,7 +127,10 @@ export class StepBacks {
     health.noRebalanceUntilMs = nowMs + noRebalanceMs * health.penalty
   }
 
-  /** Also holds a broker with trouble that was fenced for another reason, or by an earlier controller. */
+  /**
+   * Also holds a broker with a sick disk that was fenced for another reason, or by an earlier controller. Any broker
+   * that was cut off finds itself unreachable until it has applied its fence, so that is no reason.
+   */
   #maybeHold(
     image: MetadataImage,
     broker: BrokerImage,
@@ -128,7 +138,7 @@ export class StepBacks {
     nowMs: number,
   ): Decision<BrokerHeartbeatResult> | undefined {
     const health = this.#healthOf(broker)
-    const heldFor = health.heldFor ?? trouble
+    const heldFor = health.heldFor ?? (trouble === 'disk' ? trouble : undefined)
     const isWell = nowMs - health.troubledAtMs >= quietMs * health.penalty
     health.heldFor = heldFor === undefined || isWell || isNeeded(image, broker.brokerId) ? undefined : heldFor
     return health.heldFor === undefined ? undefined : steppedBack(health.heldFor, [])
@@ -138,7 +148,8 @@ export class StepBacks {
   #areOthersWell(image: MetadataImage, { brokerId }: BrokerRun, trouble: Trouble, nowMs: number): boolean {
     const others = othersOf(image, brokerId)
     const isWell = (other: BrokerImage) => {
-      const { heardAtMs, nearTrouble } = this.#healthOf(other)
+      const { heardAtMs, unsteadyUntilMs, nearTrouble } = this.#healthOf(other)
+      if (trouble === 'unreachable' && nowMs < unsteadyUntilMs) return false
       const isExcused = trouble === 'disk' && nearTrouble === 'unreachable'
       return isActive(image, other.brokerId) && nowMs - heardAtMs <= freshMs && (nearTrouble === undefined || isExcused)
     }
@@ -153,6 +164,7 @@ export class StepBacks {
     const health: Health = {
       brokerEpoch,
       heardAtMs: never,
+      unsteadyUntilMs: never,
       nearTrouble: undefined,
       troubledAtMs: never,
       heldFor: undefined,

@@ -51,6 +51,7 @@ const askAgainMs = 50
 /** Interval and number of the heartbeats after a first sign of trouble, so that the trouble is reported in time. */
 const hurriedIntervalMs = 125
 const maxHurriedBeats = 24
+const latenessProbeMs = 250
 
 /**
  * One run of a broker, as the controller sees it. States, and what moves between them:
@@ -76,6 +77,8 @@ export class BrokerLifecycle {
   #confirmedAtMs: number | undefined
   #report: TroubleReport = {}
   #hurriedBeatsLeft = 0
+  /** The longest delay of this event loop while the last heartbeat was in flight. */
+  #lateInFlightMs = 0
   /** `isOver`: the controller has unfenced the broker since, which its image may not show yet. */
   #stepBack: { readonly trouble: Trouble; isOver: boolean } | undefined
 
@@ -186,7 +189,8 @@ export class BrokerLifecycle {
     if (hungThreads !== undefined) this.#noteHung(await hungThreads(heartbeatTimeoutMs))
     if (this.#isStopped) return
     const nowMs = platform.clock.monotonic()
-    this.#noteReport(findTrouble(Math.max(0, nowMs - dueMs)))
+    this.#noteReport(findTrouble(Math.max(this.#lateInFlightMs, nowMs - dueMs)))
+    const stopMeasuring = this.#measureLateness()
     const deadlineMs = nowMs + heartbeatTimeoutMs
     try {
       // With a stalled metadata disk the image never catches up, and waiting for it would cost the session.
@@ -201,6 +205,7 @@ export class BrokerLifecycle {
       }
       logger.warn({ reason: error.reason }, 'heartbeat failed')
     } finally {
+      stopMeasuring()
       this.#isBeating = false
     }
     this.beginHeartbeats()
@@ -212,6 +217,28 @@ export class BrokerLifecycle {
     if (threads.length > 0 && !this.#hasHungThread) logger.warn({ threads }, 'data thread hangs, fencing the broker')
     if (threads.length === 0 && this.#hasHungThread) logger.info({}, 'data threads respond again')
     this.#hasHungThread = threads.length > 0
+  }
+
+  /** No heartbeat is due while one is in flight, so a stall in that time needs a timer of its own to show. */
+  #measureLateness(): () => void {
+    const { clock, timers } = this.#options.platform
+    let dueMs = 0
+    const note = () => {
+      this.#lateInFlightMs = Math.max(this.#lateInFlightMs, clock.monotonic() - dueMs)
+    }
+    const schedule = (): Timer => {
+      dueMs = clock.monotonic() + latenessProbeMs
+      return timers.set(latenessProbeMs, () => {
+        note()
+        timer = schedule()
+      })
+    }
+    this.#lateInFlightMs = 0
+    let timer = schedule()
+    return () => {
+      note()
+      timer.cancel()
+    }
   }
 
   #noteReport(report: TroubleReport): void {

@@ -15,6 +15,7 @@ function setUp(answers: { registerBroker?: unknown[]; heartbeat?: unknown[] }, h
   const { platform } = simulation.host('a')
   const asked: string[] = []
   const faults: Error[] = []
+  const delays: number[] = []
   const heartbeats: BrokerHeartbeat[] = []
   const directories = { online: [] as Uuid[], offline: [] as Uuid[] }
   const registrations: BrokerRegistration[] = []
@@ -41,11 +42,14 @@ function setUp(answers: { registerBroker?: unknown[]; heartbeat?: unknown[] }, h
     appliedIndex: () => 42,
     logDirectories: () => directories,
     isFenced: () => false,
-    findTrouble: () => ({}),
+    findTrouble: (lateMs) => {
+      delays.push(lateMs)
+      return {}
+    },
     hungThreads,
     onFault: (error) => faults.push(error),
   })
-  return { simulation, lifecycle, asked, faults, heartbeats, directories, registrations }
+  return { simulation, lifecycle, asked, faults, heartbeats, directories, registrations, delays }
 }
 
 const active = { ok: true, fenced: false, inControlledShutdown: false }
@@ -72,6 +76,22 @@ describe('BrokerLifecycle', () => {
     lifecycle.stop()
     await simulation.runFor(10 * intervalMs)
     expect(heartbeats).toHaveLength(12)
+  })
+
+  test('notices a stall of its event loop while a heartbeat is in flight, but takes a slow controller for none', async () => {
+    const [slow, stalled] = [deferred<unknown>(), deferred<unknown>()]
+    const { simulation, lifecycle, delays } = setUp({ heartbeat: [slow.promise, stalled.promise, active] })
+    await simulation.run(lifecycle.register(60_000))
+    lifecycle.beginHeartbeats()
+    await simulation.runFor(3 * intervalMs)
+    slow.resolve(active)
+    await simulation.runUntil(() => delays.length === 2)
+    simulation.host('a').pause()
+    await simulation.runFor(2250)
+    simulation.host('a').resume()
+    stalled.resolve(active)
+    await simulation.runUntil(() => delays.length === 4)
+    expect(delays.map(Math.round)).toEqual([0, 0, 2000, 0])
   })
 
   test('holds a heartbeat until the data threads respond, and asks to be fenced while one hangs', async () => {

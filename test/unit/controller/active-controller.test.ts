@@ -263,6 +263,24 @@ describe('a broker with trouble', () => {
     expect(await beat(2, unreachable)).toMatchObject({ fenced: true })
   })
 
+  test('is not blamed for a follower that has just come out of a pause', async () => {
+    const { beat, later } = await startReplicated()
+    await later(1000, 1)
+    await later(1000, 1, 3)
+    expect(await beat(2, unreachable)).toMatchObject({ fenced: false })
+    await later(1000, 1, 3)
+    await later(1000, 1, 3)
+    expect(await beat(2, unreachable)).toMatchObject({ fenced: true })
+  })
+
+  test('is held back for its disk, but not for being unreachable, after a fence for silence', async () => {
+    const { beat, controller } = await startReplicated()
+    controller.brokerGone(brokerId(2))
+    expect(await beat(2, unreachable)).toMatchObject({ fenced: false })
+    controller.brokerGone(brokerId(3))
+    expect(await beat(3, disk)).toMatchObject({ fenced: true, steppedBackFor: 'disk' })
+  })
+
   test('steps back for its disk although that makes its leader seem unreachable', async () => {
     const { beat } = await startReplicated()
     await beat(2, { nearTrouble: 'disk' })
@@ -296,6 +314,7 @@ describe('a broker with trouble', () => {
       await later(1, 1, 2, 3)
       controller.balanceLeaders(0)
       expect(leaders()).toEqual([1, 2, 3])
+      for (const ms of [1000, 1000]) await later(ms, 1, 2, 3)
     }
   })
 
