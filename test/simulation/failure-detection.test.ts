@@ -1,194 +1,15 @@
 /** How soon three nodes with default settings get over each fault, and that they then come to rest. In virtual time. */
 import { describe, expect, test } from 'vitest'
-import type { BrokerId } from '../../src/base/index.ts'
-import { parseConfig } from '../../src/config/index.ts'
-import type { Coordination } from '../../src/control-plane/index.ts'
-import { KafkaClient } from '../../src/network/index.ts'
-import { startNode } from '../../src/node/index.ts'
-import { loadDataThreads } from '../../src/node/threads-loading.ts'
-import { type Platform, pause } from '../../src/platform/index.ts'
-import { loadNodeMessages } from '../../src/rpc/index.ts'
-import { produceBatch } from '../support/producing.ts'
-import { openSimulatedRaftStorage } from '../support/simulated-kv.ts'
-import { createSocketRpc } from '../support/socket-rpc.ts'
-import { type Line, recorder } from '../unit/control-plane/control-planes.ts'
-import { overriding } from './node/overriding.ts'
-import { ThreadDraws } from './node/threads.ts'
-import { createSimulation, type Simulation } from './platform/index.ts'
-
-const messages = await loadNodeMessages()
-await loadDataThreads()
-const [dataPort, controlPort] = [9092, 9093]
-const voterIds = [1, 2, 3]
-
-interface ClusterOptions {
-  readonly settings?: readonly string[]
-  /** Adds broker 4, which has no vote. */
-  readonly hasObserver?: boolean
-  readonly hasThreads?: boolean
-}
-
-/** Each broker leads one partition of 'orders', which a client writes to five times a second. */
-class Cluster {
-  readonly simulation: Simulation = createSimulation({ seed: 31 })
-  readonly lines: Line[] = []
-  readonly #coordinations = new Map<number, Coordination>()
-  /** `host:port` that no other node can reach. */
-  readonly #blocked = new Set<string>()
-  /** By partition. */
-  readonly #ackedAtMs: number[] = []
-  #longestGapMs = 0
-
-  static async start(options: ClusterOptions = {}): Promise<Cluster> {
-    const cluster = new Cluster()
-    const ids = options.hasObserver ? [...voterIds, 4] : voterIds
-    await cluster.simulation.run(Promise.all(ids.map((id) => cluster.#startNode(id, options))))
-    const replicasOf = (i: number) => [0, 1, 2].map((j) => ids[(i + j) % ids.length]!)
-    await cluster.createTopic('orders', [...ids.keys()].map(replicasOf))
-    for (const partition of ids.keys()) void cluster.#write(partition)
-    await cluster.simulation.runFor(3000)
-    cluster.lines.length = 0
-    return cluster
-  }
-
-  /** The newest image of any node. */
-  get image() {
-    return [...this.#coordinations.values()].map(({ image }) => image).sort((a, b) => b.index - a.index)[0]!
-  }
-
-  get fencedIds(): number[] {
-    return [...this.image.cluster.brokers()].flatMap(({ brokerId, fenced }) => (fenced ? brokerId : []))
-  }
-
-  get controller(): number {
-    return [...this.#coordinations.values()].find(({ image }) => image === this.image)!.state.controllerId!
-  }
-
-  /** The voters that are not the controller. */
-  get followers(): [number, number] {
-    return voterIds.filter((id) => id !== this.controller) as [number, number]
-  }
-
-  /** The logged fences by the controller, step backs and elections. */
-  get events(): string[] {
-    return this.lines.map(({ message }) => message).filter((text) => /fencing|stepped back|became the/.test(text))
-  }
-
-  host(id: number) {
-    return this.simulation.host(`n${id}`)
-  }
-
-  standingOf(id: number) {
-    return this.#coordinations.get(id)!.standing
-  }
-
-  leaderOf(topic: string, partition: number): number {
-    return this.image.topics.byName(topic)!.partitions[partition]!.leader
-  }
-
-  async createTopic(name: string, replicas: readonly (readonly number[])[]): Promise<void> {
-    const assignments = new Map(replicas.map((ids, i) => [i, ids as BrokerId[]]))
-    const topic = { name, partitionCount: -1, replicationFactor: -1, configs: new Map(), assignments }
-    await this.simulation.run(this.#coordinations.get(1)!.admin.createTopics([topic], { timeoutMs: 5000 }))
-  }
-
-  slowDisk(id: number, syncMs: number): void {
-    this.host(id).disk.syncUs = [syncMs * 1000, syncMs * 1000]
-  }
-
-  cut(one: number, other: number): void {
-    this.simulation.network.partition([`n${one}`], [`n${other}`])
-  }
-
-  block(id: number, ...ports: number[]): void {
-    for (const port of ports) this.#blocked.add(`n${id}:${port}`)
-  }
-
-  /** Runs for `ms`, and returns the longest time that a partition went without an acknowledgement. */
-  async longestGapIn(ms: number): Promise<number> {
-    this.#longestGapMs = 0
-    this.#ackedAtMs.fill(this.simulation.nowMs)
-    await this.simulation.runFor(ms)
-    return Math.max(this.#longestGapMs, this.simulation.nowMs - Math.min(...this.#ackedAtMs))
-  }
-
-  async expectRest(): Promise<void> {
-    const { index } = this.image
-    expect(await this.longestGapIn(6000)).toBeLessThan(500)
-    expect(this.image.index).toBe(index)
-  }
-
-  #startNode(id: number, { settings = [], hasThreads }: ClusterOptions) {
-    const isVoter = voterIds.includes(id)
-    const platform = this.#behindFirewalls(this.host(id).platform)
-    const overrides = [
-      `node.id=${id}`,
-      'log.dirs=/data',
-      `process.roles=broker${isVoter ? ',controller' : ''}`,
-      `controller.quorum.voters=${voterIds.map((each) => `${each}@n${each}:${controlPort}`)}`,
-      `listeners=PLAINTEXT://n${id}:${dataPort}${isVoter ? `,CONTROLLER://n${id}:${controlPort}` : ''}`,
-      'controller.listener.names=CONTROLLER',
-      'min.insync.replicas=2',
-      ...settings,
-    ]
-    return startNode({
-      config: parseConfig({ overrides }),
-      platform,
-      logger: recorder(this.lines, { node: id }),
-      loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
-      openRaftStorage: openSimulatedRaftStorage,
-      dataThreads: hasThreads ? new ThreadDraws(31, `n${id}`).next(platform, {}) : undefined,
-      onAssembled: ({ coordination }) => this.#coordinations.set(id, coordination),
-    })
-  }
-
-  /** Drops all that is sent to a blocked port. */
-  #behindFirewalls(platform: Platform): Platform {
-    const network = overriding(platform.network, {
-      connect: async (target) => {
-        const socket = await platform.network.connect(target)
-        const isBlocked = () => this.#blocked.has(`${target.host}:${target.port}`)
-        return overriding(socket, { write: (...input) => isBlocked() || socket.write(...input) })
-      },
-    })
-    return { ...platform, network }
-  }
-
-  /** Follows a new leader at once, so that the gaps are those of the brokers. */
-  async #write(partition: number): Promise<void> {
-    const { platform } = this.simulation.host('client')
-    this.#ackedAtMs[partition] = 0
-    let pendingAt: number | undefined
-    for (; ; await pause(platform.timers, 200)) {
-      const leader = this.leaderOf('orders', partition)
-      if (leader === pendingAt || leader < 0) continue
-      pendingAt = leader
-      void this.#writeOnce(platform, leader, partition)
-        .catch(() => undefined)
-        .then(() => {
-          if (pendingAt === leader) pendingAt = undefined
-        })
-    }
-  }
-
-  async #writeOnce(platform: Platform, leader: number, partition: number): Promise<void> {
-    const target = { host: `n${leader}`, port: dataPort }
-    const client = await KafkaClient.connect({ platform, ...target, clientId: 'test', timeoutMs: 60_000 })
-    const records = [{ key: null, value: Buffer.from('tea'), timestamp: platform.clock.now() }]
-    await produceBatch(client, 'orders', partition, { records }).finally(() => client.close())
-    this.#longestGapMs = Math.max(this.#longestGapMs, this.simulation.nowMs - this.#ackedAtMs[partition]!)
-    this.#ackedAtMs[partition] = this.simulation.nowMs
-  }
-}
+import { controlPort, dataPort, ProbedCluster, voterIds } from './cluster/probed-cluster.ts'
 
 const roles = ['a follower', 'the controller'] as const
-const nodeIn = (cluster: Cluster, role: (typeof roles)[number]) =>
+const nodeIn = (cluster: ProbedCluster, role: (typeof roles)[number]) =>
   role === 'the controller' ? cluster.controller : cluster.followers[0]
 const stalledMs = 600_000
 
 describe('a silent node', () => {
   test.each(roles)('is replaced within 1.2 s when it is %s', async (role) => {
-    const cluster = await Cluster.start()
+    const cluster = await ProbedCluster.start()
     const victim = nodeIn(cluster, role)
     cluster.host(victim).pause()
     expect(await cluster.longestGapIn(3000)).toBeLessThan(1200)
@@ -197,14 +18,14 @@ describe('a silent node', () => {
   })
 
   test('is replaced within 1.2 s when it is a broker without a vote', async () => {
-    const cluster = await Cluster.start({ hasObserver: true })
+    const cluster = await ProbedCluster.start({ hasObserver: true })
     cluster.host(4).pause()
     expect(await cluster.longestGapIn(3000)).toBeLessThan(1200)
     expect(cluster.fencedIds).toEqual([4])
   })
 
   test('keeps its session if only the controller misses it', async () => {
-    const cluster = await Cluster.start()
+    const cluster = await ProbedCluster.start()
     const [victim] = cluster.followers
     cluster.cut(victim, cluster.controller)
     await cluster.simulation.runFor(2400)
@@ -218,7 +39,7 @@ describe('a silent node', () => {
   test.each(['crash.detection.enable=false', 'broker.session.timeout.ms=15000'])(
     'is not fenced within 2.4 s with %s',
     async (setting) => {
-      const cluster = await Cluster.start({ settings: [setting] })
+      const cluster = await ProbedCluster.start({ settings: [setting] })
       cluster.host(cluster.followers[0]).pause()
       await cluster.simulation.runFor(2400)
       expect(cluster.events).toEqual([])
@@ -226,7 +47,7 @@ describe('a silent node', () => {
   )
 
   test('gets more time after a short pause', async () => {
-    const cluster = await Cluster.start()
+    const cluster = await ProbedCluster.start()
     const host = cluster.host(cluster.followers[0])
     for (const pauseMs of [400, 700, 1600]) {
       host.pause()
@@ -238,7 +59,7 @@ describe('a silent node', () => {
   })
 
   test.each([700, 5000])('nobody is fenced after the whole machine stood still for %i ms', async (pauseMs) => {
-    const cluster = await Cluster.start()
+    const cluster = await ProbedCluster.start()
     const order = [cluster.controller, ...cluster.followers]
     for (const id of order) cluster.host(id).pause()
     await cluster.simulation.runFor(pauseMs)
@@ -257,7 +78,7 @@ describe('a node with a sick disk', () => {
     ...roles.map((role) => ({ role, syncMs: 2100, hasThreads: false })),
     { role: roles[0], syncMs: stalledMs, hasThreads: true },
   ])('steps back within 3.5 s: $role, syncs of $syncMs ms, data threads $hasThreads', async (fault) => {
-    const cluster = await Cluster.start(fault)
+    const cluster = await ProbedCluster.start(fault)
     const victim = nodeIn(cluster, fault.role)
     cluster.slowDisk(victim, fault.syncMs)
     expect(await cluster.longestGapIn(5000)).toBeLessThan(3500)
@@ -266,8 +87,17 @@ describe('a node with a sick disk', () => {
     await cluster.expectRest()
   })
 
+  test.each(roles)('steps back in ZooKeeper mode too when it is %s', async (role) => {
+    const cluster = await ProbedCluster.start({ usesZooKeeper: true })
+    const victim = nodeIn(cluster, role)
+    cluster.slowDisk(victim, stalledMs)
+    expect(await cluster.longestGapIn(5000)).toBeLessThan(3500)
+    expect(cluster.standingOf(victim).steppedBackFor).toBe('disk')
+    await cluster.expectRest()
+  })
+
   test('returns after 5 s without trouble, and its leaderships do not', async () => {
-    const cluster = await Cluster.start({ settings: ['leader.imbalance.check.interval.seconds=1'] })
+    const cluster = await ProbedCluster.start({ settings: ['leader.imbalance.check.interval.seconds=1'] })
     const [victim] = cluster.followers
     cluster.slowDisk(victim, 4000)
     await cluster.simulation.runUntil(() => cluster.fencedIds.length > 0)
@@ -282,7 +112,7 @@ describe('a node with a sick disk', () => {
   })
 
   test('stays if all disks stall', async () => {
-    const cluster = await Cluster.start()
+    const cluster = await ProbedCluster.start()
     for (const id of voterIds) cluster.slowDisk(id, 6000)
     await cluster.simulation.runFor(5000)
     expect(voterIds.map((id) => cluster.standingOf(id).trouble)).toEqual(['disk', 'disk', 'disk'])
@@ -292,7 +122,7 @@ describe('a node with a sick disk', () => {
   })
 
   test('that holds the only replica of a partition hands over the others first', async () => {
-    const cluster = await Cluster.start()
+    const cluster = await ProbedCluster.start()
     const [victim] = cluster.followers
     await cluster.createTopic('single', [[victim]])
     cluster.slowDisk(victim, stalledMs)
@@ -308,7 +138,7 @@ describe('a leader that no other node can connect to', () => {
   test.each(roles.flatMap((role) => [[dataPort], [dataPort, controlPort]].map((ports) => ({ role, ports }))))(
     'steps back within 3.5 s, and returns as a follower: $role, ports $ports',
     async ({ role, ports }) => {
-      const cluster = await Cluster.start()
+      const cluster = await ProbedCluster.start()
       const victim = nodeIn(cluster, role)
       cluster.block(victim, ...ports)
       expect(await cluster.longestGapIn(4000)).toBeLessThan(3500)
@@ -321,7 +151,7 @@ describe('a leader that no other node can connect to', () => {
   )
 
   test('passes the quorum on if only its controller port is blocked', async () => {
-    const cluster = await Cluster.start()
+    const cluster = await ProbedCluster.start()
     cluster.block(cluster.controller, controlPort)
     expect(await cluster.longestGapIn(6000)).toBeLessThan(1500)
     expect(cluster.events).toEqual(['became the controller'])

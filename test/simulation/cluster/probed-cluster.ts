@@ -1,0 +1,188 @@
+/** Whole nodes with default settings in virtual time, and a client that measures how long each fault stops writes. */
+import { expect } from 'vitest'
+import type { BrokerId } from '../../../src/base/index.ts'
+import { parseConfig } from '../../../src/config/index.ts'
+import type { Coordination } from '../../../src/control-plane/index.ts'
+import { KafkaClient } from '../../../src/network/index.ts'
+import { startNode } from '../../../src/node/index.ts'
+import { loadDataThreads } from '../../../src/node/threads-loading.ts'
+import { type Platform, pause } from '../../../src/platform/index.ts'
+import { loadNodeMessages } from '../../../src/rpc/index.ts'
+import { produceBatch } from '../../support/producing.ts'
+import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
+import { createSocketRpc } from '../../support/socket-rpc.ts'
+import { type Line, recorder } from '../../unit/control-plane/control-planes.ts'
+import { overriding } from '../node/overriding.ts'
+import { ThreadDraws } from '../node/threads.ts'
+import { createSimulation, type Simulation } from '../platform/index.ts'
+import { SimulatedZooKeeper } from './zookeeper.ts'
+
+const messages = await loadNodeMessages()
+await loadDataThreads()
+export const [dataPort, controlPort] = [9092, 9093]
+export const voterIds = [1, 2, 3]
+
+interface ClusterOptions {
+  readonly settings?: readonly string[]
+  /** Adds broker 4, which has no vote. */
+  readonly hasObserver?: boolean
+  readonly hasThreads?: boolean
+  readonly usesZooKeeper?: boolean
+}
+
+/** Each broker leads one partition of 'orders', which a client writes to five times a second. */
+export class ProbedCluster {
+  readonly simulation: Simulation = createSimulation({ seed: 31 })
+  readonly lines: Line[] = []
+  readonly #coordinations = new Map<number, Coordination>()
+  /** `host:port` that no other node can reach. */
+  readonly #blocked = new Set<string>()
+  /** By partition. */
+  readonly #ackedAtMs: number[] = []
+  #longestGapMs = 0
+
+  static async start(options: ClusterOptions = {}): Promise<ProbedCluster> {
+    const cluster = new ProbedCluster()
+    const ids = options.hasObserver ? [...voterIds, 4] : voterIds
+    const zookeeper = options.usesZooKeeper ? await SimulatedZooKeeper.start(cluster.simulation) : undefined
+    const quorum = zookeeper?.settings ?? [
+      `controller.quorum.voters=${voterIds.map((id) => `${id}@n${id}:${controlPort}`)}`,
+    ]
+    const settings = [...quorum, ...(options.settings ?? [])]
+    await cluster.simulation.run(Promise.all(ids.map((id) => cluster.#startNode(id, { ...options, settings }))))
+    const replicasOf = (i: number) => [0, 1, 2].map((j) => ids[(i + j) % ids.length]!)
+    await cluster.createTopic('orders', [...ids.keys()].map(replicasOf))
+    for (const partition of ids.keys()) void cluster.#write(partition)
+    await cluster.simulation.runFor(3000)
+    cluster.lines.length = 0
+    return cluster
+  }
+
+  /** The newest image of any node. */
+  get image() {
+    return [...this.#coordinations.values()].map(({ image }) => image).sort((a, b) => b.index - a.index)[0]!
+  }
+
+  get fencedIds(): number[] {
+    return [...this.image.cluster.brokers()].flatMap(({ brokerId, fenced }) => (fenced ? brokerId : []))
+  }
+
+  get controller(): number {
+    return [...this.#coordinations.values()].find(({ image }) => image === this.image)!.state.controllerId!
+  }
+
+  /** The voters that are not the controller. */
+  get followers(): [number, number] {
+    return voterIds.filter((id) => id !== this.controller) as [number, number]
+  }
+
+  /** The logged fences by the controller, step backs and elections. */
+  get events(): string[] {
+    return this.lines.map(({ message }) => message).filter((text) => /fencing|stepped back|became the/.test(text))
+  }
+
+  host(id: number) {
+    return this.simulation.host(`n${id}`)
+  }
+
+  standingOf(id: number) {
+    return this.#coordinations.get(id)!.standing
+  }
+
+  leaderOf(topic: string, partition: number): number {
+    return this.image.topics.byName(topic)!.partitions[partition]!.leader
+  }
+
+  async createTopic(name: string, replicas: readonly (readonly number[])[]): Promise<void> {
+    const assignments = new Map(replicas.map((ids, i) => [i, ids as BrokerId[]]))
+    const topic = { name, partitionCount: -1, replicationFactor: -1, configs: new Map(), assignments }
+    await this.simulation.run(this.#coordinations.get(1)!.admin.createTopics([topic], { timeoutMs: 5000 }))
+  }
+
+  slowDisk(id: number, syncMs: number): void {
+    this.host(id).disk.syncUs = [syncMs * 1000, syncMs * 1000]
+  }
+
+  cut(one: number, other: number): void {
+    this.simulation.network.partition([`n${one}`], [`n${other}`])
+  }
+
+  block(id: number, ...ports: number[]): void {
+    for (const port of ports) this.#blocked.add(`n${id}:${port}`)
+  }
+
+  /** Runs for `ms`, and returns the longest time that a partition went without an acknowledgement. */
+  async longestGapIn(ms: number): Promise<number> {
+    this.#longestGapMs = 0
+    this.#ackedAtMs.fill(this.simulation.nowMs)
+    await this.simulation.runFor(ms)
+    return Math.max(this.#longestGapMs, this.simulation.nowMs - Math.min(...this.#ackedAtMs))
+  }
+
+  async expectRest(): Promise<void> {
+    const { index } = this.image
+    expect(await this.longestGapIn(6000)).toBeLessThan(500)
+    expect(this.image.index).toBe(index)
+  }
+
+  #startNode(id: number, { settings = [], hasThreads }: ClusterOptions) {
+    const isVoter = voterIds.includes(id)
+    const platform = this.#behindFirewalls(this.host(id).platform)
+    const overrides = [
+      `node.id=${id}`,
+      'log.dirs=/data',
+      `process.roles=broker${isVoter ? ',controller' : ''}`,
+      `listeners=PLAINTEXT://n${id}:${dataPort}${isVoter ? `,CONTROLLER://n${id}:${controlPort}` : ''}`,
+      'controller.listener.names=CONTROLLER',
+      'min.insync.replicas=2',
+      ...settings,
+    ]
+    return startNode({
+      config: parseConfig({ overrides }),
+      platform,
+      logger: recorder(this.lines, { node: id }),
+      loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
+      openRaftStorage: openSimulatedRaftStorage,
+      dataThreads: hasThreads ? new ThreadDraws(31, `n${id}`).next(platform, {}) : undefined,
+      onAssembled: ({ coordination }) => this.#coordinations.set(id, coordination),
+    })
+  }
+
+  /** Drops all that is sent to a blocked port. */
+  #behindFirewalls(platform: Platform): Platform {
+    const network = overriding(platform.network, {
+      connect: async (target) => {
+        const socket = await platform.network.connect(target)
+        const isBlocked = () => this.#blocked.has(`${target.host}:${target.port}`)
+        return overriding(socket, { write: (...input) => isBlocked() || socket.write(...input) })
+      },
+    })
+    return { ...platform, network }
+  }
+
+  /** Follows a new leader at once, so that the gaps are those of the brokers. */
+  async #write(partition: number): Promise<void> {
+    const { platform } = this.simulation.host('client')
+    this.#ackedAtMs[partition] = 0
+    let pendingAt: number | undefined
+    for (; ; await pause(platform.timers, 200)) {
+      const leader = this.leaderOf('orders', partition)
+      if (leader === pendingAt || leader < 0) continue
+      pendingAt = leader
+      void this.#writeOnce(platform, leader, partition)
+        .catch(() => undefined)
+        .then(() => {
+          if (pendingAt === leader) pendingAt = undefined
+        })
+    }
+  }
+
+  async #writeOnce(platform: Platform, leader: number, partition: number): Promise<void> {
+    const target = { host: `n${leader}`, port: dataPort }
+    const client = await KafkaClient.connect({ platform, ...target, clientId: 'test', timeoutMs: 60_000 })
+    const records = [{ key: null, value: Buffer.from('tea'), timestamp: platform.clock.now() }]
+    await produceBatch(client, 'orders', partition, { records }).finally(() => client.close())
+    this.#longestGapMs = Math.max(this.#longestGapMs, this.simulation.nowMs - this.#ackedAtMs[partition]!)
+    this.#ackedAtMs[partition] = this.simulation.nowMs
+  }
+}
