@@ -194,8 +194,11 @@ export class Followers {
     if (rejection.hintTerm !== 0) hintIndex = this.#log.findConflictByTerm(hintIndex, rejection.hintTerm).index
     if (!progress.maybeDecreaseTo(index, hintIndex)) return
     if (progress.state === 'replicate') progress.becomeProbe()
-    // The follower lacks entries it acknowledged. An immediate retry would loop, so wait for a heartbeat answer.
-    else if (progress.nextIndex > index) return
+    else if (progress.nextIndex > index) {
+      // The follower lacks entries it acknowledged, as after a rollback of its disk. The next heartbeat answer probes anew.
+      this.add(from, progress.directoryId, (hintIndex + 1) as LogIndex)
+      return
+    }
     this.#maybeSendAppend(from, progress, true)
   }
 

@@ -83,7 +83,7 @@ export interface SnapshotTransfer {
  */
 export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
-  /** Last entry known to be durable there and equal to the leader's, inclusive. Only grows within a term. */
+  /** Last entry known to be durable there and equal to the leader's, inclusive. Only grows: a follower that loses entries gets a new `Progress`. */
   matchIndex = 0 as LogIndex
   /** First entry to send next. */
   nextIndex: LogIndex
