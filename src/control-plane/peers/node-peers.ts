@@ -278,6 +278,8 @@ export class NodePeers {
   /** Removes the formation marker. Call it once the log exists. */
   async forgetForming(): Promise<void> {
     await this.#platform.files.remove(join(this.#directory, formingFile))
+    // If a power loss brought it back, the node would wait for all voters again.
+    await this.#platform.files.syncDirectory(this.#directory)
   }
 
   get #places(): readonly Place[] {
