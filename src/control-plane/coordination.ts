@@ -5,6 +5,8 @@ import type {
   BrokerRegistration,
   IsrChange,
   ReplicaAssignment,
+  ReplicaReport,
+  ReportReplicasResult,
   Trouble,
 } from '../controller/index.ts'
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
@@ -53,6 +55,8 @@ export interface Coordination {
   alterPartitions(changes: readonly IsrChange[]): Promise<AlterPartitionResult>
   /** Reports the log directories of this broker's replicas. Safe to retry after a `CoordinationError`. */
   assignReplicas(assignments: readonly ReplicaAssignment[]): Promise<AssignReplicasResult>
+  /** Describes replicas that are damaged, ahead of their leader or without one. Safe to retry. */
+  reportReplicas(reports: readonly ReplicaReport[]): Promise<ReportReplicasResult>
 
   readonly admin: Admin
   /**

@@ -13,6 +13,8 @@ import type {
   BrokerRegistration,
   IsrChange,
   ReplicaAssignment,
+  ReplicaReport,
+  ReportReplicasResult,
 } from '../controller/index.ts'
 import { emptyImage, type MetadataDelta, type MetadataImage, snapshotDelta } from '../metadata/index.ts'
 import type { Clock, Timers } from '../platform/index.ts'
@@ -58,6 +60,8 @@ const shutdownTimeoutMs = 5_000
 const shutdownControllerMs = 2_000
 /** How long a change of ISRs may take before it is asked for again. */
 const alterPartitionTimeoutMs = 30_000
+/** Short, because newer reports wait for the response. */
+const reportTimeoutMs = 5_000
 /** How long a block of producer ids may take. */
 const producerIdsTimeoutMs = 30_000
 /** A longer time without a controller is an outage. */
@@ -259,6 +263,12 @@ class QuorumCoordination implements Coordination {
       takeLongestSyncMs: () => Math.max(vitals?.takeLongestSyncMs() ?? 0, this.#quorum.state.slowWriteMs ?? 0),
       isUnreachable: (limitMs) => vitals?.isUnreachable(limitMs) === true,
     }
+  }
+
+  async reportReplicas(reports: readonly ReplicaReport[]): Promise<ReportReplicasResult> {
+    if (this.#lifecycle?.brokerEpoch === undefined) return { ok: false, reason: 'stale-broker-epoch' }
+    const deadlineMs = this.#options.platform.clock.monotonic() + reportTimeoutMs
+    return await this.#client.ask('reportReplicas', { ...this.#lifecycle.run, reports }, deadlineMs)
   }
 
   /** Publishes the whole current image, and each step from then on. */

@@ -11,6 +11,7 @@ import { growInternalTopics } from './internal-topics.ts'
 import { type ControllerAnswer, ControllerLoop, type Decide } from './loop/controller-loop.ts'
 import { ControllerProbe } from './loop/probe.ts'
 import type { RecordSink } from './loop/record-sink.ts'
+import { ReplicaReports } from './replica-reports.ts'
 import { type DecisionContext, type MetadataRequestKind, metadataRequests, type RequestTypes } from './request-table.ts'
 import type { BrokerRegistration, BrokerRun } from './requests.ts'
 import { StepBacks } from './step-backs.ts'
@@ -80,6 +81,7 @@ export class ActiveController {
   readonly #options: ActiveControllerOptions
   #sessions: BrokerSessions
   #stepBacks: StepBacks
+  #replicaReports = new ReplicaReports()
   /** The configs at the last run of `electUncleanLeaders`. */
   #configsOfElection: MetadataImage['configs'] | undefined
 
@@ -110,6 +112,7 @@ export class ActiveController {
     const nowMs = this.#options.platform.clock.monotonic()
     for (const broker of image.cluster.brokers()) if (broker.fenced) this.#sessions.fenced(broker, image.index, nowMs)
     this.#configsOfElection = undefined
+    this.#replicaReports = new ReplicaReports()
     this.loop.activate(image)
     const { clusterId, settings } = this.#options
     if (clusterStart(image, clusterId, settings).length === 0) return
@@ -248,6 +251,7 @@ export class ActiveController {
       voterIds,
       sessions: this.#sessions,
       stepBacks: this.#stepBacks,
+      replicaReports: this.#replicaReports,
       headOnArrival: this.loop.head,
       isStillAlive: (registered, registration) =>
         !this.#isRestartOf(registered, registration) && this.#liveness.isAlive(registered, platform.clock.monotonic()),

@@ -1,11 +1,13 @@
-import type { BrokerEpoch, BrokerId } from '../base/index.ts'
+import { type BrokerEpoch, type BrokerId, partitionName, zeroUuid } from '../base/index.ts'
 import {
   type BrokerImage,
   controllerRemovalFault,
+  directoryOf,
   type MetadataImage,
   type MetadataRecord,
   noLeader,
   type PartitionImage,
+  type TopicImage,
 } from '../metadata/index.ts'
 import type { ControllerSettings, Decision } from './decision.ts'
 import { supportFault } from './features.ts'
@@ -31,7 +33,10 @@ import type {
  * Registers a run of a broker, fenced. The same run again keeps its epoch and its fencing. A new run takes no
  * leadership over: it leaves the ISRs that have other members, and where it led another broker leads or none, at a
  * higher leader epoch. A follower may hold records of the old epoch that the broker lost in a crash, so it never leads
- * in that epoch again. After an unclean shutdown it also leaves every ELR (KIP-966).
+ * in that epoch again. A replica that may have lost acknowledged records also leaves the ELR (KIP-966).
+ *
+ * An intact replica stays in an ISR that has a member whom this controller has never heard. All nodes may have lost
+ * power, and the one that stays away must not be left as the only member.
  */
 export function registerBroker(
   image: MetadataImage,
@@ -42,6 +47,8 @@ export function registerBroker(
     readonly nextIndex: number
     /** True if this controller recently heard from the registered run. False if both have just restarted. */
     readonly registeredRunIsAlive: boolean
+    /** False if this controller has had no heartbeat of the broker's registered run. True for all by default. */
+    readonly isHeard?: (broker: BrokerImage) => boolean
   },
 ): Decision<RegisterBrokerResult> {
   const { brokerId, incarnationId } = registration
@@ -59,15 +66,41 @@ export function registerBroker(
     return { records: [], response: refuse('duplicate-registration', message) }
   }
   const brokerEpoch = context.nextIndex as BrokerEpoch
-  const lost = before !== undefined && registration.previousBrokerEpoch !== before.brokerEpoch
+  const isLost = before === undefined ? undefined : lossesOf(before, registration)
+  const hasCrashed = before !== undefined && registration.previousBrokerEpoch !== before.brokerEpoch
+  const unheard = [...image.cluster.brokers()]
+    .filter((other) => hasCrashed && other.brokerId !== brokerId && !other.fenced && context.isHeard?.(other) === false)
+    .map((other) => other.brokerId)
+  const staysInSync = ({ isr }: PartitionImage) => isr.some((member) => unheard.includes(member))
   return {
     records: [
       registrationRecord(image, registration, brokerEpoch, true),
-      ...changesWithout(image, brokerId, context.settings, { lost }),
+      ...changesWithout(image, brokerId, context.settings, { isLost, staysInSync }),
     ],
     response: { ok: true, brokerEpoch },
   }
 }
+
+/**
+ * Selects the replicas that may have lost acknowledged records since the run `before`. After a crash, only intact
+ * directories vouch for theirs. The metadata may not know of a move between directories, so all must be intact.
+ */
+function lossesOf(before: BrokerImage, registration: BrokerRegistration): PartitionFilter {
+  const { brokerId, logDirs, previousBrokerEpoch, intactLogDirs = [], replicasInDoubt = [] } = registration
+  const inDoubt = new Set(replicasInDoubt.map(({ topic, partition }) => partitionName(topic, partition)))
+  const wasClean = previousBrokerEpoch === before.brokerEpoch
+  const areIntact =
+    logDirs.length > 0 &&
+    logDirs.length === before.logDirs.length &&
+    logDirs.every((id) => before.logDirs.includes(id) && intactLogDirs.includes(id))
+  return (partition, topic) => {
+    if (inDoubt.has(partitionName(topic.name, partition.partition))) return true
+    const directory = directoryOf(partition, brokerId)
+    return !wasClean && !(areIntact && (directory === zeroUuid || logDirs.includes(directory)))
+  }
+}
+
+type PartitionFilter = (partition: PartitionImage, topic: TopicImage) => boolean
 
 /** Registers a node of the quorum, or changes what is known of it. */
 export function registerController(
@@ -169,7 +202,7 @@ export function unregisterBroker(
   const { brokerEpoch } = broker
   return {
     records: [
-      ...changesWithout(image, brokerId, settings, { lost: true }),
+      ...changesWithout(image, brokerId, settings, { isLost: () => true }),
       { type: 'UnregisterBroker', brokerId, brokerEpoch },
     ],
     response: { ok: true },
@@ -188,23 +221,26 @@ export function changesWithout(
   brokerId: BrokerId,
   settings: ControllerSettings,
   options: {
-    /** Its logs may lack what it acknowledged. */
-    readonly lost?: boolean
+    /** Selects the replicas that may lack what they acknowledged. Defaults to none. */
+    readonly isLost?: PartitionFilter | undefined
+    /** Selects the partitions in whose ISR it stays, unless it is lost. Defaults to none. */
+    readonly staysInSync?: (partition: PartitionImage) => boolean
     readonly election?: 'online'
     /** Selects the affected partitions. Defaults to all. */
     readonly concerns?: (partition: PartitionImage) => boolean
   } = {},
 ): PartitionChange[] {
-  const { lost = false, election, concerns } = options
+  const { isLost, staysInSync, election, concerns } = options
   const rules = new PartitionRules(image, settings, { gone: brokerId })
   const changes: PartitionChange[] = []
   for (const topic of image.topics.onBroker(brokerId)) {
     for (const partition of topic.partitions) {
       const { isr, leader, elr } = partition
+      const lost = isLost?.(partition, topic) === true
       if (!isr.includes(brokerId) && leader !== brokerId && !(lost && elr.includes(brokerId))) continue
       if (concerns !== undefined && !concerns(partition)) continue
       const change = rules.change(topic, partition, {
-        isr: isr.filter((member) => member !== brokerId),
+        isr: !lost && staysInSync?.(partition) ? isr : isr.filter((member) => member !== brokerId),
         ...(lost ? { lost: brokerId } : {}),
         ...(election === undefined ? {} : { election }),
       })

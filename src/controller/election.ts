@@ -2,6 +2,7 @@ import type { MetadataImage, MetadataRecord, PartitionImage, TopicImage } from '
 import { noLeader } from '../metadata/index.ts'
 import { type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { isActive, type PartitionChange, PartitionRules } from './partition-change.ts'
+import { LengthElections, ReplicaReports } from './replica-reports.ts'
 import type { BrokerRun, ElectLeaderResult, ElectLeadersRequest } from './requests.ts'
 
 type Refusal = Extract<ElectLeaderResult, { ok: false }>
@@ -14,11 +15,13 @@ export function electLeaders(
   image: MetadataImage,
   { electionType, partitions }: ElectLeadersRequest,
   settings: ControllerSettings,
+  reports: ReplicaReports = new ReplicaReports(),
 ): Decision<readonly ElectLeaderResult[]> {
   const rules = new PartitionRules(image, settings)
+  const byLength = new LengthElections(image, rules, reports)
   const records: PartitionChange[] = []
   const elect = (topic: TopicImage, partition: PartitionImage): ElectLeaderResult => {
-    const result = electionOf(rules, topic, partition, electionType)
+    const result = electionOf(rules, byLength, topic, partition, electionType)
     if (!('type' in result)) return result
     records.push(result)
     return { topic: topic.name, partition: partition.partition, ok: true }
@@ -46,6 +49,7 @@ export function electLeaders(
 
 function electionOf(
   rules: PartitionRules,
+  byLength: LengthElections,
   topic: TopicImage,
   partition: PartitionImage,
   electionType: ElectLeadersRequest['electionType'],
@@ -58,9 +62,16 @@ function electionOf(
   // A preferred election may bring a leader where there was none, even if it is not the first replica.
   const change = rules.change(topic, partition, { election: isPreferred ? 'preferred' : 'unclean' })
   if (change?.leader !== undefined && change.leader !== noLeader) return change
-  return isPreferred
-    ? refuse(topic.name, index, 'preferred-leader-not-available', `Broker ${replicas[0]} is not active or not in sync`)
-    : refuse(topic.name, index, 'eligible-leaders-not-available', 'No replica of the partition is on an active broker')
+  if (isPreferred) {
+    const message = `Broker ${replicas[0]} is not active or not in sync`
+    return refuse(topic.name, index, 'preferred-leader-not-available', message)
+  }
+  const [unreported] = byLength.unreported(topic, partition)
+  const message =
+    unreported === undefined
+      ? 'No sound replica of the partition is on an active broker'
+      : `Broker ${unreported} has not reported the length of its log yet: try again`
+  return byLength.unclean(topic, partition) ?? refuse(topic.name, index, 'eligible-leaders-not-available', message)
 }
 
 function isWorthTelling(result: ElectLeaderResult): boolean {

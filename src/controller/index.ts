@@ -6,7 +6,7 @@
  * its leader, its eligible replicas, its epochs), `BrokerSessions` (broker liveness), `StepBacks` (sick brokers),
  * `ControllerLoop` (runs decisions on the head image and holds answers) over a `RecordSink`, `metadataRequests` (each
  * request's shape, retry rule and decision), `ActiveController` (supplies the decisions' impure inputs),
- * `ControllerActivation` (its periodic work).
+ * `ControllerActivation` (its periodic work), `LengthElections` (elects the longest log, from `ReplicaReports`).
  *
  * Invariants:
  * - A decision is a pure function of the head image, the request and a context; it reads no clock and draws nothing at
@@ -19,6 +19,8 @@
  * - An ELR member holds all that was acknowledged: it left the ISR below min.insync.replicas, where the high watermark
  *   stands still, and it is out as soon as that ends or its log may have lost something.
  * - An election that may lose records leaves the partition 'recovering', with the leader alone in the ISR.
+ * - A partition that is 'recovering' without a leader trusts no replica, not even the one in its ISR. It waits for the
+ *   reports of all registered replicas. This needs `metadataVersion.replicaReports`.
  * - A broker that is fenced leads nothing. A new run of a broker never leads in an earlier leader epoch.
  * - Every answer, even to a read, waits until the records it depends on are stored.
  *
@@ -54,6 +56,7 @@ export { isActive } from './partition-change.ts'
 export { type Placement, placePartitions } from './placement.ts'
 export { allocateProducerIds } from './producer-ids.ts'
 export { alterPartitionReassignments, listPartitionReassignments } from './reassignment.ts'
+export { ReplicaReports, reportReplicas } from './replica-reports.ts'
 export {
   type AdminOptions,
   type MetadataRequestKind,
@@ -88,6 +91,8 @@ export type {
   ReassignmentRequest,
   ReassignmentResult,
   ReplicaAssignment,
+  ReplicaReport,
+  ReportReplicasResult,
   Trouble,
   UnregisterBrokerResult,
   UnregisterControllerResult,

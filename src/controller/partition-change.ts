@@ -1,6 +1,7 @@
 import { type BrokerId, zeroUuid } from '../base/index.ts'
 import {
   directoryOf,
+  electsByLength,
   eligibleLeaderReplicas,
   type LeaderRecoveryState,
   type MetadataImage,
@@ -20,7 +21,8 @@ export type PartitionChange = Extract<MetadataRecord, { type: 'PartitionChange' 
  *
  *   online      the current leader; replicas in the ISR; then those in the ELR. Nothing acknowledged is lost.
  *   preferred   the first replica before the current leader, and then as online.
- *   unclean     as online; then any replica, which may lack what was acknowledged.
+ *   unclean     as online; then a replica that may lack what was acknowledged. Where brokers report their logs,
+ *               `LengthElections` chooses among several.
  */
 export type Election = 'online' | 'preferred' | 'unclean'
 
@@ -36,6 +38,8 @@ export interface PartitionTarget {
   readonly election?: Election
   /** A replica that may have lost acknowledged records. It no longer counts as in sync or eligible. */
   readonly lost?: BrokerId
+  /** A replica that was chosen for its log. It leads, alone in the ISR. */
+  readonly longest?: BrokerId
   /** The leader epoch moves, also where the leader stays. */
   readonly bumpsLeaderEpoch?: boolean
 }
@@ -58,13 +62,15 @@ export function isActive(image: MetadataImage, brokerId: BrokerId): boolean {
  * Builds the change record for a partition's target state. After Kafka's PartitionChangeBuilder, but for one thing: the
  * ISR is never empty. Kafka moves its last member to the ELR, while here it stays in the ISR without leading; both
  * elect the same replicas. If that last member may have lost records and no eligible replica is left, the last leader
- * takes its place, and the partition is 'recovering'.
+ * takes its place, and the partition is 'recovering'. Where brokers report their logs, it only holds that place until
+ * the longest log is known.
  */
 export class PartitionRules {
   readonly #image: MetadataImage
   readonly #active: ReadonlySet<BrokerId>
   readonly #keepsElr: boolean
   readonly #keepsRecovery: boolean
+  readonly #hasReports: boolean
   readonly #minInSyncOfCluster: string | undefined
   /** Used when the topic has no override. */
   readonly #uncleanElection: boolean
@@ -83,6 +89,7 @@ export class PartitionRules {
     if (presumed.gone !== undefined) active.delete(presumed.gone)
     this.#active = active
     this.#keepsRecovery = knowsSeveralBrokers(image)
+    this.#hasReports = electsByLength(image)
     this.#keepsElr = this.#keepsRecovery && (image.features.get(eligibleLeaderReplicas.feature) ?? 0) > 0
   }
 
@@ -95,13 +102,13 @@ export class PartitionRules {
       removingReplicas: target.removingReplicas ?? partition.removingReplicas,
     })
     const kept = this.#keptReplicas(topic, partition, wanted, target.lost)
-    const elected = this.#elect(topic, partition, wanted.replicas, kept, target.election)
+    const elected = this.#elect(topic, partition, wanted.replicas, kept, target)
     const leaderMoves =
       elected.leader !== partition.leader ||
       target.bumpsLeaderEpoch === true ||
       partition.replicas.some((brokerId) => !wanted.replicas.includes(brokerId))
     const recovery = elected.isUnclean ? 'recovering' : (kept.recovery ?? target.leaderRecoveryState)
-    const lastKnownElr = this.#lastKnownElr(partition, elected.leader)
+    const lastKnownElr = this.#lastKnownElr(partition, wanted.replicas, elected)
     const change: PartitionChange = {
       type: 'PartitionChange',
       topicId: topic.topicId,
@@ -126,6 +133,11 @@ export class PartitionRules {
   uncleanElection(topic: string): boolean {
     const text = this.#configsOf(topic).get(uncleanKey)
     return text === undefined ? this.#uncleanElection : isTrue(text)
+  }
+
+  /** True if the replicas' reports decide an election that may lose records. */
+  ranksLogs(replicas: readonly BrokerId[]): boolean {
+    return this.#hasReports && replicas.length > 1
   }
 
   /** Whether `brokerId` is active, and the log directory of its replica works. */
@@ -162,7 +174,7 @@ export class PartitionRules {
     const elr = this.#elr(topic, partition, isr, replicas, lost)
     const heir = elr.find((brokerId) => this.mayLead(partition, brokerId)) ?? elr[0]
     if (heir !== undefined) return { isr: [heir], elr: elr.filter((brokerId) => brokerId !== heir) }
-    if (!this.#keepsElr) return { isr: partition.isr, elr }
+    if (!this.#keepsElr && !this.ranksLogs(replicas)) return { isr: partition.isr, elr }
     const lastLeader = partition.leader === noLeader ? partition.lastKnownElr[0] : partition.leader
     const last = lastLeader !== undefined && replicas.includes(lastLeader) ? lastLeader : lost
     return { isr: [last], elr, recovery: 'recovering' }
@@ -190,32 +202,44 @@ export class PartitionRules {
     topic: TopicImage,
     partition: PartitionImage,
     replicas: readonly BrokerId[],
-    { isr, elr }: Kept,
-    election: Election | undefined,
-  ): Kept & { readonly leader: BrokerId; readonly isUnclean: boolean } {
+    { isr, elr, recovery }: Kept,
+    { election, longest, lost }: PartitionTarget,
+  ): Elected {
+    if (longest !== undefined) return { isr: [longest], elr: none, leader: longest, isUnclean: true }
+    const ranksLogs = this.ranksLogs(replicas)
+    const isRecovering =
+      recovery === 'recovering' || (partition.leader === noLeader && partition.leaderRecoveryState === 'recovering')
+    const awaitsReports = ranksLogs && isRecovering
     const mayLead = (brokerId: BrokerId) => this.mayLead(partition, brokerId)
     const first = replicas[0]
-    const isClean = (brokerId: BrokerId) => isr.includes(brokerId) && mayLead(brokerId)
+    const isClean = (brokerId: BrokerId) => !awaitsReports && isr.includes(brokerId) && mayLead(brokerId)
     if (election === 'preferred' && first !== undefined && isClean(first)) {
       return { isr, elr, leader: first, isUnclean: false }
     }
     const inSync = isClean(partition.leader) ? partition.leader : replicas.find(isClean)
     if (inSync !== undefined) return { isr, elr, leader: inSync, isUnclean: false }
-    const eligible = elr.find(mayLead)
+    const eligible = awaitsReports ? undefined : elr.find(mayLead)
     if (eligible !== undefined) {
       // Below min.insync.replicas the ISR's members are as eligible as those of the ELR, and change places with them.
       const rest = replicas.filter((id) => id !== eligible && (isr.includes(id) || elr.includes(id)))
       return { isr: [eligible], elr: rest, leader: eligible, isUnclean: false }
     }
-    const anyone = replicas.find(mayLead)
+    const candidates = replicas.filter(mayLead)
+    const anyone = ranksLogs && (candidates.length > 1 || candidates[0] === lost) ? undefined : candidates[0]
     const mayLose = election === undefined ? this.uncleanElection(topic.name) : election === 'unclean'
     if (anyone !== undefined && mayLose) return { isr: [anyone], elr: none, leader: anyone, isUnclean: true }
     return { isr, elr, leader: noLeader, isUnclean: false }
   }
 
-  #lastKnownElr(partition: PartitionImage, leader: BrokerId): readonly BrokerId[] {
-    if (!this.#keepsElr || leader !== noLeader) return none
-    return partition.leader === noLeader ? partition.lastKnownElr : [partition.leader]
+  /** See `PartitionImage.lastKnownElr`. */
+  #lastKnownElr(before: PartitionImage, replicas: readonly BrokerId[], after: Elected): readonly BrokerId[] {
+    if (!this.#keepsElr) return none
+    const lastLeader = before.leader === noLeader ? before.lastKnownElr.slice(0, 1) : [before.leader]
+    const head = after.leader === noLeader ? lastLeader : none
+    if (!this.#hasReports || replicas.length - after.isr.length - after.elr.length < 2) return head
+    const isOutside = (id: BrokerId) => replicas.includes(id) && !after.isr.includes(id) && !after.elr.includes(id)
+    const former = [...before.isr, ...before.elr, ...before.lastKnownElr].filter(isOutside)
+    return [...new Set([...head, ...former])]
   }
 }
 
@@ -226,6 +250,11 @@ interface Kept {
   readonly isr: readonly BrokerId[]
   readonly elr: readonly BrokerId[]
   readonly recovery?: LeaderRecoveryState
+}
+
+interface Elected extends Kept {
+  readonly leader: BrokerId
+  readonly isUnclean: boolean
 }
 
 /** True if metadata.version allows the records that multi-broker clusters need. */

@@ -25,6 +25,7 @@ import type { Decide } from './loop/controller-loop.ts'
 import { isActive } from './partition-change.ts'
 import { allocateProducerIds } from './producer-ids.ts'
 import { alterPartitionReassignments, listPartitionReassignments } from './reassignment.ts'
+import { type ReplicaReports, reportReplicas } from './replica-reports.ts'
 import type {
   AlterConfigRequest,
   AlterPartitionRequest,
@@ -40,6 +41,7 @@ import type {
   ElectLeadersRequest,
   FeatureUpdate,
   ListReassignmentsRequest,
+  ReportReplicasRequest,
 } from './requests.ts'
 import type { StepBacks } from './step-backs.ts'
 
@@ -60,6 +62,7 @@ export interface DecisionContext {
   readonly random: Random
   readonly sessions: BrokerSessions
   readonly stepBacks: StepBacks
+  readonly replicaReports: ReplicaReports
   readonly voterIds: (() => readonly number[]) | undefined
   /** The head image when the request arrived. The decision runs later, on a newer one. */
   readonly headOnArrival: MetadataImage | undefined
@@ -175,22 +178,26 @@ export const metadataRequests = {
     },
   },
   registerBroker: {
-    shape: struct({
-      brokerId: whole,
-      incarnationId: uuid,
-      clusterId: text,
-      endpoints: arrayOf(endpoint),
-      rack: nullable(text),
-      logDirs: arrayOf(uuid),
-      features: arrayOf(feature),
-      previousBrokerEpoch: nullable(whole),
-    }),
+    shape: struct(
+      {
+        brokerId: whole,
+        incarnationId: uuid,
+        clusterId: text,
+        endpoints: arrayOf(endpoint),
+        rack: nullable(text),
+        logDirs: arrayOf(uuid),
+        features: arrayOf(feature),
+        previousBrokerEpoch: nullable(whole),
+      },
+      { intactLogDirs: arrayOf(uuid), replicasInDoubt: arrayOf(topicPartition) },
+    ),
     isIdempotent: true,
-    decide(registration: BrokerRegistration, { settings, isStillAlive }) {
+    decide(registration: BrokerRegistration, { settings, sessions, isStillAlive }) {
       return (head, nextIndex) => {
         const registered = head.cluster.broker(registration.brokerId)
         const registeredRunIsAlive = registered !== undefined && isStillAlive(registered, registration)
-        return registerBroker(head, registration, { settings, nextIndex, registeredRunIsAlive })
+        const isHeard = (broker: BrokerImage) => sessions.hasHeartbeat(broker)
+        return registerBroker(head, registration, { settings, nextIndex, registeredRunIsAlive, isHeard })
       }
     },
   },
@@ -306,8 +313,8 @@ export const metadataRequests = {
     shape: struct({ electionType: oneOf('preferred', 'unclean'), partitions: nullable(arrayOf(topicPartition)) }),
     isIdempotent: false,
     admin: unchanged<ElectLeadersRequest>,
-    decide(request: ElectLeadersRequest, { settings }) {
-      return (head) => electLeaders(head, request, settings)
+    decide(request: ElectLeadersRequest, { settings, replicaReports }) {
+      return (head) => electLeaders(head, request, settings, replicaReports)
     },
   },
   /** One result for each partition, in the request's order. */
@@ -339,6 +346,29 @@ export const metadataRequests = {
     isIdempotent: false,
     decide(request: AssignReplicasRequest, { settings }) {
       return (head) => assignReplicasToDirs(head, request, settings)
+    },
+  },
+  reportReplicas: {
+    shape: struct({
+      ...incarnation,
+      reports: arrayOf(
+        struct({
+          topicId: uuid,
+          partition: whole,
+          leaderEpoch: whole,
+          state: oneOf('sound', 'damaged', 'offline', 'ahead'),
+          endOffset: whole,
+          highWatermark: whole,
+          epochs: arrayOf(struct({ epoch: whole, startOffset: whole })),
+        }),
+      ),
+    }),
+    isIdempotent: true,
+    decide(request: ReportReplicasRequest, { settings, replicaReports }) {
+      return (head) => {
+        replicaReports.add(head, request)
+        return reportReplicas(head, request, { settings, known: replicaReports })
+      }
     },
   },
   updateFeatures: {

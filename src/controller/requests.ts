@@ -1,4 +1,13 @@
-import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerId, Uuid } from '../base/index.ts'
+import type {
+  BrokerEpoch,
+  BrokerId,
+  LeaderEpoch,
+  Offset,
+  PartitionEpoch,
+  ProducerId,
+  TopicPartition,
+  Uuid,
+} from '../base/index.ts'
 import type { ConfigResourceType, Endpoint, LeaderRecoveryState, SupportedFeature } from '../metadata/index.ts'
 
 export interface CreateTopicRequest {
@@ -105,6 +114,10 @@ export interface BrokerRegistration {
    * or synced whatever it acknowledged. Null when that isn't known. KIP-966.
    */
   readonly previousBrokerEpoch: BrokerEpoch | null
+  /** The log directories that have kept every acknowledged record, even if the run before crashed. */
+  readonly intactLogDirs?: readonly Uuid[]
+  /** The replicas that may have lost acknowledged records, however the run before ended. */
+  readonly replicasInDoubt?: readonly TopicPartition[]
 }
 
 export type RegisterBrokerRefusal =
@@ -245,7 +258,7 @@ export type IsrChangeResult =
   | { readonly ok: false; readonly reason: IsrChangeRefusal; readonly message: string }
 
 export interface ElectLeadersRequest {
-  /** 'preferred' elects the first replica. 'unclean' elects any live one, even if it lacks acknowledged records. */
+  /** 'preferred' elects the first replica. 'unclean' elects the longest live one, even if it lacks acknowledged records. */
   readonly electionType: 'preferred' | 'unclean'
   /** Null for every partition that needs it. */
   readonly partitions: readonly { readonly topic: string; readonly partition: number }[] | null
@@ -323,6 +336,36 @@ export type AssignReplicasResult =
 export type AssignReplicaResult =
   | { readonly ok: true }
   | { readonly ok: false; readonly reason: 'unknown-topic-id' | 'unknown-partition' | 'not-a-replica' }
+
+/** The end of a replica's log. */
+export interface ReportedLog {
+  /**
+   * 'damaged': the other fields describe the batches before the damage, except the high watermark. 'offline': nothing
+   * is known. 'ahead': the log is sound, and has committed records that the leader lacks.
+   */
+  readonly state: 'sound' | 'damaged' | 'offline' | 'ahead'
+  /** End of the last sound batch; exclusive. */
+  readonly endOffset: Offset
+  /** The replica knows that the records below it were committed. */
+  readonly highWatermark: Offset
+  /** The last few epochs that have batches, oldest first. Empty if the log has no batch. */
+  readonly epochs: readonly { readonly epoch: LeaderEpoch; readonly startOffset: Offset }[]
+}
+
+export interface ReplicaReport extends ReportedLog {
+  readonly topicId: Uuid
+  readonly partition: number
+  /** The partition's current epoch in the broker's metadata. */
+  readonly leaderEpoch: LeaderEpoch
+}
+
+/** A broker describes its replicas that are damaged, ahead of their leader, or without a leader. */
+export interface ReportReplicasRequest extends BrokerRun {
+  readonly reports: readonly ReplicaReport[]
+}
+
+/** The metadata shows the outcome. */
+export type ReportReplicasResult = { readonly ok: true } | { readonly ok: false; readonly reason: 'stale-broker-epoch' }
 
 export interface FeatureUpdate {
   readonly feature: string

@@ -90,6 +90,19 @@ export function conditionalAppendFault(image: MetadataImage): string | undefined
   return featureFault(image, 'Conditional appends', metadataVersion.feature, metadataVersion.conditionalAppend)
 }
 
+/** True if every broker reports its logs, so that an election can wait for them. */
+export function electsByLength({ features }: MetadataImage): boolean {
+  return (features.get(metadataVersion.feature) ?? 0) >= metadataVersion.replicaReports
+}
+
+/** True if any controller would understand a broker's reports, even below their feature level, as in ZooKeeper mode. */
+export function takesReplicaReports(image: MetadataImage): boolean {
+  const { feature, replicaReports } = metadataVersion
+  const supports = ({ features }: BrokerImage | ControllerImage) =>
+    features.some(({ name, maxLevel }) => name === feature && maxLevel >= replicaReports)
+  return electsByLength(image) || [...image.cluster.brokers(), ...image.cluster.controllers()].every(supports)
+}
+
 export interface ClusterImage {
   readonly size: number
   broker(brokerId: BrokerId): BrokerImage | undefined
@@ -159,7 +172,10 @@ export interface PartitionImage {
    * watermark stands still, so they hold all that was acknowledged. None is in the ISR.
    */
   readonly elr: readonly BrokerId[]
-  /** The last leader, while there is none; else empty. */
+  /**
+   * Begins with the last leader, while there is none. While several replicas are outside ISR and ELR, it goes on with
+   * those that left them, the latest first. A replica that is not listed left before those that are.
+   */
   readonly lastKnownElr: readonly BrokerId[]
   readonly leaderRecoveryState: LeaderRecoveryState
   /** The log directory of each replica, `zeroUuid` where it is not known; empty when none is. See `directoryOf`. */

@@ -42,11 +42,13 @@ export {
   conditionalAppendFault,
   controllerRemovalFault,
   directoryOf,
+  electsByLength,
   featureFault,
   groupSettingsFault,
   hasTransactions,
   scheduleFault,
   securityLevelFault,
+  takesReplicaReports,
 } from './image.ts'
 export { emptyImage } from './persistent-image.ts'
 export { type QuotaEntity, quotaEntityKey, quotaEntityTypes, quotaKeys } from './quotas.ts'

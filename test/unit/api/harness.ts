@@ -171,6 +171,10 @@ class FakeCoordination implements Coordination {
     throw new Error('not asked by the APIs')
   }
 
+  reportReplicas(): Promise<never> {
+    throw new Error('not asked by the APIs')
+  }
+
   alterPartitions(): Promise<never> {
     throw new Error('No API changes ISRs')
   }

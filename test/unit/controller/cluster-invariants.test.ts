@@ -35,7 +35,7 @@ function shapeFault(image: MetadataImage, partition: PartitionImage): string | u
   if (leader === noLeader) return undefined
   if (!isr.includes(leader)) return 'the leader is not in the ISR'
   if (image.cluster.broker(leader)?.fenced !== false) return 'the leader is fenced'
-  if (lastKnownElr.length > 0) return 'a last leader is remembered though there is a leader'
+  if (lastKnownElr.some((id) => isr.includes(id) || elr.includes(id))) return 'a member is listed as a former one'
   return undefined
 }
 

@@ -165,9 +165,9 @@ describe('assignReplicasToDirs()', () => {
       expect(orders(twice)).toMatchObject({ leader: 2, isr: [2], elr: [], directories: [good, zeroUuid] })
     })
 
-    test('where nobody else is eligible it leads, and the partition says that records may be lost', () => {
+    test('where nobody else is eligible the longest log is awaited, and the partition says that records may be lost', () => {
       const { after } = assign(cleanlyRestarted({}, true), [[0, good]])
-      expect(orders(after)).toMatchObject({ leader: 1, isr: [1], leaderRecoveryState: 'recovering' })
+      expect(orders(after)).toMatchObject({ leader: -1, isr: [1], leaderRecoveryState: 'recovering' })
     })
 
     test('a directory that failed and is back has all that it had', () => {

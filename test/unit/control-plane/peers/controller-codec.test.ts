@@ -89,6 +89,20 @@ const requests: Readonly<Record<string, object>> = {
     validateOnly: false,
   },
   assignReplicasToDirs: { ...run, assignments: [{ topicId, partition: 0, directory: topicId }] },
+  reportReplicas: {
+    ...run,
+    reports: [
+      {
+        topicId,
+        partition: 0,
+        leaderEpoch: 3 as never,
+        state: 'sound',
+        endOffset: 9,
+        highWatermark: 4,
+        epochs: [{ epoch: 2 as never, startOffset: 5 }],
+      },
+    ],
+  },
   alterCredentials: { changes: [{ name: 'app', mechanism: 1, verifier: null }], onlyAsFirst: false },
   updateFeatures: { updates: [{ feature: 'metadata.version', level: 2, upgradeType: 'upgrade' }], validateOnly: false },
   allocateProducerIds: run,

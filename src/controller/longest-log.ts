@@ -1,0 +1,51 @@
+import type { BrokerId, LeaderEpoch } from '../base/index.ts'
+import type { PartitionImage } from '../metadata/index.ts'
+import type { ReportedLog } from './requests.ts'
+
+/** A replica in an election by length. */
+export interface Candidate {
+  readonly brokerId: BrokerId
+  readonly log: ReportedLog
+  /** Its log is sound, and its broker may lead. */
+  readonly mayLead: boolean
+}
+
+/**
+ * The candidate with the longest log, by the epoch and then the end offset of its last sound batch.
+ *
+ * A deposed leader's uncommitted tail can have a newer epoch than records that were committed later (figure 8 of the
+ * Raft paper). So a log never beats one that it contradicts, if that one was in sync more recently. Such a log has all
+ * committed records or a prefix of them, and a log that has them all can only extend it.
+ */
+export function longestLog(partition: PartitionImage, candidates: readonly Candidate[]): Candidate | undefined {
+  const recent = [...partition.isr, ...partition.elr, ...partition.lastKnownElr]
+  const ageOf = ({ brokerId }: Candidate) => (recent.includes(brokerId) ? recent.indexOf(brokerId) : recent.length)
+  const [first, ...others] = candidates.toSorted((a, b) => ageOf(a) - ageOf(b) || compareLength(b.log, a.log))
+  if (first === undefined) return undefined
+  return others.reduce((best, next) => {
+    const order = compareLength(next.log, best.log)
+    if (order === 0) return best.mayLead || !next.mayLead ? best : next
+    return order > 0 && !contradicts(next.log, best.log) ? next : best
+  }, first)
+}
+
+function compareLength(a: ReportedLog, b: ReportedLog): number {
+  const [epochOfA, epochOfB] = [lastEpochOf(a), lastEpochOf(b)]
+  // Retention may have left a log without batches, and so without an epoch.
+  if (epochOfA === undefined || epochOfB === undefined || epochOfA === epochOfB) return a.endOffset - b.endOffset
+  return epochOfA - epochOfB
+}
+
+/** True if `longer` has uncommitted batches of another epoch where `shorter` has its last ones. */
+function contradicts(longer: ReportedLog, shorter: ReportedLog): boolean {
+  const epoch = lastEpochOf(shorter)
+  // Compaction may have removed whole epochs, but only below the high watermark.
+  if (epoch === undefined || shorter.endOffset <= longer.highWatermark) return false
+  if (longer.endOffset < shorter.endOffset) return true
+  const atEnd = longer.epochs.findLast(({ startOffset }) => startOffset < shorter.endOffset)
+  return atEnd !== undefined && atEnd.epoch !== epoch
+}
+
+function lastEpochOf({ epochs }: ReportedLog): LeaderEpoch | undefined {
+  return epochs.at(-1)?.epoch
+}
