@@ -57,6 +57,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   const assignments = new DirectoryAssignments({ coordination, brokerId, timers: platform.timers, logger })
   const ports: ReplicaPorts = {
     askForIsrs: askForIsrs(coordination),
+    reportReplicas: (reports) => coordination.reportReplicas(reports),
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
     onFollowerFetch: (replica) => followers.onFetch(replica),
     scheduleCall: (request) => coordinators.scheduleCall(request),
@@ -81,7 +82,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     thread: threads.loop,
   })
   const replicas = own.manager
-  addStop(async () => replicas.stop())
+  addStop(async () => own.stop())
   addStop(() => threads.stopReplicas())
   const service = threads.joinReplicas(own, ports, waitPlatform.clock)
   coordination.onMetadata((delta, image) => threads.publish(delta, image))

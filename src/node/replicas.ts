@@ -3,7 +3,14 @@ import { type DynamicConfig, type ParsedConfig, resolveTopicConfig } from '../co
 import type { LogManager, StorageError } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
-import { type AskForIsrs, ReplicaManager, ReplicationQuotas, type TransactionMembership } from '../replication/index.ts'
+import {
+  type AskForIsrs,
+  ReplicaManager,
+  ReplicaRepairs,
+  ReplicationQuotas,
+  type ReportReplicas,
+  type TransactionMembership,
+} from '../replication/index.ts'
 import type { ScheduleCall } from '../schedule/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { interBrokerSecurity, type ListenerCertificates } from './listener-certificates.ts'
@@ -11,6 +18,7 @@ import { interBrokerSecurity, type ListenerCertificates } from './listener-certi
 /** The parts that replicas need of the thread with the coordinators and the quorum. */
 export interface ReplicaPorts {
   readonly askForIsrs: AskForIsrs
+  readonly reportReplicas: ReportReplicas
   readonly membership: TransactionMembership
   /** A replica's log was opened in this directory, or has moved there. */
   readonly onPlaced: (topicId: Uuid, partition: number, directoryId: Uuid) => void
@@ -48,6 +56,7 @@ export interface Replicas {
   readonly quotas: ReplicationQuotas
   /** Call after each change of the metadata. */
   applyConfig(image: MetadataImage): void
+  stop(): void
 }
 
 export function createReplicas(options: ReplicasOptions): Replicas {
@@ -64,6 +73,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     brokerEpoch: options.brokerEpoch,
     askForIsrs: options.askForIsrs,
     membership: options.membership,
+    onReplicaChange: (replica) => repairs.onChange(replica),
     onFollowerFetch: options.onFollowerFetch,
     onSlowFollower: options.onSlowFollower,
     owns: thread && ((topic, partition) => thread.owns(topic, partition)),
@@ -83,7 +93,18 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     },
     quotas,
   })
+  const repairs: ReplicaRepairs = new ReplicaRepairs({
+    localId: nodeId,
+    timers: platform.timers,
+    logger: logger.child({ part: 'replication' }),
+    logs,
+    replicas: manager,
+    image: options.image,
+    report: options.reportReplicas,
+  })
   logs.setListener({
+    hasOtherReplicas: (topic, partition) => repairs.hasOtherReplicas(topic, partition),
+    onDamaged: (damage) => repairs.onDamaged(damage),
     onDirectoryOffline: (path, error) => {
       logger.error({ path, error: error.message }, 'log directory offline')
       thread?.onDirectoryChange(path, error)
@@ -104,7 +125,11 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     logs.updateBrokerConfig(current)
     certificates.applyConfig(image.configs.of('broker', String(nodeId)))
   }
-  return { manager, quotas, applyConfig }
+  const stop = (): void => {
+    repairs.stop()
+    manager.stop()
+  }
+  return { manager, quotas, applyConfig, stop }
 }
 
 /** A topic's settings in `image`: its overrides on top of the broker's dynamic settings. */

@@ -323,6 +323,7 @@ class Node implements RunningNode {
     const { replicas, listeners, endpoints } = dataPlane
     this.#bootstrapServers = bootstrapServersOf(endpoints)
     const reports = this.#reportWaiting(control)
+    const integrity = logs.integrity()
     const started = coordination.start({
       brokerId: this.brokerId,
       incarnationId,
@@ -332,12 +333,15 @@ class Node implements RunningNode {
       logDirs: logs.directoryIds,
       features: registeredFeatures(this.#config),
       previousBrokerEpoch: logs.cleanBrokerEpoch,
+      intactLogDirs: integrity.filter(({ isIntact }) => isIntact).map(({ directoryId }) => directoryId),
+      replicasInDoubt: integrity.flatMap(({ inDoubt }) => inDoubt),
     })
     await started.finally(() => reports.stop())
     const whenOpened = () => Promise.all([replicas.whenOpened(), this.#threads.whenOpened()])
     await whenOpened()
     this.#checkGoesOn()
     await Promise.all([replicas.deleteStrays(), this.#threads.deleteStrays()])
+    await ownLogs.settleDoubts()
     await maybeUpgradeFeatures(this.#config, coordination, logger)
     await createFirstUsers(coordination, this.#options)
     await createDeclaredTopics(coordination.admin, topics, logger)

@@ -5,6 +5,7 @@ import { nextTurn, type Platform } from '../platform/index.ts'
 import type { WatchedPartition } from './delayed-fetch.ts'
 import { type Found, Partition } from './partition.ts'
 import type { ReadLimit } from './readable-bytes.ts'
+import { noteServed } from './refetches.ts'
 import type { ReplicationQuotas } from './replication-quota.ts'
 import type {
   FetchAnswer,
@@ -14,6 +15,7 @@ import type {
   PartitionRef,
   ReplicaRefused,
 } from './service.ts'
+import { startOverEpoch } from './truncation.ts'
 
 /** Reads of one fetch that go to the disk at a time: a few threads of the pool, not all. */
 const maxReadsUnderWay = 4
@@ -251,7 +253,12 @@ export class FetchAttempt implements FetchAnswer {
       return
     }
     this.#reads.push(read)
-    const startOver = startOverEpochOf(partition, this.#request.partitions[index]!, this.#request, read)
+    const asked = this.#request.partitions[index]!
+    const { follower } = this.#request
+    if (follower !== undefined && asked.fetchOffset < partition.highWatermark && read.sizeBytes > 0) {
+      noteServed(partition.log, follower.replica, asked.fetchOffset)
+    }
+    const startOver = startOverEpochOf(partition, asked, this.#request, read)
     if (startOver !== undefined) {
       this.mustAnswer = true
       this.partitions[index] = fetchedFrom(partition, emptyRead, startOver)
@@ -307,7 +314,7 @@ function startOverEpochOf(
 ): FetchedPartition['divergingEpoch'] {
   if (follower === undefined || deletionWatch?.wouldMiss(follower.replica, fetchOffset, chunks) !== true)
     return undefined
-  return { epoch: Math.max(0, lastFetchedEpoch) as LeaderEpoch, endOffset: 0 }
+  return startOverEpoch(lastFetchedEpoch)
 }
 
 const served = { ok: true } as const

@@ -12,6 +12,9 @@
  *
  * `SlowFollowers` removes a follower that holds up acks=all from the ISR. `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
  *
+ * `truncation.ts` fits a follower's log to its leader's. `ReplicaRepairs` repairs damaged replicas, and reports logs to the
+ * controller for an election.
+ *
  * `spread/` joins the replica managers of several threads into one `ReplicaService`.
  *
  * Invariants:
@@ -25,6 +28,8 @@
  *   electable replica must have all committed records. A request outlives a log that fails and is reopened.
  * - A follower's fetch offset is its acknowledgement. If acknowledgements wait for syncs, it fetches again only after its
  *   appends are on disk. Failed and refused fetches acknowledge nothing.
+ * - A follower never drops committed records silently. A member of ISR or ELR keeps them, and any other saves them in a file.
+ * - A damaged log is cut only while another replica leads, and this one is outside ISR and ELR.
  * - A leader's answer counts only while the follower is in the leader epoch of its request.
  * - A long poll checks its partitions at most once in a turn; it leaves no timer and no watcher behind.
  * - The usual path of a request makes no promise, closure or string for a partition: a request may have thousands.
@@ -51,6 +56,8 @@ export {
   type ReplicaLogs,
   ReplicaManager,
 } from './replica-manager.ts'
+export { ReplicaRepairs } from './replica-repairs.ts'
+export type { ReportReplicas } from './replica-report.ts'
 export type { ReplicaView } from './replica-view.ts'
 export { ReplicationQuota, ReplicationQuotas } from './replication-quota.ts'
 export type {

@@ -23,6 +23,7 @@ import { ReadableBytes, type ReadLimit } from './readable-bytes.ts'
 import type { AppendOutcome, AppendSettings, DeleteRecordsOutcome, ReplicaRefusal, ReplicaRefused } from './service.ts'
 import type { TransactionMembership } from './transaction-membership.ts'
 import { TransactionalAppends } from './transactional-appends.ts'
+import { type Truncation, truncate } from './truncation.ts'
 
 /** A partition, or the reason why there is none. A promise while its log opens. */
 export type Found = Partition | ReplicaRefused | Promise<Partition | ReplicaRefused>
@@ -51,6 +52,8 @@ export interface PartitionOptions {
   readonly onIsrWanted: (partition: Partition, wanted: WantedIsr) => void
   /** This leader has stored records that are not committed. */
   readonly onHeld?: ((partition: Partition) => void) | undefined
+  /** The leader lacks committed records. Returns false if the controller cannot be told. */
+  readonly onAhead?: () => boolean
   /** Reports an exception that is a bug and not a disk fault. */
   readonly onFault: (error: unknown) => void
 }
@@ -78,6 +81,9 @@ export class Partition implements LogListener {
   isThrottledAsFollower: boolean = false
   /** Undefined unless this replica leads. */
   deletionWatch: MissedDeletions | undefined
+  /** See `truncateToLeader`. Ends with the leader epoch. */
+  isAhead: boolean = false
+  isTruncating: boolean = false
   readonly #askedIsr: WantedIsr | undefined
   readonly #localId: BrokerId
   readonly #platform: Platform
@@ -86,12 +92,15 @@ export class Partition implements LogListener {
   readonly #onIsrWanted: PartitionOptions['onIsrWanted']
   readonly #onHeld: PartitionOptions['onHeld']
   readonly #onFault: (error: unknown) => void
+  readonly #onAhead: () => boolean
 
   /** ISR state of the current leadership; undefined unless this replica leads. */
   #inSync: InSyncReplicas | undefined
   #leaderEpoch = -1 as LeaderEpoch
   #leaderId = -1 as BrokerId
   #replicaCount = 1
+  /** This replica is in ISR or ELR. */
+  #isEligible = false
   /** From the last answer of the leader, while this replica follows. */
   #leaderHighWatermark: Offset = 0
   #highWatermark: Offset
@@ -130,6 +139,7 @@ export class Partition implements LogListener {
     this.#onIsrWanted = options.onIsrWanted
     this.#onHeld = options.onHeld
     this.#onFault = options.onFault
+    this.#onAhead = options.onAhead ?? (() => false)
     this.#highWatermark = Math.min(
       Math.max(options.log.highWatermark, options.log.logStartOffset),
       options.log.logEndOffset,
@@ -222,6 +232,7 @@ export class Partition implements LogListener {
     this.changes.tell()
     this.#replicaCount = image.replicas.length
     this.#leaderId = image.leader
+    this.#isEligible = image.isr.includes(this.#localId) || image.elr.includes(this.#localId)
     if (image.leader === this.#localId) this.#becomeLeader(image)
     else this.#becomeFollower(image)
   }
@@ -560,41 +571,21 @@ export class Partition implements LogListener {
   }
 
   /**
-   * Drops records that the leader of `leaderEpoch` lacks. The logs agree up to the lower of their two ends of
-   * `diverging.epoch`. The high watermark falls with the log end: committed records are cut only if an unclean election
-   * ended their epoch.
+   * Drops records that the leader of `leaderEpoch` lacks, and lowers the high watermark with the log end. A member of
+   * ISR or ELR keeps committed records, and is `isAhead` instead: only a leader that has lost them would ask that.
    */
-  async truncateToLeader(
-    leaderEpoch: LeaderEpoch,
-    diverging: { readonly epoch: LeaderEpoch; readonly endOffset: Offset },
-  ): Promise<void> {
+  async truncateToLeader(leaderEpoch: LeaderEpoch, truncation: Truncation): Promise<void> {
     if (!this.#follows(leaderEpoch)) return
-    const { logStartOffset } = this.log
-    // Batches and open transactions below the log start have to go too.
-    if (diverging.endOffset === 0 && logStartOffset > 0) {
-      return await this.#truncate(() => this.log.truncateFullyAndStartAt(logStartOffset))
-    }
-    const own = this.log.endOffsetForEpoch(diverging.epoch)
-    const ownEndOffset = own.leaderEpoch < 0 ? this.log.logStartOffset : own.endOffset
-    await this.#truncate(() =>
-      this.log.truncateTo(Math.max(Math.min(ownEndOffset, diverging.endOffset), this.log.logStartOffset)),
-    )
-  }
-
-  /** Restarts or truncates the log at `offset`, because the leader's log begins after it or ends before it. */
-  async restartAt(leaderEpoch: LeaderEpoch, leaderStartOffset: Offset, leaderEndOffset: Offset): Promise<void> {
-    if (!this.#follows(leaderEpoch)) return
-    const { logStartOffset, logEndOffset } = this.log
-    const isApart = leaderStartOffset > logEndOffset || leaderEndOffset < logStartOffset
-    await this.#truncate(() =>
-      isApart
-        ? this.log.truncateFullyAndStartAt(leaderStartOffset)
-        : this.log.truncateTo(Math.min(logEndOffset, leaderEndOffset)),
-    )
+    this.isAhead = this.#isEligible && truncation.divergesAt < this.#highWatermark
+    this.isAhead &&= this.#onAhead()
+    if (!this.isAhead) await this.#truncate(() => truncate(this.log, truncation))
   }
 
   async #truncate(work: () => Promise<void>): Promise<void> {
-    await work()
+    this.isTruncating = true
+    await work().finally(() => {
+      this.isTruncating = false
+    })
     this.changes.tell()
     const { logStartOffset, logEndOffset } = this.log
     this.#highWatermark = Math.max(Math.min(this.#highWatermark, logEndOffset), logStartOffset)
@@ -676,6 +667,7 @@ export class Partition implements LogListener {
   /** Uncommitted appends of the ending epoch are never acknowledged. */
   #endEpoch(): void {
     this.#leaderHighWatermark = 0
+    this.isAhead = false
     this.#isReadOnly = false
     this.#answerAll('not-leader-or-follower')
     this.#readable.reset(this.#highWatermark, this.lastStableOffset)

@@ -16,6 +16,7 @@ import type { Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
 import type { ReplicationQuota } from './replication-quota.ts'
 import { SilenceLimit } from './silence-limit.ts'
+import { divergenceOf, outOfRangeOf, type Truncation } from './truncation.ts'
 
 export interface FetcherSettings {
   /** `replica.fetch.wait.max.ms`. */
@@ -297,9 +298,9 @@ export class ReplicaFetcher {
         endOffset === 0
           ? 'deleting the log to copy it again from the leader'
           : "truncating the log: it diverges from the leader's"
-      this.#logOf(followed).info({ epoch, endOffset, own: partition.log.logEndOffset }, message)
-      const end = { epoch: epoch as LeaderEpoch, endOffset }
-      return this.#cut(followed, () => partition.truncateToLeader(leaderEpoch, end))
+      const fields = { epoch, endOffset, own: partition.log.logEndOffset }
+      const truncation = divergenceOf(partition.log, { epoch: epoch as LeaderEpoch, endOffset })
+      return this.#cut(followed, truncation, (logger) => logger.info(fields, message))
     }
     // Replicas that are caught up count too, as in Kafka: the limit covers all listed replicas.
     if (partition.isThrottledAsFollower) this.#options.quota.record(records?.length ?? 0)
@@ -326,7 +327,7 @@ export class ReplicaFetcher {
 
   /** This replica's end is outside the leader's log, which began later, or ends earlier after an unclean election. */
   async #startAnew(followed: Followed): Promise<void> {
-    const { partition, leaderEpoch } = followed
+    const { log } = followed.partition
     const [startOffset, endOffset] = await Promise.all([
       this.#leaderOffset(followed, earliestTimestamp),
       this.#leaderOffset(followed, latestTimestamp),
@@ -335,18 +336,24 @@ export class ReplicaFetcher {
       this.#delay(followed)
       return
     }
-    this.#logOf(followed).warn(
-      { startOffset, endOffset, own: partition.log.logEndOffset },
-      'fetch offset is out of range at the leader, resetting the log',
+    const fields = { startOffset, endOffset, own: log.logEndOffset }
+    await this.#cut(followed, outOfRangeOf(log, startOffset, endOffset), (logger) =>
+      logger.warn(fields, 'fetch offset is out of range at the leader, resetting the log'),
     )
-    await this.#cut(followed, () => partition.restartAt(leaderEpoch, startOffset, endOffset))
   }
 
   /** Backs off if nothing was truncated, because the leader would repeat its answer at once. */
-  async #cut(followed: Followed, work: () => Promise<void>): Promise<void> {
-    const { log } = followed.partition
+  async #cut(followed: Followed, truncation: Truncation, tell: (logger: Logger) => void): Promise<void> {
+    const { partition, leaderEpoch } = followed
+    const { log, isAhead: wasAhead, highWatermark } = partition
     const { logEndOffset, latestEpoch } = log
-    await work()
+    const truncated = partition.truncateToLeader(leaderEpoch, truncation)
+    if (!partition.isAhead) tell(this.#logOf(followed))
+    else if (!wasAhead) {
+      const fields = { offset: truncation.divergesAt, highWatermark }
+      this.#logOf(followed).error(fields, 'leader lacks committed records: asking the controller to replace it')
+    }
+    await truncated
     if (log.logEndOffset === logEndOffset && log.latestEpoch === latestEpoch) this.#delay(followed)
   }
 

@@ -17,6 +17,7 @@ import {
   type MetadataImage,
   type PartitionImage,
   type TopicImage,
+  takesReplicaReports,
 } from '../metadata/index.ts'
 import type { Platform, Timer } from '../platform/index.ts'
 import { buildMarkerBatch } from '../protocol/index.ts'
@@ -100,6 +101,8 @@ export interface ReplicaManagerOptions {
   readonly onFollowerFetch?: (replica: BrokerId) => void
   /** Called when a slow follower is removed from ISRs, and when it may return. */
   readonly onSlowFollower?: (replica: BrokerId, isSlow: boolean) => void
+  /** See `ReplicaRepairs.onChange`. */
+  readonly onReplicaChange?: (replica: HostedReplica) => void
   /** False for the partitions of other threads. */
   readonly owns?: ((topic: string, partition: number) => boolean) | undefined
 }
@@ -122,6 +125,8 @@ interface Hosted {
   readonly opened: Promise<void>
   failure: Error | undefined
 }
+
+export type HostedReplica = Readonly<Pick<Hosted, 'topic' | 'topicId' | 'image' | 'partition' | 'config' | 'failure'>>
 
 export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly probe: ReplicaProbe = new ReplicaProbe()
@@ -221,6 +226,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       if (partitionImage.leader === this.#options.localId) this.probe.countIsrChange(existing.image, partitionImage)
       existing.image = partitionImage
       if (existing.partition !== undefined) this.#changeRole(existing.partition, partitionImage)
+      this.#options.onReplicaChange?.(existing)
       return
     }
     if (existing !== undefined) this.#remove(name, existing)
@@ -269,6 +275,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       hosted.failure = error as Error
       logger.error({ partition: name, error: messageOf(error) }, 'partition log cannot be opened')
     }
+    if (this.#hosted.get(name) === hosted) this.#options.onReplicaChange?.(hosted)
   }
 
   #onOpened(name: string, hosted: Hosted, log: PartitionLog): void {
@@ -288,6 +295,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
         this.#mayJoinIsr(replica, brokerEpoch) && this.#slowFollowers.admits(hosted.partition!, replica),
       onHeld: (partition) => this.#slowFollowers.watch(partition),
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),
+      onAhead: () => {
+        this.#options.onReplicaChange?.(hosted)
+        return takesReplicaReports(this.#image!)
+      },
       onFault: (error) => this.#options.logger.error({ partition: name, error }, 'request failed in a partition'),
     })
     this.#setThrottles(hosted.partition, hosted.config)
@@ -419,14 +430,31 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   /** Reopens failed and unopened logs once their directory works again. No acknowledged record is lost. */
   reopenFailed(image: MetadataImage): void {
-    for (const [name, hosted] of [...this.#hosted]) {
-      if (hosted.failure === undefined && !hosted.partition?.hasFailed) continue
-      const topic = image.topics.byId(hosted.topicId)
-      if (hosted.partition !== undefined) this.#fetchers.unfollow(hosted.partition)
-      hosted.partition?.remove()
-      // Whether the controller has made it so by now isn't known: the high watermark counts it until that is.
-      if (topic !== undefined) this.#open(name, topic, hosted.image, image, hosted.isNew).askedIsr = hosted.askedIsr
-    }
+    for (const hosted of [...this.#hosted.values()]) this.reopen(hosted.topic, hosted.image.partition, image)
+  }
+
+  /** Opens the replica's log again, if it has failed. */
+  reopen(topicName: string, partition: number, image: MetadataImage = this.#image!): void {
+    const hosted = this.#hostedByTopic.get(topicName, partition)
+    if (hosted === undefined || (hosted.failure === undefined && !hosted.partition?.hasFailed)) return
+    const topic = image.topics.byId(hosted.topicId)
+    if (hosted.partition !== undefined) this.#fetchers.unfollow(hosted.partition)
+    hosted.partition?.remove()
+    if (topic === undefined) return
+    // Whether the controller has made it so by now isn't known: the high watermark counts it until that is.
+    this.#open(partitionName(topicName, partition), topic, hosted.image, image, hosted.isNew).askedIsr = hosted.askedIsr
+  }
+
+  /** Takes a replica with a damaged log out of its role until `reopen`. It serves nothing, and fetches nothing. */
+  hold(topic: string, index: number, error: Error): void {
+    const hosted = this.#hostedByTopic.get(topic, index)
+    const partition = hosted?.partition
+    if (hosted === undefined || partition === undefined) return
+    hosted.partition = undefined
+    hosted.failure = error
+    if (partition.leaderId === this.#options.localId) this.#tellResigned(partition, partition.leaderEpoch)
+    this.#fetchers.unfollow(partition)
+    partition.remove()
   }
 
   /**
@@ -515,11 +543,11 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   }
 
   /** This broker's replica in any role and state; undefined if it has none. */
-  hosted(topic: string, partition: number): Readonly<Pick<Hosted, 'partition' | 'config' | 'failure'>> | undefined {
+  hosted(topic: string, partition: number): HostedReplica | undefined {
     return this.#hostedByTopic.get(topic, partition)
   }
 
-  allHosted(): Readonly<Pick<Hosted, 'topic' | 'image' | 'partition' | 'config' | 'failure'>>[] {
+  allHosted(): HostedReplica[] {
     return [...this.#hosted.values()]
   }
 

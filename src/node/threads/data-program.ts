@@ -104,7 +104,10 @@ class DataThread {
       openDataPlane: () => this.#openDataPlane(),
       applyStep: (step) => this.#applyStep(step),
       whenOpened: () => this.#opened.replicas.manager.whenOpened(),
-      deleteStrays: () => this.#opened.replicas.manager.deleteStrays(),
+      deleteStrays: async () => {
+        await this.#opened.replicas.manager.deleteStrays()
+        await this.#logs!.settleDoubts()
+      },
       describeDirectories: () => this.#describeDirectories(),
       measure: () => this.#measure(),
       takeLongestSyncMs: () => this.#scheduler.watch?.takeLongestMs() ?? 0,
@@ -121,7 +124,7 @@ class DataThread {
         this.#keyRefreshes.abort()
         this.#certificates.stop()
         this.#plane?.schedules.stop()
-        this.#plane?.replicas.manager.stop()
+        this.#plane?.replicas.stop()
       },
       closeLogs: async (brokerEpoch, hasServed) => {
         this.#loop.logs = undefined
@@ -167,7 +170,12 @@ class DataThread {
     })
     this.#logs = logs
     this.#loop.logs = logs
-    return { directoryIds: logs.directoryIds, isEmpty: logs.isEmpty, cleanBrokerEpoch: logs.cleanBrokerEpoch }
+    return {
+      directoryIds: logs.directoryIds,
+      isEmpty: logs.isEmpty,
+      cleanBrokerEpoch: logs.cleanBrokerEpoch,
+      integrity: logs.integrity(),
+    }
   }
 
   /** A health check must not wait for a thread that recovers logs, so the thread sends its progress. */
@@ -240,6 +248,7 @@ class DataThread {
       image,
       brokerEpoch: () => this.#brokerEpoch,
       askForIsrs: (changes) => first.call('askForIsrs', changes),
+      reportReplicas: (reports) => first.call('reportReplicas', reports),
       membership: { confirm: (request) => first.call('confirmMembership', request) },
       onPlaced: (...input) => first.tell('onPlaced', ...input),
       onFollowerFetch: (replica) => this.#reportFetch(replica),

@@ -153,7 +153,7 @@ export class DataThreads implements NodeThreads {
     const { share } = this.loop
     const openingOwn = open({ ...options, share, claims: DirectoryClaims.borrow(options, labels, claims.unopened) })
     try {
-      await allFinished([openingOwn, ...opening])
+      await allFinished<unknown>([openingOwn, ...opening])
     } catch (error) {
       const closing = this.#others.map((other) => other.call('closeLogs', undefined, false))
       await Promise.allSettled([openingOwn.then((own) => own.close(undefined, false)), ...closing])

@@ -1,6 +1,12 @@
 import type { LogDirectoryFacts } from '../../api/index.ts'
 import { allFinished, type BrokerEpoch, type Remote, type Uuid } from '../../base/index.ts'
-import type { LogDirectoryStatus, LogManager, MoveAnswer, StorageError } from '../../log/index.ts'
+import {
+  type LogDirectoryStatus,
+  type LogManager,
+  type MoveAnswer,
+  mergeIntegrity,
+  type StorageError,
+} from '../../log/index.ts'
 import type { Loop } from './loop.ts'
 import type { DataThreadCalls, OpenedLogs } from './thread-calls.ts'
 
@@ -25,6 +31,7 @@ export class SpreadLogs implements NodeLogs {
   readonly directoryIds: readonly Uuid[]
   readonly isEmpty: boolean
   readonly cleanBrokerEpoch: BrokerEpoch | null
+  readonly #integrity: OpenedLogs['integrity']
   readonly #loop: Loop
   readonly #own: LogManager
   readonly #others: readonly Remote<DataThreadCalls>[]
@@ -42,6 +49,12 @@ export class SpreadLogs implements NodeLogs {
     this.isEmpty = own.isEmpty && others.every(({ isEmpty }) => isEmpty)
     const isClean = others.every(({ cleanBrokerEpoch }) => cleanBrokerEpoch === own.cleanBrokerEpoch)
     this.cleanBrokerEpoch = isClean ? own.cleanBrokerEpoch : null
+    this.#integrity = mergeIntegrity([own.integrity(), ...others.map(({ integrity }) => integrity)])
+  }
+
+  /** As it was when the logs were loaded. */
+  integrity(): OpenedLogs['integrity'] {
+    return this.#integrity
   }
 
   onDirectoryChange(thread: number, path: string, error: StorageError | undefined): void {

@@ -52,7 +52,7 @@ export interface LoopCalls {
 
 /** Served by the first thread. */
 export interface FirstThreadCalls
-  extends Pick<ReplicaPorts, 'onPlaced' | 'onFollowerFetch' | 'onSlowFollower' | 'scheduleCall'>,
+  extends Pick<ReplicaPorts, 'reportReplicas' | 'onPlaced' | 'onFollowerFetch' | 'onSlowFollower' | 'scheduleCall'>,
     LeaderEvents {
   log(line: SentLogLine): void
   interBrokerToken(): Promise<string>
@@ -98,7 +98,9 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 'de
   closeLogs(brokerEpoch: BrokerEpoch | undefined, hasServed: boolean): Promise<void>
 }
 
-export type OpenedLogs = Pick<LogManager, 'directoryIds' | 'isEmpty' | 'cleanBrokerEpoch'>
+export type OpenedLogs = Pick<LogManager, 'directoryIds' | 'isEmpty' | 'cleanBrokerEpoch'> & {
+  readonly integrity: ReturnType<LogManager['integrity']>
+}
 
 /** `payload` has the records of a change, or of a whole image. */
 export type Step =

@@ -1,0 +1,198 @@
+import { type BrokerId, type LeaderEpoch, messageOf, partitionName, type TopicPartition } from '../base/index.ts'
+import type { LogDamage, LogManager } from '../log/index.ts'
+import { electsByLength, type MetadataImage, noLeader, takesReplicaReports } from '../metadata/index.ts'
+import type { Timer, Timers } from '../platform/index.ts'
+import type { Logger } from '../telemetry/index.ts'
+import type { HostedReplica, ReplicaManager } from './replica-manager.ts'
+import {
+  damageReport,
+  type LogReport,
+  logReport,
+  offlineReport,
+  type ReplicaReport,
+  type ReportReplicas,
+} from './replica-report.ts'
+
+export interface ReplicaRepairsOptions {
+  readonly localId: BrokerId
+  readonly timers: Timers
+  readonly logger: Logger
+  readonly logs: Pick<LogManager, 'isInDoubt' | 'clearDoubt' | 'damageOf' | 'repair'>
+  readonly replicas: Pick<ReplicaManager, 'hosted' | 'hold' | 'reopen'>
+  readonly image: () => MetadataImage
+  readonly report: ReportReplicas
+}
+
+interface Watched extends TopicPartition {
+  /** The last leader epoch in which the replica may have fetched before its damage was found; -1 if there is none. */
+  fetchedEpoch: LeaderEpoch | -1
+  /** The partition epoch of the last report. A newer one is reported at once. */
+  reportedEpoch: number
+  /** Its log is being cut, or its mark of doubt removed. */
+  isBusy: boolean
+}
+
+/** Reports are repeated, because the controller keeps them in memory only. */
+const maxRepeatMs = 1000
+/** The first report of a starting broker comes before it may lead. */
+const firstRepeatMs = 50
+const maxReportsPerRequest = 2000
+
+/**
+ * Looks after the replicas that cannot simply lead or follow:
+ *
+ *   damaged                  reported until it is out of ISR and ELR and another replica leads; then cut and reopened
+ *   in doubt                 its mark is removed once it is in sync
+ *   ahead of its leader      reported, so that it replaces the leader
+ *   without a leader         its log is reported, for an election by length
+ *
+ * A damaged log is cut only in a later leader epoch than its last fetch. Otherwise that fetch could still bring the
+ * replica into the ISR, with a short log.
+ */
+export class ReplicaRepairs {
+  readonly #options: ReplicaRepairsOptions
+  readonly #watched = new Map<string, Watched>()
+  #timer: Timer | undefined
+  #repeatMs = firstRepeatMs
+  #isDue = false
+  #isRunning = false
+  #isFailing = false
+  #isStopped = false
+
+  constructor(options: ReplicaRepairsOptions) {
+    this.#options = options
+  }
+
+  /** True if another in-sync replica can serve the partition, and the controller can be told of damage. */
+  hasOtherReplicas(topic: string, partition: number): boolean {
+    const { replicas, localId, image } = this.#options
+    const isr = replicas.hosted(topic, partition)?.image.isr ?? []
+    return isr.some((member) => member !== localId) && takesReplicaReports(image())
+  }
+
+  onDamaged({ topic, partition, error }: LogDamage): void {
+    const { replicas } = this.#options
+    const replica = replicas.hosted(topic, partition)
+    if (replica?.partition === undefined) return
+    this.#watch(topic, partition).fetchedEpoch = replica.image.leaderEpoch
+    replicas.hold(topic, partition, error)
+    this.#runSoon()
+  }
+
+  /** Call when a replica's metadata has changed, its log has opened or failed to, or it is ahead of its leader. */
+  onChange(replica: HostedReplica): void {
+    const { topic, image, failure, partition } = replica
+    if (image.replicas.length > 1 && (image.leader === noLeader || failure !== undefined || partition?.isAhead)) {
+      if (this.#watch(topic, image.partition).reportedEpoch !== image.partitionEpoch) this.#runSoon()
+    } else if (this.#options.logs.isInDoubt(topic, image.partition)) {
+      this.#watch(topic, image.partition)
+      this.#runSoon()
+    }
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  #watch(topic: string, partition: number): Watched {
+    const name = partitionName(topic, partition)
+    const watched = this.#watched.get(name) ?? { topic, partition, fetchedEpoch: -1, reportedEpoch: -1, isBusy: false }
+    this.#watched.set(name, watched)
+    return watched
+  }
+
+  #runSoon(): void {
+    if (this.#isDue) return
+    this.#isDue = true
+    if (!this.#isRunning) this.#schedule(0)
+  }
+
+  #schedule(delayMs: number): void {
+    this.#timer?.cancel()
+    if (!this.#isStopped) this.#timer = this.#options.timers.set(delayMs, () => void this.#run())
+  }
+
+  async #run(): Promise<void> {
+    this.#repeatMs = this.#isDue ? firstRepeatMs : Math.min(2 * this.#repeatMs, maxRepeatMs)
+    this.#isDue = false
+    this.#isRunning = true
+    const reports: ReplicaReport[] = []
+    for (const [name, watched] of this.#watched) {
+      const replica = this.#options.replicas.hosted(watched.topic, watched.partition)
+      const next = replica && this.#look(watched, replica)
+      if (replica === undefined || next === undefined) this.#watched.delete(name)
+      else if (next !== 'wait') {
+        const { partition, leaderEpoch, partitionEpoch } = replica.image
+        watched.reportedEpoch = partitionEpoch
+        reports.push({ ...next, topicId: replica.topicId, partition, leaderEpoch })
+      }
+    }
+    await this.#send(reports)
+    this.#isRunning = false
+    if (this.#watched.size > 0) this.#schedule(this.#isDue ? 0 : this.#repeatMs)
+    else this.#isDue = false
+  }
+
+  /** Starts any work that is due. Returns the replica's report, or undefined if it needs nothing until it changes. */
+  #look(watched: Watched, { image, partition, failure }: HostedReplica): LogReport | 'wait' | undefined {
+    const { logs, localId, replicas } = this.#options
+    const { topic, partition: index } = watched
+    if (watched.isBusy) return 'wait'
+    const hasLeader = image.leader !== noLeader
+    const isInSync = image.isr.includes(localId)
+    const damage = failure && logs.damageOf(topic, index)
+    if (damage !== undefined && image.replicas.length > 1) {
+      const isEligible = isInSync || image.elr.includes(localId)
+      if (isEligible || !hasLeader || image.leaderEpoch <= watched.fetchedEpoch) {
+        return takesReplicaReports(this.#options.image()) ? damageReport(damage) : 'wait'
+      }
+      return this.#start(watched, 'damaged log cannot be cut', async () => {
+        const fields = { partition: partitionName(topic, index), offset: damage.endOffset, leaderId: image.leader }
+        this.#options.logger.warn(fields, 'repairing a damaged replica: cutting its log to copy it from the leader')
+        await logs.repair(topic, index)
+        watched.fetchedEpoch = -1
+        if (!this.#isStopped) replicas.reopen(topic, index)
+      })
+    }
+    if (!hasLeader && image.replicas.length > 1) {
+      if (!electsByLength(this.#options.image())) return undefined
+      if (failure !== undefined || partition?.hasFailed) return offlineReport
+      return partition === undefined || partition.isTruncating ? 'wait' : logReport(partition.log, 'sound')
+    }
+    if (partition === undefined || partition.hasFailed) return undefined
+    if (partition.isAhead) return logReport(partition.log, 'ahead')
+    if (!hasLeader || !isInSync || !logs.isInDoubt(topic, index)) return undefined
+    return this.#start(watched, 'replica cannot be marked as intact', () => logs.clearDoubt(topic, index))
+  }
+
+  #start(watched: Watched, failureMessage: string, work: () => Promise<void>): 'wait' {
+    watched.isBusy = true
+    void work()
+      .catch((error: unknown) => {
+        const partition = partitionName(watched.topic, watched.partition)
+        if (!this.#isStopped) this.#options.logger.warn({ partition, error: messageOf(error) }, failureMessage)
+      })
+      .finally(() => {
+        watched.isBusy = false
+      })
+    return 'wait'
+  }
+
+  async #send(reports: readonly ReplicaReport[]): Promise<void> {
+    try {
+      for (let from = 0; from < reports.length; from += maxReportsPerRequest) {
+        await this.#options.report(reports.slice(from, from + maxReportsPerRequest))
+      }
+      this.#isFailing = false
+    } catch (error) {
+      if (!this.#isFailing && !this.#isStopped) {
+        this.#options.logger.warn(
+          { replicas: reports.length, error: messageOf(error) },
+          'replica report failed, retrying',
+        )
+      }
+      this.#isFailing = true
+    }
+  }
+}
