@@ -18,6 +18,7 @@ import {
 } from '../../client/index.ts'
 import { apis, resourceTypes } from '../../protocol/index.ts'
 import { durationText, sizeText } from '../output.ts'
+import { leaderlessAdvice } from './awaited-brokers.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 
 /** Clock skew that gets a warning, and skew at which brokers refuse records (message.timestamp.after.max.ms). */
@@ -74,7 +75,11 @@ export async function checkPartitions(
   if (offline.length > 0) {
     const message = `${offline.length} of ${partitions} partitions have no leader: ${someOf(offline)}`
     findings.push(
-      fail('partitions', message, 'Start the brokers that host them; `rookery topics describe` lists their replicas'),
+      fail(
+        'partitions',
+        message,
+        leaderlessAdvice(topics, (id) => cluster.addresses.has(id)),
+      ),
     )
   }
   if (failed.length > 0) {

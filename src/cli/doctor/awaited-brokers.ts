@@ -1,0 +1,33 @@
+import { listText } from '../../base/index.ts'
+import type { TopicMetadata } from '../../client/index.ts'
+
+/**
+ * Says which brokers the partitions without a leader wait for. If the last member of an ISR is up and does not lead,
+ * the controller trusts no replica, and waits for the logs of all.
+ */
+export function leaderlessAdvice(topics: readonly TopicMetadata[], isUp: (brokerId: number) => boolean): string {
+  const inSync = new Set<number>()
+  const unreported = new Set<number>()
+  let isStuck = false
+  for (const { leaderId, isr, replicas } of topics.flatMap(({ partitions }) => partitions)) {
+    if (leaderId >= 0) continue
+    const down = replicas.filter((id) => !isUp(id))
+    if (isr.length > 0 && !isr.some(isUp)) for (const id of isr) inSync.add(id)
+    else if (down.length > 0) for (const id of down) unreported.add(id)
+    else isStuck = true
+  }
+  return [
+    inSync.size > 0 && `Start ${brokersText(inSync)}, last in sync`,
+    unreported.size > 0 &&
+      `Start ${brokersText(unreported)}: no running replica is known to be complete, so the election waits for every log`,
+    isStuck &&
+      "All brokers of some partitions are up: look for a damaged log or an offline directory in the brokers' logs",
+    '`rookery topics describe` lists the replicas',
+  ]
+    .filter((sentence) => sentence !== false)
+    .join('. ')
+}
+
+function brokersText(ids: ReadonlySet<number>): string {
+  return `${ids.size === 1 ? 'broker' : 'brokers'} ${listText([...ids].sort((a, b) => a - b))}`
+}
