@@ -1,7 +1,7 @@
 /**
  * Runs simulated nodes, or clusters of them, from seeds until one breaks a promise, or all are done.
  *
- *     npm run simulate -- --seeds 1000 --from 1 [--cluster [--separate-roles] [--transactions] [--compaction] [--consumer-groups] [--zookeeper]] [--queues] [--threads] [--power-losses] [--keep-going] [--state FILE] [--twice] [--log]
+ *     npm run simulate -- --seeds 1000 --from 1 [--cluster [--separate-roles] [--transactions] [--compaction] [--consumer-groups] [--zookeeper]] [--queues] [--bad-disks] [--threads] [--power-losses] [--keep-going] [--state FILE] [--twice] [--log]
  *
  * `--cluster`: three nodes, and in a tenth of the seeds three brokers and three controllers; `--separate-roles`: in all. `--power-losses`: every fault is a
  * power loss (of one node). `--keep-going`: doesn't end at the first failure. `--state`: how far it came is kept there, and the same command
@@ -12,11 +12,13 @@
  * `--consumer-groups` adds members with the consumer protocol, and implies it too.
  * `--threads` gives each start of a broker 1 to 4 data threads, with late messages between them.
  * `--queues` runs a cluster whose only clients are those of a share group.
+ * `--bad-disks` runs short scenarios of three brokers whose disks fail.
  * `--zookeeper` also implies it, and runs ZooKeeper mode with faults of the ensemble.
  */
 import { parseArgs } from 'node:util'
 import type { Clock } from '../../src/platform/index.ts'
 import { createLogger } from '../../src/telemetry/index.ts'
+import { runBadDisks } from './bad-disks/run.ts'
 import { runCluster } from './cluster/run.ts'
 import { runNode } from './node/run.ts'
 import { addUp, progressLine, resumed, save, summary } from './progress.ts'
@@ -33,6 +35,7 @@ const { values } = parseArgs({
     compaction: { type: 'boolean', default: false },
     'consumer-groups': { type: 'boolean', default: false },
     zookeeper: { type: 'boolean', default: false },
+    'bad-disks': { type: 'boolean', default: false },
     queues: { type: 'boolean', default: false },
     threads: { type: 'boolean', default: false },
     twice: { type: 'boolean', default: false },
@@ -66,6 +69,7 @@ const flags = [
   'consumer-groups',
   'zookeeper',
   'queues',
+  'bad-disks',
   'threads',
   'power-losses',
   'twice',
@@ -115,6 +119,8 @@ async function run(seed: number): Promise<Result> {
   const { threads, twice: recordTrace } = values
   const logger = (name: string, clock: Pick<Clock, 'now'>) =>
     createLogger({ level: 'info', destination: process.stdout, format: 'human', name, clock }).child({ node: name })
+  if (values['bad-disks'])
+    return await runBadDisks({ seed, threads, recordTrace, ...(values.log ? { createLogger: logger } : {}) })
   if (values.queues)
     return await runQueue({ seed, threads, recordTrace, ...(values.log ? { createLogger: logger } : {}) })
   if (values.cluster || values.transactions || values.compaction || values['consumer-groups'] || values.zookeeper) {

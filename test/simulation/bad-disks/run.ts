@@ -1,0 +1,250 @@
+/**
+ * Three brokers with failing disks. A seed plays one short scenario, and then reads everything.
+ *
+ * The invariant: while one replica that was in sync keeps its data, no record that was acknowledged with acks=all is
+ * lost, and the others return to the ISR without an operator. That replica's machine is the keeper. A rollback leaves
+ * no trace, so it gets a weaker promise: no committed record is dropped silently.
+ */
+import { damage, hasText } from './damage.ts'
+import type { Machine } from './machine.ts'
+import { Stage, type StageOptions } from './stage.ts'
+
+const scenarios = { damageAtPowerLoss, allInDoubt, damageWhileRunning, failedSync, twoReturn, rollback }
+
+export type BadDiskScenario = keyof typeof scenarios
+
+const mix: readonly BadDiskScenario[] = [
+  ...Array<BadDiskScenario>(3).fill('damageAtPowerLoss'),
+  'allInDoubt',
+  'allInDoubt',
+  'damageWhileRunning',
+  'damageWhileRunning',
+  'failedSync',
+  'twoReturn',
+  'rollback',
+]
+
+export interface BadDiskOptions extends StageOptions {
+  /** Instead of the one that the seed chooses. */
+  readonly scenario?: BadDiskScenario
+}
+
+export async function runBadDisks(options: BadDiskOptions) {
+  const stage = await Stage.create(options)
+  const { simulation, workload, complaints } = stage
+  const scenario = options.scenario ?? mix[options.seed % mix.length]!
+  stage.tell(scenario)
+  await scenarios[scenario](stage)
+  const count = (pattern: RegExp) => complaints.filter((message) => pattern.test(message)).length
+  return {
+    traceHash: simulation.traceHash(),
+    traceLines: simulation.traceLines,
+    events: simulation.eventCount,
+    virtualMs: simulation.nowMs,
+    acked: workload.acknowledged.length,
+    repairs: count(/^repairing a damaged replica/),
+    replacedLeaders: count(replacesLeader),
+    replacedDisks: stage.story.filter((line) => line.includes('gets a new disk')).length,
+  }
+}
+
+const replacesLeader = /^leader lacks committed records/
+
+/** All machines lose power under load, and the disks of one or two are damaged. */
+async function damageAtPowerLoss(stage: Stage): Promise<void> {
+  const { random, workload } = stage
+  await stage.begin(2)
+  const [keeper, ...others] = stage.shuffled(stage.brokers) as [Machine, Machine, Machine]
+  const stopWriting = workload.keepWriting(20)
+  await stage.wait(50, 200)
+  if (random.chance(0.3)) await depose(stage, others[0])
+  const victims = isEligible(stage, keeper) ? others.slice(random.between(0, 1)) : []
+  // A file that is lost together with the unsynced note of it leaves no trace, so these disks get their whole cache.
+  const losers = victims.filter(() => random.chance(0.3))
+  for (const loser of losers) loser.writeBack()
+  losePower(stage)
+  for (const victim of victims) {
+    if (losers.includes(victim)) stage.tell(damage(victim, random, 'lose'))
+    else for (let count = random.between(1, 2); count > 0; count--) stage.tell(damage(victim, random, 'flip'))
+  }
+  await stage.startAll(stage.machines)
+  if (random.chance(0.3)) {
+    await stage.wait(0, 300)
+    losePower(stage)
+    await stage.startAll(stage.machines)
+  }
+  await stage.finish('writers end', stopWriting())
+  await replaceRefusedDisks(stage, others)
+  await expectNoLoss(stage)
+}
+
+/** The topic acknowledges without syncing, so no replica is intact. Only the keeper's cache reaches its disk. */
+async function allInDoubt(stage: Stage): Promise<void> {
+  const { random, workload } = stage
+  await stage.begin(2, new Map([['flush.messages', '1000000']]))
+  const [keeper, ...others] = stage.shuffled(stage.brokers) as [Machine, Machine, Machine]
+  const stopWriting = workload.keepWriting(20)
+  await stage.wait(50, 200)
+  if (random.chance(0.4)) await depose(stage, others[0])
+  const isKept = isEligible(stage, keeper)
+  for (const machine of isKept ? [keeper] : stage.brokers) machine.writeBack()
+  losePower(stage)
+  if (isKept && random.chance(0.5)) stage.tell(damage(stage.pick(others), random, 'flip'))
+  await stage.startAll(stage.machines)
+  await stage.finish('writers end', stopWriting())
+  await replaceRefusedDisks(stage, others)
+  await expectNoLoss(stage)
+}
+
+/** A bit flips on a running broker. It is found by a read, or by the next start. */
+async function damageWhileRunning(stage: Stage): Promise<void> {
+  const { random, workload } = stage
+  await stage.begin(2)
+  const stopWriting = workload.keepWriting(20)
+  await stage.wait(100, 250)
+  await stage.finish('writers end', stopWriting())
+  const victim = stage.pick(stage.brokers)
+  // A restart empties the cache of recent batches.
+  if (random.chance(0.5)) await victim.stop()
+  else victim.kill()
+  victim.start()
+  await stage.untilWhole()
+  stage.tell(damage(victim, random, 'flip'))
+  const election = { electionType: 'preferred', partitions: null } as const
+  await stage.finish('an election ends', victim.node!.admin.electLeaders(election, { timeoutMs: 5000 }))
+  const stopAgain = workload.keepWriting(20)
+  await stage.finish('every partition can be read', workload.findLost())
+  await stage.wait(0, 30)
+  if (random.chance(0.5)) {
+    losePower(stage)
+    await stage.startAll(stage.machines)
+  }
+  await stage.finish('writers end', stopAgain())
+  await replaceRefusedDisks(stage, [victim])
+  await expectNoLoss(stage)
+}
+
+/** One sync fails and its process restarts, with the unwritten pages in the cache. Then all machines lose power. */
+async function failedSync(stage: Stage): Promise<void> {
+  await stage.begin(2)
+  const stopWriting = stage.workload.keepWriting(20)
+  await stage.wait(20, 100)
+  for (const victim of stage.shuffled(stage.brokers).slice(stage.random.between(1, 2))) {
+    stage.tell(`a sync fails on n${victim.id}`)
+    const heal = victim.host.disk.failNext({ operation: 'sync', path: /^\/data\/.*\.(log|wal)$/, code: 'EIO' })
+    await stage.wait(50, 100)
+    heal()
+    victim.kill()
+    victim.start()
+    await stage.untilWhole()
+  }
+  await stage.wait(50, 150)
+  losePower(stage)
+  await stage.startAll(stage.machines)
+  await stage.finish('writers end', stopWriting())
+  await expectNoLoss(stage)
+}
+
+/** An idle cluster loses power, and one broker stays away. */
+async function twoReturn(stage: Stage): Promise<void> {
+  await stage.begin(3)
+  const stopWriting = stage.workload.keepWriting(20)
+  await stage.wait(20, 100)
+  await stage.finish('writers end', stopWriting())
+  await stage.wait(50, 200)
+  losePower(stage)
+  const absent = stage.pick(stage.brokers)
+  stage.tell(`n${absent.id} stays away`)
+  const returning = stage.machines.filter((machine) => machine !== absent)
+  // Without eligible leader replicas, a broker that is fenced before it returns must wait for the last one in the ISR.
+  if (stage.minInSyncReplicas === 1) for (const machine of returning) machine.start()
+  else await stage.startAll(returning)
+  await stage.finish('two intact brokers take writes within 10 s', stage.workload.writeToAll(), 10_000)
+  absent.start()
+  await expectNoLoss(stage)
+}
+
+/** The followers stop, and the leader returns with an older snapshot of its disk, which looks intact. */
+async function rollback(stage: Stage): Promise<void> {
+  const { workload } = stage
+  await stage.begin(1)
+  const leader = stage.brokers.find(({ id }) => id === stage.partitions[0]!.leader)!
+  await stage.wait(20, 50)
+  const snapshot = leader.host.disk.snapshot()
+  const stopWriting = workload.keepWriting(20)
+  await stage.wait(50, 150)
+  await stage.finish('writers end', stopWriting())
+  await stage.wait(600, 600) // the followers learn the high watermark
+  const [first, last] = stage.shuffled(stage.brokers.filter((broker) => broker !== leader)) as [Machine, Machine]
+  // Raft assumes that a voter forgets nothing, and a voter that stops takes the quorum's majority with it.
+  if (stage.machines.length === 3) return await expectNoLoss(stage)
+  await first.stop()
+  await last.stop()
+  leader.losePower()
+  leader.host.disk.rollBack(snapshot)
+  stage.tell(`n${first.id} and n${last.id} stop, and n${leader.id} is rolled back`)
+  leader.start()
+  await stage.until('the rolled back broker starts', () => leader.node !== undefined)
+  if (stage.random.chance(0.5)) await stage.finish('a write ends', workload.write(0, 1))
+  const isReplaceable = isEligible(stage, last) && stage.random.chance(0.7)
+  if (isReplaceable) {
+    last.start()
+    await stage.until('an eligible follower gets in sync', () => stage.partitions[0]!.isr.length > 1)
+    first.start()
+  } else await stage.startAll([first, last])
+  await stage.untilWhole()
+  const lost = await stage.finish('every partition can be read', workload.findLost())
+  const dropped = lost.filter(({ value }) => isReplaceable || !stage.brokers.some((broker) => hasText(broker, value)))
+  if (dropped.length > 0) {
+    throw stage.violation(
+      'no committed record is dropped silently',
+      `Offsets ${dropped.map(({ offset }) => offset)} are gone`,
+    )
+  }
+}
+
+/** Cuts a broker off until it is out of the ISRs. Where it led, it is left with an uncommitted tail. */
+async function depose(stage: Stage, broker: Machine): Promise<void> {
+  stage.tell(`n${broker.id} is cut off`)
+  broker.setSilent(true)
+  const isOut = () => stage.partitions.every(({ isr }) => !isr.some((id) => id === broker.id))
+  await stage.until('a silent broker leaves the ISR', isOut)
+  await stage.wait(0, 300)
+}
+
+function losePower(stage: Stage): void {
+  stage.tell(`power loss, with ${stage.partitions.map(({ leader, isr }) => `leader ${leader} of [${isr}]`).join(', ')}`)
+  for (const machine of stage.machines) machine.losePower()
+}
+
+function isEligible({ partitions }: Stage, { id }: Machine): boolean {
+  return partitions.every(({ isr, elr }) => [...isr, ...elr].some((member) => member === id))
+}
+
+/** A node that cannot tell whose directory it has refuses to start. Only then an operator acts: with a new disk. */
+async function replaceRefusedDisks(stage: Stage, damaged: readonly Machine[]): Promise<void> {
+  await stage.until('every start ends', () => damaged.every(({ node, failure }) => node ?? failure))
+  for (const machine of damaged) {
+    if (machine.failure === undefined) continue
+    if (!stage.story.some((line) => line.includes(`n${machine.id} `) && line.endsWith('meta.properties'))) continue
+    stage.tell(`n${machine.id} gets a new disk, after: ${machine.failure}`)
+    machine.losePower()
+    for (const path of machine.host.disk.filesUnder('/data')) machine.host.disk.loseFile(path)
+    machine.start()
+  }
+}
+
+async function expectNoLoss(stage: Stage): Promise<void> {
+  await stage.untilWhole()
+  await stage.finish('every partition takes writes', stage.workload.writeToAll())
+  const lost = await stage.finish('every partition can be read', stage.workload.findLost())
+  if (lost.length > 0) {
+    const where = lost.slice(0, 5).map(({ partition, offset }) => `offset ${offset} of partition ${partition}`)
+    throw stage.violation('acknowledged records are kept', `${lost.length} are lost: ${where.join(', ')}`)
+  }
+  // A follower's veto is the last resort, for losses without a trace.
+  if (stage.complaints.some((message) => replacesLeader.test(message))) {
+    throw stage.violation('a leader has all committed records', 'A follower had to replace its leader')
+  }
+  await stage.untilWhole()
+}

@@ -1,0 +1,125 @@
+import type { PartitionImage } from '../../../src/metadata/index.ts'
+import { KafkaClient } from '../../../src/network/index.ts'
+import { type Platform, pause } from '../../../src/platform/index.ts'
+import { apis, BatchView, buildBatch, checkBatch, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
+import { PropertyViolation } from '../checkers/checker.ts'
+
+export const topic = 'orders'
+const timeoutMs = 400
+
+export interface Acknowledged {
+  readonly partition: number
+  readonly offset: number
+  readonly value: string
+}
+
+/** Writes and reads through Kafka's protocol, and remembers what was acknowledged with acks=all. */
+export class Workload {
+  readonly acknowledged: Acknowledged[] = []
+  readonly #platform: Platform
+  readonly #partitions: () => readonly PartitionImage[]
+  /** By partition and broker, so that a request that waits delays no other partition. */
+  readonly #clients = new Map<string, KafkaClient>()
+  #count = 0
+  #isWriting = false
+
+  constructor(platform: Platform, partitions: () => readonly PartitionImage[]) {
+    this.#platform = platform
+    this.#partitions = partitions
+  }
+
+  /** Writes to every partition, with pauses of up to `maxPauseMs`. The result stops that, and waits for the last responses. */
+  keepWriting(maxPauseMs: number): () => Promise<unknown> {
+    const { timers, random } = this.#platform
+    this.#isWriting = true
+    const writers = this.#partitions().map(async ({ partition }) => {
+      while (this.#isWriting) {
+        const isWritten = await this.write(partition)
+        await pause(timers, isWritten ? random.int(maxPauseMs) : 100)
+      }
+    })
+    return () => {
+      this.#isWriting = false
+      return Promise.all(writers)
+    }
+  }
+
+  /** Tries once. Resolves with true if the record was acknowledged. */
+  async write(partition: number, acks: 1 | -1 = -1, brokerId = this.#leaderOf(partition)): Promise<boolean> {
+    const { random, clock } = this.#platform
+    // The large ones pass the journal by.
+    const value = `record-${this.#count++};`.padEnd(random.int(8) === 0 ? 5000 : 20 + random.int(200), '.')
+    const records = buildBatch({ records: [{ key: null, value: Buffer.from(value), timestamp: clock.now() }] })
+    const request = { acks, timeoutMs, topicData: [{ name: topic, partitionData: [{ index: partition, records }] }] }
+    const response = await this.#ask(partition, brokerId, (client) => client.request(apis.Produce, 9, request))
+    const result = response?.responses[0]?.partitionResponses[0]
+    if (result?.errorCode !== 0) return false
+    if (acks === -1) this.acknowledged.push({ partition, offset: result.baseOffset, value })
+    return true
+  }
+
+  /** Resolves when every partition has acknowledged a new record. */
+  async writeToAll(): Promise<void> {
+    const writes = this.#partitions().map(async ({ partition }) => {
+      while (!(await this.write(partition))) await pause(this.#platform.timers, 100)
+    })
+    await Promise.all(writes)
+  }
+
+  /** Reads every partition, and returns the acknowledged records that are not at their offsets. Retries every error. */
+  async findLost(): Promise<Acknowledged[]> {
+    const logs = await Promise.all(this.#partitions().map(({ partition }) => this.#readAll(partition)))
+    return this.acknowledged.filter(({ partition, offset, value }) => logs[partition]!.get(offset) !== value)
+  }
+
+  async #readAll(partition: number): Promise<Map<number, string>> {
+    const values = new Map<number, string>()
+    for (let fetchOffset = 0; ; ) {
+      const partitions = [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }]
+      const request = { replicaId: -1, maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20, topics: [{ topic, partitions }] }
+      const response = await this.#ask(partition, this.#leaderOf(partition), (client) =>
+        client.request(apis.Fetch, 12, request),
+      )
+      const result = response?.responses[0]?.partitions[0]
+      if (result?.errorCode !== 0) {
+        await pause(this.#platform.timers, 100)
+        continue
+      }
+      const bytes = result.records ?? Buffer.alloc(0)
+      const view = new BatchView(bytes)
+      for (let at = 0; at < bytes.length; at += view.sizeBytes) {
+        const check = checkBatch(bytes, at, bytes.length)
+        if (check !== 'ok') throw new PropertyViolation('no damaged batch is served', `${topic}-${partition}: ${check}`)
+        view.moveTo(bytes, at)
+        for (const { offset, value } of readRecords(view, openRecordBytes(view, 1 << 20))) {
+          values.set(offset, String(value))
+        }
+        fetchOffset = view.lastOffset + 1
+      }
+      if (fetchOffset >= result.highWatermark) return values
+    }
+  }
+
+  #leaderOf(partition: number): number {
+    return this.#partitions()[partition]?.leader ?? -1
+  }
+
+  async #ask<T>(
+    partition: number,
+    brokerId: number,
+    send: (client: KafkaClient) => Promise<T>,
+  ): Promise<T | undefined> {
+    if (brokerId < 0) return undefined
+    const key = `${partition}/${brokerId}`
+    const address = { host: `n${brokerId}`, port: 9092, clientId: 'workload', timeoutMs: 2 * timeoutMs }
+    try {
+      if (!this.#clients.get(key)?.isOpen) {
+        this.#clients.set(key, await KafkaClient.connect({ platform: this.#platform, ...address }))
+      }
+      return await send(this.#clients.get(key)!)
+    } catch {
+      this.#clients.get(key)?.close()
+      return undefined
+    }
+  }
+}
