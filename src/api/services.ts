@@ -1,4 +1,4 @@
-import type { BrokerId, RateCounters, RateWindows } from '../base/index.ts'
+import type { BrokerCondition, BrokerId, RateCounters, RateWindows } from '../base/index.ts'
 import type { DynamicConfig, GroupSettingsOf, ParsedConfig } from '../config/index.ts'
 import type { Coordination, VoterReach } from '../control-plane/index.ts'
 import type { GroupCoordinator } from '../group/index.ts'
@@ -80,6 +80,7 @@ export interface ApiServicesOptions {
   readonly logDirectories: LogDirectories
   readonly coordination: Coordination
   readonly voterReach: () => Promise<VoterReach>
+  readonly conditions?: () => readonly BrokerCondition[]
   readonly groups: GroupService
   readonly shareGroups: Pick<
     GroupCoordinator['shareGroups'],

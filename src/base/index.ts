@@ -6,6 +6,7 @@
 export { addressText, isEveryAddress } from './address.ts'
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { forEachBounded } from './bounded.ts'
+export { type BrokerCondition, brokerConditionKinds } from './broker-condition.ts'
 export { chunksOf } from './chunks.ts'
 export { copyBytes, copyChunks } from './copy-bytes.ts'
 export { Deque } from './deque.ts'

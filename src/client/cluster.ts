@@ -181,6 +181,11 @@ export class Cluster {
     return await this.#advertised(nodeId, this.#addressOf(nodeId))
   }
 
+  /** For a broker that the metadata does not list, such as a fenced one. */
+  async at(address: Address): Promise<BrokerConnection> {
+    return await this.#connection(address)
+  }
+
   /** A connection that no other call shares. The caller closes it. */
   async connectAlone(nodeId: number): Promise<BrokerConnection> {
     return await this.#advertised(nodeId, this.#addressOf(nodeId), (address) => this.#connect(address))

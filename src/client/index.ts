@@ -9,6 +9,7 @@
  * It imports no broker code, so that a command that only talks to a cluster starts fast.
  */
 
+export { findBrokerConditions, type ReportedCondition } from './admin/broker-conditions.ts'
 export {
   askQuorum,
   type ClusterDescription,

@@ -126,6 +126,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   coordination.onMetadata((delta) => followers.applyDelta(delta))
   const failover = new ClientFailover({ ...options, publish: (order) => threads.steerClients(order) })
   addStop(async () => failover.stop())
+  instruments.conditions = failover.conditions
   addStop(async () => assignments.stop())
   coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))
   const keyRefreshes = new AbortController()
@@ -141,6 +142,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     replicas: service,
     traffic: replicas.probe.topics,
     voterReach: options.voterReach,
+    conditions: failover.conditions,
     certificates: {
       refusalOf: (keys, texts) => certificates.refusalOf(keys, texts),
       reload: async () => {

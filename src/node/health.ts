@@ -1,4 +1,4 @@
-import type { BrokerId, Uuid } from '../base/index.ts'
+import type { BrokerCondition, BrokerId, Uuid } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
 import { type Coordination, CoordinationError, type QuorumFacts, type QuorumMember } from '../control-plane/index.ts'
 import type { RecoveryProgress } from '../log/index.ts'
@@ -24,7 +24,7 @@ export interface HealthReport extends Findings {
 interface Findings {
   /** Each of these fails the check. */
   readonly problems: readonly string[]
-  /** Outages that a stop would cause and that waiting cannot prevent. They don't fail the check. */
+  /** They don't fail the check: conditions under which the broker still serves, and outages that a stop would cause anyway. */
   readonly warnings: readonly string[]
 }
 
@@ -40,6 +40,8 @@ export interface HealthSubject extends HealthOptions {
   readonly recovery: RecoveryProgress
   /** Undefined until the logs are loaded. */
   readonly membership: Membership | undefined
+  /** Undefined until the broker is assembled. */
+  readonly conditions?: readonly BrokerCondition[] | undefined
   readonly threads: Pick<ThreadsWatch, 'unresponsive'>
   minInSyncReplicas(topic: string, image: MetadataImage): number
 }
@@ -62,6 +64,9 @@ export async function checkHealth(check: HealthCheck, node: HealthSubject): Prom
   const problem = check === 'live' ? undefined : readinessProblem(node)
   if (problem !== undefined) problems.push(problem)
   const warnings: string[] = []
+  if (check !== 'live' && state === 'running') {
+    for (const { message, isCritical } of node.conditions ?? []) (isCritical ? problems : warnings).push(message)
+  }
   if (check === 'rolling' && problems.length === 0 && membership !== undefined) {
     for (const found of [await askQuorum(config, membership), partitionFindings(node, membership.coordination.image)]) {
       problems.push(...found.problems)

@@ -1,4 +1,4 @@
-import type { BrokerId } from '../base/index.ts'
+import type { BrokerCondition, BrokerId } from '../base/index.ts'
 import type { Coordination, MetadataQuorum } from '../control-plane/index.ts'
 import type { GroupCoordinator } from '../group/index.ts'
 import type { LogManager } from '../log/index.ts'
@@ -23,6 +23,7 @@ export interface Instruments {
   logs?: Pick<LogManager, 'directories' | 'metadataDirectory'>
   quorum?: Pick<MetadataQuorum, 'state' | 'image'>
   coordination?: Pick<Coordination, 'outage'>
+  conditions?: () => readonly BrokerCondition[]
   replicas?: ReplicaView
   groups?: Pick<GroupCoordinator, 'groups' | 'shareGroups'>
   share?: Pick<ShareService, 'counts'>

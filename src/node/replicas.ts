@@ -78,6 +78,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     onSlowFollower: options.onSlowFollower,
     owns: thread && ((topic, partition) => thread.owns(topic, partition)),
     maxLagMs: values.replicaLagTimeMaxMs,
+    maxFollowerDelayMs: Math.max(1000, values.brokerSessionTimeoutMs / 3),
     fetching: {
       metrics,
       listenerName: config.interBrokerListenerName,

@@ -229,6 +229,7 @@ class Node implements RunningNode {
       recovery: this.#recovery,
       threads: this.#threads.watch,
       membership: this.#membership,
+      conditions: this.instruments.conditions?.(),
       minInSyncReplicas: (topic, image) => topicConfigAt(this.#dynamicConfig, topic, image).minInSyncReplicas,
     })
   }

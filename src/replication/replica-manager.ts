@@ -93,6 +93,8 @@ export interface ReplicaManagerOptions {
   readonly askForIsrs: AskForIsrs
   /** `replica.lag.time.max.ms`. */
   readonly maxLagMs: number
+  /** The limit of `SlowFollowers`; `maxLagMs` when left out. */
+  readonly maxFollowerDelayMs?: number
   readonly fetching: Pick<FetchersOptions, 'listenerName' | 'security' | 'settings' | 'metrics'>
   readonly quotas: ReplicationQuotas
   /** Without it, transactional batches of clients are refused. */
@@ -156,7 +158,11 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       quota: quotas.follower,
       ...options.fetching,
     })
-    this.#slowFollowers = new SlowFollowers(platform, (replica, isSlow) => options.onSlowFollower?.(replica, isSlow))
+    this.#slowFollowers = new SlowFollowers(
+      platform,
+      options.maxFollowerDelayMs ?? options.maxLagMs,
+      (replica, isSlow) => options.onSlowFollower?.(replica, isSlow),
+    )
     this.#reads = new ReplicaReads({ platform, quotas, find: (ref) => this.#find(ref), image: () => this.#image })
     this.#background = new BackgroundWork(platform.clock, platform.timers)
   }

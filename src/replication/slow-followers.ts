@@ -30,14 +30,13 @@ interface Probation {
 }
 
 const tickMs = 250
-const maxDelayMs = 1000
 const firstProbationMs = 5000
 const maxProbationMs = 300_000
 /** A removal is a repeat if it comes this soon after the last probation, or within twice that one's duration. */
 const minRepeatWindowMs = 30_000
 
 /**
- * Removes a follower from an ISR when it lacks a record that enough other replicas have had for a second, so that acks=all
+ * Removes a follower from an ISR when it lacks a record that enough other replicas have had for `maxDelayMs`, so that acks=all
  * doesn't wait for one slow disk or link. Enough is a majority and min.insync.replicas, the leader included.
  *
  * Only partitions whose high watermark is held back are examined. Time is counted in timer ticks, so a pause of this event
@@ -48,6 +47,7 @@ const minRepeatWindowMs = 30_000
  */
 export class SlowFollowers {
   readonly #time: Time
+  readonly #maxDelayMs: number
   readonly #onChange: (replica: BrokerId, isSlow: boolean) => void
   /** Undefined until the first tick. */
   readonly #held = new Map<WatchedLeader, (Mark & { readonly inSync: InSyncReplicas }) | undefined>()
@@ -57,8 +57,9 @@ export class SlowFollowers {
   #isStopped = false
 
   /** `onChange` is called when a follower's probation begins and ends. */
-  constructor(time: Time, onChange: (replica: BrokerId, isSlow: boolean) => void) {
+  constructor(time: Time, maxDelayMs: number, onChange: (replica: BrokerId, isSlow: boolean) => void) {
     this.#time = time
+    this.#maxDelayMs = maxDelayMs
     this.#onChange = onChange
   }
 
@@ -110,7 +111,7 @@ export class SlowFollowers {
       return
     }
     mark.ageMs += tickMs
-    if (mark.ageMs < maxDelayMs) return
+    if (mark.ageMs < this.#maxDelayMs) return
     const removed = inSync.shrinkEarly(mark.offset, enoughCount)
     if (inSync.wanted === undefined || removed.length > 0) this.#held.set(partition, undefined)
     if (removed.length === 0) return
@@ -145,7 +146,7 @@ export class SlowFollowers {
       } else {
         mark.ageMs += tickMs
         // A throttle holds back replicas outside the ISR on purpose.
-        if (mark.ageMs >= maxDelayMs && !partition.isThrottledAsLeader) probation.keptUpMs = 0
+        if (mark.ageMs >= this.#maxDelayMs && !partition.isThrottledAsLeader) probation.keptUpMs = 0
       }
     }
     // One replica that never catches up must not keep the others out for good.

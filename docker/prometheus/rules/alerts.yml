@@ -54,6 +54,13 @@ groups:
         annotations:
           summary: "{{ $value }} brokers of {{ $labels.env }} are fenced"
 
+      - alert: RookeryBrokerImpaired
+        expr: rookery_broker_condition{app="rookery"} > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.env }} reports {{ $labels.condition }}"
+
       - alert: RookeryUnderReplicated
         expr: sum by (env) (kafka_server_replicamanager_underreplicatedpartitions{app="rookery"}) > 0
         for: 10m

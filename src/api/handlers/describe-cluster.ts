@@ -10,6 +10,8 @@ import { errorMessageOf } from '../errors.ts'
  *   1  brokers (1) or controllers (2)     2  fenced brokers too
  *
  * This is a broker's endpoint: a request for controllers gets MISMATCHED_ENDPOINT_TYPE.
+ *
+ * Rookery adds the tagged field `conditions` while the broker is impaired, for `rookery doctor` and the console.
  */
 export const describeCluster = defineApi({
   api: apis.DescribeCluster,
@@ -32,6 +34,7 @@ export const describeCluster = defineApi({
         clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
           ? authorizedOperations(context.permissions, 'cluster')
           : operationsNotAsked,
+        conditions: context.services.conditions?.() ?? [],
       },
     }
   },

@@ -1,7 +1,14 @@
 import { Cluster, connectionFaultText } from '../../client/index.ts'
 import { targetOf } from '../client-settings.ts'
 import type { ClusterCommandOptions } from '../connect.ts'
-import { checkClock, checkDisks, checkNodes, checkPartitions, checkReplication } from '../doctor/cluster-checks.ts'
+import {
+  checkClock,
+  checkConditions,
+  checkDisks,
+  checkNodes,
+  checkPartitions,
+  checkReplication,
+} from '../doctor/cluster-checks.ts'
 import { type DoctorFinding, fail, warn } from '../doctor/finding.ts'
 import { checkFolders, checkLocal, configuredFolders } from '../doctor/machine.ts'
 import { checkWriting } from '../doctor/probe.ts'
@@ -52,6 +59,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
       const mayDescribe = missing.every((operation) => operation !== 'describe')
       if (mayDescribe) await check('nodes', () => checkNodes(cluster))
       const hasQuorum = !mayDescribe || findings.at(-1)?.status !== 'fail'
+      await check('condition', () => checkConditions(cluster))
       await check('reach', () => checkAdvertised(cluster, target, timeoutMs))
       if (mayDescribe && hasQuorum && options.write !== true)
         await check('clock', async () => [await checkClock(cluster)])

@@ -6,6 +6,7 @@ import {
   describeHealth,
   describeQuorum,
   downNodesText,
+  findBrokerConditions,
   findDownNodes,
   findNodesWithoutVote,
   findOverloadedLeader,
@@ -39,6 +40,12 @@ export async function checkNodes(cluster: Cluster): Promise<readonly DoctorFindi
       warn('nodes', downNodesText(down), `Start ${down.length === 1 ? 'it' : 'them'} before another node fails`),
     )
   return findings.length > 0 ? findings : [ok('nodes', 'No node is known to be down')]
+}
+
+/** The conditions that brokers report about themselves. No finding if there are none. */
+export async function checkConditions(cluster: Cluster): Promise<readonly DoctorFinding[]> {
+  const conditions = await findBrokerConditions(cluster)
+  return conditions.map(({ summary, isCritical, advice }) => (isCritical ? fail : warn)('condition', summary, advice))
 }
 
 /** The broker's clock beside this machine's. No API asks for the time; the leader of a quorum tells it when it is described. */

@@ -1,7 +1,9 @@
+import { brokerConditionKinds } from '../../base/index.ts'
 import {
   counter,
   gauge,
   idleShare,
+  listed,
   probed,
   rate,
   type Sections,
@@ -12,6 +14,7 @@ import {
 } from './declare.ts'
 import type { Reading } from './readings.ts'
 import type { Scrape } from './scraper.ts'
+import { labelText } from './text-format.ts'
 
 /** Only on nodes that can become the controller. In ZooKeeper mode every broker can. */
 function onControllers(source: Source): Source {
@@ -32,6 +35,15 @@ function ifActive(read: (scrape: Scrape) => Value): Source {
 function brokerCount(isFenced: boolean): Source {
   return ofMetadata(({ image }) => [...image.cluster.brokers()].filter(({ fenced }) => fenced === isFenced).length)
 }
+
+const conditions = listed(['condition'], ({ node }) => {
+  const held = node.instruments.conditions?.()
+  if (held === undefined) return []
+  return brokerConditionKinds.map((condition) => ({
+    labels: labelText({ condition }),
+    value: held.some(({ kind }) => kind === condition),
+  }))
+})
 
 const meanMs = ({ recent }: Reading) => recent && recent.sum / Math.max(1, recent.count) / 1000
 const maxMs = ({ recent }: Reading) => recent && recent.max / 1000
@@ -102,6 +114,18 @@ export const clusterMetrics: Sections = {
       'kafka_controller_controllereventmanager_eventqueueprocessingtimems',
       'Time that a decision took, without its commit.',
       'EventQueueProcessingTimeUs',
+    ),
+  ],
+  Failover: [
+    gauge(
+      'rookery_broker_condition',
+      '1 while the broker has this condition: cut-off, stalled-disk, unreachable or slow-follower.',
+      conditions,
+    ),
+    counter(
+      'rookery_client_notices_total',
+      "Times that this broker made its clients refresh their metadata after another broker's failure.",
+      probed('ClientNotices'),
     ),
   ],
   'Metadata quorum': [

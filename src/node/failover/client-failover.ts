@@ -4,15 +4,18 @@
  *   client-failover.ts    connects the parts below to the `ClientSteering` of every thread
  *   fence-notices.ts      decides when clients are told about another broker's failure
  *   cut-off.ts            decides when this broker turns its clients away
+ *   conditions.ts         names what impairs this broker, for health checks, metrics and tools
  *   bootstrap-history.ts  the Java producers that can safely be sent back to their bootstrap servers
  */
 import { type BootstrapEvent, ClientSteering, type SteeringOrder } from '../../api/index.ts'
+import type { BrokerCondition } from '../../base/index.ts'
 import type { ParsedConfig } from '../../config/index.ts'
 import type { Coordination } from '../../control-plane/index.ts'
 import type { Platform } from '../../platform/index.ts'
 import type { FollowerWatch } from '../../replication/index.ts'
 import type { Logger, Metrics } from '../../telemetry/index.ts'
 import { BootstrapHistory } from './bootstrap-history.ts'
+import { conditionsOf } from './conditions.ts'
 import { CutOff } from './cut-off.ts'
 import { FenceNotices } from './fence-notices.ts'
 
@@ -30,6 +33,7 @@ interface ClientFailoverOptions {
 export class ClientFailover {
   /** The first thread's. Undefined with `client.steering.enable=false`. */
   readonly steering: ClientSteering | undefined
+  readonly conditions: () => readonly BrokerCondition[]
   readonly #cutOff: CutOff
   readonly #notices: FenceNotices
   readonly #bootstraps: BootstrapHistory
@@ -78,14 +82,11 @@ export class ClientFailover {
         order({ kind: 'access', access })
       },
     })
+    this.conditions = () => conditionsOf(this.#cutOff.isCutOff, coordination.standing, followers.slowIds)
     coordination.onMetadata((delta, next) => {
       if (this.steering !== undefined) this.#notices.applyDelta(delta, next)
       this.#cutOff.onMetadata()
     })
-  }
-
-  get isCutOff(): boolean {
-    return this.#cutOff.isCutOff
   }
 
   /** For the connections of all threads. */

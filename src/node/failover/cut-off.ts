@@ -82,7 +82,8 @@ export class CutOff {
   }
 
   get #limitMs(): number {
-    return Math.max(minUnconfirmedMs, 3 * this.#options.heartbeatIntervalMs)
+    const { heartbeatIntervalMs, sessionTimeoutMs } = this.#options
+    return Math.max(minUnconfirmedMs, 3 * heartbeatIntervalMs, sessionTimeoutMs / 2)
   }
 
   get #silentCount(): number {

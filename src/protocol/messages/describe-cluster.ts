@@ -34,6 +34,8 @@ export const DescribeClusterResponse = response({
       isFenced: boolean({ versions: '2+' }),
     }),
     clusterAuthorizedOperations: int32({ default: -2147483648 }),
+    /** Only Rookery has it. The `BrokerCondition`s of the broker that responds. */
+    conditions: array({ kind: string(), message: string(), isCritical: boolean() }, { tag: 10_000 }),
   },
 })
 export type DescribeClusterResponse = MessageType<typeof DescribeClusterResponse>

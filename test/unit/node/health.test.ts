@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import type { Uuid } from '../../../src/base/index.ts'
+import type { BrokerCondition, BrokerId, Uuid } from '../../../src/base/index.ts'
 import { parseConfig } from '../../../src/config/index.ts'
 import { type Coordination, CoordinationError, type QuorumMember } from '../../../src/control-plane/index.ts'
+import { conditionsOf } from '../../../src/node/failover/conditions.ts'
 import { checkHealth, type HealthCheck, type NodeState } from '../../../src/node/health.ts'
 
 /** Differences from a healthy node 1 of three, with one partition and min.insync.replicas=2. */
@@ -9,6 +10,7 @@ interface Situation {
   readonly state?: NodeState
   readonly controllerId?: null
   readonly isBroker?: boolean
+  readonly conditions?: readonly BrokerCondition[]
   readonly broker?: { readonly fenced?: boolean; readonly brokerEpoch?: number }
   readonly partition?: Partial<Record<'replicas' | 'isr' | 'addingReplicas', number[]>>
   readonly voters?: readonly object[] | 'no answer'
@@ -44,13 +46,33 @@ function check(kind: HealthCheck, situation: Situation) {
     recovery: { partitionsLeft: 3, segmentsLeft: 8 },
     membership: { coordination, metadataDirectoryId: 'folder' as Uuid },
     threads: { unresponsive: async () => [] },
+    conditions: situation.conditions,
     minInSyncReplicas: () => 2,
   })
 }
 
 const failure = (text: string) => ({ ok: false, problems: [expect.stringContaining(text)] })
 
+const well = { confirmedAtMs: 0, steppedBackFor: undefined, trouble: undefined }
+
 describe('checkHealth', () => {
+  test.each([
+    ['is cut off', conditionsOf(true, { ...well, trouble: 'unreachable' }, [])],
+    ['disk has stalled, so', conditionsOf(true, { ...well, steppedBackFor: 'disk' }, [])],
+    ['unreachable for its followers, so', conditionsOf(true, { ...well, steppedBackFor: 'unreachable' }, [])],
+  ])('names the condition of a broker that turns its clients away: %s', async (text, conditions) => {
+    expect(await check('live', { conditions })).toMatchObject({ ok: true })
+    expect(await check('ready', { conditions })).toMatchObject(failure(text))
+  })
+
+  test('only warns of conditions under which the broker serves', async () => {
+    const conditions = conditionsOf(false, { ...well, trouble: 'disk' }, [3 as BrokerId])
+    expect(await check('ready', { conditions })).toMatchObject({
+      ok: true,
+      warnings: ['A disk has stalled', 'Follower 3 is slow, and kept out of ISRs'],
+    })
+  })
+
   test.each<[string, Situation]>([
     ['partitions left: 3, segments left: 8', { state: 'recovering' }],
     ['joining the cluster', { state: 'joining' }],

@@ -13,7 +13,7 @@ const [self, second, third] = [1, 2, 3] as [BrokerId, BrokerId, BrokerId]
 function setUp({ replicaCount = 3, minIsr = 2 } = {}) {
   const time = new ManualTime()
   const changes: [BrokerId, boolean][] = []
-  const slow = new SlowFollowers({ clock: time, timers: time }, (...change) => changes.push(change))
+  const slow = new SlowFollowers({ clock: time, timers: time }, 1000, (...change) => changes.push(change))
   const replicas = Array.from({ length: replicaCount }, (_, i) => (i + 1) as BrokerId)
   const inSync = new InSyncReplicas(partitionImage(0, { replicas, isr: replicas }), self, 0, 0)
   const leader = {

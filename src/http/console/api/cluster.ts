@@ -7,6 +7,7 @@ import {
   describeCluster,
   describeConfigs,
   describeLogDirs,
+  findBrokerConditions,
   type LogDir,
 } from '../../../client/index.ts'
 import type { CallContext } from './call.ts'
@@ -14,7 +15,7 @@ import { imageOf } from './image.ts'
 import type { Input } from './input.ts'
 import { isProtectedTopic } from './topic-changes.ts'
 import { topicRows } from './topics.ts'
-import { type Cause, diskCauses, metadataCauses, probedCauses } from './trouble.ts'
+import { type Cause, conditionCause, diskCauses, metadataCauses, probedCauses } from './trouble.ts'
 
 interface Status {
   readonly nodeId: number
@@ -27,13 +28,14 @@ interface Status {
 
 /** Asks no other node, so it answers at once during an outage. */
 export async function status(_input: Input, { node }: CallContext): Promise<Status> {
-  const { ok: isReady, problems: own } = await node.health('ready')
+  const { ok: isReady, problems: own, warnings } = await node.health('ready')
   const { image, config } = node
   const problems = [...own]
   if (image !== undefined) {
     if (problems.length > 0) problems.push('The states shown may be out of date')
     problems.push(...metadataCauses(image, config.values.minInsyncReplicas).map(({ summary }) => summary))
   }
+  problems.push(...warnings.map((warning) => `Node ${config.nodeId}: ${warning}`))
   const internalTopics = image
     ? topicRows(image)
         .map(({ name }) => name)
@@ -63,8 +65,10 @@ export function cluster(
   { node, withClient, surveys }: CallContext,
 ): Promise<ClusterDescription & Troubled> {
   const describe = async () => {
-    const description = await withClient(describeCluster)
-    return { ...description, causes: probedCauses(description, imageOf(node)) }
+    const [description, conditions] = await withClient((client) =>
+      Promise.all([describeCluster(client), findBrokerConditions(client)]),
+    )
+    return { ...description, causes: [...conditions.map(conditionCause), ...probedCauses(description, imageOf(node))] }
   }
   return surveys.take('cluster', input, describe, ({ partitions, quorumFault }) =>
     quorumFault === null ? partitions.partitions : 0,

@@ -5,6 +5,7 @@ import {
   missingVoteText,
   overloadedLeaderAdvice,
   overloadedLeaderText,
+  type ReportedCondition,
   storageAdvice,
 } from '../../../client/index.ts'
 import { isInternalTopic } from '../../../config/index.ts'
@@ -199,6 +200,10 @@ function effectsText({ byReplicas, offline, belowMinIsr }: Tally): string {
 function counted(count: number, one: string, many: string): string {
   // `toLocaleString` would load the locale data into the broker.
   return `${String(count).replace(/\B(?=(?:\d{3})+$)/g, ',')} ${count === 1 ? one : many}`
+}
+
+export function conditionCause({ summary, isCritical, advice }: ReportedCondition): Cause {
+  return { summary, isCritical, advice: [`${advice}.`], topics: [] }
 }
 
 /** The trouble that only asking the other nodes shows. */

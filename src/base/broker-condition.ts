@@ -1,0 +1,10 @@
+/** The ways in which a running broker can be impaired. They are labels of a metric, and go over the wire. */
+export const brokerConditionKinds = ['cut-off', 'stalled-disk', 'unreachable', 'slow-follower'] as const
+
+export interface BrokerCondition {
+  readonly kind: (typeof brokerConditionKinds)[number]
+  /** A sentence without its full stop. */
+  readonly message: string
+  /** True if the broker does not serve clients. */
+  readonly isCritical: boolean
+}

@@ -1,0 +1,45 @@
+import type { BrokerCondition } from '../../base/index.ts'
+import { apis } from '../../protocol/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { isConnectionFault } from '../retry-state.ts'
+
+export interface ReportedCondition {
+  /** `Node 2: A disk has stalled` */
+  readonly summary: string
+  readonly isCritical: boolean
+  readonly advice: string
+}
+
+/** A fenced broker is often on a dead machine, and must not hold up the report. */
+const timeoutMs = 1000
+
+const advice: Readonly<Record<string, string>> = {
+  'cut-off': 'Check the network between this node and the others, and that a majority of the voters is running',
+  'stalled-disk': "Check the node's disks, and the programs that share them",
+  unreachable: 'Check that the other brokers can connect to its inter-broker listener',
+  'slow-follower': "Check the follower's disk, and its link to this node",
+} satisfies Record<BrokerCondition['kind'], string>
+
+/** Asks every registered broker, fenced ones too. Leaves out those that don't respond. Kafka reports no conditions. */
+export async function findBrokerConditions(cluster: Cluster): Promise<ReportedCondition[]> {
+  const connection = await cluster.any()
+  if ((connection.served.get(apis.DescribeCluster.key)?.max ?? 0) < 2) return []
+  const request = { includeClusterAuthorizedOperations: false, includeFencedBrokers: true }
+  const { brokers } = await connection.call(apis.DescribeCluster, request)
+  return await cluster.withTimeout(timeoutMs, async (brief) => {
+    const ask = async ({ brokerId, host, port }: (typeof brokers)[number]): Promise<ReportedCondition[]> => {
+      try {
+        const { conditions } = await (await brief.at({ host, port })).call(apis.DescribeCluster, request)
+        return conditions.map(({ kind, message, isCritical }) => ({
+          summary: `Node ${brokerId}: ${message}`,
+          isCritical,
+          advice: Object.hasOwn(advice, kind) ? advice[kind]! : "See the node's log",
+        }))
+      } catch (error) {
+        if (!isConnectionFault(error)) throw error
+        return []
+      }
+    }
+    return (await Promise.all(brokers.toSorted((a, b) => a.brokerId - b.brokerId).map(ask))).flat()
+  })
+}

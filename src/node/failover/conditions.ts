@@ -1,0 +1,31 @@
+import { type BrokerCondition, type BrokerId, listText } from '../../base/index.ts'
+import type { Standing } from '../../control-plane/index.ts'
+
+/** The conditions that hold for a broker now. `slowIds` are its slow followers. */
+export function conditionsOf(
+  isCutOff: boolean,
+  { steppedBackFor, trouble }: Standing,
+  slowIds: readonly BrokerId[],
+): BrokerCondition[] {
+  const conditions: BrokerCondition[] = []
+  const isCritical = steppedBackFor !== undefined
+  const effect = isCritical ? ', so the broker has given up its partitions' : ''
+  const cause = steppedBackFor ?? trouble
+  if (isCutOff && !isCritical) {
+    const message = 'The broker is cut off: no controller confirms it, and followers have stopped fetching'
+    conditions.push({ kind: 'cut-off', message, isCritical: true })
+  }
+  if (cause === 'disk') conditions.push({ kind: 'stalled-disk', message: `A disk has stalled${effect}`, isCritical })
+  if (cause === 'unreachable' && (isCritical || !isCutOff)) {
+    conditions.push({
+      kind: 'unreachable',
+      message: `The broker is unreachable for its followers${effect}`,
+      isCritical,
+    })
+  }
+  if (slowIds.length > 0) {
+    const subject = slowIds.length === 1 ? `Follower ${slowIds[0]} is` : `Followers ${listText(slowIds)} are`
+    conditions.push({ kind: 'slow-follower', message: `${subject} slow, and kept out of ISRs`, isCritical: false })
+  }
+  return conditions
+}
