@@ -18,6 +18,12 @@ export function awaitsPromotion(groupId: string, services: ApiServices): Promise
     .then(([fetched]) => fetched?.ok === true && fetched.topics.some(({ topic }) => topics.has(topic)))
 }
 
+/** A share group's start offsets cannot be set while it has members, so a new member waits for its topics too. */
+export function isBeingPromoted(names: readonly string[], services: ApiServices): boolean {
+  const topics = promotingIn(services.coordination.image)
+  return names.some((name) => topics.has(name))
+}
+
 function promotingIn({ topics, configs }: MetadataImage): ReadonlySet<string> {
   let names = promotingTopics.get(configs)
   if (names === undefined) {

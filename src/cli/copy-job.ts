@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { addressText, messageOf } from '../base/index.ts'
-import { type Address, placeName } from '../client/index.ts'
+import { type Address, type Place, placeName } from '../client/index.ts'
 import { contentType, labelText } from '../http/metrics/index.ts'
 import type { Follower } from '../operations/mirror/index.ts'
 import { endSignals, UsageError } from './exit.ts'
@@ -14,6 +14,10 @@ export interface CopyJob {
   readonly kind: 'mirror' | 'backup'
   readonly follower: Follower
   readonly metrics?: Address | undefined
+  /** The numbers of problems that need an operator, by kind. */
+  readonly problems: () => Readonly<Record<string, number>>
+  /** For a mirror: partitions that cannot be copied, and that the follower doesn't have. */
+  readonly blocked?: () => readonly Place[]
   /** For a backup: the time of its newest snapshot. */
   readonly snapshotTimeMs?: () => number | undefined
 }
@@ -49,12 +53,19 @@ const lagOf = (partitions: readonly Partition[]): number =>
   partitions.reduce((sum, each) => sum + Math.max(0, (each.sourceEndOffset ?? 0) - (each.copiedOffset ?? 0)), 0)
 const stoppedOf = (partitions: readonly Partition[]) => partitions.filter(({ stop }) => stop !== undefined)
 
-export function progressOf({ partitions, copiedBytes }: Follower): {
+export function progressOf(
+  { partitions, copiedBytes }: Follower,
+  blocked: readonly Place[] = [],
+): {
   lag: number
   copiedBytes: number
   stoppedPartitions: string[]
 } {
-  return { lag: lagOf(partitions), copiedBytes, stoppedPartitions: stoppedOf(partitions).map(placeName) }
+  return {
+    lag: lagOf(partitions),
+    copiedBytes,
+    stoppedPartitions: [...stoppedOf(partitions), ...blocked].map(placeName),
+  }
 }
 
 async function serveMetrics(job: CopyJob, address: Address): Promise<Server> {
@@ -74,7 +85,7 @@ async function serveMetrics(job: CopyJob, address: Address): Promise<Server> {
 }
 
 /** An age counts from the start at most, so that an alert neither fires at once nor stays silent before the first success. */
-function metricsText({ kind, follower, snapshotTimeMs }: CopyJob, startedMs: number): string {
+function metricsText({ kind, follower, problems, blocked, snapshotTimeMs }: CopyJob, startedMs: number): string {
   const secondsSince = (ms: number) => Math.max(0, Date.now() - ms) / 1000
   const family = (name: string, meaning: string, series: readonly (readonly [labels: string, value: number])[]) => {
     const full = `rookery_${kind}_${name}`
@@ -87,6 +98,9 @@ function metricsText({ kind, follower, snapshotTimeMs }: CopyJob, startedMs: num
     )
   const behindSeconds = (partitions: readonly Partition[]) =>
     partitions.reduce((most, { caughtUpMs }) => Math.max(most, secondsSince(Math.max(caughtUpMs, startedMs))), 0)
+  const stopped = new Map(follower.partitions.map(({ topic }) => [topic, 0]))
+  for (const { topic } of [...stoppedOf(follower.partitions), ...(blocked?.() ?? [])])
+    stopped.set(topic, (stopped.get(topic) ?? 0) + 1)
   const families = [
     family('copied_bytes_total', 'Bytes of batches that were copied.', [[' ', follower.copiedBytes]]),
     family('lag_records', 'Offsets of the source that are not copied yet.', byTopic(lagOf)),
@@ -94,12 +108,19 @@ function metricsText({ kind, follower, snapshotTimeMs }: CopyJob, startedMs: num
     family(
       'stopped_partitions',
       'Partitions that need an operator.',
-      byTopic((own) => stoppedOf(own).length),
+      [...stopped].map(([topic, count]) => [labelText({ topic }), count]),
+    ),
+    family(
+      'problems',
+      "Problems that need an operator, by kind. The job's output names them.",
+      Object.entries(problems()).map(([name, count]) => [labelText({ kind: name }), count]),
     ),
   ]
   if (snapshotTimeMs !== undefined) {
     families.push(
-      family('age_seconds', 'Age of the newest snapshot.', [[' ', secondsSince(snapshotTimeMs() ?? startedMs)]]),
+      family('age_seconds', 'Age of the newest snapshot that saved all selected topics.', [
+        [' ', secondsSince(snapshotTimeMs() ?? startedMs)],
+      ]),
     )
   }
   return families.join('')

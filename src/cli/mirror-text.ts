@@ -1,6 +1,6 @@
 /** The texts of `rookery mirror`, some of which `backup` and `restore` share. */
 import { parseFrom, placeName } from '../client/index.ts'
-import type { MirrorStatus, Promotion, WayBack } from '../operations/mirror/index.ts'
+import { type MirrorStatus, type Promotion, resumeCommand, type WayBack } from '../operations/mirror/index.ts'
 import { UsageError } from './exit.ts'
 import { counted, table } from './output.ts'
 import { printable } from './table.ts'
@@ -8,6 +8,9 @@ import { printable } from './table.ts'
 export const linesOf = (lines: readonly string[]): string => lines.map((line) => `${printable(line)}\n`).join('')
 export const listed = (lead: string, names: readonly string[] | null): string[] =>
   names === null || names.length === 0 ? [] : [`${lead}: ${names.join(', ')}`]
+
+export const pausedLines = (topics: readonly string[], where = ''): string[] =>
+  topics.map((name) => `Scheduled records of ${name} are paused. To deliver them, run${where}: ${resumeCommand(name)}`)
 
 /** Milliseconds since 1970. Throws `UsageError`. */
 export function timeOption(flag: string, text: string | undefined): number | undefined {
@@ -19,7 +22,7 @@ export function timeOption(flag: string, text: string | undefined): number | und
   )
 }
 
-export function statusText({ topics, groups, missingUsers }: MirrorStatus): string {
+export function statusText({ topics, groups, missingUsers, leftOut }: MirrorStatus): string {
   if (topics.length === 0) return 'The source has no such topics\n'
   const topicTable = table(
     [
@@ -44,6 +47,7 @@ export function statusText({ topics, groups, missingUsers }: MirrorStatus): stri
       listed(`Settings of ${name} that are not copied`, skippedSettings),
     ),
     ...listed('Users to create here, since passwords cannot be copied', missingUsers),
+    ...leftOut,
   ])
   return [topicTable, groups.length > 0 ? groupTable : '', remarks].filter((part) => part !== '').join('\n')
 }
@@ -53,8 +57,9 @@ function membersText({ hasMembersInSource, hasMembersInTarget }: MirrorStatus['g
   return hasMembersInTarget ? 'target' : null
 }
 
-export function promotionText({ topics, abortedTransactions, groups }: Promotion, verb: 'promoted' | 'copied'): string {
-  if (topics.length === 0) return `Nothing was left to be ${verb}\n`
+export function promotionText(promotion: Promotion, verb: 'promoted' | 'copied'): string {
+  const { topics, abortedTransactions, groups, pausedTopics, leftOut } = promotion
+  if (topics.length === 0) return linesOf([`Nothing was left to be ${verb}`, ...leftOut])
   return linesOf([
     ...listed(
       `${counted(topics.length, 'topic')} ${verb}, and writable now`,
@@ -65,10 +70,12 @@ export function promotionText({ topics, abortedTransactions, groups }: Promotion
     ...abortedTransactions.map(
       (each) => `Aborted a transaction that was open in ${placeName(each)} from offset ${each.startOffset}`,
     ),
+    ...leftOut,
+    ...pausedLines(pausedTopics),
   ])
 }
 
-export function backText({ partitions, groups, otherTopics }: WayBack): string {
+export function backText({ partitions, groups, otherTopics, pausedTopics, leftOut }: WayBack): string {
   const records = partitions.reduce((sum, each) => sum + each.records, 0)
   const differing = partitions.filter(({ differsFrom }) => differsFrom !== null)
   return linesOf([
@@ -76,5 +83,7 @@ export function backText({ partitions, groups, otherTopics }: WayBack): string {
     ...listed('Groups that go on at the same records', groups),
     ...differing.map((each) => `Offsets differ in ${placeName(each)} from ${each.differsFrom} on`),
     ...listed('Topics that were not promoted from there, and are not copied', otherTopics),
+    ...leftOut,
+    ...pausedLines(pausedTopics, ' in the former cluster'),
   ])
 }

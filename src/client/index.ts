@@ -72,6 +72,7 @@ export {
   setThrottle,
   throttleOf,
 } from './admin/replication-throttle.ts'
+export { alterShareOffsets, fetchShareOffsets } from './admin/share-offsets.ts'
 export { readersOf } from './admin/topic-readers.ts'
 export {
   createPartitions,

@@ -1,4 +1,4 @@
-import { apis, buildBatch, type Codec, ErrorCode, type RecordInput } from '../protocol/index.ts'
+import { apis, batchHeaderBytes, buildBatch, type Codec, ErrorCode, type RecordInput } from '../protocol/index.ts'
 import { describeConfigs } from './admin/configs.ts'
 import type { Cluster, TopicMetadata } from './cluster.ts'
 import { expectNoError, RequestRefusedError, UnknownTopicError } from './errors.ts'
@@ -9,6 +9,8 @@ export interface ProducerOptions {
   /** -1 waits for all in-sync replicas. Only then is the producer idempotent, so that a retry writes no duplicates. */
   readonly acks: -1 | 0 | 1
   readonly codec: Codec
+  /** The topic's limit. Batches stay within it, and a single record that exceeds it is compressed until it fits. */
+  readonly maxBatchBytes?: number
 }
 
 export interface ProducedRange {
@@ -99,7 +101,11 @@ export class Producer {
     const batches = this.#pending.get(target) ?? []
     this.#pending.set(target, batches)
     const last = batches.at(-1)
-    if (last !== undefined && last.sizeBytes + sizeBytes <= maxBatchBytes) {
+    const roomBytes = Math.min(
+      maxBatchBytes,
+      (this.#options.maxBatchBytes ?? Number.POSITIVE_INFINITY) - batchHeaderBytes,
+    )
+    if (last !== undefined && last.sizeBytes + sizeBytes <= roomBytes) {
       last.records.push(record)
       last.sizeBytes += sizeBytes
     } else {
@@ -138,10 +144,16 @@ export class Producer {
   }
 
   async #sendBatch(partition: number, records: readonly RecordInput[]): Promise<void> {
-    const { topic, acks, codec } = this.#options
+    const { topic, acks, codec, maxBatchBytes: limit = Number.POSITIVE_INFINITY } = this.#options
     const isIdempotent = this.#identity.producerId >= 0
     const baseSequence = this.#sequences.get(partition) ?? 0
-    const batch = buildBatch({ records, codec, ...(isIdempotent ? { ...this.#identity, baseSequence } : {}) })
+    const contents = { records, ...(isIdempotent ? { ...this.#identity, baseSequence } : {}) }
+    let batch = buildBatch({ ...contents, codec })
+    for (const other of ['gzip', 'zstd', 'lz4', 'snappy'] as const) {
+      if (batch.length <= limit) break
+      const compressed = buildBatch({ ...contents, codec: other })
+      if (compressed.length < batch.length) batch = compressed
+    }
     const partitionData = [{ index: partition, records: batch }]
     const request = { acks, timeoutMs: this.#cluster.timeoutMs, topicData: [{ name: topic, partitionData }] }
     const send = async () => {

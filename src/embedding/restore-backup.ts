@@ -30,7 +30,9 @@ async function restoreInto(
   const target = await Cluster.connect({ platform, bootstrapServers, timeoutMs: 60_000 })
   try {
     const onNotice = (notice: string) => log.info({ notice }, 'restoring a backup')
-    await restore({ store, target, topics: [], verifies: true, keepsRecords: true, onNotice })
+    const restored = await restore({ store, target, topics: [], verifies: true, keepsRecords: true, onNotice })
+    for (const notice of restored.leftOut) onNotice(notice)
+    for (const topic of restored.pausedTopics) log.warn({ topic }, 'restored with schedule.paused=true')
   } finally {
     target.close()
     store.close()

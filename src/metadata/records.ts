@@ -26,7 +26,7 @@ export const noLeader = -1 as BrokerId
  * | 2 | for several brokers: reassignments, recovery states, ELR, log directory assignments, supported features |
  * | 3 | SCRAM credentials, ACLs and client quotas |
  * | 4 | group settings and the removal of a controller's registration. All brokers check a conditional append |
- * | 5 | brokers report their logs for an election, and know the settings of schedule topics |
+ * | 5 | brokers report their logs for an election, and know the settings of schedule topics and `mirror.copied` |
  */
 export const metadataVersion = {
   feature: 'metadata.version',
@@ -38,6 +38,7 @@ export const metadataVersion = {
   conditionalAppend: 4,
   replicaReports: 5,
   schedules: 5,
+  mirrorLedger: 5,
 } as const
 
 /**

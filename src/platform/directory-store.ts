@@ -1,8 +1,11 @@
 import { dirname, join } from 'node:path'
 import { messageOf } from '../base/index.ts'
-import { isDiskFull } from './errors.ts'
+import { FileError, isDiskFull } from './errors.ts'
 import { type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'
 import type { Files, Random } from './ports.ts'
+
+/** A network file system recovers from these. */
+const passingCodes = ['EIO', 'ESTALE', 'ETIMEDOUT', 'EAGAIN', 'EBUSY', 'EMFILE', 'ENFILE']
 
 /** Objects as files. A crash may leave a `.tmp` file, which no listing shows. Links are never followed in a listing. */
 export class DirectoryStore implements ObjectStore {
@@ -86,11 +89,22 @@ export class DirectoryStore implements ObjectStore {
       entries.map(async ({ name, kind, isLink }) => {
         const key = `${prefix}${name}`
         if (isLink === true || name.endsWith('.tmp')) return
-        if (kind === 'directory') return await this.#collect(`${key}/`, found)
+        // Keys are made of ids and numbers. Any other directory, such as lost+found or .snapshot, may be unreadable.
+        if (kind === 'directory')
+          return /^[\w-]+$/.test(name) ? await this.#collectUnlessForeign(key, found) : undefined
         const stat = await this.#files.stat(join(this.url, key))
         if (stat !== undefined) found.push({ key, sizeBytes: stat.sizeBytes, modifiedMs: stat.modifiedMs })
       }),
     )
+  }
+
+  async #collectUnlessForeign(directory: string, found: StoredObject[]): Promise<void> {
+    try {
+      await this.#collect(`${directory}/`, found)
+    } catch (error) {
+      const mayBeOurs = /\/(?:cluster|[\w-]{22}(?:\/\d+){0,2})$/.test(directory)
+      if (mayBeOurs || !(error instanceof FileError && error.systemCode === 'EACCES')) throw error
+    }
   }
 
   #make(directory: string): Promise<void> {
@@ -113,7 +127,8 @@ export class DirectoryStore implements ObjectStore {
     try {
       return await work()
     } catch (error) {
-      throw new ObjectStoreError(`Backup directory ${this.url}: ${messageOf(error)}`, { retriable: isDiskFull(error) })
+      const retriable = isDiskFull(error) || (error instanceof FileError && passingCodes.includes(error.systemCode))
+      throw new ObjectStoreError(`Backup directory ${this.url}: ${messageOf(error)}`, { retriable })
     }
   }
 }

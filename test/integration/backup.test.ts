@@ -80,7 +80,7 @@ test('a restore changes nothing if the backup is missing, damaged, incomplete or
     [slice, (bytes) => bytes.subarray(0, -3), 'may have been cut short'],
     [slice, (bytes) => bytes.fill(2, bytes.length - 5, bytes.length - 4), 'has slice format 2'],
     [snapshot, (bytes) => String(bytes).replace('"endOffset":3', '"endOffset":1'), 'its checksum is wrong'],
-    [snapshot, (bytes) => String(bytes).replace('"version":1', '"version":2'), 'has backup format 2'],
+    [snapshot, (bytes) => String(bytes).replace('"version":2', '"version":3'), 'has backup format 3'],
     [slice, undefined, 'is incomplete: no slice in'],
   ] as const satisfies readonly [string, ((bytes: Buffer) => Buffer | string) | undefined, string][]) {
     const original = await readFile(file)
@@ -115,7 +115,7 @@ test("--keep removes expired slices and deleted topics, and leaves the user's fi
   await backUp()
   await cut(source, 1)
   await backUp('orders', '--keep', '0s')
-  expect([files('*.json').length, files('*.slice').length]).toEqual([1, 2])
+  expect([files('2*.json').length, files('*.slice').length]).toEqual([1, 2])
   expect(foreign.filter(existsSync)).toHaveLength(3)
   await restore()
   expect([await contents(target), await contents(target, 'unselected')]).toEqual([['1 b'], ['0 a']])

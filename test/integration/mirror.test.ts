@@ -89,14 +89,19 @@ describe('mirror copy', () => {
     const { code, stdout, stderr } = await mirror('copy', source, target, 'orders')
     expect(code, stderr).toBe(0)
     expect(stdout).toContain('Aborted a transaction that was open in orders-0 from offset 6')
-    expect(stderr).toContain('not copied: min.insync.replicas=1')
+    expect(stderr).toBe('')
     expect(await contents(target, 'orders', 'read_uncommitted')).toEqual(
       await contents(source, 'orders', 'read_uncommitted'),
     )
     expect(await rangeOf(target, 'orders')).toEqual([1, 8])
     const { configs, partitions } = await describeTopic(await clientOf(target), 'orders', { allConfigs: false })
     expect(partitions).toHaveLength(2)
-    expect(configs).toMatchObject({ 'segment.ms': '3600000', 'max.message.bytes': '2000000', 'retention.ms': '-1' })
+    expect(configs).toMatchObject({
+      'segment.ms': '3600000',
+      'max.message.bytes': '2000000',
+      'retention.ms': '-1',
+      'min.insync.replicas': '1',
+    })
     expect(await readGroups(await clientOf(target), new Set(['orders']))).toMatchObject([
       { groupId: 'billing', commits: [{ offset: 2, metadata: 'stream time' }] },
     ])

@@ -45,6 +45,8 @@ const alertCases: Readonly<Record<string, Readonly<Record<string, readonly [firi
   RookeryConsumerLagHigh: { kafka_consumergroup_lag_sum: ['200000x30', '200000x10 50x19'] },
   RookeryMirrorBehind: { rookery_mirror_lag_seconds: ['0+60x30', '900x3 1x26'] },
   RookeryMirrorStopped: { rookery_mirror_stopped_partitions: ['0x29 1', '0x30'] },
+  RookeryMirrorFailing: { rookery_mirror_problems: ['1x30', '1x3 0x26'] },
+  RookeryBackupFailing: { rookery_backup_problems: ['1x30', '1x3 0x26'] },
   RookeryBackupOld: { rookery_backup_age_seconds: ['1000+60x30', '9000x3 200x26'] },
 }
 

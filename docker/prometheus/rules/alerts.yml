@@ -128,7 +128,7 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} of {{ $labels.env }} is {{ $value }} records behind in {{ $labels.topic }}"
 
-      # These three need the --metrics option of `rookery mirror run` and `rookery backup --follow`.
+      # These five need the --metrics option of `rookery mirror run` and `rookery backup --follow`.
       - alert: RookeryMirrorBehind
         expr: max by (env, topic) (rookery_mirror_lag_seconds{app="rookery"}) > 300
         for: 5m
@@ -141,6 +141,20 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The mirror of {{ $labels.env }} has stopped {{ $value }} partitions of {{ $labels.topic }}"
+
+      - alert: RookeryMirrorFailing
+        expr: max by (env) (rookery_mirror_problems{app="rookery"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The mirror of {{ $labels.env }} cannot copy new topics, groups, ACLs or quotas. Its output has the reason"
+
+      - alert: RookeryBackupFailing
+        expr: max by (env, kind) (rookery_backup_problems{app="rookery"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The backup of {{ $labels.env }} has problems of the kind {{ $labels.kind }}. Its output names them"
 
       # Keep the threshold at several times the backup's --interval.
       - alert: RookeryBackupOld

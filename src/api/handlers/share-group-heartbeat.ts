@@ -1,6 +1,7 @@
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
+import { isBeingPromoted } from '../promoting-groups.ts'
 import { type ErrorFields, refusalFields, shareGroupsOff } from '../share-group-errors.ts'
 
 /**
@@ -22,6 +23,9 @@ export const shareGroupHeartbeat = defineApi({
     if (off !== undefined) return { body: refused(off) }
     if (request.subscribedTopicNames?.every((topic) => permissions.authorize('describe', 'topic', topic)) === false) {
       return { body: refused(errorFieldsOf(ErrorCode.TOPIC_AUTHORIZATION_FAILED)) }
+    }
+    if (request.memberEpoch === 0 && isBeingPromoted(request.subscribedTopicNames ?? [], services)) {
+      return { body: refused(errorFieldsOf(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)) }
     }
     const client = { clientId: clientId ?? '', clientHost: `/${connection.remoteAddress}` }
     const response = await services.shareGroups.heartbeat({ ...request, ...client })

@@ -2,7 +2,6 @@ import { type Address, placeName } from '../../client/index.ts'
 import {
   Backup,
   type BackupResult,
-  findBackup,
   type Restoration,
   restore as restoreBackup,
   verifyBackup,
@@ -11,7 +10,7 @@ import { createRealPlatform, type ObjectStore, openObjectStore } from '../../pla
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { runCopyJob } from '../copy-job.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { linesOf, listed, timeOption } from '../mirror-text.ts'
+import { linesOf, listed, pausedLines, timeOption } from '../mirror-text.ts'
 import { counted, note, type OutputOptions, Progress, show, sizeText, table, timeText, write } from '../output.ts'
 
 interface StoreOptions {
@@ -41,27 +40,38 @@ export interface CreateOptions extends ClusterCommandOptions, StoreOptions {
   /** These two are in milliseconds. */
   readonly interval?: number
   readonly keep?: number
+  readonly shortenKeep?: boolean
+  readonly acceptLoss?: boolean
   readonly metrics?: Address
 }
 
-const defaults = { intervalMs: 5 * 60_000, keepMs: 7 * 86_400_000 }
+const defaultIntervalMs = 5 * 60_000
 
 export async function create(topics: readonly string[], options: CreateOptions): Promise<void> {
-  const { follow, metrics, interval: intervalMs = defaults.intervalMs, keep: keepMs = defaults.keepMs } = options
+  const { follow, metrics, interval: intervalMs = defaultIntervalMs, keep: keepMs } = options
+  const { shortenKeep: shortensKeep, acceptLoss: acceptsLoss } = options
+  if (shortensKeep === true && keepMs === undefined) throw new UsageError('--shorten-keep needs --keep')
   if (follow !== true && options.interval !== undefined) throw new UsageError('--interval needs --follow')
   if (intervalMs === 0) throw new UsageError('--interval 0: expected 1s or more')
   const report = (result: BackupResult) => {
-    const contents = `${counted(result.topics.length, 'topic')} and ${counted(result.groups, 'group')}`
+    const { length: failed } = result.failedTopics
+    const topicCount = `${failed > 0 ? `only ${result.topics.length} of ` : ''}${counted(result.topics.length + failed, 'topic')}`
+    const contents = `${topicCount} and ${counted(result.groups, 'group')}`
     const text = `Backed up ${contents} as of ${timeText(result.timeMs)}; ${sizeText(result.newBytes)} were new`
+    for (const { name, reason } of result.failedTopics) note(`Topic ${name} was not backed up. ${reason}`)
+    if (result.expiryError !== null) note(`Old objects were not deleted. ${result.expiryError}`)
+    if (follow !== true && (result.failedTopics.length > 0 || result.expiryError !== null))
+      process.exitCode = exitCodes.fault
     return write(`${options.json === true ? JSON.stringify(result) : text}\n`)
   }
   await withStore(options.to, options, (store) =>
     withCluster(options, async (source) => {
-      const backup = await Backup.open({ source, store, topics, keepMs, onNotice: note })
+      const backup = await Backup.open({ source, store, topics, keepMs, shortensKeep, acceptsLoss, onNotice: note })
       const job = {
         kind: 'backup',
         follower: backup.follower,
         metrics,
+        problems: () => backup.problems,
         snapshotTimeMs: () => backup.newestTimeMs,
       } as const
       if (follow === true) await runCopyJob(job, () => backup.follow(intervalMs, (result) => void report(result)))
@@ -83,16 +93,20 @@ function selectionOf(topics: readonly string[], { until, clusterId }: ReadOption
 export async function verify(topics: readonly string[], options: ReadOptions): Promise<void> {
   const selection = selectionOf(topics, options)
   const progress = new Progress()
-  const found = await withStore(options.from, options, async (store) =>
-    verifyBackup(store, await findBackup({ ...selection, store }), (done, total) =>
+  const found = await withStore(options.from, options, (store) =>
+    verifyBackup({ ...selection, store }, createRealPlatform().timers, (done, total) =>
       progress.show(() => `${sizeText(done)} verified`, done / total),
     ),
   )
   progress.clear()
   const contents = `${counted(found.topics, 'topic')}, ${sizeText(found.bytes)} in ${counted(found.slices, 'slice')}`
   const verdict = found.problems.length === 0 ? 'is intact' : `has ${counted(found.problems.length, 'problem')}`
+  const advice = found.isNewestIntact
+    ? 'The newest snapshot is intact. A restore to an earlier time may need --skip-damaged'
+    : 'Delete the damaged objects and run a backup: it copies again what the cluster still has. Without the cluster, use `rookery restore --skip-damaged`'
+  const summary = `The backup of ${timeText(found.timeMs)} ${verdict}: ${contents}`
   await show(options, found, () =>
-    linesOf([...found.problems, `The backup of ${timeText(found.timeMs)} ${verdict}: ${contents}`]),
+    linesOf([...found.leftOut, ...found.problems, summary, ...(found.problems.length > 0 ? [advice] : [])]),
   )
   if (found.problems.length > 0) process.exitCode = exitCodes.fault
 }
@@ -100,6 +114,7 @@ export async function verify(topics: readonly string[], options: ReadOptions): P
 export interface RestoreOptions extends ReadOptions, ClusterCommandOptions {
   readonly verify: boolean
   readonly keepRecords?: boolean
+  readonly skipDamaged?: boolean
 }
 
 export async function restore(topics: readonly string[], options: RestoreOptions): Promise<void> {
@@ -112,6 +127,7 @@ export async function restore(topics: readonly string[], options: RestoreOptions
         store,
         target,
         verifies: options.verify,
+        skipsDamaged: options.skipDamaged,
         keepsRecords: options.keepRecords === true,
         onNotice: note,
         onProgress: (step, done, total) => bars[step].show(() => `${sizeText(done)} ${step}`, done / total),
@@ -122,8 +138,14 @@ export async function restore(topics: readonly string[], options: RestoreOptions
   await show(options, restored, () => restorationText(restored))
 }
 
-function restorationText({ partitions, abortedTransactions, groups, missingUsers }: Restoration): string {
-  if (partitions.length === 0) return 'Nothing was left to be restored\n'
+function restorationText(restoration: Restoration): string {
+  const { partitions, abortedTransactions, groups, missingUsers, pausedTopics, leftOut } = restoration
+  const remarks = [
+    ...listed('Users to create, since a backup has no passwords', missingUsers),
+    ...leftOut,
+    ...pausedLines(pausedTopics),
+  ]
+  if (partitions.length === 0) return linesOf(['Nothing was left to be restored', ...remarks])
   const rows = table(
     [
       { title: 'PARTITION', value: placeName },
@@ -140,6 +162,6 @@ function restorationText({ partitions, abortedTransactions, groups, missingUsers
     ),
     ...listed('Groups with their offsets', groups.copied),
     ...listed('Groups that had members here, and keep their own offsets', groups.leftAlone),
-    ...listed('Users to create, since a backup has no passwords', missingUsers),
+    ...remarks,
   ])}`
 }

@@ -48,7 +48,13 @@ function withMirror<T>(
   const { acls, quotas, adopt: adopts, skipDeleted: skipsDeleted } = options
   return withClusters(options, async (clusters) => {
     const mirror = await Mirror.open({ ...clusters, ...selection, acls, quotas, adopts, skipsDeleted, onNotice: note })
-    const job = { kind: 'mirror', follower: mirror.follower, metrics: options.metrics } as const
+    const job = {
+      kind: 'mirror',
+      follower: mirror.follower,
+      metrics: options.metrics,
+      problems: () => mirror.problems,
+      blocked: () => mirror.blockedPartitions,
+    } as const
     return await runCopyJob(job, () => work(mirror, clusters))
   })
 }
@@ -58,7 +64,9 @@ export async function run(topics: readonly string[], options: RunOptions): Promi
     const count = new Set(mirror.follower.partitions.map(({ topic }) => topic)).size
     note(`Following ${counted(count, 'topic')}. \`rookery mirror status\` shows the lag`)
     const report = () =>
-      void write(`${JSON.stringify({ time: new Date().toISOString(), ...progressOf(mirror.follower) })}\n`)
+      void write(
+        `${JSON.stringify({ time: new Date().toISOString(), ...progressOf(mirror.follower, mirror.blockedPartitions) })}\n`,
+      )
     const timer = options.json === true ? setInterval(report, jsonIntervalMs) : undefined
     try {
       await mirror.run()

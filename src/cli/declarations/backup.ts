@@ -25,7 +25,9 @@ export function addBackup(program: Command): void {
   withStore(connected(create, 'print one line of JSON for each snapshot'), 'to')
     .option('--follow', 'keep running, with a snapshot in each interval')
     .option('--interval <duration>', 'with --follow: the time between snapshots (default: 5m)', duration)
-    .option('--keep <duration>', 'how far back a restore can go (default: 7d)', duration)
+    .option('--keep <duration>', 'how far back a restore can go; the location remembers it (default: 7d)', duration)
+    .option('--shorten-keep', 'let --keep replace a longer time that the location remembers')
+    .option('--accept-loss', 'go on although the cluster has lost all topics of the backup, which then expire')
     .addOption(metricsAddress())
     .action(async (topics: string[], options: backupCommands.CreateOptions) => (await load()).create(topics, options))
   reading(backup.command('verify').description('read all of a backup, and report what is missing or damaged'))
@@ -36,6 +38,7 @@ export function addBackup(program: Command): void {
 export function addRestore(program: Command): void {
   reading(connected(program.command('restore').description('fill topics from a backup, with the same offsets')))
     .option('--keep-records', 'set retention.ms=-1, so that old records stay')
+    .option('--skip-damaged', 'pass over damaged and missing objects, and name the offsets that are lost')
     .option('--no-verify', 'do not read the whole backup once before anything is changed')
     .action(async (topics: string[], options: backupCommands.RestoreOptions) => (await load()).restore(topics, options))
 }

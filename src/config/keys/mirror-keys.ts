@@ -29,6 +29,13 @@ export const mirrorTopicKeys = {
     internal: true,
     doc: 'The end offset of each partition at the promotion',
   }),
+  mirrorCopied: list('mirror.copied', {
+    default: [],
+    elements: /^[\w-]{1,32}$/,
+    repeats: true,
+    internal: true,
+    doc: 'Fingerprints of the settings, groups, ACLs and quotas that a mirror has made here. It removes only these',
+  }),
 }
 
 /** The `mirrorSource` of the appends that a closing topic takes. Running mirrors don't use it, and so are fenced. */

@@ -1,51 +1,41 @@
-import { forEachBounded, RookeryError, zeroUuid } from '../../base/index.ts'
-import { listAcls } from '../../client/admin/acls/index.ts'
+import { RookeryError, zeroUuid } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import {
-  connectionFaultText,
-  describeLogDirs,
-  groupByLeader,
-  isPermissionFault,
-  listQuotas,
-  listUsers,
-  type Place,
-  placeName,
-  RequestRefusedError,
-} from '../../client/index.ts'
-import { type ObjectStore, pause } from '../../platform/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { connectionFaultText } from '../../client/index.ts'
+import { type ObjectStore, ObjectStoreError, pause } from '../../platform/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
-import { Follower } from '../mirror/follower.ts'
-import { readGroups } from '../mirror/group-offsets.ts'
-import { endOffsets } from '../mirror/quiet.ts'
-import type { Stop } from '../mirror/resume-point.ts'
+import type { Follower } from '../mirror/follower.ts'
+import { Notices } from '../mirror/notices.ts'
+import { checkReadable, describeSource, type ListedTopic, selectorOf } from '../mirror/source-topics.ts'
+import { Archive, isoTime, type View } from './archive.ts'
+import { readClusterParts } from './cluster-parts.ts'
+import { expire } from './expire.ts'
 import {
-  checkReadable,
-  describeSource,
-  policiesOf,
-  type SourceTopic,
-  selectorOf,
-  tombstoneLifeMsOf,
-} from '../mirror/source-topics.ts'
-import { placesOf } from '../mirror/target-topics.ts'
-import {
+  encodeFormatMarker,
   encodeSnapshot,
-  expiredObjects,
+  formatMarkerKey,
   type Inventory,
+  mergeSnapshots,
   type Snapshot,
   type SnapshotTopic,
+  selectionIdOf,
   snapshotKey,
 } from './format/index.ts'
-import { SliceSink } from './slice-sink.ts'
-import { readInventory, readSnapshot } from './stored-backup.ts'
+import { keepText, nextKeep, readBase } from './history.ts'
+import { ClusterLostError, checkSameCluster, confirmDeleted, witnessIdsOf } from './lost-topics.ts'
+import { patientStore } from './patient-store.ts'
+import { RecordCopier } from './record-copier.ts'
 
 export interface BackupOptions {
   readonly source: Cluster
   readonly store: ObjectStore
-  /** Names or patterns. Without any, all topics whose names don't begin with two underscores. */
+  /** Names or patterns; all topics if empty. */
   readonly topics: readonly string[]
-  /** Snapshots stay this long, and so do the records that they need. The newest always stays. */
-  readonly keepMs: number
+  /** Snapshots stay at least this long, and so do the records that they need. The location remembers it. */
+  readonly keepMs?: number | undefined
+  /** `keepMs` replaces a longer time that the location remembers. */
+  readonly shortensKeep?: boolean | undefined
+  /** The first snapshot is taken even if the cluster has none of the topics that the location has. */
+  readonly acceptsLoss?: boolean | undefined
   readonly onNotice: (text: string) => void
 }
 
@@ -53,27 +43,31 @@ export interface BackupResult {
   readonly clusterId: string
   readonly timeMs: number
   readonly topics: readonly string[]
+  /** Selected topics that this snapshot could not save. It has their earlier state, if there is one. */
+  readonly failedTopics: readonly { readonly name: string; readonly reason: string }[]
+  /** Consumer groups and share groups. */
   readonly groups: number
   /** Written since the result before. */
   readonly newBytes: number
+  /** The reason why old objects could not be deleted; null if they were. */
+  readonly expiryError: string | null
 }
 
 const pollMs = 50
 const retryMs = 5000
-/** A smaller compacted partition is not worth a new generation. */
-const minRewriteBytes = 1024 * 1024
-const maxConcurrentDeletions = 16
+/** The store's clock limits the expiry too, so that a job whose clock is far ahead deletes nothing early. */
+const maxClockLeadMs = 3_600_000
 
 /** Copies a running cluster into a store. The store holds all of its state. */
 export class Backup {
-  readonly follower: Follower
   readonly #options: BackupOptions
-  readonly #clusterId: string
-  readonly #sink: SliceSink
-  readonly #noticed = new Set<string>()
-  /** As of the last snapshot. */
-  #inventory: Inventory
-  #newest: Snapshot | undefined
+  readonly #archive: Archive
+  readonly #records: RecordCopier
+  readonly #notices: Notices
+  /** The snapshot that this job wrote last, in case that the store loses it. */
+  #last: { readonly key: string; readonly snapshot: Snapshot } | undefined
+  #newestTimeMs: number | undefined
+  #result: BackupResult | undefined
   #reportedBytes = 0
 
   /** Checks the source and the store. */
@@ -84,27 +78,37 @@ export class Backup {
     if (!/^[\w-]+$/.test(clusterId) || topics.some(({ topicId }) => topicId === zeroUuid)) {
       throw new MirrorError('A backup needs a plain cluster id, and topic ids, which Kafka has from 2.8 on')
     }
-    const inventory = await readInventory(store, clusterId)
-    const key = inventory.snapshots.at(-1)?.key
-    return new Backup(options, clusterId, inventory, key === undefined ? undefined : await readSnapshot(store, key))
+    const archive = new Archive(patientStore(store, source.platform.timers), clusterId)
+    const { snapshot } = await archive.viewAt(await archive.listSnapshots())
+    const selected = new Set<string>(topics.map(({ topicId }) => topicId))
+    const times = snapshot?.topics.filter(({ topicId }) => selected.has(topicId)).map(({ timeMs }) => timeMs) ?? []
+    return new Backup(options, archive, times.length === 0 ? undefined : Math.min(...times))
   }
 
-  private constructor(options: BackupOptions, clusterId: string, inventory: Inventory, newest: Snapshot | undefined) {
+  private constructor(options: BackupOptions, archive: Archive, newestTimeMs: number | undefined) {
     this.#options = options
-    this.#clusterId = clusterId
-    this.#inventory = inventory
-    this.#newest = newest
-    this.#sink = new SliceSink(options.store, clusterId)
-    this.follower = new Follower({
-      source: options.source,
-      sink: this.#sink,
-      onStopped: (place, stop) => this.#onStopped(place, stop),
-    })
+    this.#archive = archive
+    this.#newestTimeMs = newestTimeMs
+    this.#notices = new Notices(options.onNotice)
+    this.#records = new RecordCopier(options.source, archive, this.#notices)
   }
 
-  /** The time of the newest snapshot in the store. */
+  get follower(): Follower {
+    return this.#records.follower
+  }
+
+  /** The time of the newest snapshot that saved all selected topics. */
   get newestTimeMs(): number | undefined {
-    return this.#newest?.timeMs
+    return this.#newestTimeMs
+  }
+
+  /** The numbers of problems that need an operator, by kind. */
+  get problems(): Readonly<Record<string, number>> {
+    return {
+      damage: this.#records.damage.length,
+      expiry: (this.#result?.expiryError ?? null) === null ? 0 : 1,
+      topic: this.#result?.failedTopics.length ?? 0,
+    }
   }
 
   /** Copies all records that the source has now. */
@@ -124,13 +128,12 @@ export class Backup {
         try {
           onSnapshot(await this.#takeSnapshot())
         } catch (error) {
-          if (!(error instanceof RookeryError)) throw error
+          if (!(error instanceof RookeryError) || error instanceof ClusterLostError) throw error
           if (this.follower.isStopped) return
           this.#options.onNotice(`The backup is unfinished, and is tried again: ${connectionFaultText(error)}`)
           dueMs = clock.monotonic() + Math.min(intervalMs, retryMs)
-          for (const each of this.follower.partitions) if (each.stop !== undefined) this.follower.restart(each)
           // The other partitions' records are safe then, and a restore finds them.
-          await this.#sink.flush().catch(() => undefined)
+          await this.#records.flush().catch(() => undefined)
         }
       }
     })
@@ -141,166 +144,140 @@ export class Backup {
     try {
       return await this.follower.whileRunning(work)
     } finally {
-      await this.#sink.flush()
+      await this.#records.flush().finally(() => this.#archive.store.close())
     }
-  }
-
-  #onStopped(place: Place, { cause, reason }: Stop): void {
-    if (cause === 'old-format' || cause === 'refused') return
-    this.#options.onNotice(`${placeName(place)} is copied anew. ${reason}`)
-    this.#copyAnew(place)
-  }
-
-  #copyAnew(place: Place): void {
-    this.#sink.beginGeneration(place)
-    this.follower.restart(place)
   }
 
   async #takeSnapshot(): Promise<BackupResult> {
-    const { source, store, topics: patterns } = this.#options
-    const timeMs = Math.max(source.platform.clock.now(), (this.#newest?.timeMs ?? 0) + 1)
-    const { clusterId, topics } = await describeSource(source, selectorOf(patterns))
-    if (clusterId !== this.#clusterId)
-      throw new MirrorError(`The source is cluster ${clusterId} now, not ${this.#clusterId}`)
-    this.#follow(topics, timeMs)
+    const { source, topics: patterns, acceptsLoss } = this.#options
+    const names = await this.#archive.listSnapshots()
+    const view = await readBase(this.#archive, names)
+    for (const reason of view.damaged.values())
+      this.#notices.once(`${reason}. The backup goes on from an earlier snapshot`)
+    const earlier = [view.snapshot ?? [], this.#last?.snapshot ?? []].flat()
+    const base = earlier.length === 0 ? undefined : mergeSnapshots(earlier)
+    const timeMs = Math.max(source.platform.clock.now(), (names.at(-1)?.timeMs ?? 0) + 1, (base?.timeMs ?? 0) + 1)
+    const { clusterId, topics, listed, denied } = await describeSource(source, selectorOf(patterns), 'skip-denied')
+    if (clusterId !== this.#archive.clusterId) {
+      throw new MirrorError(`The source is cluster ${clusterId} now, not ${this.#archive.clusterId}`)
+    }
+    const isAccepted = acceptsLoss === true && this.#last === undefined
+    if (base !== undefined && !isAccepted) await checkSameCluster(source, base, listed, topics)
     // Before the ends, so that no offset lies beyond them.
-    const groups = await readGroups(source, new Set(topics.map(({ name }) => name)))
-    await this.#rewriteCompacted(topics)
-    const copied = await this.#copyAll(topics, timeMs)
-    const snapshot = {
+    const parts = await readClusterParts(source, new Set(topics.map(({ name }) => name)), base, timeMs)
+    for (const text of parts.leftOut) this.#notices.once(text)
+    const { saved, failed, inventory } = await this.#records.copy(topics, base, timeMs)
+
+    const liveIds = new Set<string>(listed.map(({ topicId }) => topicId))
+    const unseen = (base?.topics ?? []).filter(({ topicId }) => !liveIds.has(topicId))
+    const deleted = await confirmDeleted(source, [...unseen, ...topics.filter(({ name }) => failed.has(name))])
+    const hidden = unseen.filter((topic) => selectorOf(patterns)(topic.name) && !deleted.includes(topic))
+    const failedTopics = [
+      ...[...failed, ...denied].filter(([name]) => !deleted.some((topic) => topic.name === name)),
+      ...hidden.map(
+        ({ name }) => [name, 'This user cannot see it any more, and it was not seen to be deleted'] as const,
+      ),
+    ].map(([name, reason]) => ({ name, reason }))
+    if (saved.length === 0 && topics.length > 0 && failedTopics.length > 0)
+      throw new MirrorError(failedTopics[0]!.reason)
+
+    const { keep, limitMs } = this.#keepAt(base, timeMs)
+    const own: Snapshot = {
       clusterId,
       timeMs,
-      ...this.#withUnselected(copied, groups, await this.#liveTopicIds()),
-      ...(await this.#access()),
+      finishedMs: source.platform.clock.now(),
+      previous: [...new Set([...view.parts.keys(), ...(this.#last === undefined ? [] : [this.#last.key])])],
+      keep,
+      keptFromMs: limitMs,
+      topics: saved,
+      deletedTopics: deleted.map(({ name, topicId }) => ({ name, topicId, timeMs })),
+      unsavedTopics: listed.filter(({ isInternal }) => !isInternal).map(({ name }) => name),
+      witnessIds: witnessIdsOf(listed),
+      ...parts,
     }
-    await store.put(snapshotKey(clusterId, timeMs), [encodeSnapshot(snapshot)])
-    this.#newest = snapshot
-    await this.#expire()
-    const newBytes = this.#sink.storedBytes - this.#reportedBytes
-    this.#reportedBytes = this.#sink.storedBytes
-    return { clusterId, timeMs, topics: topics.map(({ name }) => name), groups: groups.length, newBytes }
-  }
-
-  #follow(topics: readonly SourceTopic[], nowMs: number): void {
-    const known = new Map(this.#newest?.topics.map((topic) => [topic.topicId, topic]))
-    const followed = topics.map(({ name, topicId, partitionCount, settings, skippedSettings }) => {
-      if (skippedSettings.length > 0) this.#notice(`Topic ${name}: not backed up: ${skippedSettings.join(', ')}`)
-      let beganMs = nowMs
-      for (const place of placesOf([{ name, partitionCount }])) {
-        this.#sink.open(place, topicId, this.#inventory, known.get(topicId)?.partitions[place.partition])
-        beganMs = Math.min(beganMs, this.#inventory.of(topicId, place.partition)[0]?.modifiedMs ?? nowMs)
-      }
-      const { isCompacted } = policiesOf(settings)
-      const times = { tombstoneLifeMs: tombstoneLifeMsOf(settings), caughtUpMs: known.get(topicId)?.timeMs ?? beganMs }
-      return { name, topicId, partitionCount, identity: topicId, isCompacted, ...times, skipsDeleted: false }
-    })
-    this.follower.setTopics(followed)
-  }
-
-  /** Resolves when slices have all that the source has now. */
-  async #copyAll(topics: readonly SourceTopic[], timeMs: number): Promise<SnapshotTopic[]> {
-    const places = placesOf(topics)
-    for (;;) {
-      await this.follower.catchUp(await endOffsets(this.#options.source, places))
-      const streams = places.map((place) => this.#sink.streamOf(place))
-      const starts = new Map(streams.map((stream) => [stream, stream!.startOffset]))
-      await this.#sink.flush()
-      // A generation that began meanwhile is not complete.
-      if (places.some((place, index) => this.#sink.streamOf(place) !== streams[index])) continue
-      return topics.map((topic) => ({
-        name: topic.name,
-        topicId: topic.topicId,
-        timeMs,
-        settings: Object.fromEntries(topic.settings),
-        partitions: placesOf([topic]).map((place) => {
-          const stream = this.#sink.streamOf(place)!
-          return { generation: stream.generation, startOffset: starts.get(stream)!, endOffset: stream.storedOffset }
-        }),
-      }))
+    const snapshot = await this.#write(mergeSnapshots(base === undefined ? [own] : [base, own]), inventory)
+    this.#nameLeftOut(snapshot, listed, saved)
+    if (failedTopics.length === 0) this.#newestTimeMs = timeMs
+    const expiryError = await this.#expire(snapshot, inventory, view, limitMs)
+    const newBytes = this.#records.storedBytes - this.#reportedBytes
+    this.#reportedBytes = this.#records.storedBytes
+    const groups = parts.groups.length + parts.shareGroups.length
+    this.#result = {
+      clusterId,
+      timeMs,
+      topics: saved.map(({ name }) => name),
+      failedTopics,
+      groups,
+      newBytes,
+      expiryError,
     }
+    return this.#result
   }
 
-  /** Slices are never compacted, so a partition whose slices have twice its size is copied anew. */
-  async #rewriteCompacted(topics: readonly SourceTopic[]): Promise<void> {
-    const { source } = this.#options
-    const storedBytesOf = (place: Place) => this.#sink.streamOf(place)!.storedBytes
-    const compacted = placesOf(topics.filter(({ settings }) => policiesOf(settings).isCompacted))
-    const large = compacted.filter((place) => storedBytesOf(place) >= minRewriteBytes)
-    for (const [leaderId, led] of await source.retrying(() => groupByLeader(source, large))) {
-      const directories = await this.#ifTold('Sizes of compacted topics', () => describeLogDirs(source, leaderId, led))
-      for (const replica of directories?.flatMap(({ replicas }) => replicas) ?? []) {
-        if (storedBytesOf(replica) > 2 * replica.bytes) this.#copyAnew(replica)
-      }
+  #keepAt(base: Snapshot | undefined, timeMs: number): { keep: Snapshot['keep']; limitMs: number } {
+    const { source, keepMs, shortensKeep } = this.#options
+    const shortens = shortensKeep === true && this.#last === undefined
+    const { keep, appliedMs } = nextKeep(base?.keep ?? null, { keepMs, shortens, timeMs })
+    if (keepMs !== undefined && keepMs < appliedMs) {
+      const texts = `${keepText(appliedMs)}, so --keep ${keepText(keepMs)} does not apply`
+      this.#notices.once(`This location keeps snapshots for ${texts}. Add --shorten-keep to delete the older ones`)
     }
+    // Another job's clock may have moved `timeMs` into the future.
+    return { keep, limitMs: Math.min(timeMs, source.platform.clock.now() + 1) - appliedMs }
   }
 
-  async #liveTopicIds(): Promise<ReadonlySet<string>> {
-    const { source } = this.#options
-    return new Set((await source.retrying(() => source.refresh(null))).topics.map(({ topicId }) => topicId))
+  async #write(merged: Snapshot, { slices, snapshots }: Inventory): Promise<Snapshot> {
+    const { store, clusterId } = this.#archive
+    // A deletion is remembered while the store has a slice of the topic, or a snapshot that may name it.
+    const stored = new Set(slices.map(({ topicId }) => topicId))
+    const oldestMs = snapshots[0]?.timeMs ?? 0
+    const deletedTopics = merged.deletedTopics.filter(({ topicId, timeMs }) => stored.has(topicId) || timeMs > oldestMs)
+    const snapshot = { ...merged, deletedTopics }
+    const selectionId = selectionIdOf(this.#options.topics)
+    if (selectionId !== '' && this.#last === undefined)
+      await store.put(formatMarkerKey(clusterId), [encodeFormatMarker()])
+    const key = snapshotKey(clusterId, snapshot.timeMs, selectionId)
+    await store.put(key, [encodeSnapshot(snapshot)])
+    this.#last = { key, snapshot }
+    return snapshot
   }
 
-  /** A backup of some topics must not make those of an earlier backup look deleted. */
-  #withUnselected(
-    topics: readonly SnapshotTopic[],
-    groups: Snapshot['groups'],
-    liveTopicIds: ReadonlySet<string>,
-  ): Pick<Snapshot, 'topics' | 'groups'> {
-    const selected = new Set(topics.map(({ name }) => name))
-    const others =
-      this.#newest?.topics.filter((each) => !selected.has(each.name) && liveTopicIds.has(each.topicId)) ?? []
-    const names = new Set(others.map(({ name }) => name))
-    const commits = new Map(groups.map((group) => [group.groupId, [...group.commits]]))
-    for (const { groupId, commits: earlier } of this.#newest?.groups ?? []) {
-      const kept = earlier.filter(({ topic }) => names.has(topic))
-      if (kept.length > 0) commits.set(groupId, [...(commits.get(groupId) ?? []), ...kept])
+  #nameLeftOut(snapshot: Snapshot, listed: readonly ListedTopic[], saved: readonly SnapshotTopic[]): void {
+    for (const { name, skippedSettings = [] } of saved) {
+      if (skippedSettings.length > 0) this.#notices.once(`Topic ${name}: not backed up: ${skippedSettings.join(', ')}`)
     }
-    return { topics: [...topics, ...others], groups: [...commits].map(([groupId, own]) => ({ groupId, commits: own })) }
-  }
-
-  async #access(): Promise<Pick<Snapshot, 'acls' | 'quotas' | 'users'>> {
-    const { source } = this.#options
-    return {
-      acls: await this.#ifTold('ACLs', () => listAcls(source, [{}])),
-      quotas: await this.#ifTold('Quotas', () => listQuotas(source, {}, { strict: false })),
-      users: await this.#ifTold('User names', async () => (await listUsers(source)).map(({ name }) => name)),
+    const { brokerSettings, unsavedTopics } = snapshot
+    if (brokerSettings !== null && brokerSettings.length > 0) {
+      this.#notices.once(`Settings of brokers are not backed up: ${brokerSettings.join(', ')}`)
     }
-  }
-
-  /** Null if the source has no such thing, or this user may not see it. */
-  async #ifTold<T>(subject: string, read: () => Promise<T>): Promise<T | null> {
-    try {
-      return await this.#options.source.retrying(read)
-    } catch (error) {
-      if (!(error instanceof RequestRefusedError)) throw error
-      const isAbsent = [ErrorCode.SECURITY_DISABLED, ErrorCode.UNSUPPORTED_VERSION].some(
-        (code) => code === error.errorCode,
+    const isSelected = selectorOf(this.#options.topics)
+    const unselected = listed.filter(({ name }) => !isSelected(name) && unsavedTopics.includes(name))
+    if (this.#options.topics.length === 0 && unselected.length > 0) {
+      this.#notices.once(
+        `Topics of the source's brokers are backed up only by name: ${unselected.map(({ name }) => name).join(', ')}`,
       )
-      if (isAbsent) return null
-      if (!isPermissionFault(error)) throw error
-      this.#notice(`${subject} cannot be read: this user lacks Describe or DescribeConfigs on the cluster`)
+    }
+  }
+
+  /** Returns the reason if it failed. The snapshot counts all the same, and the next one tries again. */
+  async #expire(snapshot: Snapshot, inventory: Inventory, view: View, limitMs: number): Promise<string | null> {
+    try {
+      const names = await this.#archive.listSnapshots()
+      const own = names.find(({ key }) => key === this.#last!.key)
+      // A snapshot that is unreadable, or that another job has just written, may ask for a longer time.
+      const newest = await this.#archive.viewAt(names)
+      const isLonger = (newest.snapshot?.keep?.ms ?? 0) > (snapshot.keep?.ms ?? 0)
+      const isInDoubt = names.some(({ key, timeMs }) => view.damaged.has(key) && timeMs > limitMs)
+      if (own === undefined || isLonger || (isInDoubt && view.snapshot === undefined)) return null
+      const leadMs = this.#options.source.platform.clock.now() - own.modifiedMs
+      if (own.modifiedMs > 0 && leadMs > maxClockLeadMs) {
+        return `This machine's clock is ahead of the store's, which shows ${isoTime(own.modifiedMs)}`
+      }
+      await expire(this.#archive, { ...inventory, snapshots: names }, newest.snapshot ?? snapshot, limitMs)
       return null
+    } catch (error) {
+      if (!(error instanceof ObjectStoreError)) throw error
+      return error.message
     }
-  }
-
-  async #expire(): Promise<void> {
-    const { store, keepMs } = this.#options
-    const newest = this.#newest!
-    this.#inventory = await readInventory(store, this.#clusterId)
-    const { snapshots } = this.#inventory
-    // The last one before the limit stays too, since a restore to the limit needs it.
-    const index = snapshots.findLastIndex(({ timeMs }) => timeMs <= newest.timeMs - keepMs)
-    if (index <= 0) return
-    const topicIds = new Set<string>()
-    for (const { key } of snapshots.slice(0, index)) {
-      for (const { topicId } of (await readSnapshot(store, key)).topics) topicIds.add(topicId)
-    }
-    const keys = expiredObjects(this.#inventory, await readSnapshot(store, snapshots[index]!.key), topicIds)
-    for (const key of keys.slice(0, index)) await store.delete(key)
-    await forEachBounded(keys.slice(index), maxConcurrentDeletions, (key) => store.delete(key))
-  }
-
-  #notice(text: string): void {
-    if (!this.#noticed.has(text)) this.#options.onNotice(text)
-    this.#noticed.add(text)
   }
 }

@@ -1,46 +1,45 @@
-import { forEachBounded, type Offset } from '../../base/index.ts'
-import { createAcls } from '../../client/admin/acls/index.ts'
+import { UsageError } from '../../base/index.ts'
 import type { Cluster, OpenTransaction } from '../../client/index.ts'
-import {
-  alterQuotas,
-  type EntityQuotas,
-  listUsers,
-  type Place,
-  placeName,
-  RequestRefusedError,
-} from '../../client/index.ts'
-import type { Acl } from '../../metadata/index.ts'
-import type { ObjectStore } from '../../platform/index.ts'
-import { BatchView, ErrorCode } from '../../protocol/index.ts'
+import { placeName, RequestRefusedError } from '../../client/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
-import { type CopiedGroups, GroupCopier } from '../mirror/group-offsets.ts'
+import type { CopiedGroups } from '../mirror/group-offsets.ts'
 import { openCopies } from '../mirror/promote.ts'
 import { endOffsets } from '../mirror/quiet.ts'
-import { noBytes } from '../mirror/raw-fetch.ts'
-import { type DescribedTopic, describeTopics, policiesOf } from '../mirror/source-topics.ts'
+import { type DescribedTopic, describeTopics, policiesOf, selectorOf } from '../mirror/source-topics.ts'
 import { TargetLog } from '../mirror/target-log.ts'
 import {
   checkTarget,
   checkWritable,
   ensureTopics,
+  lacksFittingSettings,
   mirrorKeys,
   mirrorSettingsOf,
   placesOf,
+  weakeningsOf,
 } from '../mirror/target-topics.ts'
-import { ArchiveError, type Snapshot, type SnapshotTopic } from './format/index.ts'
+import { isoTime } from './archive.ts'
+import { fill, type RestoredPartition } from './fill.ts'
+import { ArchiveError, type SnapshotTopic } from './format/index.ts'
+import { checkNoWorkers, restoreAccess, restoreGroupSettings, restoreGroups } from './restore-parts.ts'
 import {
   type BackupSelection,
-  concurrencyFor,
   findBackup,
-  readSlice,
+  lastSnapshotWith,
+  noTopicsText,
+  rangesOf,
+  SlicePlanner,
+  type StoredBackup,
   type StoredPartition,
-  verifyBackup,
 } from './stored-backup.ts'
+import { leftOutOf } from './verify.ts'
 
 export interface RestoreOptions extends BackupSelection {
   readonly target: Cluster
   /** Reads all slices once before anything is changed. */
   readonly verifies: boolean
+  /** Damaged and missing objects are passed over and named. Otherwise they stop the restore. */
+  readonly skipsDamaged?: boolean | undefined
   /** The topics get `retention.ms=-1`, so that the records of an old backup stay. */
   readonly keepsRecords: boolean
   readonly onNotice: (text: string) => void
@@ -51,25 +50,24 @@ export interface Restoration {
   readonly clusterId: string
   /** Of the snapshot. Partitions may have later records. */
   readonly timeMs: number
-  readonly partitions: readonly (Place & {
-    readonly startOffset: Offset
-    readonly endOffset: Offset
-    /** The newest timestamp of its records; null without any. */
-    readonly lastTimeMs: number | null
-  })[]
+  readonly partitions: readonly RestoredPartition[]
   readonly abortedTransactions: readonly OpenTransaction[]
   readonly groups: CopiedGroups
   /** Users to create, since a backup has no passwords. */
   readonly missingUsers: readonly string[]
+  /** Schedule topics, which deliver nothing until they are resumed. */
+  readonly pausedTopics: readonly string[]
+  /** Sentences that name all else that the cluster had and this restore did not bring back. */
+  readonly leftOut: readonly string[]
 }
-
-type RestoredPartition = Restoration['partitions'][number]
 
 /** Fills topics from a backup, with the old offsets. A call that failed can be repeated, and goes on where it was. */
 export async function restore(options: RestoreOptions): Promise<Restoration> {
-  const { store, target, onProgress } = options
-  const backup = await findBackup(options)
+  const { target, onProgress } = options
+  const backup = await findBackup(options, target.platform.timers)
   const { snapshot } = backup
+  const isWhole = options.topics.length === 0
+  await checkSelection(options, backup)
   await checkTarget(target)
   const sourceOf = ({ topicId }: SnapshotTopic) => `${snapshot.clusterId}/${topicId}`
   const existing = await existingTopics(target, backup.topics)
@@ -84,48 +82,112 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
     else options.onNotice(`Topic ${topic.name} was restored before. Delete it here to restore it again`)
   }
   const byName = new Map(topics.map((topic) => [topic.name, topic]))
-  const stored = backup.partitions.filter(({ topic }) => byName.has(topic))
-  const report = (done: number, total: number) => onProgress?.('verified', done, total)
-  const { problems } = options.verifies
-    ? await verifyBackup(store, { ...backup, partitions: stored }, report)
-    : { problems: backup.holes }
-  if (problems.length > 0) {
-    const more = problems.length > 1 ? `. \`rookery backup verify\` lists ${problems.length - 1} more` : ''
-    throw new ArchiveError(`${problems[0]}${more}. Nothing was changed`)
-  }
+  await checkNoWorkers(target, snapshot, new Set(byName.keys()))
+  const stored = await planSlices(options, backup, topics, existing)
 
   const copies = await createCopies(options, topics, sourceOf, existing)
   const log = new TargetLog(target, (name) => {
     const topic = byName.get(name)!
-    return { writer: sourceOf(topic), ...policiesOf(new Map(Object.entries(topic.settings))) }
+    return { writer: sourceOf(topic), ...policiesOf(settingsOf(topic)) }
   })
-  const isClosing = (name: string) =>
-    copies.some((each) => each.name === name && mirrorSettingsOf(each)!.state === 'closing')
+  const closing = new Set(copies.filter((each) => mirrorSettingsOf(each)!.state === 'closing').map(({ name }) => name))
   const partitions = await fill(
-    options,
-    log,
-    stored.filter(({ topic }) => !isClosing(topic)),
+    { archive: backup.archive, target, log, untilMs: options.untilMs },
+    stored.filter(({ topic }) => !closing.has(topic)),
+    (done, total) => onProgress?.('restored', done, total),
   )
   await log.deleteBefore(
     partitions.filter((each) => each.startOffset > 0).map((each) => ({ ...each, beforeOffset: each.startOffset })),
   )
+  const leftOut = [
+    ...backup.damagedSnapshots.map((reason) => `${reason}. An earlier snapshot was used`),
+    ...stored.flatMap(lostOffsetsOf),
+    ...leftOutOf(isWhole ? snapshot : { ...snapshot, topics, unsavedTopics: [] }),
+    ...topics.flatMap((topic, index) => lostSettingsOf(topic, copies[index]!)),
+  ]
+  const onLeftOut = (text: string) => void leftOut.push(text)
   const ends = new Map(partitions.map((each) => [placeName(each), each.endOffset]))
-  const groups = await new GroupCopier(target, false).copy(
-    snapshot.groups.flatMap(({ groupId, commits }) =>
-      commits.some((commit) => ends.has(placeName(commit))) ? { groupId, commits, hasMembers: false } : [],
-    ),
-    (place) => ends.get(placeName(place)),
+  const groups = await restoreGroups(target, snapshot, ends, onLeftOut)
+  const hasClusterParts = isWhole && (topics.length > 0 || backup.topics.length === 0)
+  await restoreGroupSettings(
+    target,
+    snapshot,
+    hasClusterParts ? undefined : [...groups.copied, ...groups.leftAlone],
+    onLeftOut,
   )
-  const missingUsers = options.topics.length === 0 && topics.length > 0 ? await restoreAccess(options, snapshot) : []
-  const { abortedTransactions } = await openCopies(target, copies)
+  const missingUsers = hasClusterParts ? await restoreAccess(target, snapshot, onLeftOut) : []
+  if (!isWhole && (snapshot.acls?.length ?? 0) + (snapshot.quotas?.length ?? 0) > 0) {
+    onLeftOut('ACLs and quotas are restored only if no topics are named')
+  }
+  const { abortedTransactions, pausedTopics } = await openCopies(target, copies, 'pause-schedules')
+  const { clusterId, timeMs } = snapshot
   return {
-    clusterId: snapshot.clusterId,
-    timeMs: snapshot.timeMs,
+    clusterId,
+    timeMs,
     partitions,
     abortedTransactions,
     groups,
     missingUsers,
+    pausedTopics,
+    leftOut: [...new Set(leftOut)],
   }
+}
+
+/** Throws if the snapshot lacks what was asked for, and names the last one that has it. */
+async function checkSelection({ topics: patterns, onNotice }: RestoreOptions, backup: StoredBackup): Promise<void> {
+  const { snapshot, topics } = backup
+  const unknown = patterns.find((pattern) => !topics.some(({ name }) => selectorOf([pattern])(name)))
+  if (unknown !== undefined) {
+    const isWanted = selectorOf([unknown])
+    const earlier = await lastSnapshotWith(backup, ({ name }) => isWanted(name))
+    const way =
+      earlier === undefined ? '' : `. For a deleted topic, give an earlier --until: ${isoTime(earlier.timeMs)} has it`
+    throw new UsageError(`The backup of ${isoTime(snapshot.timeMs)} has no topic ${unknown}${way}`)
+  }
+  const earlier = topics.length === 0 ? await lastSnapshotWith(backup, () => true) : undefined
+  if (earlier !== undefined) throw new ArchiveError(`${noTopicsText(snapshot, earlier)}. Nothing was changed`)
+  const deleted = new Set(snapshot.deletedTopics.map(({ name }) => name))
+  if (patterns.length === 0 && deleted.size > 0) {
+    onNotice(
+      `Topics that were deleted or recreated, and that an earlier --until may bring back: ${[...deleted].join(', ')}`,
+    )
+  }
+}
+
+/** Slices that an interrupted restore has written are not read again. */
+async function planSlices(
+  { target, verifies, skipsDamaged, untilMs, onProgress }: RestoreOptions,
+  { archive, inventory, damagedSnapshots }: StoredBackup,
+  topics: readonly SnapshotTopic[],
+  existing: ReadonlyMap<string, DescribedTopic>,
+): Promise<StoredPartition[]> {
+  const planner = new SlicePlanner(archive)
+  const done = await endOffsets(target, placesOf(topics.flatMap(({ name }) => existing.get(name) ?? [])))
+  const doneOffsetOf = (place: Parameters<typeof placeName>[0]) => done.get(placeName(place)) ?? 0
+  const report = (doneBytes: number, totalBytes: number) => onProgress?.('verified', doneBytes, totalBytes)
+  const stored =
+    verifies || skipsDamaged === true
+      ? await planner.verify(inventory, rangesOf(topics), { untilMs, doneOffsetOf, onProgress: report })
+      : planner.plan(inventory, rangesOf(topics), untilMs)
+  const problems = [...damagedSnapshots, ...planner.problemsOf(inventory, stored)]
+  if (problems.length === 0 || skipsDamaged === true) return stored
+  const more = problems.length > 1 ? `. \`rookery backup verify\` lists ${problems.length - 1} more` : ''
+  throw new ArchiveError(`${problems[0]}${more}. Nothing was changed. --skip-damaged restores all the rest`)
+}
+
+const settingsOf = ({ settings }: SnapshotTopic) => new Map(Object.entries(settings))
+
+function lostOffsetsOf(partition: StoredPartition): string[] {
+  const lacks = `${placeName(partition)} lacks the damaged or missing offsets`
+  return partition.gaps.map(({ firstOffset, endOffset }) => `${lacks} ${firstOffset} to ${endOffset - 1}`)
+}
+
+function lostSettingsOf(topic: SnapshotTopic, copy: DescribedTopic): string[] {
+  const { name, skippedSettings = [], replicationFactor } = topic
+  return [
+    ...(skippedSettings.length > 0 ? [`Topic ${name}: not backed up: ${skippedSettings.join(', ')}`] : []),
+    ...weakeningsOf({ settings: settingsOf(topic), replicationFactor }, copy),
+  ]
 }
 
 async function existingTopics(target: Cluster, topics: readonly SnapshotTopic[]): Promise<Map<string, DescribedTopic>> {
@@ -162,7 +224,7 @@ async function createCopies(
 ): Promise<DescribedTopic[]> {
   const wanted = topics.map((topic) => {
     const { name, partitions, timeMs } = topic
-    const settings = new Map(Object.entries(topic.settings))
+    const settings = settingsOf(topic)
     if (keepsRecords) settings.set('retention.ms', '-1')
     const retentionMs = Number(settings.get('retention.ms') ?? -1)
     if (
@@ -185,7 +247,7 @@ async function createCopies(
   })
   await ensureTopics(target, wanted, existing)
   // The broker that this client asks may not know the changes yet.
-  return await target.retrying(async () => {
+  const copies = await target.retrying(async () => {
     const found = await existingTopics(target, topics)
     return topics.map((topic) => {
       const copy = found.get(topic.name)
@@ -194,120 +256,7 @@ async function createCopies(
       throw new RequestRefusedError(`Topic ${topic.name}`, ErrorCode.LEADER_NOT_AVAILABLE)
     })
   })
-}
-
-async function fill(
-  options: RestoreOptions,
-  log: TargetLog,
-  stored: readonly StoredPartition[],
-): Promise<RestoredPartition[]> {
-  const slices = stored.flatMap((partition) => partition.slices)
-  const totalBytes = slices.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-  const ends = await endOffsets(options.target, stored)
-  const restored = new Map<StoredPartition, RestoredPartition>()
-  let doneBytes = 0
-  const onSlice = (sizeBytes: number): void => {
-    doneBytes += sizeBytes
-    options.onProgress?.('restored', doneBytes, totalBytes)
-  }
-  await forEachBounded(stored, concurrencyFor(slices), async (partition) => {
-    const writer = new PartitionWriter(options.target, log, partition, ends.get(placeName(partition))!)
-    restored.set(partition, await fillPartition(options.store, partition, writer, options.untilMs, onSlice))
-  })
-  return stored.map((partition) => restored.get(partition)!)
-}
-
-/** Stops before the first batch with a record after `untilMs`, so that the result is a prefix. */
-async function fillPartition(
-  store: ObjectStore,
-  { topic, partition, startOffset, slices }: StoredPartition,
-  writer: PartitionWriter,
-  untilMs = Number.POSITIVE_INFINITY,
-  onSlice: (sizeBytes: number) => void,
-): Promise<RestoredPartition> {
-  let [endOffset, lastTimeMs] = [startOffset, -1]
-  for (const slice of slices) {
-    onSlice(slice.sizeBytes)
-    const isWhole = slice.maxTimestamp <= untilMs
-    if (isWhole) {
-      if (slice.endOffset > writer.endOffset) await writer.append(await readSlice(store, slice), slice.endOffset)
-      endOffset = slice.endOffset
-      lastTimeMs = Math.max(lastTimeMs, slice.maxTimestamp)
-      continue
-    }
-    const batches = await readSlice(store, slice)
-    const view = new BatchView(batches)
-    let end = 0
-    for (; end < batches.length && view.moveTo(batches, end).maxTimestamp <= untilMs; end += view.sizeBytes) {
-      endOffset = Math.max(endOffset, view.lastOffset + 1)
-      lastTimeMs = Math.max(lastTimeMs, view.maxTimestamp)
-    }
-    await writer.append(batches.subarray(0, end), endOffset)
-    break
-  }
-  await writer.append(noBytes, endOffset)
-  if (writer.endOffset > endOffset) {
-    throw new MirrorError(
-      `An earlier restore took ${topic}-${partition} beyond offset ${endOffset}. Delete the topic first`,
-    )
-  }
-  return { topic, partition, startOffset, endOffset, lastTimeMs: lastTimeMs < 0 ? null : lastTimeMs }
-}
-
-/** Appends to one partition of the target, and finds its end again after a failure. */
-class PartitionWriter {
-  endOffset: Offset
-  readonly #target: Cluster
-  readonly #log: TargetLog
-  readonly #partition: StoredPartition
-
-  constructor(target: Cluster, log: TargetLog, partition: StoredPartition, endOffset: Offset) {
-    this.#target = target
-    this.#log = log
-    this.#partition = partition
-    this.endOffset = endOffset
-  }
-
-  /** Appends the batches that the log lacks, so that it ends at `endOffset`. */
-  async append(batches: Buffer, endOffset: Offset): Promise<void> {
-    const { topic, partition, startOffset } = this.#partition
-    const place = { topic, partition }
-    const acknowledged = this.endOffset
-    let isUnknown = false
-    await this.#target.retrying(async () => {
-      if (isUnknown) this.endOffset = (await endOffsets(this.#target, [place])).get(placeName(place))!
-      if (this.endOffset < acknowledged)
-        throw new MirrorError(`${placeName(place)} has lost restored records. Run this again`)
-      if (this.endOffset >= endOffset) return
-      const view = new BatchView(batches)
-      const nextOffset = Math.max(this.endOffset, startOffset)
-      let from = 0
-      while (from < batches.length && view.moveTo(batches, from).lastOffset < nextOffset) from += view.sizeBytes
-      const chunk = { ...place, fromOffset: this.endOffset, endOffset, batches: batches.subarray(from) }
-      isUnknown = true
-      await this.#log.appendOrThrow([{ ...chunk, followsDeletion: false }])
-      this.endOffset = endOffset
-    })
-  }
-}
-
-/** Returns the users that the target lacks. */
-async function restoreAccess(
-  { target, onNotice }: RestoreOptions,
-  { acls, quotas, users }: Snapshot,
-): Promise<string[]> {
-  if (acls !== null && acls.length > 0) {
-    try {
-      await createAcls(target, acls as readonly Acl[])
-    } catch (error) {
-      if (!(error instanceof RequestRefusedError && error.errorCode === ErrorCode.SECURITY_DISABLED)) throw error
-      onNotice(`The backup's ${acls.length} ACLs were not restored, because this cluster has no authorizer`)
-    }
-  }
-  for (const each of (quotas ?? []) as readonly EntityQuotas[]) {
-    await alterQuotas(target, each.entity, new Map(Object.entries(each.quotas)))
-  }
-  if (users === null || users.length === 0) return []
-  const here = new Set((await listUsers(target)).map(({ name }) => name))
-  return users.filter((name) => !here.has(name))
+  const unfinished = wanted.filter(({ settings }, index) => lacksFittingSettings(settings, copies[index]!))
+  await ensureTopics(target, unfinished, new Map(copies.map((copy) => [copy.name, copy])))
+  return copies
 }

@@ -1,10 +1,12 @@
 import { forEachBounded, messageOf, type Offset, ownCopy } from '../../base/index.ts'
 import { type Place, placeName } from '../../client/index.ts'
-import { type ObjectStore, ObjectStoreError } from '../../platform/index.ts'
+import { ObjectStoreError } from '../../platform/index.ts'
 import { BatchView, checkBatch } from '../../protocol/index.ts'
 import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../mirror/batch-sink.ts'
+import type { Archive } from './archive.ts'
 import {
   ArchiveError,
+  DamagedObjectError,
   footerBytes,
   footerOf,
   type Inventory,
@@ -49,15 +51,16 @@ const maxConcurrentWrites = 16
 export class SliceSink implements BatchSink {
   /** Bytes that were written. */
   storedBytes = 0
-  readonly #store: ObjectStore
-  readonly #clusterId: string
+  readonly #archive: Archive
+  readonly #onDamaged: (place: Place, reason: string) => void
   readonly #streams = new Map<string, Stream>()
   /** Replaced streams with chunks in memory. They hold the last records before a mistake, which a restore may want most. */
   readonly #retired = new Set<Stream>()
 
-  constructor(store: ObjectStore, clusterId: string) {
-    this.#store = store
-    this.#clusterId = clusterId
+  /** `onDamaged` is called when a partition begins a new generation, because its last slice cannot be continued. */
+  constructor(archive: Archive, onDamaged: (place: Place, reason: string) => void) {
+    this.#archive = archive
+    this.#onDamaged = onDamaged
   }
 
   streamOf(place: Place): Stream | undefined {
@@ -66,7 +69,6 @@ export class SliceSink implements BatchSink {
 
   /** Goes on after the partition's newest slices. `known` is its entry in the newest snapshot. */
   open(place: Place, topicId: string, inventory: Inventory, known?: { generation: number; startOffset: Offset }): void {
-    if (this.streamOf(place)?.topicId === topicId) return
     const all = inventory.of(topicId, place.partition)
     const generation = all.reduce((newest, slice) => Math.max(newest, slice.generation), known?.generation ?? 0)
     const own = all.filter((slice) => slice.generation === generation)
@@ -92,6 +94,15 @@ export class SliceSink implements BatchSink {
     this.#streams.set(placeName(place), stream)
   }
 
+  /** Forgets the partitions of all other topics, once their chunks are written. */
+  retain(topics: ReadonlySet<string>): void {
+    for (const [name, stream] of this.#streams) {
+      if (topics.has(name.slice(0, name.lastIndexOf('-')))) continue
+      if (stream.chunks.length > 0) this.#retired.add(stream)
+      this.#streams.delete(name)
+    }
+  }
+
   /** The partition is copied anew. */
   beginGeneration(place: Place): void {
     const { topicId, generation } = this.streamOf(place)!
@@ -101,13 +112,18 @@ export class SliceSink implements BatchSink {
   async locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
     const positions = new Map<string, SinkPosition | Error>()
     await forEachBounded(places, maxConcurrentWrites, async (place) => {
-      const stream = this.streamOf(place)!
+      const stream = this.streamOf(place)
+      if (stream === undefined) return
       const { startOffset, endOffset } = stream
       try {
         positions.set(placeName(place), { startOffset, endOffset, lastBatch: await this.#lastBatchOf(stream) })
       } catch (error) {
         if (!(error instanceof ObjectStoreError || error instanceof ArchiveError)) throw error
-        positions.set(placeName(place), error)
+        if (!(error instanceof DamagedObjectError)) return void positions.set(placeName(place), error)
+        if (this.streamOf(place) !== stream) return
+        this.beginGeneration(place)
+        this.#onDamaged(place, error.message)
+        positions.set(placeName(place), { startOffset: 0, endOffset: 0, lastBatch: undefined })
       }
     })
     return positions
@@ -119,31 +135,33 @@ export class SliceSink implements BatchSink {
       return chunk.batches.length === 0 ? undefined : chunk.batches.subarray(chunk.lastBatchPosition)
     if (lastSlice === undefined) return undefined
     const { key, sizeBytes } = lastSlice
-    const footer = await this.#store.get(key, { start: Math.max(0, sizeBytes - footerBytes), end: sizeBytes })
-    const range = lastBatchRangeOf(key, footer ?? Buffer.alloc(0), sizeBytes)
+    const footerRange = { start: sizeBytes - footerBytes, end: sizeBytes }
+    const footer = footerRange.start < 0 ? Buffer.alloc(0) : await this.#archive.read(key, footerRange)
+    const range = lastBatchRangeOf(key, footer, sizeBytes)
     if (range.start === range.end) return undefined
-    const batch = await this.#store.get(key, range)
-    if (batch === undefined || checkBatch(batch, 0, batch.length) !== 'ok') {
-      throw new ArchiveError(`${key} is damaged: its last batch is corrupt`)
+    const batch = await this.#archive.read(key, range)
+    if (checkBatch(batch, 0, batch.length) !== 'ok') {
+      throw new DamagedObjectError(`${key} is damaged: its last batch is corrupt`)
     }
     return batch
   }
 
   async append(chunks: readonly Chunk[]): Promise<readonly ChunkResult[]> {
-    const streams = chunks.map((chunk) => this.streamOf(chunk)!)
+    const streams = chunks.map((chunk) => this.streamOf(chunk))
     try {
       await this.#makeRoom(chunks)
     } catch (error) {
       if (!(error instanceof ObjectStoreError)) throw error
       return chunks.map(() => ({ ok: false, isRetriable: error.retriable, reason: messageOf(error) }))
     }
-    return chunks.map((chunk, index) => this.#buffer(streams[index]!, chunk))
+    return chunks.map((chunk, index) => this.#buffer(streams[index], chunk))
   }
 
   /** Starts the writes of full slices, and waits for writes while memory is short. */
   async #makeRoom(chunks: readonly Chunk[]): Promise<void> {
     for (const chunk of chunks) {
-      const stream = this.streamOf(chunk)!
+      const stream = this.streamOf(chunk)
+      if (stream === undefined) continue
       // A failed write keeps its chunks. The error comes back when memory is short, or with the next flush.
       if (stream.bufferedBytes + chunk.batches.length > maxSliceBytes) this.#write(stream).catch(() => undefined)
     }
@@ -160,9 +178,9 @@ export class SliceSink implements BatchSink {
     await forEachBounded(fullest, maxConcurrentWrites, (stream) => this.#write(stream))
   }
 
-  #buffer(stream: Stream, chunk: Chunk): ChunkResult {
+  #buffer(stream: Stream | undefined, chunk: Chunk): ChunkResult {
     const { fromOffset, endOffset, batches } = chunk
-    if (stream !== this.streamOf(chunk) || fromOffset !== stream.endOffset)
+    if (stream === undefined || stream !== this.streamOf(chunk) || fromOffset !== stream.endOffset)
       return { ok: false, isRetriable: true, reason: 'A new generation has begun' }
     const view = new BatchView(batches)
     let [lastBatchPosition, leaderEpoch, maxTimestamp] = [0, -1, -1]
@@ -185,7 +203,8 @@ export class SliceSink implements BatchSink {
 
   async deleteBefore(cuts: readonly (Place & { readonly beforeOffset: Offset })[]): Promise<void> {
     for (const cut of cuts) {
-      const stream = this.streamOf(cut)!
+      const stream = this.streamOf(cut)
+      if (stream === undefined) continue
       stream.startOffset = Math.max(stream.startOffset, Math.min(cut.beforeOffset, stream.endOffset))
     }
   }
@@ -220,9 +239,12 @@ export class SliceSink implements BatchSink {
     const { endOffset, leaderEpoch } = last
     const maxTimestamp = taken.reduce((max, chunk) => Math.max(max, chunk.maxTimestamp), -1)
     const name = { ...stream, firstOffset: stream.storedOffset, endOffset, leaderEpoch, maxTimestamp }
-    const key = sliceKey(this.#clusterId, name)
+    const key = sliceKey(this.#archive.clusterId, name)
     const parts = taken.map(({ batches }) => batches)
-    await this.#store.put(key, [...parts, footerOf(parts, sizeBytes - last.batches.length + last.lastBatchPosition)])
+    await this.#archive.store.put(key, [
+      ...parts,
+      footerOf(parts, sizeBytes - last.batches.length + last.lastBatchPosition),
+    ])
     stream.chunks = stream.chunks.slice(taken.length)
     stream.bufferedBytes -= sizeBytes
     stream.storedOffset = endOffset

@@ -2,19 +2,21 @@
 
 import { forEachBounded, type Offset, UsageError } from '../../base/index.ts'
 import { type Place, placeName } from '../../client/index.ts'
-import type { ObjectStore } from '../../platform/index.ts'
+import type { ObjectStore, Timers } from '../../platform/index.ts'
 import { selectorOf } from '../mirror/source-topics.ts'
+import { Archive, isoTime, noBackupError, unlessDamaged } from './archive.ts'
 import {
   ArchiveError,
-  batchesOfSlice,
-  decodeSnapshot,
+  coverOf,
+  DamagedObjectError,
+  type Gap,
   type Inventory,
-  inventoryOf,
+  type PartitionRange,
   type Slice,
   type Snapshot,
   type SnapshotTopic,
-  slicesFrom,
 } from './format/index.ts'
+import { patientStore } from './patient-store.ts'
 
 export interface BackupSelection {
   readonly store: ObjectStore
@@ -26,122 +28,165 @@ export interface BackupSelection {
   readonly untilMs?: number | undefined
 }
 
-export interface StoredPartition extends Place {
-  readonly startOffset: Offset
-  readonly slices: readonly Slice[]
-}
-
 export interface StoredBackup {
+  readonly archive: Archive
+  readonly inventory: Inventory
   readonly snapshot: Snapshot
+  /** The selected topics. */
   readonly topics: readonly SnapshotTopic[]
-  readonly partitions: readonly StoredPartition[]
-  /** One sentence for each partition that lacks a slice. */
-  readonly holes: readonly string[]
+  /** The reasons why newer snapshots were passed over. */
+  readonly damagedSnapshots: readonly string[]
 }
 
-export async function readInventory(store: ObjectStore, clusterId: string): Promise<Inventory> {
-  return inventoryOf(clusterId, await store.list(`${clusterId}/`))
+/** The offsets of one generation of a partition that a restore needs. */
+export interface NeededRange extends Place, PartitionRange {
+  readonly topicId: string
 }
 
-export async function readSnapshot(store: ObjectStore, key: string): Promise<Snapshot> {
-  return decodeSnapshot(key, await required(store, key))
+export interface StoredPartition extends NeededRange {
+  readonly slices: readonly Slice[]
+  readonly gaps: readonly Gap[]
 }
 
-export async function readSlice(store: ObjectStore, { key }: Slice): Promise<Buffer> {
-  return batchesOfSlice(key, await required(store, key))
-}
-
-async function required(store: ObjectStore, key: string): Promise<Buffer> {
-  const content = await store.get(key)
-  if (content === undefined) throw new ArchiveError(`${key} was deleted meanwhile`)
-  return content
-}
-
-/** Throws `ArchiveError`, and `UsageError` for a selection that the backup cannot meet. */
-export async function findBackup(selection: BackupSelection): Promise<StoredBackup> {
-  const { store, topics: patterns, untilMs = Number.POSITIVE_INFINITY } = selection
-  const inventory = await readInventory(store, await clusterIdIn(selection))
+/** Throws `ArchiveError`, and `UsageError` if the cluster is ambiguous. */
+export async function findBackup(selection: BackupSelection, timers: Pick<Timers, 'set'>): Promise<StoredBackup> {
+  const { untilMs = Number.POSITIVE_INFINITY } = selection
+  const store = patientStore(selection.store, timers)
+  const archive = new Archive(store, await clusterIdIn(store, selection.clusterId))
+  const inventory = await archive.readInventory()
+  const { snapshots } = inventory
+  let { snapshot, damaged } = await archive.viewAt(snapshots, untilMs)
   // The first snapshot has earlier records too.
-  const { key } = inventory.snapshots.findLast(({ timeMs }) => timeMs <= untilMs) ?? inventory.snapshots[0]!
-  const snapshot = await readSnapshot(store, key)
-  const isSelected = patterns.length === 0 ? () => true : selectorOf(patterns)
-  const topics = snapshot.topics.filter(({ name }) => isSelected(name))
-  const unknown = patterns.find((pattern) => !topics.some(({ name }) => selectorOf([pattern])(name)))
-  if (unknown !== undefined) {
-    const time = new Date(snapshot.timeMs).toISOString()
-    throw new UsageError(`The backup of ${time} has no topic ${unknown}. For a deleted topic, give an earlier --until`)
+  for (const { timeMs } of snapshots.filter((each) => each.timeMs > untilMs)) {
+    if (snapshot === undefined) ({ snapshot, damaged } = await archive.viewAt(snapshots, timeMs))
   }
-  const holes: string[] = []
-  const partitions = topics.flatMap(({ name: topic, topicId, partitions: known }) =>
-    known.map(({ generation, startOffset, endOffset }, partition): StoredPartition => {
-      const slices = slicesFrom(inventory.of(topicId, partition), generation, startOffset)
-      const covered = slices.at(-1)?.endOffset ?? startOffset
-      if (covered < endOffset) {
-        const directory = `${snapshot.clusterId}/${topicId}/${partition}/${generation}/`
-        holes.push(
-          `The backup of ${placeName({ topic, partition })} is incomplete: no slice in ${directory} has offset ${covered}`,
-        )
-      }
-      return { topic, partition, startOffset, slices }
-    }),
-  )
-  return { snapshot, topics, partitions, holes }
+  const damagedSnapshots = [...damaged.values()]
+  if (snapshot === undefined) {
+    if (damaged.size === 0) throw noBackupError(store)
+    throw new ArchiveError(`${damagedSnapshots[0]}. The backup has no other snapshot that can be read`)
+  }
+  const isSelected = selectorOf(selection.topics)
+  const topics = snapshot.topics.filter(({ name }) => selection.topics.length === 0 || isSelected(name))
+  return { archive, inventory, snapshot, topics, damagedSnapshots }
 }
 
-async function clusterIdIn({ store, clusterId }: BackupSelection): Promise<string> {
+async function clusterIdIn(store: ObjectStore, clusterId: string | undefined): Promise<string> {
   const finished: string[] = []
-  for (const id of await store.listTop()) {
-    if (inventoryOf(id, await store.list(`${id}/cluster/`)).snapshots.length > 0) finished.push(id)
+  let refusal: unknown
+  for (const id of (await store.listTop()).filter((each) => /^[\w-]+$/.test(each))) {
+    try {
+      if ((await new Archive(store, id).listSnapshots()).length > 0) finished.push(id)
+    } catch (error) {
+      // A directory that this user cannot read may be somebody else's, unless it has the form of a cluster id.
+      const mayBeWanted = clusterId === undefined ? id.length === 22 : id === clusterId
+      if (mayBeWanted) throw error
+      refusal ??= error
+    }
   }
-  if (finished.length === 0)
-    throw new ArchiveError(`${store.url} has no finished backup. Give the location of \`rookery backup --to\``)
+  if (finished.length === 0) throw refusal ?? noBackupError(store)
   if (clusterId === undefined ? finished.length === 1 : finished.includes(clusterId)) return clusterId ?? finished[0]!
   throw new UsageError(`${store.url} has backups of the clusters ${finished.join(', ')}. Choose one with --cluster-id`)
+}
+
+/** The newest snapshot before the backup's that has such a topic. */
+export async function lastSnapshotWith(
+  { archive, inventory, snapshot }: StoredBackup,
+  isWanted: (topic: SnapshotTopic) => boolean,
+): Promise<Snapshot | undefined> {
+  for (const { key } of inventory.snapshots.filter(({ timeMs }) => timeMs < snapshot.timeMs).reverse()) {
+    const earlier = await unlessDamaged(archive.readSnapshot(key))
+    if (!(earlier instanceof DamagedObjectError) && earlier.topics.some(isWanted)) return earlier
+  }
+  return undefined
+}
+
+export function noTopicsText(snapshot: Snapshot, earlier: Snapshot): string {
+  const way = `The last snapshot with topics is restored by --until ${isoTime(earlier.timeMs)}`
+  return `The backup of ${isoTime(snapshot.timeMs)} has no topics. ${way}`
+}
+
+export function rangesOf(topics: readonly SnapshotTopic[]): NeededRange[] {
+  return topics.flatMap(({ name: topic, topicId, partitions }) =>
+    partitions.map((range, partition) => ({ topic, topicId, partition, ...range })),
+  )
+}
+
+/** Chooses the slices for ranges of offsets, and goes around those that it has found damaged. */
+export class SlicePlanner {
+  /** The reasons, by key. */
+  readonly damaged = new Map<string, string>()
+  readonly #intact = new Set<string>()
+  readonly #archive: Archive
+
+  constructor(archive: Archive) {
+    this.#archive = archive
+  }
+
+  plan(inventory: Inventory, ranges: readonly NeededRange[], untilMs?: number): StoredPartition[] {
+    return ranges.map((range) => {
+      const own = inventory.of(range.topicId, range.partition).filter((each) => each.generation === range.generation)
+      const endOffset = own.reduce((end, slice) => Math.max(end, slice.endOffset), range.endOffset)
+      const usable = own.filter(({ key }) => !this.damaged.has(key))
+      return { ...range, ...coverOf(usable, { ...range, endOffset }, untilMs) }
+    })
+  }
+
+  /** Like `plan`, after it has read each chosen slice once. `doneOffsetOf` spares those that end at or below its result. */
+  async verify(
+    inventory: Inventory,
+    ranges: readonly NeededRange[],
+    options: {
+      readonly untilMs?: number | undefined
+      readonly doneOffsetOf?: (place: Place) => Offset
+      readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined
+    },
+  ): Promise<StoredPartition[]> {
+    let doneBytes = 0
+    for (;;) {
+      const planned = this.plan(inventory, ranges, options.untilMs)
+      const unread = planned.flatMap((each) =>
+        each.slices.filter(
+          ({ key, endOffset }) => !this.#intact.has(key) && endOffset > (options.doneOffsetOf?.(each) ?? 0),
+        ),
+      )
+      if (unread.length === 0) return planned
+      const totalBytes = doneBytes + bytesOf(unread)
+      await forEachBounded(unread, concurrencyFor(unread), async (slice) => {
+        const read = await unlessDamaged(this.#archive.readSlice(slice))
+        if (read instanceof DamagedObjectError) this.damaged.set(slice.key, read.message)
+        else this.#intact.add(slice.key)
+        doneBytes += slice.sizeBytes
+        options.onProgress?.(doneBytes, totalBytes)
+      })
+    }
+  }
+
+  /** One sentence for each gap, or for each damaged slice in it. */
+  problemsOf(inventory: Inventory, partitions: readonly StoredPartition[]): string[] {
+    return partitions.flatMap((each) =>
+      each.gaps.flatMap((gap) => {
+        const causes = inventory
+          .of(each.topicId, each.partition)
+          .filter(({ generation }) => generation === each.generation)
+          .filter(({ firstOffset, endOffset }) => firstOffset < gap.endOffset && endOffset > gap.firstOffset)
+          .flatMap(({ key }) => this.damaged.get(key) ?? [])
+        return causes.length > 0 ? causes : gapText(this.#archive.clusterId, each, gap)
+      }),
+    )
+  }
+}
+
+export function gapText(clusterId: string, range: NeededRange, { firstOffset, endOffset }: Gap): string {
+  const directory = `${clusterId}/${range.topicId}/${range.partition}/${range.generation}/`
+  return `The backup of ${placeName(range)} is incomplete: no slice in ${directory} has offsets ${firstOffset} to ${endOffset - 1}`
+}
+
+export function bytesOf(slices: readonly Slice[]): number {
+  return slices.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
 }
 
 /** Calls that keep at most about 32 MiB in memory. */
 export function concurrencyFor(slices: readonly Slice[]): number {
   const largest = slices.reduce((max, { sizeBytes }) => Math.max(max, sizeBytes), 1)
   return Math.max(2, Math.min(32, Math.floor((32 * 1024 * 1024) / largest)))
-}
-
-export interface Verification {
-  readonly clusterId: string
-  readonly timeMs: number
-  readonly topics: number
-  readonly slices: number
-  readonly bytes: number
-  /** Sentences. Empty for a backup that can be restored. */
-  readonly problems: readonly string[]
-}
-
-/** Reads every slice that a restore would use. */
-export async function verifyBackup(
-  store: ObjectStore,
-  { snapshot, topics, partitions, holes }: StoredBackup,
-  onProgress?: (doneBytes: number, totalBytes: number) => void,
-): Promise<Verification> {
-  const slices = partitions.flatMap((partition) => partition.slices)
-  const bytes = slices.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
-  const damages: string[] = []
-  let doneBytes = 0
-  await forEachBounded(slices, concurrencyFor(slices), async (slice) => {
-    try {
-      await readSlice(store, slice)
-    } catch (error) {
-      if (!(error instanceof ArchiveError)) throw error
-      damages.push(error.message)
-    }
-    doneBytes += slice.sizeBytes
-    onProgress?.(doneBytes, bytes)
-  })
-  const { clusterId, timeMs } = snapshot
-  return {
-    clusterId,
-    timeMs,
-    topics: topics.length,
-    slices: slices.length,
-    bytes,
-    problems: [...holes, ...damages.sort()],
-  }
 }

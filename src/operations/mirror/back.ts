@@ -1,5 +1,5 @@
 /** The way back to a cluster that cannot be told offsets: the records since the promotion are produced there. */
-import { forEachBounded, type Offset } from '../../base/index.ts'
+import { forEachBounded, type Offset, parseDelay, scheduleHeaders } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import {
   earliest,
@@ -12,14 +12,16 @@ import {
   RequestRefusedError,
   recordsOf,
 } from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
 import { type Commit, commitOffsets, readGroups } from './group-offsets.ts'
 import { pairTopics, type TopicPair } from './plan.ts'
-import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
+import { endOffsets, findActiveGroup, firstDifference, waitUntilQuiet } from './quiet.ts'
 import { fetchRaw, noBytes } from './raw-fetch.ts'
 import { hasSameContent } from './resume-point.ts'
-import { describeTopics, selectorOf } from './source-topics.ts'
+import { isScheduleTopic, pauseSchedules } from './schedules.ts'
+import { readShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
+import { type DescribedTopic, describeTopics, selectorOf } from './source-topics.ts'
 import { placesOf } from './target-topics.ts'
 
 export interface BackOptions {
@@ -43,6 +45,10 @@ export interface WayBack {
   readonly groups: readonly string[]
   /** Topics that were not promoted from the former cluster. They are not copied. */
   readonly otherTopics: readonly string[]
+  /** Schedule topics, which deliver in neither cluster until they are resumed in the former one. */
+  readonly pausedTopics: readonly string[]
+  /** Sentences that name what else is not copied back. */
+  readonly leftOut: readonly string[]
 }
 
 const flushBytes = 4 * 1024 * 1024
@@ -57,27 +63,44 @@ export async function copyBack({ current, former, topics, onBusy, onProgress }: 
   if (pairs.length === 0) throw new MirrorError('None of these topics was promoted from the cluster of --to')
   const names = new Set(pairs.map(({ name }) => name))
   const places = placesOf(pairs.map((pair) => pair.target!))
+  await pauseSchedules(
+    former,
+    pairs.map((pair) => pair.source),
+    'the cluster of --to',
+  )
+  await pauseSchedules(
+    current,
+    pairs.map((pair) => pair.target!),
+    'this cluster',
+  )
   const ends = await waitUntilQuiet(current, places, onBusy)
+  const leftOut = new Set([
+    'Settings, ACLs, quotas and users that were changed since the promotion are not copied back',
+  ])
+  const onLeftOut = (text: string) => void leftOut.add(text)
   const groups = await readGroups(current, names, true)
-  const reading = (await readGroups(former, names)).find(({ hasMembers }) => hasMembers)
-  if (reading !== undefined)
-    throw new MirrorError(`Group ${reading.groupId} has members in the cluster of --to: stop them`)
+  const shared = await readShareGroups(current, names, { onLeftOut })
+  const reading = await findActiveGroup(former, names)
+  if (reading !== undefined) throw new MirrorError(`Group ${reading} has members in the cluster of --to: stop them`)
+  // A start offset moves like a committed one.
+  const shareStarts = new Map(
+    shared
+      .flatMap(({ positions }) => positions)
+      .map((each) => [each, { ...each, offset: each.startOffset, metadata: null }]),
+  )
   const [starts, formerStarts] = [
     await listOffsets(current, places, earliest),
     await listOffsets(former, places, earliest),
   ]
   const formerEnds = await endOffsets(former, places)
-  const commits = Map.groupBy(
-    groups.flatMap((group) => group.commits),
-    placeName,
-  )
-  const returns = pairs.flatMap(({ target, settings }) =>
+  const commits = Map.groupBy([...groups.flatMap((group) => group.commits), ...shareStarts.values()], placeName)
+  const returns = pairs.flatMap(({ source, target, settings }) =>
     placesOf([target!]).map((place) => {
       const name = placeName(place)
       const promoted = settings!.promotedOffsets[place.partition] ?? 0
       const here = { cluster: current, from: Math.max(promoted, starts.get(name)!), end: ends.get(name)! }
       const there = { cluster: former, from: Math.max(promoted, formerStarts.get(name)!), end: formerEnds.get(name)! }
-      return new PartitionReturn(place, promoted, here, there, commits.get(name) ?? [])
+      return new PartitionReturn(place, promoted, here, { ...there, topic: source }, commits.get(name) ?? [])
     }),
   )
   // All comparisons first, so that a conflict changes nothing.
@@ -94,15 +117,37 @@ export async function copyBack({ current, former, topics, onBusy, onProgress }: 
     )
     if (!isTaken) throw new MirrorError(`Group ${groupId} has members in the cluster of --to: stop them`)
   }
-  const written = firstDifference(ends, await endOffsets(current, places))
+  const byPlace = new Map(returns.map((each) => [placeName(each.place), each]))
+  const movedPosition = (groupId: string, position: SharePosition): SharePosition => {
+    const differsFrom = byPlace.get(placeName(position))?.differsFrom ?? Number.POSITIVE_INFINITY
+    const states = position.states.filter(({ lastOffset }) => lastOffset < differsFrom)
+    if (states.length < position.states.length)
+      onLeftOut(`Share group ${groupId}: some finished jobs run again, since their offsets differ`)
+    return { ...position, startOffset: moved.get(shareStarts.get(position)!)!, states }
+  }
+  const hasShareGroups = (await former.any()).serves(apis.AlterShareGroupOffsets)
+  for (const { groupId } of hasShareGroups ? [] : shared)
+    onLeftOut(`Share group ${groupId} is not copied: the cluster of --to has none`)
+  const { copied, leftAlone } = await new ShareGroupCopier(former, onLeftOut).copy(
+    (hasShareGroups ? shared : []).map(({ groupId, positions }) => ({
+      groupId,
+      positions: positions.filter((each) => byPlace.has(placeName(each))).map((each) => movedPosition(groupId, each)),
+    })),
+    (place) => byPlace.get(placeName(place))?.formerEndOffset,
+  )
+  if (leftAlone.length > 0) throw new MirrorError(`Group ${leftAlone[0]} has members in the cluster of --to: stop them`)
+  const { topics: selected } = await describeTopics(current, isSelected)
+  // With the partitions that were added meanwhile.
+  const latestEnds = await endOffsets(current, placesOf(selected.filter(({ name }) => names.has(name))))
+  const written = firstDifference(latestEnds, ends)
   if (written !== undefined)
     throw new MirrorError(`${written} was written meanwhile. Stop its producer, and run this again`)
   return {
     partitions: returns.map(({ place, records, differsFrom }) => ({ ...place, records, differsFrom })),
-    groups: groups.map(({ groupId }) => groupId),
-    otherTopics: (await describeTopics(current, isSelected)).topics
-      .map(({ name }) => name)
-      .filter((name) => !names.has(name)),
+    groups: [...groups.map(({ groupId }) => groupId), ...copied],
+    otherTopics: selected.map(({ name }) => name).filter((name) => !names.has(name)),
+    pausedTopics: pairs.filter(({ source }) => isScheduleTopic(source)).map(({ name }) => name),
+    leftOut: [...leftOut],
   }
 }
 
@@ -124,6 +169,10 @@ interface Range {
   readonly end: Offset
 }
 
+interface FormerRange extends Range {
+  readonly topic: DescribedTopic
+}
+
 /** The records of one partition since its promotion, and the offsets that they get in the former cluster. */
 class PartitionReturn {
   readonly place: Place
@@ -131,12 +180,14 @@ class PartitionReturn {
   records = 0
   differsFrom: Offset | null = null
   readonly #here: Range
-  readonly #there: Range
+  /** The former cluster's end, once all is written. */
+  formerEndOffset: Offset | undefined
+  readonly #there: FormerRange
   /** Commits beyond the records that have their new offsets, the lowest last. */
   readonly #waiting: Commit[]
   #nextOffset: Offset
 
-  constructor(place: Place, promotedOffset: Offset, here: Range, there: Range, commits: readonly Commit[]) {
+  constructor(place: Place, promotedOffset: Offset, here: Range, there: FormerRange, commits: readonly Commit[]) {
     this.place = place
     this.#here = here
     this.#there = there
@@ -164,11 +215,15 @@ class PartitionReturn {
 
   async write(onProgress: () => void): Promise<void> {
     const { topic, partition } = this.place
+    const limits = ['max.message.bytes', 'segment.bytes'].map((key) =>
+      Number(this.#there.topic.effective.get(key) ?? 2 ** 31),
+    )
+    const maxBatchBytes = Math.min(...limits)
     let producer: Producer | undefined
     let offset = this.#there.end
     for await (const record of committedRecords(this.place, { ...this.#here, from: this.#nextOffset })) {
-      producer ??= await Producer.open(this.#there.cluster, { topic, acks: -1, codec: 'none' })
-      producer.add(record, partition)
+      producer ??= await Producer.open(this.#there.cluster, { topic, acks: -1, codec: 'none', maxBatchBytes })
+      producer.add(isScheduleTopic(this.#there.topic) ? withDueTime(record) : record, partition)
       this.#note(record, offset++)
       if (producer.pendingBytes < flushBytes) continue
       await producer.flush()
@@ -179,6 +234,7 @@ class PartitionReturn {
       throw new MirrorError(`Another producer writes to ${placeName(this.place)} in the cluster of --to`)
     }
     this.#nextOffset = this.#here.end
+    this.formerEndOffset = offset
     for (const commit of this.#waiting.splice(0)) this.movedCommits.set(commit, offset)
   }
 
@@ -190,6 +246,17 @@ class PartitionReturn {
     this.records++
     this.#nextOffset = offset + 1
   }
+}
+
+/** A delay counts from the append, so it would begin again in the former cluster. */
+function withDueTime(record: FetchedRecord): FetchedRecord {
+  const headers = record.headers.map((header) => {
+    const delay = header.key === scheduleHeaders.after ? parseDelay(String(header.value)) : undefined
+    return delay?.ok === true
+      ? { key: scheduleHeaders.at, value: Buffer.from(String(record.timestamp + delay.ms)) }
+      : header
+  })
+  return { ...record, headers }
 }
 
 const readLimits = { maxWaitMs: 100, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20, isolationLevel: 1 } as const

@@ -109,25 +109,44 @@ export class Follower {
 
   /** Resolves when the copies have reached the offsets, by `placeName`. Throws if one stops, or nothing moves for a timeout. */
   async catchUp(ends: ReadonlyMap<string, Offset>): Promise<void> {
+    await this.#waitFor(ends, (_topic, reason) => {
+      throw new MirrorError(reason)
+    })
+  }
+
+  /** Like `catchUp`, but the other topics go on. Returns the reasons of those that failed, by topic. */
+  async tryCatchUp(ends: ReadonlyMap<string, Offset>): Promise<ReadonlyMap<string, string>> {
+    return await this.#waitFor(ends, () => undefined)
+  }
+
+  async #waitFor(
+    ends: ReadonlyMap<string, Offset>,
+    onFailed: (topic: string, reason: string) => void,
+  ): Promise<ReadonlyMap<string, string>> {
     const { platform, timeoutMs } = this.#options.source
-    const isBehind = (each: PartitionProgress) => (each.copiedOffset ?? -1) < (ends.get(placeName(each)) ?? -1)
-    let moved = { bytes: -1, atMs: 0 }
+    const failed = new Map<string, string>()
+    const fail = ({ topic }: Place, reason: string) => {
+      onFailed(topic, reason)
+      if (!failed.has(topic)) failed.set(topic, reason)
+    }
+    let moved = { sum: -1, atMs: 0 }
     for (;;) {
       this.requireRunning()
-      const { partitions, copiedBytes, waitingFor } = this
-      const stopped = partitions.find(({ stop }) => stop !== undefined)
-      if (stopped !== undefined)
-        throw new MirrorError(`${placeName(stopped)} cannot be copied: ${stopped.stop!.reason}`)
-      const behind = partitions.find(isBehind)
-      if (behind === undefined) return await this.#trim()
-      // Another mirror may be the one that appends.
-      const bytes = partitions.reduce((sum, { copiedOffset = 0 }) => sum + copiedOffset, copiedBytes)
-      if (bytes !== moved.bytes) moved = { bytes, atMs: platform.clock.monotonic() }
+      const awaited = this.partitions.filter((each) => ends.has(placeName(each)) && !failed.has(each.topic))
+      for (const each of awaited) if (each.stop) fail(each, `${placeName(each)} cannot be copied: ${each.stop.reason}`)
+      const behind = awaited.filter((each) => !each.stop && (each.copiedOffset ?? -1) < ends.get(placeName(each))!)
+      if (behind.length === 0) break
+      // Only these count: a busy partition that has caught up must not hide one that stands still.
+      const sum = behind.reduce((total, { copiedOffset = -1 }) => total + copiedOffset + 2, 0)
+      if (sum !== moved.sum) moved = { sum, atMs: platform.clock.monotonic() }
       if (platform.clock.monotonic() - moved.atMs > timeoutMs) {
-        throw new MirrorError(`The copy of ${placeName(behind)} has stalled: ${waitingFor ?? 'no records arrive'}`)
+        const reason = this.waitingFor ?? 'no records arrive'
+        for (const each of behind) fail(each, `The copy of ${placeName(each)} has stalled: ${reason}`)
       }
       await pause(platform.timers, pollMs, { keepsAlive: true })
     }
+    await this.#trim()
+    return failed
   }
 
   async #run(): Promise<void> {

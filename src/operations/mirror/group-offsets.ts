@@ -1,7 +1,15 @@
 /** The committed offsets of groups, with their metadata. */
 import { forEachBounded, type Offset } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { expectNoError, listGroups, type Place, placeName } from '../../client/index.ts'
+import {
+  expectNoError,
+  isPermissionFault,
+  listGroups,
+  type Place,
+  placeName,
+  RequestRefusedError,
+} from '../../client/index.ts'
+import { offsetsTopic } from '../../config/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 
 export interface Commit extends Place {
@@ -16,20 +24,61 @@ export interface GroupCommits {
   readonly commits: readonly Commit[]
 }
 
+export interface GroupReading {
+  /** Groups that are asked even if the listing lacks them. */
+  readonly knownIds?: readonly string[]
+  /** Gets each of those that the user may not describe. */
+  readonly onDenied?: (groupId: string) => void
+  /** Gets a sentence for each other thing that cannot be read. */
+  readonly onLeftOut?: (text: string) => void
+}
+
 const maxConcurrentGroups = 16
-const isActive = (state: string): boolean => state !== 'Empty' && state !== 'Dead'
+export const isActive = (state: string): boolean => state !== 'Empty' && state !== 'Dead'
+
+/** Waits for a partition of the offsets topic that has no leader, since no broker would list its groups. */
+export function listAllGroups(cluster: Cluster): ReturnType<typeof listGroups> {
+  return cluster.retrying(async () => {
+    const { topics, brokers } = await cluster.refresh([offsetsTopic])
+    const isLed = ({ leaderId }: { readonly leaderId: number }) => brokers.some(({ nodeId }) => nodeId === leaderId)
+    const lacking = topics[0]?.partitions.find((each) => !isLed(each))
+    if (lacking)
+      expectNoError(`Groups in ${offsetsTopic}-${lacking.partitionIndex}`, ErrorCode.COORDINATOR_NOT_AVAILABLE)
+    return await listGroups(cluster)
+  })
+}
+
+export async function forEachGroup(
+  cluster: Cluster,
+  kind: 'consumer' | 'share',
+  { knownIds = [], onDenied }: GroupReading = {},
+  read: (groupId: string, hasMembers: boolean) => Promise<void>,
+): Promise<void> {
+  const listed = new Map((await listAllGroups(cluster)).map((group) => [group.groupId, group]))
+  await forEachBounded(new Set([...listed.keys(), ...knownIds]), maxConcurrentGroups, async (groupId) => {
+    const group = listed.get(groupId)
+    if (group !== undefined && (group.protocolType === 'share') !== (kind === 'share')) return
+    try {
+      await read(groupId, group !== undefined && isActive(group.state))
+    } catch (error) {
+      if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.GROUP_ID_NOT_FOUND) return
+      if (onDenied === undefined || !isPermissionFault(error)) throw error
+      onDenied(groupId)
+    }
+  })
+}
 
 /** The consumer groups that have committed an offset in one of the topics. `requireStable` waits for open transactions. */
 export async function readGroups(
   cluster: Cluster,
   topics: ReadonlySet<string>,
   requireStable = false,
+  reading?: GroupReading,
 ): Promise<readonly GroupCommits[]> {
-  const listed = (await cluster.retrying(() => listGroups(cluster))).filter((each) => each.protocolType !== 'share')
   const groups: GroupCommits[] = []
-  await forEachBounded(listed, maxConcurrentGroups, async ({ groupId, state }) => {
+  await forEachGroup(cluster, 'consumer', reading, async (groupId, hasMembers) => {
     const commits = await readCommits(cluster, groupId, topics, requireStable)
-    if (commits.length > 0) groups.push({ groupId, hasMembers: isActive(state), commits })
+    if (commits.length > 0) groups.push({ groupId, hasMembers, commits })
   })
   return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
 }
@@ -84,6 +133,10 @@ export interface CopiedGroups {
   readonly leftAlone: readonly string[]
 }
 
+export function joinGroups(left: CopiedGroups, right: CopiedGroups): CopiedGroups {
+  return { copied: [...left.copied, ...right.copied].sort(), leftAlone: [...left.leftAlone, ...right.leftAlone].sort() }
+}
+
 /** An offset expires after 7 days by default, so an unchanged one is committed again. */
 const recommitAfterMs = 24 * 3_600_000
 
@@ -105,7 +158,10 @@ export class GroupCopier {
     if (groups.length === 0) return { copied: [], leftAlone: [] }
     const here = await target.retrying(() => listGroups(target))
     // A group gets its protocol type from its first member. Commits alone leave it empty.
-    const used = here.filter(({ state, protocolType }) => isActive(state) || (protocolType !== '' && !this.#adopts))
+    const used = here.filter(
+      ({ state, protocolType }) =>
+        isActive(state) || protocolType === 'share' || (protocolType !== '' && !this.#adopts),
+    )
     const leftAlone = new Set(used.map(({ groupId }) => groupId))
     const nowMs = target.platform.clock.now()
     await forEachBounded(groups, maxConcurrentGroups, async ({ groupId, commits: all }) => {
@@ -121,6 +177,8 @@ export class GroupCopier {
       else leftAlone.add(groupId)
     })
     const ids = groups.map(({ groupId }) => groupId)
+    const current = new Set(ids)
+    for (const id of this.#last.keys()) if (!current.has(id)) this.#last.delete(id)
     return { copied: ids.filter((id) => !leftAlone.has(id)), leftAlone: ids.filter((id) => leftAlone.has(id)) }
   }
 

@@ -11,9 +11,11 @@
  * - An offset holds the same record in both clusters. An append names the end that it continues, so a lost append never
  *   passes for a gap. After any failure, the copy's last batch is compared with the source's.
  * - A topic has one writer: mirrors while it is following or promoting, the promotion while it is closing, then clients.
- * - The source is only read, except by `copyBack`.
+ * - The source is only read, except by `copyBack`, and by a promotion, which pauses its schedule topics.
  * - A promoted partition has no open transaction.
- * - A group's copied offset is never beyond the copied end. A group that has had members in the target is left alone.
+ * - A group's copied offset is never beyond the copied end. A consumer group that has had members in the target is left alone.
+ * - Only what a mirror has made in the target is removed there. `Ledger` remembers it.
+ * - `cluster-state.ts` lists all that a cluster holds. Each kind is copied, or named in the output.
  * - No record is skipped silently. A partition that cannot go on stops, and the others continue.
  */
 export { copyBack, type WayBack } from './back.ts'
@@ -21,4 +23,5 @@ export { MirrorError } from './errors.ts'
 export type { Follower } from './follower.ts'
 export { Mirror, type MirrorOptions } from './mirror.ts'
 export { copyOnce, forcePromotion, type Promotion, promote } from './promote.ts'
+export { resumeCommand } from './schedules.ts'
 export { type MirrorStatus, mirrorStatus } from './status.ts'

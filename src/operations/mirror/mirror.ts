@@ -7,22 +7,37 @@ import {
   placeName,
   RequestRefusedError,
 } from '../../client/index.ts'
+import { metadataVersion } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { adviceFor, isTransient, MirrorError } from './errors.ts'
 import { Follower } from './follower.ts'
-import { type CopiedGroups, GroupCopier, readGroups } from './group-offsets.ts'
+import type { CopiedGroups } from './group-offsets.ts'
+import { Ledger } from './ledger.ts'
+import { MirroredGroups, type SourceGroups } from './mirrored-groups.ts'
+import { Notices } from './notices.ts'
 import { planAcls, planQuotas } from './permissions.ts'
-import { followedTopicOf, isFollowing, pairTopics, type TopicPair } from './plan.ts'
+import { followedTopicOf, isFollowing, layoutOf, type Pairs, pairTopics, type TopicPair } from './plan.ts'
 import { findResumePoints } from './resume-point.ts'
-import { checkReadable, policiesOf, selectorOf } from './source-topics.ts'
+import { pausedKey } from './schedules.ts'
+import { checkReadable, type DescribedTopic, inheritedKeys, policiesOf, selectorOf } from './source-topics.ts'
 import { TargetLog } from './target-log.ts'
-import { checkTarget, checkWritable, ensureTopics, mirrorKeys, placesOf, setTopicSettings } from './target-topics.ts'
+import {
+  checkTarget,
+  checkWritable,
+  ensureTopics,
+  lacksFittingSettings,
+  mirrorKeys,
+  mirrorSettingsOf,
+  placesOf,
+  setTopicSettings,
+  weakeningsOf,
+} from './target-topics.ts'
 
 export interface MirrorOptions {
   readonly source: Cluster
   readonly target: Cluster
-  /** Names or patterns. Without any, all topics whose names don't begin with two underscores. */
+  /** Names or patterns. All topics if empty. */
   readonly topics: readonly string[]
   /** Topics that are copied too, if the source has them. */
   readonly optionalTopics?: readonly string[]
@@ -39,6 +54,8 @@ export interface MirrorOptions {
 }
 
 const syncIntervalMs = 2000
+/** Settings change seldom, and describing them costs both clusters time for each topic. */
+const settingsIntervalMs = (topicCount: number): number => Math.max(10_000, 30 * topicCount)
 const pollMs = 50
 
 /** Keeps the topics, records and groups of a target in step with a source. The target holds all of its state. */
@@ -47,24 +64,31 @@ export class Mirror {
   readonly #options: MirrorOptions
   readonly #isSelected: (name: string) => boolean
   readonly #log: TargetLog
-  readonly #groups: GroupCopier
-  readonly #noticed = new Set<string>()
+  readonly #ledger: Ledger
+  readonly #groups: MirroredGroups
+  readonly #notices: Notices
+  /** The reasons why selected topics of the source cannot be copied, by name. */
+  #blocked: ReadonlyMap<string, string> = new Map()
+  #orphans: readonly DescribedTopic[] = []
+  #isSyncFailing = false
   #pairs: ReadonlyMap<string, TopicPair> = new Map()
 
   /** Checks both clusters before it changes anything, then creates the missing topics. */
   static async open(options: MirrorOptions): Promise<Mirror> {
-    await checkTarget(options.target)
-    const mirror = new Mirror(options)
+    const mirror = new Mirror(options, await checkTarget(options.target))
     await mirror.#syncTopics(true)
     return mirror
   }
 
-  private constructor(options: MirrorOptions) {
+  private constructor(options: MirrorOptions, targetLevel: number) {
     const { source, target, topics, optionalTopics = [] } = options
     const matches = selectorOf(topics)
     this.#options = options
     this.#isSelected = (name) => matches(name) || optionalTopics.includes(name)
-    this.#groups = new GroupCopier(target, options.adopts === true)
+    this.#notices = new Notices(options.onNotice)
+    this.#ledger = new Ledger(target, targetLevel >= metadataVersion.mirrorLedger)
+    const adopts = options.adopts === true
+    this.#groups = new MirroredGroups({ source, target, adopts, ledger: this.#ledger, notices: this.#notices })
     this.#log = new TargetLog(target, (name) => {
       const pair = this.#pairs.get(name)
       return pair && { writer: pair.sourceId, ...policiesOf(pair.source.settings) }
@@ -73,7 +97,7 @@ export class Mirror {
       source,
       sink: this.#log,
       onStopped: (place, stop) =>
-        this.#notice(`${placeName(place)} has stopped. ${stop.reason}. ${adviceFor(place, stop)}`),
+        this.#notices.once(`${placeName(place)} has stopped. ${stop.reason}. ${adviceFor(place, stop)}`),
       onSkipped: (place, fromOffset, endOffset) =>
         options.onNotice(`${placeName(place)}: the source deleted offsets ${fromOffset} to ${endOffset - 1} first`),
     })
@@ -88,18 +112,63 @@ export class Mirror {
     return this.#pairs.size > 0 && this.pairs.every(({ relation }) => relation === 'promoted')
   }
 
+  /** Copies whose topic the source has deleted, and that are not promoted. */
+  get orphans(): readonly DescribedTopic[] {
+    return this.#orphans
+  }
+
+  /** The reasons why topics cannot be copied, by name. The follower doesn't have their partitions. */
+  get blocked(): ReadonlyMap<string, string> {
+    return this.#blocked
+  }
+
+  /** The partitions of `blocked`, and those of a source that has lost all of its topics. */
+  get blockedPartitions(): readonly Place[] {
+    const lost = this.pairs.some(isFollowing) ? [] : this.#orphans
+    const countOf = (name: string) => this.#pairs.get(name)?.source.partitionCount ?? 1
+    return placesOf([...[...this.#blocked.keys()].map((name) => ({ name, partitionCount: countOf(name) })), ...lost])
+  }
+
+  /** The numbers of problems that need an operator, by kind. */
+  get problems(): Readonly<Record<string, number>> {
+    return { sync: Number(this.#isSyncFailing) }
+  }
+
   /** Follows the source until `stop`, or until every selected topic is promoted. */
   async run(): Promise<void> {
-    const { clock, timers } = this.#options.target.platform
+    const { source, target } = this.#options
+    const { clock, timers } = target.platform
     await this.follower.whileRunning(async () => {
-      let syncedMs = Number.NEGATIVE_INFINITY
+      let [syncedMs, describedMs] = [Number.NEGATIVE_INFINITY, Number.NEGATIVE_INFINITY]
       let lastProblem: string | undefined
+      let lastLayout: string | undefined
       while (!this.follower.isStopped && !this.isPromoted) {
         await pause(timers, pollMs, { keepsAlive: true })
         if (clock.monotonic() - syncedMs < syncIntervalMs) continue
-        const problem = (await this.#trySync()) ?? this.follower.waitingFor
+        let isDescribed = false
+        const topicsProblem = await problemOf(async () => {
+          const layout = await layoutOf(source, target, this.#isSelected)
+          isDescribed = layout !== lastLayout || clock.monotonic() - describedMs >= settingsIntervalMs(this.#pairs.size)
+          if (!isDescribed) return
+          await this.#syncTopics(false)
+          ;[lastLayout, describedMs] = [layout, clock.monotonic()]
+          await this.#saveCaughtUpTimes()
+        })
+        // Without the copies' states, a promotion may have begun. Each other step goes on when one fails.
+        const problems =
+          topicsProblem === undefined
+            ? [
+                await problemOf(() => this.#syncPermissions()),
+                await problemOf(async () =>
+                  this.copyGroups(await this.readGroups(), isDescribed ? 'settings' : 'offsets'),
+                ),
+              ]
+            : [topicsProblem]
+        const syncProblem = problems.find((each) => each !== undefined)
+        const problem = syncProblem ?? this.follower.waitingFor
         // A failover is over within one interval, and needs no report.
-        if (problem !== undefined && problem === lastProblem) this.#notice(`${problem}. Retrying`)
+        if (problem !== undefined && problem === lastProblem) this.#notices.once(`${problem}. Retrying`)
+        this.#isSyncFailing = syncProblem !== undefined
         lastProblem = problem
         syncedMs = clock.monotonic()
       }
@@ -110,73 +179,130 @@ export class Mirror {
     this.follower.stop()
   }
 
-  /** `isFinal` waits for offsets in open transactions, and commits also those that seem unchanged. */
-  async copyGroups(isFinal = false): Promise<CopiedGroups> {
-    const pairs = this.pairs.filter((pair) => (isFinal ? isFollowing(pair) : pair.relation === 'following'))
-    const names = new Set(pairs.map(({ name }) => name))
-    if (names.size === 0) return { copied: [], leftAlone: [] }
-    const groups = await readGroups(this.#options.source, names, isFinal)
-    const ends = new Map(this.follower.partitions.map((each) => [placeName(each), each.copiedOffset]))
-    if (isFinal) this.#groups.forget()
-    const result = await this.#groups.copy(groups, (place) => ends.get(placeName(place)))
-    for (const id of result.leftAlone) this.#notice(`Group ${id} has had members in the target, so its offsets stay`)
-    return result
+  /** Tells the operator, once for each sentence. */
+  notify(text: string): void {
+    this.#notices.once(text)
   }
 
-  /** Returns the reason if it could not finish. */
-  async #trySync(): Promise<string | undefined> {
-    try {
-      await this.#syncTopics(false)
-      await this.copyGroups()
-      await this.#saveCaughtUpTimes()
-      return undefined
-    } catch (error) {
-      if (!isTransient(error) && !(error instanceof RequestRefusedError)) throw error
-      return connectionFaultText(error)
-    }
+  /** Looks at the source's topics, settings, ACLs and quotas again, and brings the target in step. */
+  async sync(): Promise<void> {
+    await this.#syncTopics(false)
+    await this.#syncPermissions()
+  }
+
+  /** `isFinal` includes the topics that are being promoted, and waits for offsets in open transactions. */
+  readGroups(isFinal = false): Promise<SourceGroups> {
+    const pairs = this.pairs.filter((pair) => (isFinal ? isFollowing(pair) : pair.relation === 'following'))
+    return this.#groups.read(new Set(pairs.map(({ name }) => name)), isFinal)
+  }
+
+  /** `settings` copies the groups' settings too. `final` also writes the offsets that seem unchanged. */
+  async copyGroups(groups: SourceGroups, depth: 'offsets' | 'settings' | 'final'): Promise<CopiedGroups> {
+    if (groups.topics.size === 0) return { copied: [], leftAlone: [] }
+    const ends = new Map(this.follower.partitions.map((each) => [placeName(each), each.copiedOffset]))
+    const result = await this.#groups.copy(groups, (place) => ends.get(placeName(place)), depth === 'final')
+    const ids = this.#options.topics.length === 0 ? undefined : new Set([...result.copied, ...result.leftAlone])
+    if (depth !== 'offsets') await this.#groups.copySettings(ids)
+    return result
   }
 
   /** At the start, a topic with other data is an error. Later it is only reported, so that the others go on. */
   async #syncTopics(isStart: boolean): Promise<void> {
-    const { source, target, topics, acls, quotas } = this.#options
-    const found = await pairTopics(source, target, this.#isSelected)
+    const { source, target, topics } = this.#options
+    const found = await pairTopics(source, target, this.#isSelected, isStart ? undefined : 'skip-denied')
     if (found.sourceClusterId === found.targetClusterId) {
       throw new MirrorError(`Source and target are the same cluster, ${found.sourceClusterId}`)
     }
     const { pairs } = found
-    const sources = pairs.map((pair) => pair.source)
-    if (isStart) {
-      await checkReadable(
-        source,
-        topics.filter((name) => !found.orphans.some((each) => each.name === name)),
-        sources,
-      )
-      const open = pairs.filter(({ relation }) => relation !== 'promoted')
-      const names = open.map(({ name }) => name)
-      await checkWritable(
-        target,
-        names,
-        open.flatMap((pair) => pair.target?.name ?? []),
-      )
-    }
-    const wanted: TopicPair[] = []
+    if (isStart) await this.#checkPermissions(found)
+    const blocked = new Map(found.denied)
+    const open: TopicPair[] = []
     for (const pair of pairs) {
       const conflict = await this.#conflictOf(pair)
       if (conflict !== undefined && isStart && pair.relation === 'unrelated') throw new MirrorError(conflict)
-      if (conflict !== undefined) this.#notice(conflict)
-      else if (pair.relation !== 'closing' && pair.relation !== 'promoted') wanted.push(pair)
+      if (conflict !== undefined) blocked.set(pair.name, conflict)
+      else if (pair.relation !== 'closing' && pair.relation !== 'promoted') open.push(pair)
     }
-    for (const { name } of found.orphans) this.#notice(`The source has no topic ${name} any more. Its copy stays`)
-    const copyAcls = acls === true ? await planAcls(source, target) : undefined
-    const copyQuotas = quotas === true ? await planQuotas(source, target) : undefined
-    await this.#ensure(wanted)
-    await copyAcls?.()
-    await copyQuotas?.()
+    const syncPermissions = isStart ? await this.#planPermissions() : undefined
+    const wanted = isStart ? await this.#ensure(open) : await this.#ensureEach(open, blocked)
     const isChanged = (pair: TopicPair) =>
       !isFollowing(pair) || pair.target!.partitionCount < pair.source.partitionCount
     const current = wanted.some(isChanged) ? await this.#pairsOnceKnown(wanted) : pairs
+    const following = current.filter(isFollowing)
     this.#pairs = new Map(current.map((pair) => [pair.name, pair]))
-    this.follower.setTopics(current.filter(isFollowing).map((pair) => followedTopicOf(pair, this.#options)))
+    this.#blocked = blocked
+    this.#orphans = found.orphans.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
+    this.follower.setTopics(following.map((pair) => followedTopicOf(pair, this.#options)))
+    const copies = [...current.flatMap((pair) => pair.target ?? []), ...found.orphans]
+    this.#ledger.load(found.sourceClusterId, copies, new Set(following.map(({ name }) => name)))
+    await this.#finishSettings(following.filter(({ name }) => !blocked.has(name)))
+    await syncPermissions?.()
+    for (const reason of blocked.values()) this.#notices.once(reason)
+    for (const { name } of found.orphans) this.#notices.once(`The source has no topic ${name} any more. Its copy stays`)
+    if (topics.length === 0 && found.unselected.length > 0) {
+      this.#notices.once(`Topics of the source's brokers are copied only by name: ${found.unselected.join(', ')}`)
+    }
+  }
+
+  async #checkPermissions({ pairs, orphans }: Pairs): Promise<void> {
+    const { source, target, topics } = this.#options
+    await checkReadable(
+      source,
+      topics.filter((name) => !orphans.some((each) => each.name === name)),
+      pairs.map((pair) => pair.source),
+    )
+    const open = pairs.filter(({ relation }) => relation !== 'promoted')
+    const names = open.map(({ name }) => name)
+    await checkWritable(
+      target,
+      names,
+      open.flatMap((pair) => pair.target?.name ?? []),
+    )
+  }
+
+  /** The result makes the changes. A kind that was not asked for gets only the removal of what an earlier mirror made. */
+  async #planPermissions(): Promise<() => Promise<void>> {
+    const plans = { acls: planAcls, quotas: planQuotas }
+    const kinds = ['acls', 'quotas'] as const
+    const planned = new Map<string, Awaited<ReturnType<typeof planAcls>>>()
+    for (const kind of kinds) if (this.#options[kind] === true) planned.set(kind, await plans[kind](this.#options))
+    return async () => {
+      // A source without any of its topics may have lost its ACLs too.
+      const change = { ledger: this.#ledger, removes: this.pairs.some(isFollowing) }
+      for (const kind of kinds) {
+        await planned.get(kind)?.({ ...change, adds: true })
+        if (planned.has(kind) || !change.removes || !this.#ledger.hasOthers({ kind })) continue
+        try {
+          await (await plans[kind](this.#options))({ ...change, adds: false })
+        } catch (error) {
+          if (!(error instanceof RequestRefusedError) || isTransient(error)) throw error
+          this.#notices.once(`What an earlier mirror copied with --${kind} is not kept in step. ${error.message}`)
+        }
+      }
+    }
+  }
+
+  async #syncPermissions(): Promise<void> {
+    if (!this.isPromoted) await (await this.#planPermissions())()
+  }
+
+  /** Sets what depends on a copy's replicas, and deletes the settings that the source has deleted. */
+  async #finishSettings(pairs: readonly TopicPair[]): Promise<void> {
+    await this.#ensure(pairs.filter((pair) => lacksFittingSettings(this.#settingsOf(pair), pair.target!)))
+    const removals = new Map<string, Map<string, null>>()
+    const keysOf = (pair: TopicPair) => [...pair.source.settings.keys()].filter((key) => !inheritedKeys.includes(key))
+    for (const pair of pairs) {
+      const scope = { kind: 'topicSettings', topic: pair.name } as const
+      for (const text of weakeningsOf(pair.source, pair.target!)) this.#notices.once(text)
+      this.#ledger.add(scope, keysOf(pair))
+      const gone = [...pair.target!.own.keys()].filter(
+        (key) => !pair.source.settings.has(key) && this.#ledger.has(scope, key),
+      )
+      if (gone.length > 0) removals.set(pair.name, new Map(gone.map((key) => [key, null])))
+    }
+    await setTopicSettings(this.#options.target, removals)
+    for (const pair of pairs) this.#ledger.retain({ kind: 'topicSettings', topic: pair.name }, keysOf(pair))
+    await this.#ledger.save()
   }
 
   /** Waits until the broker that this client asks has the new topics and partitions. */
@@ -184,7 +310,7 @@ export class Mirror {
     const { source, target } = this.#options
     const counts = new Map(wanted.map(({ name, source: { partitionCount } }) => [name, partitionCount]))
     return await target.retrying(async () => {
-      const { pairs } = await pairTopics(source, target, this.#isSelected)
+      const { pairs } = await pairTopics(source, target, this.#isSelected, 'skip-denied')
       const late = pairs.find(({ name, target: copy, relation }) => {
         const count = counts.get(name)
         return count !== undefined && (relation === 'unrelated' || (copy?.partitionCount ?? 0) < count)
@@ -194,20 +320,40 @@ export class Mirror {
     })
   }
 
-  async #ensure(pairs: readonly TopicPair[]): Promise<void> {
-    const { target, overrides = [] } = this.#options
+  /** Returns the pairs whose copies exist. A topic that the target refuses goes to `blocked`. */
+  async #ensureEach(pairs: readonly TopicPair[], blocked: Map<string, string>): Promise<readonly TopicPair[]> {
+    try {
+      return await this.#ensure(pairs)
+    } catch (error) {
+      if (!(error instanceof RequestRefusedError) || isTransient(error)) throw error
+      if (pairs.length === 1) blocked.set(pairs[0]!.name, error.message)
+    }
+    const ensured: TopicPair[] = []
+    for (const pair of pairs.length === 1 ? [] : pairs) ensured.push(...(await this.#ensureEach([pair], blocked)))
+    return ensured
+  }
+
+  async #ensure(pairs: readonly TopicPair[]): Promise<readonly TopicPair[]> {
+    const { target } = this.#options
     const wanted = pairs.map((pair) => {
       const { name, partitionCount, skippedSettings } = pair.source
-      if (skippedSettings.length > 0) this.#notice(`Topic ${name}: not copied: ${skippedSettings.join(', ')}`)
-      const settings = new Map([...pair.source.settings, ...overrides])
-      if (!isFollowing(pair)) {
-        settings.set(mirrorKeys.source, pair.sourceId).set(mirrorKeys.state, 'following')
-        settings.set(mirrorKeys.caughtUpMs, String(target.platform.clock.now()))
-        if (pair.target?.own.has(mirrorKeys.promotedOffsets) === true) settings.set(mirrorKeys.promotedOffsets, '')
-      }
-      return { name, partitionCount, settings }
+      if (skippedSettings.length > 0) this.#notices.once(`Topic ${name}: not copied: ${skippedSettings.join(', ')}`)
+      return { name, partitionCount, settings: this.#settingsOf(pair) }
     })
     await ensureTopics(target, wanted, new Map(pairs.flatMap(({ target: copy }) => (copy ? [[copy.name, copy]] : []))))
+    return pairs
+  }
+
+  #settingsOf(pair: TopicPair): Map<string, string> {
+    const { target, overrides = [] } = this.#options
+    const settings = new Map([...pair.source.settings, ...overrides])
+    // The promotion has paused the source, so that the copy can deliver in its place.
+    if (pair.relation === 'promoting') settings.delete(pausedKey)
+    if (isFollowing(pair)) return settings
+    settings.set(mirrorKeys.source, pair.sourceId).set(mirrorKeys.state, 'following')
+    settings.set(mirrorKeys.caughtUpMs, String(target.platform.clock.now()))
+    if (pair.target?.own.has(mirrorKeys.promotedOffsets) === true) settings.set(mirrorKeys.promotedOffsets, '')
+    return settings
   }
 
   /** The reason why the target's topic cannot be a copy of the source's, if any. */
@@ -254,10 +400,15 @@ export class Mirror {
     }
     await setTopicSettings(this.#options.target, changes)
   }
+}
 
-  #notice(text: string): void {
-    if (this.#noticed.has(text)) return
-    this.#noticed.add(text)
-    this.#options.onNotice(text)
+/** Returns the reason if `work` could not finish. */
+async function problemOf(work: () => Promise<unknown>): Promise<string | undefined> {
+  try {
+    await work()
+    return undefined
+  } catch (error) {
+    if (!isTransient(error) && !(error instanceof RequestRefusedError)) throw error
+    return connectionFaultText(error)
   }
 }

@@ -1,6 +1,6 @@
 /** Compares the topics of source and target. It changes nothing. */
 import { zeroUuid } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+import { type Cluster, describeTopicSettings } from '../../client/index.ts'
 import type { FollowedTopic } from './resume-point.ts'
 import {
   type DescribedTopic,
@@ -10,7 +10,7 @@ import {
   type SourceTopic,
   tombstoneLifeMsOf,
 } from './source-topics.ts'
-import { type MirrorSettings, mirrorSettingsOf, sourceIdOf } from './target-topics.ts'
+import { type MirrorSettings, mirrorKeys, mirrorSettingsOf, sourceIdOf } from './target-topics.ts'
 
 /**
  * - `missing`: the target has no such topic.
@@ -34,14 +34,21 @@ export interface Pairs {
   readonly pairs: readonly TopicPair[]
   /** Copies whose topic the source has deleted. They stay. */
   readonly orphans: readonly DescribedTopic[]
+  /** With `skip-denied`: topics of the source whose settings the user may not read, with the reasons. */
+  readonly denied: ReadonlyMap<string, string>
+  /** The names of the source's topics that are neither selected nor internal. */
+  readonly unselected: readonly string[]
 }
 
 export async function pairTopics(
   source: Cluster,
   target: Cluster,
   isSelected: (name: string) => boolean,
+  mode?: 'skip-denied',
 ): Promise<Pairs> {
-  const [theirs, ours] = await Promise.all([describeSource(source, isSelected), describeTopics(target, isSelected)])
+  // A promotion changes the target's state before it pauses the source. In this order no pause is seen without that state.
+  const theirs = await describeSource(source, isSelected, mode)
+  const ours = await describeTopics(target, isSelected, mode)
   const here = new Map(ours.topics.map((topic) => [topic.name, topic]))
   const isOfSource = (settings: MirrorSettings | undefined) => settings?.source.startsWith(`${theirs.clusterId}/`)
   const pairs = theirs.topics.map((topic): TopicPair => {
@@ -54,8 +61,40 @@ export async function pairTopics(
     else if (isOfSource(settings) === true) relation = settings!.state === 'promoted' ? 'promoted' : 'recreated'
     return { name: topic.name, relation, sourceId, source: topic, target: copy, settings }
   })
-  const orphans = [...here.values()].filter((topic) => isOfSource(mirrorSettingsOf(topic)))
-  return { sourceClusterId: theirs.clusterId, targetClusterId: ours.clusterId, pairs, orphans }
+  const orphans = [...here.values()].filter(
+    (topic) => isOfSource(mirrorSettingsOf(topic)) && !theirs.denied.has(topic.name),
+  )
+  return {
+    sourceClusterId: theirs.clusterId,
+    targetClusterId: ours.clusterId,
+    pairs: pairs.filter(({ name }) => !ours.denied.has(name)),
+    orphans,
+    denied: new Map([
+      ...theirs.denied,
+      ...pairs.flatMap(({ name }) => (ours.denied.has(name) ? [[name, ours.denied.get(name)!] as const] : [])),
+    ]),
+    unselected: theirs.listed
+      .filter(({ name, isInternal }) => !isInternal && !isSelected(name))
+      .map(({ name }) => name),
+  }
+}
+
+/** A text that changes with the selected topics, their partitions, and the copies' states. It costs less than `pairTopics`. */
+export async function layoutOf(
+  source: Cluster,
+  target: Cluster,
+  isSelected: (name: string) => boolean,
+): Promise<string> {
+  const topicsOf = async (cluster: Cluster) =>
+    (await cluster.retrying(() => cluster.refresh(null))).topics
+      .flatMap(({ name, topicId, partitions, isInternal }) =>
+        name === null || isInternal || !isSelected(name) ? [] : { name, topicId, partitionCount: partitions.length },
+      )
+      .sort((left, right) => (left.name < right.name ? -1 : 1))
+  const [theirs, ours] = [await topicsOf(source), await topicsOf(target)]
+  const names = ours.map(({ name }) => name)
+  const states = await target.retrying(() => describeTopicSettings(target, names, [mirrorKeys.state]))
+  return JSON.stringify([theirs, ours, states.map(({ own }) => [...own.values()])])
 }
 
 export function isFollowing({ relation }: TopicPair): boolean {

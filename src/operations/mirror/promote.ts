@@ -1,14 +1,27 @@
 /** Ends a mirror: the copies become ordinary topics. */
 import type { Offset } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { type OpenTransaction, openTransactions, type Place, placeName } from '../../client/index.ts'
+import {
+  type OpenTransaction,
+  openTransactions,
+  type Place,
+  placeName,
+  RequestRefusedError,
+  UnknownTopicError,
+} from '../../client/index.ts'
 import { closingWriterOf } from '../../config/index.ts'
+import { pause } from '../../platform/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 import type { Chunk } from './batch-sink.ts'
 import { MirrorError } from './errors.ts'
 import type { CopiedGroups } from './group-offsets.ts'
+import { promotedLedgerOf } from './ledger.ts'
 import type { Mirror, MirrorOptions } from './mirror.ts'
+import { clusterDifferences, missingUsers } from './permissions.ts'
 import { isFollowing } from './plan.ts'
-import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
+import { endOffsets, findActiveGroup, firstDifference, waitUntilQuiet } from './quiet.ts'
+import { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
+import { activeShareGroups } from './share-groups.ts'
 import { type DescribedTopic, describeTopics, selectorOf } from './source-topics.ts'
 import { abortMarkers, barrierAt, TargetLog } from './target-log.ts'
 import { mirrorKeys, mirrorSettingsOf, placesOf, setMirrorState, setTopicSettings } from './target-topics.ts'
@@ -19,49 +32,134 @@ export interface Promotion {
   readonly abortedTransactions: readonly OpenTransaction[]
   /** Null if the source was not asked. */
   readonly groups: CopiedGroups | null
+  /** Schedule topics that deliver nothing until they are resumed. */
+  readonly pausedTopics: readonly string[]
+  /** Sentences that name what else the source has and the target lacks. */
+  readonly leftOut: readonly string[]
 }
 
 type Clusters = Pick<MirrorOptions, 'source' | 'target'>
+type Opened = Omit<Promotion, 'groups' | 'leftOut'>
+
+const pollMs = 200
 
 /** Waits until the applications have left the source, copies the rest, and opens the topics. */
 export async function promote(
   mirror: Mirror,
-  { source, target }: Clusters,
+  clusters: Clusters,
   onBusy: (reason: string) => void,
 ): Promise<Promotion> {
-  const recreated = mirror.pairs.find(({ relation }) => relation === 'recreated')
-  if (recreated !== undefined) throw new MirrorError(`Topic ${recreated.name} is no copy of the source's topic`)
-  const pairs = mirror.pairs.filter(isFollowing)
-  const places = placesOf(pairs.map((pair) => pair.source))
+  const wait = (reason: string): void => {
+    mirror.follower.requireRunning()
+    onBusy(reason)
+  }
   const groups = await mirror.follower.whileRunning(async () => {
-    if (pairs.length === 0) return { copied: [], leftAlone: [] }
-    await mirror.follower.catchUp(await endOffsets(source, places))
-    // The target holds back only the members of groups that it knows.
-    await mirror.copyGroups()
-    const names = pairs.map(({ name }) => name)
-    await setMirrorState(target, names, 'promoting')
     for (;;) {
-      const ends = await waitUntilQuiet(source, places, (reason) => {
-        mirror.follower.requireRunning()
-        onBusy(reason)
-      })
-      await mirror.follower.catchUp(ends)
-      const copied = await mirror.copyGroups(true)
-      if (firstDifference(ends, await endOffsets(source, places)) === undefined) return copied
+      try {
+        const copied = await copyRest(mirror, clusters, wait)
+        if (copied !== undefined) return copied
+      } catch (error) {
+        if (!(error instanceof UnknownTopicError)) throw error
+        wait('The source is deleting a topic')
+        await mirror.sync()
+      }
     }
   })
-  return { ...(await closeAll(mirror, target)), groups }
+  // Such a copy would hold back its producers for ever.
+  const abandoned = mirror.orphans.filter((topic) => mirrorSettingsOf(topic)!.state === 'promoting')
+  await setMirrorState(
+    clusters.target,
+    abandoned.map(({ name }) => name),
+    'following',
+  )
+  const leftOut = await leftOutOf(mirror, clusters)
+  return { ...(await closeAll(mirror, clusters.target)), groups, leftOut }
+}
+
+/** Undefined if the source has changed meanwhile. */
+async function copyRest(
+  mirror: Mirror,
+  { source, target }: Clusters,
+  wait: (reason: string) => void,
+): Promise<CopiedGroups | undefined> {
+  const layout = checkedLayoutOf(mirror)
+  const pairs = mirror.pairs.filter(isFollowing)
+  if (pairs.length === 0) return { copied: [], leftAlone: [] }
+  const places = placesOf(pairs.map((pair) => pair.source))
+  const isUnchanged = async () => {
+    await mirror.sync()
+    return checkedLayoutOf(mirror) === layout
+  }
+  await mirror.follower.catchUp(await endOffsets(source, places))
+  // The target holds back only the members of groups that it knows.
+  await mirror.copyGroups(await mirror.readGroups(), 'settings')
+  const names = pairs.map(({ name }) => name)
+  await setMirrorState(target, names, 'promoting')
+  await target.retrying(async () => {
+    const { topics } = await describeTopics(target, (name) => names.includes(name))
+    const late = topics.find((topic) => mirrorSettingsOf(topic)?.state === 'following')
+    if (late !== undefined) throw new RequestRefusedError(`Topic ${late.name}`, ErrorCode.LEADER_NOT_AVAILABLE)
+  })
+  for (const name of await pauseSchedules(
+    source,
+    pairs.map((pair) => pair.source),
+    'the source',
+  )) {
+    mirror.notify(
+      `The source delivers no more records of ${name}. If you give up the promotion, run there: ${resumeCommand(name)}`,
+    )
+  }
+  const ends = await waitUntilQuiet(source, places, wait)
+  if (!(await isUnchanged())) return undefined
+  await mirror.follower.catchUp(ends)
+  const groups = await mirror.readGroups(true)
+  // Workers that came before the promotion may have begun after the open jobs, and their group cannot be moved.
+  for (; groups.shared.length > 0; await pause(target.platform.timers, pollMs, { keepsAlive: true })) {
+    const active = await activeShareGroups(target)
+    const early = groups.shared.find(({ groupId }) => active.has(groupId))
+    if (early === undefined) break
+    wait(`Share group ${early.groupId} has members in the target, which must be restarted`)
+  }
+  const copied = await mirror.copyGroups(groups, 'final')
+  if (!(await isUnchanged()) || (await findActiveGroup(source, groups.topics)) !== undefined) return undefined
+  return firstDifference(ends, await endOffsets(source, places)) === undefined ? copied : undefined
+}
+
+/** The source's topics that are being copied, with their partitions. Throws if a selected topic cannot be copied. */
+function checkedLayoutOf(mirror: Mirror): string {
+  const recreated = mirror.pairs.find(({ relation }) => relation === 'recreated')
+  if (recreated !== undefined) throw new MirrorError(`Topic ${recreated.name} is no copy of the source's topic`)
+  for (const reason of mirror.blocked.values()) throw new MirrorError(reason)
+  const open = mirror.pairs.filter(({ relation }) => relation !== 'promoted' && relation !== 'closing')
+  return JSON.stringify(
+    open.map(({ sourceId, source, target }) => [sourceId, source.partitionCount, target?.partitionCount]),
+  )
 }
 
 /** Copies the records that the source has now, and opens the topics. The source's applications keep running. */
-export async function copyOnce(mirror: Mirror, { source, target }: Clusters): Promise<Promotion> {
+export async function copyOnce(mirror: Mirror, clusters: Clusters): Promise<Promotion> {
   const groups = await mirror.follower.whileRunning(async () => {
-    await mirror.follower.catchUp(
-      await endOffsets(source, placesOf(mirror.pairs.filter(isFollowing).map((pair) => pair.source))),
-    )
-    return await mirror.copyGroups()
+    // Before the ends, so that the output of each consumed record is copied too.
+    const read = await mirror.readGroups()
+    const places = placesOf(mirror.pairs.filter(isFollowing).map((pair) => pair.source))
+    await mirror.follower.catchUp(await endOffsets(clusters.source, places))
+    return await mirror.copyGroups(read, 'settings')
   })
-  return { ...(await closeAll(mirror, target)), groups }
+  const leftOut = [...mirror.blocked.values(), ...(await leftOutOf(mirror, clusters))]
+  return { ...(await closeAll(mirror, clusters.target, 'pause-schedules')), groups, leftOut }
+}
+
+async function leftOutOf(mirror: Mirror, clusters: Clusters): Promise<string[]> {
+  const users = (await missingUsers(clusters)) ?? []
+  const late = mirror.pairs.filter(({ relation }) => relation === 'promoted').length > 0
+  return [
+    ...mirror.orphans.map(
+      ({ name }) => `The source has deleted ${name}. \`rookery mirror promote --force ${name}\` opens its copy`,
+    ),
+    ...(late ? ['`rookery mirror status` shows whether the source was written after an earlier promotion'] : []),
+    ...(users.length > 0 ? [`Users to create here, since passwords cannot be copied: ${users.join(', ')}`] : []),
+    ...(await clusterDifferences(clusters)),
+  ]
 }
 
 /** Opens the selected copies as they are, without the source. */
@@ -71,22 +169,31 @@ export async function forcePromotion(target: Cluster, patterns: readonly string[
   const unknown = patterns.find((name) => !name.includes('*') && !copies.some((topic) => topic.name === name))
   if (unknown !== undefined) throw new MirrorError(`This cluster has no mirrored topic ${unknown}`)
   if (copies.length === 0) throw new MirrorError('This cluster has no such mirrored topics')
-  return { ...(await openCopies(target, copies)), groups: null }
+  return { ...(await openCopies(target, copies, 'pause-schedules')), groups: null, leftOut: [] }
 }
 
-function closeAll(mirror: Mirror, target: Cluster): ReturnType<typeof openCopies> {
+async function closeAll(mirror: Mirror, target: Cluster, mode?: 'pause-schedules'): Promise<Opened> {
   const pairs = mirror.pairs.filter((pair) => isFollowing(pair) || pair.relation === 'closing')
-  return openCopies(
-    target,
-    pairs.map((pair) => pair.target!),
-  )
+  const ids = new Set(pairs.map((pair) => pair.target!.topicId))
+  const names = new Set(pairs.map(({ name }) => name))
+  // The mirror has changed their settings since it last looked.
+  const { topics } = await describeTopics(target, (name) => names.has(name))
+  const gone = pairs.find(({ name }) => !topics.some((topic) => topic.name === name && ids.has(topic.topicId)))
+  if (gone !== undefined) throw new MirrorError(`The copy of ${gone.name} was deleted meanwhile. Run this again`)
+  return await openCopies(target, topics, mode)
 }
 
 /**
  * Fences all mirrors of the topics, aborts their open transactions, and lets clients write. Topics that are promoted
  * already are left out. It can be repeated after a failure at any step.
+ *
+ * `pause-schedules` is for copies of a source that was running: they may have only a part of a delivery's transaction.
  */
-export async function openCopies(target: Cluster, all: readonly DescribedTopic[]): Promise<Omit<Promotion, 'groups'>> {
+export async function openCopies(
+  target: Cluster,
+  all: readonly DescribedTopic[],
+  mode?: 'pause-schedules',
+): Promise<Opened> {
   const copies = all.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
   const writers = new Map(copies.map((topic) => [topic.name, closingWriterOf(mirrorSettingsOf(topic)!.source)]))
   const log = new TargetLog(target, (name) => ({ writer: writers.get(name)!, canDeleteRecords: false }))
@@ -104,13 +211,19 @@ export async function openCopies(target: Cluster, all: readonly DescribedTopic[]
     const ends = placesOf([topic]).map((place) => copiedEnds.get(placeName(place))!)
     return { name: topic.name, endOffsets: saved.length > 0 ? saved : ends }
   })
+  const isPaused = (topic: DescribedTopic) =>
+    isScheduleTopic(topic) && (mode !== undefined || topic.own.get(pausedKey) === 'true')
   const save = (state: string) => {
-    const settingsOf = (ends: readonly Offset[]) =>
-      new Map([
-        [mirrorKeys.promotedOffsets, ends.join(',')],
+    const changes = copies.map((topic, index) => {
+      const settings = new Map<string, string | null>([
+        [mirrorKeys.promotedOffsets, topics[index]!.endOffsets.join(',')],
         [mirrorKeys.state, state],
       ])
-    return setTopicSettings(target, new Map(topics.map(({ name, endOffsets: ends }) => [name, settingsOf(ends)])))
+      if (isPaused(topic)) settings.set(pausedKey, 'true')
+      if (topic.own.has(mirrorKeys.copied)) settings.set(mirrorKeys.copied, promotedLedgerOf(topic))
+      return [topic.name, settings] as const
+    })
+    return setTopicSettings(target, new Map(changes))
   }
   const abortedTransactions = await openTransactions(target, places)
   if (abortedTransactions.length > 0) {
@@ -122,7 +235,7 @@ export async function openCopies(target: Cluster, all: readonly DescribedTopic[]
     })
   }
   await save('promoted')
-  return { topics, abortedTransactions }
+  return { topics, abortedTransactions, pausedTopics: copies.filter(isPaused).map(({ name }) => name) }
 }
 
 function abortChunk({ topic, partition }: Place, open: readonly OpenTransaction[], fromOffset: Offset): Chunk {

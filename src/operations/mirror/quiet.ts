@@ -1,8 +1,10 @@
 import type { Offset } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { latest, type Place, placeName, probeOffsets } from '../../client/index.ts'
+import { connectionFaultText, latest, type Place, placeName, probeOffsets } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
+import { isTransient } from './errors.ts'
 import { readGroups } from './group-offsets.ts'
+import { readShareGroups } from './share-groups.ts'
 
 /** A producer that is still running usually writes within this time. */
 const quietMs = 2000
@@ -24,6 +26,30 @@ export async function endOffsets(
     }
     return ends
   })
+}
+
+/** Like `endOffsets`. A topic with a partition that cannot be asked has a reason in `failures`, and no ends. */
+export async function reachableEndOffsets(
+  cluster: Cluster,
+  places: readonly Place[],
+): Promise<{ ends: ReadonlyMap<string, Offset>; failures: ReadonlyMap<string, string> }> {
+  let answers: Awaited<ReturnType<typeof probeOffsets>> | undefined
+  try {
+    await cluster.retrying(async () => {
+      answers = await probeOffsets(cluster, places, latest, 0)
+      for (const answer of answers.values()) if (isTransient(answer)) throw answer
+    })
+  } catch (error) {
+    if (answers === undefined || !isTransient(error)) throw error
+  }
+  const [ends, failures] = [new Map<string, Offset>(), new Map<string, string>()]
+  for (const place of places) {
+    const answer = answers!.get(placeName(place))
+    if (typeof answer === 'number') ends.set(placeName(place), answer)
+    else failures.set(place.topic, answer === undefined ? `${placeName(place)} is gone` : connectionFaultText(answer))
+  }
+  for (const place of places) if (failures.has(place.topic)) ends.delete(placeName(place))
+  return { ends, failures }
 }
 
 export function firstDifference(
@@ -57,9 +83,15 @@ export async function waitUntilQuiet(
     }
     if (clock.monotonic() - movedMs < quietMs) continue
     const open = firstDifference(ends, await endOffsets(cluster, places, 1))
-    const reading = (await readGroups(cluster, topics)).find(({ hasMembers }) => hasMembers)
+    const reading = await findActiveGroup(cluster, topics)
     if (open !== undefined) onBusy(`${open} has an open transaction`)
-    else if (reading !== undefined) onBusy(`Group ${reading.groupId} has members`)
+    else if (reading !== undefined) onBusy(`Group ${reading} has members`)
     else return ends
   }
+}
+
+/** The id of a consumer group or share group of the topics that has members. */
+export async function findActiveGroup(cluster: Cluster, topics: ReadonlySet<string>): Promise<string | undefined> {
+  const groups = [...(await readGroups(cluster, topics)), ...(await readShareGroups(cluster, topics))]
+  return groups.find(({ hasMembers }) => hasMembers)?.groupId
 }

@@ -1,8 +1,8 @@
 /** The topics of a source, and the settings that their copies get. */
 import type { Uuid } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { describeTopicSettings, expectNoError, topicMatcher } from '../../client/index.ts'
-import { validateTopicOverrides } from '../../config/index.ts'
+import { describeTopicSettings, expectNoError, RequestRefusedError, topicMatcher } from '../../client/index.ts'
+import { isInternalTopic, validateTopicOverrides } from '../../config/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
 
@@ -10,6 +10,8 @@ export interface DescribedTopic {
   readonly name: string
   readonly topicId: Uuid
   readonly partitionCount: number
+  /** Of the partition with the fewest replicas. */
+  readonly replicationFactor: number
   /** The values that count, by key. */
   readonly effective: ReadonlyMap<string, string>
   /** The topic's own settings. */
@@ -23,13 +25,23 @@ export interface SourceTopic extends DescribedTopic {
   readonly skippedSettings: readonly string[]
 }
 
+export interface ListedTopic {
+  readonly name: string
+  readonly topicId: Uuid
+  readonly isInternal: boolean
+}
+
 export interface Described<Topic> {
   readonly clusterId: string
   readonly topics: readonly Topic[]
+  /** All topics that the user may see, whether selected or not. */
+  readonly listed: readonly ListedTopic[]
+  /** With `skip-denied`: the selected topics whose settings the user may not read, with the reasons. */
+  readonly denied: ReadonlyMap<string, string>
 }
 
 /** Inherited values that a copy needs too. With the target's defaults it could lose or reject records. */
-const inheritedKeys = [
+export const inheritedKeys = [
   'retention.ms',
   'retention.bytes',
   'cleanup.policy',
@@ -38,59 +50,84 @@ const inheritedKeys = [
   'message.timestamp.type',
 ]
 /** These describe the source's brokers, not the data. */
-const localKeys = /^(?:min\.insync\.replicas$|remote\.|local\.retention\.|(?:leader|follower)\.replication\.throttled)/
+const localKeys = /^(?:remote\.|local\.retention\.|(?:leader|follower)\.replication\.throttled)/
+/** Topics of a vendor's brokers and their tools, which are not marked as internal. */
+const vendorTopics =
+  /^__(?:amazon_msk_|redpanda|confluent|strimzi|CruiseControl|KafkaCruiseControl|remote_log_metadata$)/
 const readOperation = 1 << 3
 
-/** Matches names and patterns. Without any, it matches all topics whose names don't begin with two underscores. */
+/** Matches names and patterns, or all topics without any. A vendor's topic needs a pattern that begins with `__`. */
 export function selectorOf(patterns: readonly string[]): (name: string) => boolean {
   const matchers = (patterns.length === 0 ? ['*'] : patterns).map((pattern) => ({
     matches: topicMatcher(pattern),
-    allowsInternal: pattern.startsWith('__'),
+    allowsVendors: pattern.startsWith('__'),
   }))
   return (name) =>
-    matchers.some(({ matches, allowsInternal }) => matches(name) && (allowsInternal || !/^__/.test(name)))
+    matchers.some(({ matches, allowsVendors }) => matches(name) && (allowsVendors || !vendorTopics.test(name)))
 }
 
 /** The selected topics with their settings, sorted by name. Internal topics are never selected. */
 export async function describeTopics(
   cluster: Cluster,
   isSelected: (name: string) => boolean,
+  mode?: 'skip-denied',
 ): Promise<Described<DescribedTopic>> {
   return await cluster.retrying(async () => {
     const metadata = await cluster.refresh(null)
+    const all = metadata.topics.flatMap((topic) =>
+      topic.name === null
+        ? []
+        : { ...topic, name: topic.name, isInternal: topic.isInternal || isInternalTopic(topic.name) },
+    )
     const selected = new Map(
-      metadata.topics.flatMap((topic) =>
-        topic.name === null || topic.isInternal || !isSelected(topic.name) ? [] : [[topic.name, topic] as const],
-      ),
+      all.filter((each) => !each.isInternal && isSelected(each.name)).map((each) => [each.name, each]),
     )
     const described = await describeTopicSettings(cluster, [...selected.keys()], null)
-    const topics = described.map(({ topic: name, errorCode, errorMessage, effective, own }) => {
+    const denied = new Map<string, string>()
+    const topics = described.flatMap(({ topic: name, errorCode, errorMessage, effective, own }) => {
       const { topicId, partitions, errorCode: metadataError } = selected.get(name)!
+      const subject = `Settings of topic ${name}`
+      if (mode === 'skip-denied' && errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
+        denied.set(name, new RequestRefusedError(subject, errorCode, errorMessage).message)
+        return []
+      }
       expectNoError(`Topic ${name}`, metadataError)
-      expectNoError(`Settings of topic ${name}`, errorCode, errorMessage)
-      return { name, topicId, partitionCount: partitions.length, effective, own }
+      expectNoError(subject, errorCode, errorMessage)
+      const replicationFactor = partitions.reduce((least, each) => Math.min(least, each.replicaNodes.length), 2 ** 15)
+      return { name, topicId, partitionCount: partitions.length, replicationFactor, effective, own }
     })
-    return { clusterId: metadata.clusterId ?? '', topics: topics.sort((a, b) => (a.name < b.name ? -1 : 1)) }
+    return {
+      clusterId: metadata.clusterId ?? '',
+      topics: topics.sort((a, b) => (a.name < b.name ? -1 : 1)),
+      listed: all.map(({ name, topicId, isInternal }) => ({ name, topicId, isInternal })),
+      denied,
+    }
   })
 }
 
 export async function describeSource(
   source: Cluster,
   isSelected: (name: string) => boolean,
+  mode?: 'skip-denied',
 ): Promise<Described<SourceTopic>> {
-  const { clusterId, topics } = await describeTopics(source, isSelected)
-  return { clusterId, topics: topics.map((topic) => ({ ...topic, ...copiedSettingsOf(topic) })) }
+  const described = await describeTopics(source, isSelected, mode)
+  return { ...described, topics: described.topics.map((topic) => ({ ...topic, ...copiedSettingsOf(topic) })) }
 }
 
 function copiedSettingsOf({ effective, own }: DescribedTopic): Pick<SourceTopic, 'settings' | 'skippedSettings'> {
   const settings = new Map([...effective].filter(([key]) => inheritedKeys.includes(key)))
   const skippedSettings: string[] = []
-  for (const [key, value] of own) {
-    if (key.startsWith('mirror.')) continue
-    const isUsable = !localKeys.test(key) && validateTopicOverrides(new Map([...settings, [key, value]])) === undefined
-    if (isUsable) settings.set(key, value)
-    else skippedSettings.push(`${key}=${value}`)
+  // A key may be valid only beside another that comes later, so a refused one gets a second try.
+  let rest = [...own].filter(([key]) => !key.startsWith('mirror.'))
+  for (let pass = 0; pass < 2; pass++) {
+    rest = rest.filter(([key, value]) => {
+      const isUsable =
+        !localKeys.test(key) && validateTopicOverrides(new Map([...settings, [key, value]])) === undefined
+      if (isUsable) settings.set(key, value)
+      return !isUsable
+    })
   }
+  for (const [key, value] of rest) skippedSettings.push(`${key}=${value}`)
   return { settings, skippedSettings }
 }
 

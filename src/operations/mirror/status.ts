@@ -3,13 +3,14 @@ import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText, placeName } from '../../client/index.ts'
 import { adviceFor } from './errors.ts'
 import { readGroups } from './group-offsets.ts'
-import { missingUsers } from './permissions.ts'
+import { clusterDifferences, missingUsers } from './permissions.ts'
 import { followedTopicOf, isFollowing, pairTopics, type Relation, type TopicPair } from './plan.ts'
 import { endOffsets } from './quiet.ts'
 import { findResumePoints } from './resume-point.ts'
+import { readShareGroups } from './share-groups.ts'
 import { checkReadable, selectorOf } from './source-topics.ts'
 import { TargetLog } from './target-log.ts'
-import { placesOf } from './target-topics.ts'
+import { placesOf, weakeningsOf } from './target-topics.ts'
 
 interface TopicStatus {
   readonly name: string
@@ -34,6 +35,8 @@ export interface MirrorStatus {
   }[]
   /** The source's SCRAM users that the target lacks; null if that is unknown. */
   readonly missingUsers: readonly string[] | null
+  /** Sentences that name the other differences between the clusters. */
+  readonly leftOut: readonly string[]
 }
 
 /** Compares both clusters. It needs no running mirror, and changes nothing. */
@@ -42,7 +45,7 @@ export async function mirrorStatus(
   target: Cluster,
   patterns: readonly string[],
 ): Promise<MirrorStatus> {
-  const { pairs, orphans } = await pairTopics(source, target, selectorOf(patterns))
+  const { pairs, orphans, unselected } = await pairTopics(source, target, selectorOf(patterns))
   await checkReadable(
     source,
     patterns.filter((name) => !orphans.some((each) => each.name === name)),
@@ -78,7 +81,19 @@ export async function mirrorStatus(
     topics.push({ name, state: 'deleted', partitions, lag: null, skippedSettings: [], problems: [] })
   }
   const names = new Set(pairs.filter(isFollowing).map(({ name }) => name))
-  return { topics, groups: await groupsOf(source, target, names), missingUsers: await missingUsers(source, target) }
+  const leftOut = [
+    ...(unselected.length > 0 && patterns.length === 0
+      ? [`Topics that are copied only by name: ${unselected.join(', ')}`]
+      : []),
+    ...pairs.filter(isFollowing).flatMap((pair) => weakeningsOf(pair.source, pair.target!)),
+    ...(await clusterDifferences({ source, target })),
+  ]
+  return {
+    topics,
+    groups: await groupsOf(source, target, names),
+    missingUsers: await missingUsers({ source, target }),
+    leftOut,
+  }
 }
 
 function problemOf({ name, relation }: TopicPair): string | undefined {
@@ -91,8 +106,15 @@ async function groupsOf(
   target: Cluster,
   topics: ReadonlySet<string>,
 ): Promise<MirrorStatus['groups']> {
-  const here = new Map((await readGroups(target, topics)).map((group) => [group.groupId, group]))
-  return (await readGroups(source, topics)).map(({ groupId, hasMembers, commits }) => {
+  const groupsIn = async (cluster: Cluster) => [
+    ...(await readGroups(cluster, topics)),
+    ...(await readShareGroups(cluster, topics)).map(({ positions, ...group }) => ({
+      ...group,
+      commits: positions.map((each) => ({ ...each, offset: Math.max(0, each.startOffset) })),
+    })),
+  ]
+  const here = new Map((await groupsIn(target)).map((group) => [group.groupId, group]))
+  return (await groupsIn(source)).map(({ groupId, hasMembers, commits }) => {
     const copy = here.get(groupId)
     const copied = new Map(copy?.commits.map((commit) => [placeName(commit), commit.offset]))
     const lag = commits.reduce((sum, each) => sum + Math.max(0, each.offset - (copied.get(placeName(each)) ?? 0)), 0)

@@ -20,6 +20,7 @@ export const mirrorKeys = {
   state: mirrorTopicKeys.mirrorState.name,
   caughtUpMs: mirrorTopicKeys.mirrorCaughtUpMs.name,
   promotedOffsets: mirrorTopicKeys.mirrorPromotedOffsets.name,
+  copied: mirrorTopicKeys.mirrorCopied.name,
 } as const
 
 export interface MirrorSettings {
@@ -43,7 +44,7 @@ export function mirrorSettingsOf({ own }: DescribedTopic): MirrorSettings | unde
   }
 }
 
-export function sourceIdOf(clusterId: string, { topicId }: Pick<DescribedTopic, 'topicId'>): string {
+export function sourceIdOf(clusterId: string, { topicId }: { readonly topicId: string }): string {
   return `${clusterId}/${topicId}`
 }
 
@@ -53,8 +54,8 @@ export function placesOf(topics: readonly Pick<DescribedTopic, 'name' | 'partiti
   )
 }
 
-/** Throws unless every broker of the cluster can append batches at given offsets. */
-export async function checkTarget(target: Cluster): Promise<void> {
+/** Throws unless every broker of the cluster can append batches at given offsets. Returns its metadata.version. */
+export async function checkTarget(target: Cluster): Promise<number> {
   const { feature, conditionalAppend: needed } = metadataVersion
   const found = (await listFeatures(target)).find(({ name }) => name === feature)
   if (found === undefined) throw notRookery()
@@ -62,6 +63,7 @@ export async function checkTarget(target: Cluster): Promise<void> {
     const remedy = 'Upgrade its nodes, then run `rookery features upgrade`'
     throw new MirrorError(`The target has ${feature} ${found.level}, and a copy needs ${needed}. ${remedy}`)
   }
+  return found.level
 }
 
 /**
@@ -118,6 +120,33 @@ export interface WantedTopic {
   readonly settings: ReadonlyMap<string, string>
 }
 
+const minInsyncKey = 'min.insync.replicas'
+
+/** The wanted settings that a topic with so many replicas can have. With too few, it would refuse every write. */
+function fittingSettings(
+  settings: ReadonlyMap<string, string>,
+  replicationFactor: number,
+): ReadonlyMap<string, string> {
+  return new Map([...settings].filter(([key, value]) => key !== minInsyncKey || Number(value) <= replicationFactor))
+}
+
+/** Sentences that name the safety that a copy has lost. */
+export function weakeningsOf(
+  original: { readonly settings: ReadonlyMap<string, string>; readonly replicationFactor?: number | undefined },
+  { name, replicationFactor }: DescribedTopic,
+): string[] {
+  const here = `Topic ${name} has ${replicationFactor} ${replicationFactor === 1 ? 'replica' : 'replicas'} here`
+  const minInsync = Number(original.settings.get(minInsyncKey) ?? 0)
+  if (minInsync > replicationFactor) return [`${here}, so it does not get ${minInsyncKey}=${minInsync}`]
+  return (original.replicationFactor ?? 0) > replicationFactor ? [`${here}, and had ${original.replicationFactor}`] : []
+}
+
+/** A new topic's replicas are not known yet, so it needs a second call to get `min.insync.replicas`. */
+export function lacksFittingSettings(settings: ReadonlyMap<string, string>, copy: DescribedTopic): boolean {
+  const wanted = fittingSettings(settings, copy.replicationFactor).get(minInsyncKey)
+  return wanted !== undefined && copy.own.get(minInsyncKey) !== wanted
+}
+
 /** Creates each topic, or adds its missing partitions and sets the settings that differ. Other settings stay. */
 export async function ensureTopics(
   target: Cluster,
@@ -125,7 +154,7 @@ export async function ensureTopics(
   existing: ReadonlyMap<string, DescribedTopic>,
 ): Promise<void> {
   for (const { name, partitionCount: partitions, settings } of wanted.filter(({ name }) => !existing.has(name))) {
-    const configs = Object.fromEntries(settings)
+    const configs = Object.fromEntries(fittingSettings(settings, 1))
     const { error } = (await createTopics(target, [{ name, partitions, replicationFactor: -1, configs }]))[0]!
     // A second mirror may have been faster. The next look at the target checks whose topic it is.
     if (error === undefined || error.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
@@ -135,7 +164,9 @@ export async function ensureTopics(
   for (const { name, partitionCount, settings } of wanted) {
     const there = existing.get(name)
     if (there === undefined) continue
-    const differing = [...settings].filter(([key, value]) => there.own.get(key) !== value)
+    const differing = [...fittingSettings(settings, there.replicationFactor)].filter(
+      ([key, value]) => there.own.get(key) !== value,
+    )
     if (differing.length > 0) changes.set(name, new Map(differing))
     if (there.partitionCount >= partitionCount) continue
     const { error } = (await createPartitions(target, [name], partitionCount))[0]!
@@ -145,10 +176,10 @@ export async function ensureTopics(
   await setTopicSettings(target, changes)
 }
 
-/** Sets keys, by topic, in one request. */
+/** Sets keys, by topic, in one request. Null deletes a key. */
 export async function setTopicSettings(
   target: Cluster,
-  changes: ReadonlyMap<string, ReadonlyMap<string, string>>,
+  changes: ReadonlyMap<string, ReadonlyMap<string, string | null>>,
   validateOnly = false,
 ): Promise<void> {
   const check = ({ topic, errorCode, errorMessage }: TopicResult): void => {

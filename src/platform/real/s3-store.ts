@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type * as sdk from '@aws-sdk/client-s3'
-import { messageOf, UsageError } from '../../base/index.ts'
+import { messageOf, UsageError, unlessAborted } from '../../base/index.ts'
 import { systemCodeOf } from '../errors.ts'
 import { type ObjectStore, ObjectStoreError, type StoredObject } from '../object-store.ts'
 
@@ -17,6 +17,8 @@ export interface S3Location {
 
 /** For one call with its retries. A slice of 16 MiB needs a link of about 1 Mbit/s. */
 const timeoutMs = 120_000
+/** For a connection that carries nothing. */
+const idleTimeoutMs = 30_000
 
 /** Throws `UsageError` if the SDK is not installed. */
 export async function openS3Store(location: S3Location): Promise<ObjectStore> {
@@ -48,6 +50,7 @@ class S3Store implements ObjectStore {
     this.#client = new loaded.S3Client({
       region: location.region ?? (AWS_REGION || AWS_DEFAULT_REGION || 'us-east-1'),
       followRegionRedirects: true,
+      requestHandler: { connectionTimeout: idleTimeoutMs, socketTimeout: idleTimeoutMs },
       // Other stores refuse the SDK's newer checksums.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
@@ -68,7 +71,9 @@ class S3Store implements ObjectStore {
     const command = new this.#sdk.GetObjectCommand({ ...this.#named(key), Range })
     return this.#attempt('read', async (options) => {
       try {
-        const bytes = await (await this.#client.send(command, options)).Body!.transformToByteArray()
+        const { Body, ContentLength } = await this.#client.send(command, options)
+        const bytes = await unlessAborted(Body!.transformToByteArray(), options.abortSignal)
+        if (bytes.length < (ContentLength ?? 0)) throw new Error(`The response for ${key} broke off`)
         return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
       } catch (error) {
         if (error instanceof this.#sdk.NoSuchKey) return undefined
@@ -105,8 +110,14 @@ class S3Store implements ObjectStore {
   async #pages(prefix: string, Delimiter: string | undefined): Promise<sdk.ListObjectsV2CommandOutput[]> {
     const { Bucket, Key: Prefix } = this.#named(prefix)
     const pages: sdk.ListObjectsV2CommandOutput[] = []
+    const tokens = new Set<string | undefined>()
     do {
-      const ContinuationToken = pages.at(-1)?.NextContinuationToken
+      const ContinuationToken = pages.at(-1)?.NextContinuationToken || undefined
+      if (tokens.has(ContinuationToken)) {
+        const reason = 'The store says that the listing is truncated, but gives no new token to continue it'
+        throw new ObjectStoreError(`Cannot list ${this.url}: ${reason}`, { retriable: false })
+      }
+      tokens.add(ContinuationToken)
       const command = new this.#sdk.ListObjectsV2Command({ Bucket, Prefix, Delimiter, ContinuationToken })
       pages.push(await this.#attempt('list', (options) => this.#client.send(command, options)))
     } while (pages.at(-1)!.IsTruncated === true)

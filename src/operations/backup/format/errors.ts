@@ -4,3 +4,6 @@ import { RookeryError } from '../../../base/index.ts'
 export class ArchiveError extends RookeryError {
   override readonly code = 'BACKUP_UNUSABLE'
 }
+
+/** One object is missing, damaged or unreadable. The others may be fine. */
+export class DamagedObjectError extends ArchiveError {}

@@ -1,20 +1,35 @@
-import type { Inventory, Slice } from './names.ts'
+import type { Slice } from './names.ts'
 import type { Snapshot } from './snapshot.ts'
 
 /**
- * The keys that no restore from `oldest` or a later snapshot needs, in the order in which to delete them: a snapshot goes
- * before its slices. Generations and start offsets only grow, so the oldest snapshot that stays decides. `expiredTopicIds` are
- * the topics of the snapshots before it. A topic that one of them names, and `oldest` doesn't, was deleted in between.
+ * The slices that no restore to `limitMs` or later needs. `kept` are the oldest snapshots that stay, and `newest` is the
+ * newest. Those between need no more, since generations and start offsets only grow. A slice that none of them accounts
+ * for stays: it may belong to another job.
  */
-export function expiredObjects(inventory: Inventory, oldest: Snapshot, expiredTopicIds: ReadonlySet<string>): string[] {
-  const topics = new Map(oldest.topics.map((topic) => [topic.topicId, topic]))
-  const isExpired = (slice: Slice): boolean => {
-    const kept = topics.get(slice.topicId)?.partitions[slice.partition]
-    if (kept === undefined) return expiredTopicIds.has(slice.topicId) && !topics.has(slice.topicId)
-    if (slice.generation !== kept.generation) return slice.generation < kept.generation
-    // The last slice stays: it is the position of the next backup.
-    return slice.endOffset <= kept.startOffset && slice.endOffset < kept.endOffset
-  }
-  const snapshots = inventory.snapshots.filter(({ timeMs }) => timeMs < oldest.timeMs)
-  return [...snapshots, ...inventory.slices.filter(isExpired)].map(({ key }) => key)
+export function expiredSlices(
+  slices: readonly Slice[],
+  kept: readonly Snapshot[],
+  newest: Snapshot,
+  limitMs: number,
+): Slice[] {
+  const topics = Map.groupBy(
+    [...kept, newest].flatMap((snapshot) => snapshot.topics),
+    ({ topicId }) => topicId,
+  )
+  const known = new Set(kept.flatMap((snapshot) => snapshot.topics.filter(({ timeMs }) => timeMs <= limitMs)).map(idOf))
+  const deleted = new Set(newest.deletedTopics.filter(({ timeMs }) => timeMs <= limitMs).map(idOf))
+  return slices.filter((slice) => {
+    const versions = topics.get(slice.topicId)
+    if (versions === undefined) return deleted.has(slice.topicId)
+    if (!known.has(slice.topicId)) return false
+    return versions.every(({ partitions }) => {
+      const range = partitions[slice.partition]
+      if (range === undefined) return false
+      if (slice.generation !== range.generation) return slice.generation < range.generation
+      // The last slice stays: it is the position of the next backup.
+      return slice.endOffset <= range.startOffset && slice.endOffset < range.endOffset
+    })
+  })
 }
+
+const idOf = ({ topicId }: { readonly topicId: string }): string => topicId

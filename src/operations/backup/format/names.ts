@@ -1,5 +1,7 @@
 import type { Offset } from '../../../base/index.ts'
 import type { StoredObject } from '../../../platform/index.ts'
+import { crc32c } from '../../../protocol/index.ts'
+import type { PartitionRange } from './snapshot.ts'
 
 export interface SliceName {
   readonly topicId: string
@@ -17,10 +19,17 @@ export interface SliceName {
 
 export type Slice = SliceName & StoredObject
 
+export interface SnapshotName {
+  readonly key: string
+  readonly timeMs: number
+  /** Empty for a job that takes all topics. */
+  readonly selectionId: string
+}
+
 /** The objects of one cluster. */
 export interface Inventory {
   /** Oldest first. */
-  readonly snapshots: readonly { readonly key: string; readonly timeMs: number }[]
+  readonly snapshots: readonly (SnapshotName & StoredObject)[]
   readonly slices: readonly Slice[]
   /** The slices of all generations of a partition, by first offset. */
   of(topicId: string, partition: number): readonly Slice[]
@@ -31,7 +40,8 @@ const padded = (offset: Offset): string => String(offset).padStart(20, '0')
 const signless = (value: number): string => (value < 0 ? 'none' : String(value))
 const signed = (text: string): number => (text === 'none' ? -1 : Number(text))
 const slicePattern = /^([\w-]{22})\/(\d{1,10})\/(\d{1,10})\/(\d{20})-(\d{20})-(\d{1,10}|none)-(\d{1,20}|none)\.slice$/
-const snapshotPattern = /^cluster\/(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d\.\d{3})Z\.json$/
+const snapshotPattern = /^cluster\/(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d\.\d{3})Z(?:-([\da-f]{8}))?\.json$/
+const endOfTimeMs = Date.parse('9999-12-31T23:59:59.999Z')
 
 export function sliceKey(clusterId: string, name: SliceName): string {
   const { topicId, partition, generation, firstOffset, endOffset, leaderEpoch, maxTimestamp } = name
@@ -40,19 +50,40 @@ export function sliceKey(clusterId: string, name: SliceName): string {
 }
 
 /** Without colons, which Windows doesn't allow in names. */
-export function snapshotKey(clusterId: string, timeMs: number): string {
-  return `${clusterId}/cluster/${new Date(timeMs).toISOString().replaceAll(':', '-')}.json`
+export function snapshotKey(clusterId: string, timeMs: number, selectionId: string): string {
+  const time = new Date(timeMs).toISOString().replaceAll(':', '-')
+  return `${clusterId}/cluster/${time}${selectionId && `-${selectionId}`}.json`
+}
+
+export function selectionIdOf(patterns: readonly string[]): string {
+  if (patterns.length === 0) return ''
+  return crc32c(Buffer.from(patterns.toSorted().join())).toString(16).padStart(8, '0')
+}
+
+/**
+ * Releases that read format 1 don't see a snapshot with a selection id, and would restore or expire without it. They take
+ * this object for the newest snapshot, and refuse its format.
+ */
+export function formatMarkerKey(clusterId: string): string {
+  return snapshotKey(clusterId, endOfTimeMs, '')
+}
+
+/** Undefined for the key of any other object. */
+export function snapshotNameOf(clusterId: string, key: string): SnapshotName | undefined {
+  const [, date, hours, minutes, seconds, selectionId = ''] =
+    snapshotPattern.exec(key.slice(clusterId.length + 1)) ?? []
+  const timeMs = date === undefined ? Number.NaN : Date.parse(`${date}T${hours}:${minutes}:${seconds}Z`)
+  return timeMs < endOfTimeMs ? { key, timeMs, selectionId } : undefined
 }
 
 /** `objects` is the sorted listing of `<clusterId>/`. Objects with other names belong to somebody else, and are left out. */
 export function inventoryOf(clusterId: string, objects: readonly StoredObject[]): Inventory {
-  const snapshots: { key: string; timeMs: number }[] = []
+  const snapshots: (SnapshotName & StoredObject)[] = []
   const slices: Slice[] = []
   for (const object of objects) {
     const name = object.key.slice(clusterId.length + 1)
-    const [, date, ...time] = snapshotPattern.exec(name) ?? []
-    const timeMs = date === undefined ? Number.NaN : Date.parse(`${date}T${time.join(':')}Z`)
-    if (!Number.isNaN(timeMs)) snapshots.push({ key: object.key, timeMs })
+    const snapshot = snapshotNameOf(clusterId, object.key)
+    if (snapshot !== undefined) snapshots.push({ ...object, ...snapshot })
     const [, topicId, ...numbers] = slicePattern.exec(name) ?? []
     if (topicId === undefined) continue
     const [partition = 0, generation = 0, firstOffset = 0, endOffset = 0, leaderEpoch = 0, maxTimestamp = 0] =
@@ -82,4 +113,30 @@ export function slicesFrom(slices: readonly Slice[], generation: number, startOf
     if (slice.endOffset > (best?.endOffset ?? covered)) best = slice
   }
   return best === undefined ? chosen : [...chosen, best]
+}
+
+/** Offsets that no slice has. `endOffset` is exclusive. */
+export interface Gap {
+  readonly firstOffset: Offset
+  readonly endOffset: Offset
+}
+
+/** Like `slicesFrom` for the slices of one generation, but it goes on after holes. It ends at a record after `untilMs`. */
+export function coverOf(
+  own: readonly Slice[],
+  { generation, startOffset, endOffset }: PartitionRange,
+  untilMs = Number.POSITIVE_INFINITY,
+): { slices: Slice[]; gaps: Gap[] } {
+  const cover = { slices: [] as Slice[], gaps: [] as Gap[] }
+  for (let covered = startOffset; ; ) {
+    for (const slice of slicesFrom(own, generation, covered)) {
+      cover.slices.push(slice)
+      covered = slice.endOffset
+      if (slice.maxTimestamp > untilMs) return cover
+    }
+    if (covered >= endOffset) return cover
+    const next = own.find(({ firstOffset }) => firstOffset > covered)?.firstOffset ?? endOffset
+    cover.gaps.push({ firstOffset: covered, endOffset: next })
+    covered = next
+  }
 }

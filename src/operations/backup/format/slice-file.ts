@@ -7,7 +7,7 @@
  *     4 bytes "RKSL"
  */
 import { crc32c } from '../../../protocol/index.ts'
-import { ArchiveError } from './errors.ts'
+import { ArchiveError, DamagedObjectError } from './errors.ts'
 
 export const footerBytes = 14
 /** Unless one fetched chunk is larger. */
@@ -32,20 +32,21 @@ export function batchesOfSlice(key: string, content: Buffer): Buffer {
   const end = Math.max(0, content.length - footerBytes)
   const footer = checkedFooter(key, content.subarray(end))
   const batches = content.subarray(0, end)
-  if (crc32c(batches) !== footer.readUInt32BE(4)) throw new ArchiveError(`${key} is damaged: its checksum is wrong`)
+  if (crc32c(batches) !== footer.readUInt32BE(4))
+    throw new DamagedObjectError(`${key} is damaged: its checksum is wrong`)
   return batches
 }
 
 /** `footer` holds the last `footerBytes` of a slice of `sizeBytes`. Throws `ArchiveError`. */
 export function lastBatchRangeOf(key: string, footer: Buffer, sizeBytes: number): { start: number; end: number } {
   const range = { start: checkedFooter(key, footer).readUInt32BE(0), end: sizeBytes - footerBytes }
-  if (range.start > range.end) throw new ArchiveError(`${key} is damaged: its footer points beyond its end`)
+  if (range.start > range.end) throw new DamagedObjectError(`${key} is damaged: its footer points beyond its end`)
   return range
 }
 
 function checkedFooter(key: string, footer: Buffer): Buffer {
   if (footer.length !== footerBytes || footer.toString('latin1', 10) !== magic) {
-    throw new ArchiveError(`${key} is damaged: it has no footer, so it may have been cut short`)
+    throw new DamagedObjectError(`${key} is damaged: it has no footer, so it may have been cut short`)
   }
   const found = footer.readUInt16BE(8)
   if (found !== version) {

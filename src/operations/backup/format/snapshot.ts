@@ -1,15 +1,30 @@
 import type { Offset } from '../../../base/index.ts'
 import { crc32c } from '../../../protocol/index.ts'
-import { ArchiveError } from './errors.ts'
+import type { SharePosition } from '../../mirror/share-groups.ts'
+import { ArchiveError, DamagedObjectError } from './errors.ts'
 
-const version = 1
+const version = 2
 
 /** All that a backup holds of a cluster beside its records. It has no password. */
 export interface Snapshot {
   readonly clusterId: string
-  /** The slices have all records that were committed before this time. */
+  /** The start of the backup that wrote it. */
   readonly timeMs: number
+  /** Null in format 1, which has none of the fields that `upgraded` adds. */
+  readonly finishedMs: number | null
+  /** The keys of the snapshots that were merged into this one. */
+  readonly previous: readonly string[]
+  /** The longest `--keep` that was given since it was last shortened; null if none was. */
+  readonly keep: { readonly ms: number; readonly shortenedMs: number } | null
+  /** No snapshot after this time has expired. */
+  readonly keptFromMs: number
   readonly topics: readonly SnapshotTopic[]
+  /** Topics whose deletion the cluster has confirmed. Only their slices may all expire. */
+  readonly deletedTopics: readonly { readonly name: string; readonly topicId: string; readonly timeMs: number }[]
+  /** Topics of the cluster that no backup has saved. */
+  readonly unsavedTopics: readonly string[]
+  /** Ids of some topics of the cluster, internal ones first. A cluster that has none of them has lost its data. */
+  readonly witnessIds: readonly string[]
   readonly groups: readonly {
     readonly groupId: string
     readonly commits: readonly {
@@ -19,24 +34,40 @@ export interface Snapshot {
       readonly metadata: string | null
     }[]
   }[]
-  /** These three are null if the cluster didn't tell. They have the shapes of the command line's JSON. */
+  readonly shareGroups: readonly { readonly groupId: string; readonly positions: readonly SharePosition[] }[]
+  /** The `clusterParts` are null if the cluster never told. ACLs and quotas have the shapes of the command line's JSON. */
   readonly acls: readonly object[] | null
   readonly quotas: readonly object[] | null
   readonly users: readonly string[] | null
+  readonly groupSettings: readonly { readonly groupId: string; readonly settings: Record<string, string> }[] | null
+  /** Only the keys, since a value may be secret. */
+  readonly brokerSettings: readonly string[] | null
+  /** The time at which each of the `clusterParts` was read. */
+  readonly readTimes: Readonly<Partial<Record<ClusterPart, number>>>
+  /** Sentences that name what the backup's user could not read. */
+  readonly leftOut: readonly string[]
 }
+
+export const clusterParts = ['acls', 'quotas', 'users', 'groupSettings', 'brokerSettings'] as const
+export type ClusterPart = (typeof clusterParts)[number]
 
 export interface SnapshotTopic {
   readonly name: string
   readonly topicId: string
-  /** Older than the snapshot's time if a later backup did not select this topic. */
+  /** The slices have all records that were committed before this time. It is older than a snapshot that left the topic out. */
   readonly timeMs: number
   readonly settings: Readonly<Record<string, string>>
-  /** The slices of `generation` cover these offsets without a hole. `endOffset` is exclusive. */
-  readonly partitions: readonly {
-    readonly generation: number
-    readonly startOffset: Offset
-    readonly endOffset: Offset
-  }[]
+  /** As `key=value`. Format 1 lacks this field and the next. */
+  readonly skippedSettings?: readonly string[]
+  readonly replicationFactor?: number
+  readonly partitions: readonly PartitionRange[]
+}
+
+/** The slices of `generation` cover these offsets without a hole. `endOffset` is exclusive. */
+export interface PartitionRange {
+  readonly generation: number
+  readonly startOffset: Offset
+  readonly endOffset: Offset
 }
 
 /** The checksum covers the compact JSON of `snapshot`, so a file that an editor or git has reformatted stays valid. */
@@ -44,13 +75,20 @@ export function encodeSnapshot(snapshot: Snapshot): Buffer {
   return Buffer.from(`${JSON.stringify({ version, crc32c: checksumOf(snapshot), snapshot })}\n`)
 }
 
-/** Throws `ArchiveError`. */
+/** The contents of the object at `formatMarkerKey`. */
+export function encodeFormatMarker(): Buffer {
+  return Buffer.from(
+    `${JSON.stringify({ version, note: 'This is no snapshot. It stops releases that read format 1' })}\n`,
+  )
+}
+
+/** Throws `DamagedObjectError`, and `ArchiveError` for a newer format. */
 export function decodeSnapshot(key: string, content: Buffer): Snapshot {
   let file: { readonly version?: unknown; readonly crc32c?: unknown; readonly snapshot?: Snapshot } | null
   try {
     file = JSON.parse(new TextDecoder().decode(content))
   } catch {
-    throw new ArchiveError(`${key} is damaged: it is not JSON`)
+    throw new DamagedObjectError(`${key} is damaged: it is not JSON`)
   }
   if (typeof file?.version === 'number' && file.version > version) {
     throw new ArchiveError(
@@ -58,9 +96,28 @@ export function decodeSnapshot(key: string, content: Buffer): Snapshot {
     )
   }
   if (file?.snapshot === undefined || file.crc32c !== checksumOf(file.snapshot)) {
-    throw new ArchiveError(`${key} is damaged: its checksum is wrong`)
+    throw new DamagedObjectError(`${key} is damaged: its checksum is wrong`)
   }
-  return file.snapshot
+  return file.snapshot.finishedMs === undefined ? upgraded(file.snapshot) : file.snapshot
+}
+
+function upgraded(snapshot: Snapshot): Snapshot {
+  const { timeMs, topics } = snapshot
+  return {
+    ...snapshot,
+    finishedMs: null,
+    previous: [],
+    keep: null,
+    keptFromMs: 0,
+    deletedTopics: [],
+    unsavedTopics: [],
+    witnessIds: topics.map(({ topicId }) => topicId),
+    shareGroups: [],
+    groupSettings: null,
+    brokerSettings: null,
+    readTimes: { acls: timeMs, quotas: timeMs, users: timeMs },
+    leftOut: ['Share groups and group settings are not in a snapshot of format 1'],
+  }
 }
 
 function checksumOf(snapshot: Snapshot): number {

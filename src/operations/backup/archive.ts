@@ -1,0 +1,112 @@
+import { type ObjectStore, ObjectStoreError } from '../../platform/index.ts'
+import {
+  ArchiveError,
+  batchesOfSlice,
+  DamagedObjectError,
+  decodeSnapshot,
+  type Inventory,
+  inventoryOf,
+  mergeSnapshots,
+  type Slice,
+  type Snapshot,
+  type SnapshotName,
+} from './format/index.ts'
+
+/** The backup at one time. */
+export interface View {
+  /** Undefined if no snapshot can be read. */
+  readonly snapshot: Snapshot | undefined
+  /** The snapshots that were merged, by key. */
+  readonly parts: ReadonlyMap<string, Snapshot>
+  /** The reasons why newer snapshots were passed over, by key. */
+  readonly damaged: ReadonlyMap<string, string>
+}
+
+/** With more, the store or its permissions are at fault, and no single object. */
+const maxUnreadableInARow = 8
+
+/** Reads the objects of one cluster in a store. A read throws `DamagedObjectError` if only that object is at fault. */
+export class Archive {
+  readonly store: ObjectStore
+  readonly clusterId: string
+  #unreadableInARow = new Set<string>()
+
+  constructor(store: ObjectStore, clusterId: string) {
+    this.store = store
+    this.clusterId = clusterId
+  }
+
+  async listSnapshots(): Promise<Inventory['snapshots']> {
+    return inventoryOf(this.clusterId, await this.store.list(`${this.clusterId}/cluster/`)).snapshots
+  }
+
+  /** A listing is not atomic. The snapshots come first, so that none is seen without its slices. */
+  async readInventory(): Promise<Inventory> {
+    const snapshots = await this.listSnapshots()
+    const inventory = inventoryOf(this.clusterId, await this.store.list(`${this.clusterId}/`))
+    const remaining = new Set(inventory.snapshots.map(({ key }) => key))
+    return { ...inventory, snapshots: snapshots.filter(({ key }) => remaining.has(key)) }
+  }
+
+  /** Merges each selection's last readable snapshot up to `untilMs`. `names` are sorted, the oldest first. */
+  async viewAt(names: readonly SnapshotName[], untilMs = Number.POSITIVE_INFINITY): Promise<View> {
+    const [parts, damaged] = [new Map<string, Snapshot>(), new Map<string, string>()]
+    const [included, found] = [new Set<string>(), new Set<string>()]
+    for (const { key, timeMs, selectionId } of names.toReversed()) {
+      if (timeMs > untilMs || found.has(selectionId)) continue
+      try {
+        const snapshot = await this.readSnapshot(key)
+        parts.set(key, snapshot)
+        for (const previous of snapshot.previous) included.add(previous)
+        found.add(selectionId)
+      } catch (error) {
+        if (!(error instanceof DamagedObjectError)) throw error
+        if (included.has(key)) found.add(selectionId)
+        else damaged.set(key, error.message)
+      }
+    }
+    return { snapshot: parts.size === 0 ? undefined : mergeSnapshots([...parts.values()]), parts, damaged }
+  }
+
+  async readSnapshot(key: string): Promise<Snapshot> {
+    const snapshot = decodeSnapshot(key, await this.read(key))
+    if (snapshot.clusterId === this.clusterId) return snapshot
+    throw new DamagedObjectError(`${key} belongs to cluster ${snapshot.clusterId}`)
+  }
+
+  async readSlice({ key }: Slice): Promise<Buffer> {
+    return batchesOfSlice(key, await this.read(key))
+  }
+
+  async read(key: string, range?: { readonly start: number; readonly end: number }): Promise<Buffer> {
+    let content: Buffer | undefined
+    try {
+      content = await this.store.get(key, range)
+    } catch (error) {
+      if (!(error instanceof ObjectStoreError)) throw error
+      // This throws if the whole store is down. An outage must not pass for damage.
+      await this.listSnapshots()
+      if (this.#unreadableInARow.add(key).size > maxUnreadableInARow) throw error
+      throw new DamagedObjectError(`${key} cannot be read: ${error.message}`)
+    }
+    this.#unreadableInARow = new Set()
+    if (content === undefined) throw new DamagedObjectError(`${key} is missing`)
+    return content
+  }
+}
+
+/** The result of `read`, or the error if the object is damaged. */
+export async function unlessDamaged<T>(read: Promise<T>): Promise<T | DamagedObjectError> {
+  try {
+    return await read
+  } catch (error) {
+    if (error instanceof DamagedObjectError) return error
+    throw error
+  }
+}
+
+export function noBackupError(store: ObjectStore): ArchiveError {
+  return new ArchiveError(`${store.url} has no finished backup. Give the location of \`rookery backup --to\``)
+}
+
+export const isoTime = (timeMs: number): string => new Date(timeMs).toISOString()

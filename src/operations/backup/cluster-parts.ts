@@ -1,0 +1,58 @@
+/** Reads the parts of a snapshot that have no slices. */
+import { listAcls } from '../../client/admin/acls/index.ts'
+import { type Cluster, listQuotas, listUsers } from '../../client/index.ts'
+import { deniedText, readBrokerSettingKeys, readIfAllowed } from '../mirror/cluster-state.ts'
+import { readGroups } from '../mirror/group-offsets.ts'
+import { readGroupSettings } from '../mirror/group-settings.ts'
+import { readShareGroups } from '../mirror/share-groups.ts'
+import { clusterParts, type Snapshot } from './format/index.ts'
+
+type Parts = Pick<Snapshot, 'groups' | 'shareGroups' | 'readTimes' | 'leftOut' | (typeof clusterParts)[number]>
+
+/** The groups of `topics`, and the settings of the cluster. That which the user may no longer read stays as in `base`. */
+export async function readClusterParts(
+  source: Cluster,
+  topics: ReadonlySet<string>,
+  base: Snapshot | undefined,
+  timeMs: number,
+): Promise<Parts> {
+  const leftOut = new Set<string>()
+  const denied = new Set<string>()
+  // A listing misses a group whose coordinator is moving, and one that the user may not see.
+  const known = (groups: readonly { readonly groupId: string }[] = []) => ({
+    knownIds: groups.map(({ groupId }) => groupId),
+    onDenied: (groupId: string) => void denied.add(groupId),
+    onLeftOut: (text: string) => void leftOut.add(text),
+  })
+  const groups = await readGroups(source, topics, false, known(base?.groups))
+  const shareGroups = await readShareGroups(source, topics, known(base?.shareGroups))
+  const isDenied = ({ groupId }: { readonly groupId: string }) => denied.has(groupId)
+  if (denied.size > 0)
+    leftOut.add(`This user may no longer describe these groups, so their offsets are old: ${[...denied].join(', ')}`)
+  const allowed = async <T>(kind: Parameters<typeof deniedText>[0], read: () => Promise<readonly T[]>) => {
+    const found = await readIfAllowed(source, read)
+    if (found === null) leftOut.add(deniedText(kind))
+    return found
+  }
+  const settings = await readGroupSettings(source, known(base?.groupSettings ?? []))
+  const parts = {
+    acls: await allowed('acls', () => listAcls(source, [{}])),
+    quotas: await allowed('quotas', () => listQuotas(source, {}, { strict: false })),
+    users: await allowed('users', async () => (await listUsers(source)).map(({ name }) => name)),
+    brokerSettings: await allowed('brokerSettings', () => readBrokerSettingKeys(source)),
+    groupSettings: [
+      ...settings.groups,
+      ...(base?.groupSettings?.filter(({ groupId }) => settings.denied.has(groupId)) ?? []),
+    ],
+  }
+  return {
+    ...parts,
+    groups: [...groups.map(({ groupId, commits }) => ({ groupId, commits })), ...(base?.groups.filter(isDenied) ?? [])],
+    shareGroups: [
+      ...shareGroups.map(({ groupId, positions }) => ({ groupId, positions })),
+      ...(base?.shareGroups.filter(isDenied) ?? []),
+    ],
+    readTimes: Object.fromEntries(clusterParts.map((part) => [part, timeMs])),
+    leftOut: [...leftOut],
+  }
+}

@@ -1,0 +1,121 @@
+/** Writes the slices of a backup to the partitions of the target. */
+import { forEachBounded, type Offset } from '../../base/index.ts'
+import { type Cluster, type Place, placeName } from '../../client/index.ts'
+import { BatchView } from '../../protocol/index.ts'
+import { MirrorError } from '../mirror/errors.ts'
+import { endOffsets } from '../mirror/quiet.ts'
+import { noBytes } from '../mirror/raw-fetch.ts'
+import type { TargetLog } from '../mirror/target-log.ts'
+import type { Archive } from './archive.ts'
+import { bytesOf, concurrencyFor, type StoredPartition } from './stored-backup.ts'
+
+export interface RestoredPartition extends Place {
+  readonly startOffset: Offset
+  readonly endOffset: Offset
+  /** The newest timestamp of its records; null without any. */
+  readonly lastTimeMs: number | null
+}
+
+interface FillOptions {
+  readonly archive: Archive
+  readonly target: Cluster
+  readonly log: TargetLog
+  readonly untilMs: number | undefined
+}
+
+export async function fill(
+  options: FillOptions,
+  stored: readonly StoredPartition[],
+  onProgress: (doneBytes: number, totalBytes: number) => void,
+): Promise<RestoredPartition[]> {
+  const slices = stored.flatMap((partition) => partition.slices)
+  const totalBytes = bytesOf(slices)
+  const ends = await endOffsets(options.target, stored)
+  const restored = new Map<StoredPartition, RestoredPartition>()
+  let doneBytes = 0
+  const onSlice = (sizeBytes: number): void => {
+    doneBytes += sizeBytes
+    onProgress(doneBytes, totalBytes)
+  }
+  await forEachBounded(stored, concurrencyFor(slices), async (partition) => {
+    const writer = new PartitionWriter(options.target, options.log, partition, ends.get(placeName(partition))!)
+    restored.set(partition, await fillPartition(options.archive, partition, writer, options.untilMs, onSlice))
+  })
+  return stored.map((partition) => restored.get(partition)!)
+}
+
+/** Stops before the first batch with a record after `untilMs`, so that the result is a prefix. */
+async function fillPartition(
+  archive: Archive,
+  { topic, partition, startOffset, slices }: StoredPartition,
+  writer: PartitionWriter,
+  untilMs = Number.POSITIVE_INFINITY,
+  onSlice: (sizeBytes: number) => void,
+): Promise<RestoredPartition> {
+  let [endOffset, lastTimeMs] = [startOffset, -1]
+  for (const slice of slices) {
+    onSlice(slice.sizeBytes)
+    const isWhole = slice.maxTimestamp <= untilMs
+    if (isWhole) {
+      if (slice.endOffset > writer.endOffset) await writer.append(await archive.readSlice(slice), slice.endOffset)
+      endOffset = slice.endOffset
+      lastTimeMs = Math.max(lastTimeMs, slice.maxTimestamp)
+      continue
+    }
+    const batches = await archive.readSlice(slice)
+    const view = new BatchView(batches)
+    let end = 0
+    for (; end < batches.length && view.moveTo(batches, end).maxTimestamp <= untilMs; end += view.sizeBytes) {
+      endOffset = Math.max(endOffset, view.lastOffset + 1)
+      lastTimeMs = Math.max(lastTimeMs, view.maxTimestamp)
+    }
+    await writer.append(batches.subarray(0, end), endOffset)
+    break
+  }
+  await writer.append(noBytes, endOffset)
+  if (writer.endOffset > endOffset) {
+    throw new MirrorError(
+      `An earlier restore took ${topic}-${partition} beyond offset ${endOffset}. Delete the topic first`,
+    )
+  }
+  return { topic, partition, startOffset, endOffset, lastTimeMs: lastTimeMs < 0 ? null : lastTimeMs }
+}
+
+/** Appends to one partition of the target, and finds its end again after a failure. */
+class PartitionWriter {
+  endOffset: Offset
+  readonly #target: Cluster
+  readonly #log: TargetLog
+  readonly #partition: StoredPartition
+
+  constructor(target: Cluster, log: TargetLog, partition: StoredPartition, endOffset: Offset) {
+    this.#target = target
+    this.#log = log
+    this.#partition = partition
+    this.endOffset = endOffset
+  }
+
+  /** Appends the batches that the log lacks, so that it ends at `endOffset`. */
+  async append(batches: Buffer, endOffset: Offset): Promise<void> {
+    const { topic, partition, startOffset, gaps } = this.#partition
+    const place = { topic, partition }
+    const acknowledged = this.endOffset
+    let isUnknown = false
+    await this.#target.retrying(async () => {
+      if (isUnknown) this.endOffset = (await endOffsets(this.#target, [place])).get(placeName(place))!
+      if (this.endOffset < acknowledged)
+        throw new MirrorError(`${placeName(place)} has lost restored records. Run this again`)
+      if (this.endOffset >= endOffset) return
+      const view = new BatchView(batches)
+      const nextOffset = Math.max(this.endOffset, startOffset)
+      let from = 0
+      while (from < batches.length && view.moveTo(batches, from).lastOffset < nextOffset) from += view.sizeBytes
+      const chunk = { ...place, fromOffset: this.endOffset, endOffset, batches: batches.subarray(from) }
+      isUnknown = true
+      // A lost slice may have held the markers of transactions.
+      const followsDeletion = gaps.some((gap) => gap.firstOffset === this.endOffset)
+      await this.#log.appendOrThrow([{ ...chunk, followsDeletion }])
+      this.endOffset = endOffset
+    })
+  }
+}

@@ -1,0 +1,48 @@
+/** The state that a new snapshot takes over from the earlier ones. */
+import { type Archive, unlessDamaged, type View } from './archive.ts'
+import { DamagedObjectError, mergeSnapshots, type Snapshot, type SnapshotName } from './format/index.ts'
+
+const dayMs = 86_400_000
+const defaultKeepMs = 7 * dayMs
+
+/** The newest view. Snapshots of format 1 may lack each other's topics, so the first job after them merges them all. */
+export async function readBase(archive: Archive, names: readonly SnapshotName[]): Promise<View> {
+  const view = await archive.viewAt(names)
+  if (view.snapshot === undefined || [...view.parts.values()].some(({ finishedMs }) => finishedMs !== null)) return view
+  let merged = view.snapshot
+  let witnessIds: readonly string[] = []
+  for (const { key } of names) {
+    const snapshot = await unlessDamaged(archive.readSnapshot(key))
+    if (snapshot instanceof DamagedObjectError) continue
+    merged = mergeSnapshots([snapshot, merged])
+    if (snapshot.witnessIds.length > 0) witnessIds = snapshot.witnessIds
+  }
+  // Format 1 has no --keep. The default would have left only one snapshot that is older than seven days.
+  const spanMs = merged.timeMs - (names[1]?.timeMs ?? merged.timeMs)
+  const keep = spanMs > defaultKeepMs ? { ms: Math.ceil(spanMs / dayMs) * dayMs, shortenedMs: 0 } : null
+  return { ...view, snapshot: { ...merged, witnessIds, keep } }
+}
+
+/** The value that the location remembers from now on, and the one that this job applies. Only `shortens` lowers either. */
+export function nextKeep(
+  remembered: Snapshot['keep'],
+  wanted: { readonly keepMs: number | undefined; readonly shortens: boolean; readonly timeMs: number },
+): { readonly keep: Snapshot['keep']; readonly appliedMs: number } {
+  const { keepMs, shortens, timeMs } = wanted
+  if (keepMs === undefined) return { keep: remembered, appliedMs: Math.max(defaultKeepMs, remembered?.ms ?? 0) }
+  const keep = shortens
+    ? { ms: keepMs, shortenedMs: timeMs }
+    : { ms: Math.max(keepMs, remembered?.ms ?? 0), shortenedMs: remembered?.shortenedMs ?? 0 }
+  return { keep, appliedMs: keep.ms }
+}
+
+/** In the form of `--keep`. */
+export function keepText(ms: number): string {
+  const units = [
+    ['d', dayMs],
+    ['h', 3_600_000],
+    ['m', 60_000],
+  ] as const
+  const [unit, unitMs] = units.find(([, each]) => ms > 0 && ms % each === 0) ?? ['s', 1000]
+  return `${ms / unitMs}${unit}`
+}

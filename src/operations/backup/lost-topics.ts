@@ -1,0 +1,71 @@
+/** Tells a deleted topic from one that is only out of sight, and from a cluster that has lost everything. */
+import { type Cluster, expectNoError } from '../../client/index.ts'
+import { apis, ErrorCode } from '../../protocol/index.ts'
+import { MirrorError } from '../mirror/errors.ts'
+import type { DescribedTopic, ListedTopic } from '../mirror/source-topics.ts'
+import { mirrorSettingsOf, sourceIdOf } from '../mirror/target-topics.ts'
+import { isoTime } from './archive.ts'
+import type { Snapshot } from './format/index.ts'
+
+/** A backup must not go on, since the topics in the store would expire. */
+export class ClusterLostError extends MirrorError {}
+
+interface NamedTopic {
+  readonly name: string
+  readonly topicId: string
+}
+
+const maxWitnesses = 32
+
+export function witnessIdsOf(listed: readonly ListedTopic[]): string[] {
+  const internalFirst = listed.toSorted((left, right) => Number(right.isInternal) - Number(left.isInternal))
+  return internalFirst.slice(0, maxWitnesses).map(({ topicId }) => topicId)
+}
+
+/**
+ * The topics that no broker has any more. A list of all topics is no proof: it lacks those that the user may not see, and
+ * one broker's metadata may be old.
+ */
+export async function confirmDeleted(source: Cluster, topics: readonly NamedTopic[]): Promise<NamedTopic[]> {
+  if (topics.length === 0) return []
+  const request = { topics: [...new Set(topics.map(({ name }) => name))].map((name) => ({ name })) }
+  const responses = await source.retrying(async () => {
+    await source.refresh([])
+    const ask = async (brokerId: number) =>
+      (await source.broker(brokerId)).call(apis.Metadata, { ...request, allowAutoTopicCreation: false })
+    // A broker that has just started may know neither topics nor brokers.
+    if (source.addresses.size === 0) expectNoError('Brokers', ErrorCode.LEADER_NOT_AVAILABLE)
+    return await Promise.all([...source.addresses.keys()].map(ask))
+  })
+  const views = responses.map((response) => new Map(response.topics.map((topic) => [topic.name, topic])))
+  return topics.filter(({ name, topicId }) =>
+    views.every((view) => {
+      const found = view.get(name)
+      if (found?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return true
+      return found?.errorCode === ErrorCode.NONE && found.topicId !== topicId
+    }),
+  )
+}
+
+/** Throws `ClusterLostError` if nothing is left of the cluster that `base` describes, unless it was restored. */
+export async function checkSameCluster(
+  source: Cluster,
+  base: Snapshot,
+  listed: readonly ListedTopic[],
+  described: readonly DescribedTopic[],
+): Promise<void> {
+  const known = new Set([...base.witnessIds, ...base.topics.map(({ topicId }) => topicId)])
+  if (base.topics.length === 0 || listed.some(({ topicId }) => known.has(topicId))) return
+  const copies = described.flatMap((topic) => mirrorSettingsOf(topic) ?? [])
+  const restored = new Set(copies.filter(({ state }) => state === 'promoted').map((each) => each.source))
+  if (base.topics.every((topic) => restored.has(sourceIdOf(base.clusterId, topic)))) return
+  // A job with another user may see other topics.
+  if ((await confirmDeleted(source, base.topics)).length === 0) return
+  const names = base.topics.map(({ name }) => name)
+  const shown = `${names.slice(0, 5).join(', ')}${names.length > 5 ? ', ...' : ''}`
+  throw new ClusterLostError(
+    `Cluster ${base.clusterId} has none of the topics that it had at ${isoTime(base.timeMs)} (${shown}), so it may have ` +
+      'lost its data. The backup has stopped, and nothing expires. Run `rookery restore`, or back up to another location. ' +
+      'If the topics were deleted on purpose, run the backup once with --accept-loss',
+  )
+}

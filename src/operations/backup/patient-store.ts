@@ -1,0 +1,43 @@
+import { type ObjectStore, ObjectStoreError, pause, type Timers } from '../../platform/index.ts'
+
+const retryDelaysMs = [100, 400, 1500, 4000]
+/** Above the S3 store's own limit. A directory has none, and a network file system can hang. */
+const timeoutMs = 150_000
+/** A listing takes one request for each thousand objects. */
+const listTimeoutMs = 30 * 60_000
+
+/** The same store, with a deadline for each call, and retries of failures that may pass. */
+export function patientStore(store: ObjectStore, timers: Pick<Timers, 'set'>): ObjectStore {
+  let isClosed = false
+  const once = <T>(call: () => Promise<T>, limitMs: number): Promise<T> =>
+    new Promise((resolve, reject) => {
+      const timer = timers.set(limitMs, () =>
+        reject(new ObjectStoreError(`${store.url} did not respond within ${limitMs / 1000} s`, { retriable: true })),
+      )
+      call()
+        .then(resolve, reject)
+        .finally(() => timer.cancel())
+    })
+  const retried = async <T>(call: () => Promise<T>, limitMs = timeoutMs): Promise<T> => {
+    for (const delayMs of retryDelaysMs) {
+      try {
+        return await once(call, limitMs)
+      } catch (error) {
+        if (!(error instanceof ObjectStoreError && error.retriable) || isClosed) throw error
+      }
+      await pause(timers, delayMs, { keepsAlive: true })
+    }
+    return await once(call, limitMs)
+  }
+  return {
+    url: store.url,
+    put: (key, chunks) => retried(() => store.put(key, chunks)),
+    get: (key, range) => retried(() => store.get(key, range)),
+    list: (prefix) => retried(() => store.list(prefix), listTimeoutMs),
+    listTop: () => retried(() => store.listTop(), listTimeoutMs),
+    delete: (key) => retried(() => store.delete(key)),
+    close: () => {
+      isClosed = true
+    },
+  }
+}

@@ -1,0 +1,77 @@
+/** The one list of all that a cluster holds, and of what a mirror and a backup do with each kind. */
+import type { Cluster } from '../../client/index.ts'
+import { describeConfigs, isPermissionFault, RequestRefusedError } from '../../client/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
+
+interface StateKind {
+  readonly title: string
+  /**
+   * - `copied`: it is saved, restored and mirrored. That which cannot be is named.
+   * - `named`: it cannot be copied, and the output lists it.
+   * - `local`: it describes the cluster's own machines or connections, and has no meaning in another.
+   */
+  readonly treatment: 'copied' | 'named' | 'local'
+  /** Types of metadata records, kinds of settings, internal topics and group types. A test finds any that is in no entry. */
+  readonly storedAs: readonly string[]
+}
+
+export const clusterState = {
+  topics: { title: 'Topics', treatment: 'copied', storedAs: ['Topic', 'Partition', 'RemoveTopic'] },
+  topicSettings: { title: 'Topic settings', treatment: 'copied', storedAs: ['Config', 'settings of a topic'] },
+  schemas: { title: 'Schemas', treatment: 'copied', storedAs: ['_schemas'] },
+  groups: {
+    title: 'Consumer groups',
+    treatment: 'copied',
+    storedAs: ['__consumer_offsets', 'classic group', 'consumer group'],
+  },
+  shareGroups: { title: 'Share groups', treatment: 'copied', storedAs: ['__share_group_state', 'share group'] },
+  groupSettings: { title: 'Group settings', treatment: 'copied', storedAs: ['settings of a group'] },
+  acls: { title: 'ACLs', treatment: 'copied', storedAs: ['AccessControlEntry', 'RemoveAccessControlEntry'] },
+  quotas: { title: 'Quotas', treatment: 'copied', storedAs: ['ClientQuota'] },
+  users: { title: 'User names', treatment: 'named', storedAs: ['UserScramCredential', 'RemoveUserScramCredential'] },
+  brokerSettings: { title: 'Settings of brokers', treatment: 'named', storedAs: ['settings of a broker'] },
+  /** Markers are copied with the records. A transaction that is open in a copy is aborted. */
+  transactions: { title: 'Open transactions', treatment: 'named', storedAs: ['__transaction_state'] },
+  /** A copy that has fewer replicas than its original is named. */
+  placement: { title: 'Replicas', treatment: 'named', storedAs: ['PartitionChange'] },
+  nodes: {
+    title: 'Nodes, features and producer ids',
+    treatment: 'local',
+    storedAs: [
+      ...['ClusterId', 'FeatureLevel', 'ProducerIds', 'NoOp', 'RegisterController', 'UnregisterController'],
+      ...['RegisterBroker', 'UnregisterBroker', 'BrokerRegistrationChange'],
+    ],
+  },
+} as const satisfies Record<string, StateKind>
+
+export function deniedText(kind: keyof typeof clusterState): string {
+  return `${clusterState[kind].title} cannot be read: this user lacks Describe or DescribeConfigs on the cluster`
+}
+
+const absentCodes: readonly number[] = [ErrorCode.SECURITY_DISABLED, ErrorCode.UNSUPPORTED_VERSION]
+
+/** Empty if the cluster has no such feature. Null if this user may not read it. */
+export async function readIfAllowed<T>(
+  cluster: Cluster,
+  read: () => Promise<readonly T[]>,
+): Promise<readonly T[] | null> {
+  try {
+    return await cluster.retrying(read)
+  } catch (error) {
+    if (!(error instanceof RequestRefusedError)) throw error
+    if (absentCodes.includes(error.errorCode)) return []
+    if (isPermissionFault(error)) return null
+    throw error
+  }
+}
+
+/** The keys that were set while the cluster ran, for all brokers or for one. No settings file has them. */
+export async function readBrokerSettingKeys(cluster: Cluster): Promise<readonly string[]> {
+  const keys = new Set<string>()
+  for (const { nodeId } of (await cluster.refresh([])).brokers) {
+    for (const { key, source } of await describeConfigs(cluster, { kind: 'broker', name: String(nodeId) })) {
+      if (source === 'broker' || source === 'all brokers') keys.add(key)
+    }
+  }
+  return [...keys].sort()
+}

@@ -1,0 +1,105 @@
+import { createHash } from 'node:crypto'
+import type { Cluster } from '../../client/index.ts'
+import type { DescribedTopic } from './source-topics.ts'
+import { mirrorKeys, setTopicSettings } from './target-topics.ts'
+
+/** The first letter of an entry. */
+const letters = { topicSettings: 't', groups: 'o', groupSettings: 'g', acls: 'a', quotas: 'q' } as const
+
+/** Topic settings and groups belong to a topic. The other kinds belong to the cluster, and have no `topic`. */
+export interface Scope {
+  readonly kind: keyof typeof letters
+  readonly topic?: string
+}
+
+/** An older client reads a setting as a string of at most 32,767 bytes. */
+const maxEntriesOfTopic = 3000
+const isOfTopic = (entry: string): boolean => entry[0] === letters.topicSettings || entry[0] === letters.groups
+
+/**
+ * Remembers what mirrors have made in the target, so that they remove that and nothing else. It is stored as fingerprints
+ * in the `mirror.copied` setting of the copies, which needs no further permission, and reaches the next command.
+ */
+export class Ledger {
+  readonly #target: Cluster
+  /** False for a target that lacks the setting. The entries then last as long as this process. */
+  readonly #isStored: boolean
+  #sourceClusterId = ''
+  /** The stored value of each copy that is not promoted. */
+  #stored = new Map<string, string>()
+  /** By topic; '' has the entries of the cluster. */
+  readonly #entries = new Map<string, Set<string>>()
+
+  constructor(target: Cluster, isStored: boolean) {
+    this.#target = target
+    this.#isStored = isStored
+  }
+
+  /** Adds the entries of `all` copies. Only those in `following` are written to. */
+  load(sourceClusterId: string, all: readonly DescribedTopic[], following: ReadonlySet<string>): void {
+    this.#sourceClusterId = sourceClusterId
+    this.#stored = new Map()
+    for (const { name, own } of all) {
+      const text = own.get(mirrorKeys.copied) ?? ''
+      if (following.has(name)) this.#stored.set(name, text)
+      for (const entry of text.split(',').filter(Boolean)) this.#entriesOf(isOfTopic(entry) ? name : '').add(entry)
+    }
+    for (const name of this.#entries.keys()) if (name !== '' && !following.has(name)) this.#entries.delete(name)
+  }
+
+  has(scope: Scope, id: string): boolean {
+    return this.#entriesOf(scope.topic).has(this.#entryOf(scope, id))
+  }
+
+  /** True if the scope has an entry that is none of `ids`. */
+  hasOthers(scope: Scope, ids: Iterable<string> = []): boolean {
+    return this.#others(scope, ids).length > 0
+  }
+
+  add(scope: Scope, ids: Iterable<string>): void {
+    for (const id of ids) this.#entriesOf(scope.topic).add(this.#entryOf(scope, id))
+  }
+
+  /** Forgets the scope's other entries. */
+  retain(scope: Scope, ids: Iterable<string>): void {
+    for (const entry of this.#others(scope, ids)) this.#entriesOf(scope.topic).delete(entry)
+  }
+
+  /** Entries that find no room are not stored. A promotion names what is then left over. */
+  async save(): Promise<void> {
+    if (!this.#isStored) return
+    const ofCluster = [...this.#entriesOf()].sort()
+    const changes = new Map<string, string>()
+    for (const [name, stored] of this.#stored) {
+      const own = [...this.#entriesOf(name)].sort().slice(0, maxEntriesOfTopic)
+      const text = [...own, ...ofCluster.splice(0, maxEntriesOfTopic - own.length)].join()
+      if (text !== stored) changes.set(name, text)
+    }
+    const settings = [...changes].map(([name, text]) => [name, new Map([[mirrorKeys.copied, text || null]])] as const)
+    await setTopicSettings(this.#target, new Map(settings))
+    for (const [name, text] of changes) this.#stored.set(name, text)
+  }
+
+  #others(scope: Scope, ids: Iterable<string>): string[] {
+    const own = [...this.#entriesOf(scope.topic)].filter((entry) => entry[0] === letters[scope.kind])
+    if (own.length === 0) return own
+    const kept = new Set([...ids].map((id) => this.#entryOf(scope, id)))
+    return own.filter((entry) => !kept.has(entry))
+  }
+
+  #entriesOf(topic = ''): Set<string> {
+    if (!this.#entries.has(topic)) this.#entries.set(topic, new Set())
+    return this.#entries.get(topic)!
+  }
+
+  #entryOf({ kind }: Scope, id: string): string {
+    const hash = createHash('sha256').update(`${this.#sourceClusterId} ${id}`).digest('base64url')
+    return `${letters[kind]}${hash.slice(0, 8)}`
+  }
+}
+
+/** The value of `mirror.copied` after a promotion, or null. Mirrors of other topics still need the cluster's entries. */
+export function promotedLedgerOf({ own }: DescribedTopic): string | null {
+  const entries = own.get(mirrorKeys.copied)?.split(',') ?? []
+  return entries.filter((entry) => !isOfTopic(entry)).join() || null
+}

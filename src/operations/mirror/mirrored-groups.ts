@@ -1,0 +1,185 @@
+import type { Offset } from '../../base/index.ts'
+import type { Cluster, Place } from '../../client/index.ts'
+import { deleteGroup, expectNoError, isPermissionFault } from '../../client/index.ts'
+import { apis } from '../../protocol/index.ts'
+import { type CopiedGroups, GroupCopier, isActive, joinGroups, listAllGroups, readGroups } from './group-offsets.ts'
+import { readGroupSettings, setGroupSettings } from './group-settings.ts'
+import type { Ledger } from './ledger.ts'
+import type { Notices } from './notices.ts'
+import { readShareGroups, ShareGroupCopier } from './share-groups.ts'
+
+/** The groups of some topics in the source. */
+export interface SourceGroups {
+  readonly topics: ReadonlySet<string>
+  readonly consumers: Awaited<ReturnType<typeof readGroups>>
+  readonly shared: Awaited<ReturnType<typeof readShareGroups>>
+}
+
+interface MirroredGroupsOptions {
+  readonly source: Cluster
+  readonly target: Cluster
+  readonly adopts: boolean
+  readonly ledger: Ledger
+  readonly notices: Notices
+}
+
+/** Keeps the target's consumer groups, share groups and group settings in step with the source's. */
+export class MirroredGroups {
+  readonly #options: MirroredGroupsOptions
+  readonly #consumers: GroupCopier
+  readonly #shared: ShareGroupCopier
+  readonly #onLeftOut = (text: string): void => this.#options.notices.once(text)
+
+  constructor(options: MirroredGroupsOptions) {
+    this.#options = options
+    this.#consumers = new GroupCopier(options.target, options.adopts)
+    this.#shared = new ShareGroupCopier(options.target, this.#onLeftOut)
+  }
+
+  /** `requireStable` waits for offsets in open transactions. */
+  async read(topics: ReadonlySet<string>, requireStable: boolean): Promise<SourceGroups> {
+    const { source } = this.#options
+    if (topics.size === 0) return { topics, consumers: [], shared: [] }
+    const consumers = await readGroups(source, topics, requireStable)
+    return { topics, consumers, shared: await readShareGroups(source, topics, { onLeftOut: this.#onLeftOut }) }
+  }
+
+  /** `isFinal` writes also the offsets that seem unchanged, since another mirror may have written older ones. */
+  async copy(
+    groups: SourceGroups,
+    endOf: (place: Place) => Offset | undefined,
+    isFinal: boolean,
+  ): Promise<CopiedGroups> {
+    const { ledger, notices } = this.#options
+    if (isFinal) for (const copier of [this.#consumers, this.#shared]) copier.forget()
+    const result = joinGroups(
+      await this.#consumers.copy(groups.consumers, endOf),
+      await this.#shared.copy(groups.shared, endOf),
+    )
+    for (const id of result.leftAlone) notices.once(`Group ${id} has had members in the target, so its offsets stay`)
+    const copied = new Set(result.copied)
+    const byTopic = idsByTopic(groups)
+    for (const [topic, ids] of byTopic) {
+      ledger.add(
+        { kind: 'groups', topic },
+        [...ids].filter((id) => copied.has(id)),
+      )
+    }
+    const changed = [...groups.topics].filter((topic) =>
+      ledger.hasOthers({ kind: 'groups', topic }, byTopic.get(topic)),
+    )
+    if (changed.length > 0) await this.#removeDeleted(new Set(changed))
+    await ledger.save()
+    return result
+  }
+
+  /** Deletes the offsets that a mirror has copied, and that the source has deleted since. */
+  async #removeDeleted(topics: ReadonlySet<string>): Promise<void> {
+    const { source, target, ledger } = this.#options
+    const isCopied = (groupId: string, topic: string) => ledger.has({ kind: 'groups', topic }, groupId)
+    const copies = (await listAllGroups(target)).filter(
+      ({ groupId, state, protocolType }) =>
+        !isActive(state) &&
+        ['', 'share'].includes(protocolType) &&
+        [...topics].some((topic) => isCopied(groupId, topic)),
+    )
+    // The source is asked for each, since its listing may miss a group.
+    const denied = new Set<string>()
+    const asking = (isShare: boolean) => ({
+      knownIds: copies.filter((each) => (each.protocolType === 'share') === isShare).map(({ groupId }) => groupId),
+      onDenied: (groupId: string) => void denied.add(groupId),
+    })
+    const consumers = await readGroups(source, topics, false, asking(false))
+    const theirs = idsByTopic({ consumers, shared: await readShareGroups(source, topics, asking(true)) })
+    for (const { groupId, protocolType } of copies.filter((each) => !denied.has(each.groupId))) {
+      const gone = [...topics].filter((topic) => isCopied(groupId, topic) && theirs.get(topic)?.has(groupId) !== true)
+      try {
+        if (gone.length > 0) await deleteOffsets(target, groupId, protocolType === 'share', gone)
+      } catch (error) {
+        if (!isPermissionFault(error)) throw error
+        this.#onLeftOut(
+          `The source has deleted offsets of group ${groupId}. They stay here, since this user lacks Delete on it`,
+        )
+      }
+    }
+    for (const topic of topics) ledger.retain({ kind: 'groups', topic }, [...(theirs.get(topic) ?? []), ...denied])
+  }
+
+  /** Of the groups in `groupIds`, or of all. A key that the target had by itself keeps its value. */
+  async copySettings(groupIds: ReadonlySet<string> | undefined): Promise<void> {
+    const { source, target, ledger } = this.#options
+    const scope = { kind: 'groupSettings' } as const
+    const readHere = async (knownIds: readonly string[]) => (await readGroupSettings(target, { knownIds })).groups
+    const earlier = ledger.hasOthers(scope) ? await readHere([]) : []
+    const knownIds = earlier.map(({ groupId }) => groupId)
+    const { groups, denied } = await readGroupSettings(source, { knownIds, onLeftOut: this.#onLeftOut })
+    const theirs = new Map(groups.map(({ groupId, settings }) => [groupId, settings]))
+    if (theirs.size === 0 && earlier.length === 0) return
+    const here = new Map((await readHere([...theirs.keys(), ...knownIds])).map((each) => [each.groupId, each.settings]))
+    const remaining: string[] = []
+    for (const groupId of new Set([...theirs.keys(), ...here.keys()])) {
+      const [wanted, present] = [theirs.get(groupId) ?? {}, here.get(groupId) ?? {}]
+      const changes = new Map<string, string | null>()
+      for (const key of new Set([...Object.keys(wanted), ...Object.keys(present)])) {
+        const [id, value] = [`${key} ${groupId}`, wanted[key]]
+        if (value !== undefined || denied.has(groupId)) remaining.push(id)
+        if (value === present[key] || denied.has(groupId)) continue
+        if (ledger.has(scope, id)) changes.set(key, value ?? null)
+        else if (value === undefined || groupIds?.has(groupId) === false) continue
+        else if (present[key] === undefined) changes.set(key, value)
+        else this.#onLeftOut(`Group ${groupId} keeps ${key}=${present[key]}. The source has ${value}`)
+      }
+      ledger.add(
+        scope,
+        [...changes.keys()].map((key) => `${key} ${groupId}`),
+      )
+      await ledger.save()
+      for (const text of (await setGroupSettings(target, groupId, changes)).values()) this.#onLeftOut(text)
+    }
+    ledger.retain(scope, remaining)
+    await ledger.save()
+  }
+}
+
+function idsByTopic({ consumers, shared }: Pick<SourceGroups, 'consumers' | 'shared'>): Map<string, Set<string>> {
+  const byTopic = new Map<string, Set<string>>()
+  for (const { groupId, commits } of [...consumers, ...shared.map((each) => ({ ...each, commits: each.positions }))]) {
+    for (const { topic } of commits) byTopic.set(topic, (byTopic.get(topic) ?? new Set()).add(groupId))
+  }
+  return byTopic
+}
+
+/** Deletes the group if it has no other offsets. */
+async function deleteOffsets(
+  cluster: Cluster,
+  groupId: string,
+  isShare: boolean,
+  names: readonly string[],
+): Promise<void> {
+  const held = await cluster.retrying(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId)
+    if (isShare) {
+      const [group] = (await coordinator.call(apis.DescribeShareGroupOffsets, { groups: [{ groupId, topics: null }] }))
+        .groups
+      expectNoError(`Offsets of group ${groupId}`, group!.errorCode)
+      return group!.topics.map(({ topicName: name, partitions }) => ({ name, partitions }))
+    }
+    const { errorCode, topics } = await coordinator.call(apis.OffsetFetch, { groupId, topics: null })
+    expectNoError(`Offsets of group ${groupId}`, errorCode)
+    return topics
+  })
+  const topics = held
+    .filter(({ name }) => names.includes(name))
+    .map(({ name, partitions }) => ({ name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex })) }))
+  if (topics.length === held.length) return await deleteGroup(cluster, groupId)
+  await cluster.retrying(async () => {
+    const coordinator = await cluster.coordinatorOf(groupId)
+    const { errorCode } = isShare
+      ? await coordinator.call(apis.DeleteShareGroupOffsets, {
+          groupId,
+          topics: topics.map(({ name }) => ({ topicName: name })),
+        })
+      : await coordinator.call(apis.OffsetDelete, { groupId, topics })
+    expectNoError(`Offsets of group ${groupId}`, errorCode)
+  })
+}

@@ -1,0 +1,37 @@
+/** Schedule topics in a copy. Two clusters must never deliver the same record. */
+import type { Cluster } from '../../client/index.ts'
+import { RequestRefusedError } from '../../client/index.ts'
+import { scheduleTargetOf } from '../../config/index.ts'
+import { isTransient, MirrorError } from './errors.ts'
+import type { DescribedTopic } from './source-topics.ts'
+import { setTopicSettings } from './target-topics.ts'
+
+export const pausedKey = 'schedule.paused'
+
+export function isScheduleTopic({ own }: Pick<DescribedTopic, 'own'>): boolean {
+  return scheduleTargetOf(own) !== undefined
+}
+
+export function resumeCommand(topic: string): string {
+  return `rookery configs alter topic ${topic} --delete ${pausedKey}`
+}
+
+/** Stops the deliveries of those topics that have any. Returns their names. `where` names the cluster in an error. */
+export async function pauseSchedules(
+  cluster: Cluster,
+  topics: readonly DescribedTopic[],
+  where: string,
+): Promise<string[]> {
+  const running = topics.filter((topic) => isScheduleTopic(topic) && topic.own.get(pausedKey) !== 'true')
+  const names = running.map(({ name }) => name)
+  try {
+    await setTopicSettings(cluster, new Map(names.map((name) => [name, new Map([[pausedKey, 'true']])])))
+  } catch (error) {
+    if (!(error instanceof RequestRefusedError) || isTransient(error)) throw error
+    const way = `Set ${pausedKey}=true on ${names.join(', ')} there, and run this again`
+    throw new MirrorError(
+      `Scheduled records would be delivered twice unless ${where} is paused. ${way}. ${error.message}`,
+    )
+  }
+  return names
+}

@@ -1,0 +1,131 @@
+/** The progress of share groups. */
+import { forEachBounded, type Offset } from '../../base/index.ts'
+import {
+  alterShareOffsets,
+  type Cluster,
+  expectNoError,
+  fetchShareOffsets,
+  type Place,
+  placeName,
+  RequestRefusedError,
+} from '../../client/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
+import { type CopiedGroups, forEachGroup, type GroupReading, isActive, listAllGroups } from './group-offsets.ts'
+import { type RecordStates, ShareStates } from './share-states.ts'
+
+export interface SharePosition extends Place {
+  /** All records before it are finished. -1 if the group has not read the partition yet. */
+  readonly startOffset: Offset
+  /** The records from `startOffset` on that are finished or have failed. */
+  readonly states: readonly RecordStates[]
+}
+
+interface ShareGroup {
+  readonly groupId: string
+  readonly positions: readonly SharePosition[]
+}
+
+const maxConcurrentGroups = 16
+
+/** The share groups that have state in one of the topics. Without `reading` they get only their start offsets. */
+export async function readShareGroups(
+  cluster: Cluster,
+  topics: ReadonlySet<string>,
+  reading?: GroupReading,
+): Promise<readonly (ShareGroup & { readonly hasMembers: boolean })[]> {
+  const groups: (ShareGroup & { readonly hasMembers: boolean })[] = []
+  const stored = new ShareStates(cluster)
+  await forEachGroup(cluster, 'share', reading, async (groupId, hasMembers) => {
+    const offsets = await cluster.retrying(async () => {
+      const own = (await fetchShareOffsets(cluster, groupId)).filter(({ topic }) => topics.has(topic))
+      for (const each of own) expectNoError(`Offset of group ${groupId} in ${placeName(each)}`, each.errorCode)
+      return own
+    })
+    const positions: SharePosition[] = []
+    for (const { topic, partition, startOffset, lag } of offsets) {
+      const mayHaveStates = reading !== undefined && startOffset !== null && lag !== 0
+      const exact = mayHaveStates ? await stored.read(groupId, { topic, partition }) : undefined
+      if (exact === null) reading?.onLeftOut?.(inexactText(groupId, 'source'))
+      positions.push({ topic, partition, startOffset: startOffset ?? -1, states: [], ...exact })
+    }
+    if (positions.length > 0) groups.push({ groupId, hasMembers, positions })
+  })
+  return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
+}
+
+function inexactText(groupId: string, cluster: string): string {
+  const effect = 'jobs that were finished after its oldest open one run again'
+  return `Share group ${groupId}: ${effect}, since this user lacks ClusterAction in the ${cluster}`
+}
+
+/** The share groups of a cluster that have members. */
+export async function activeShareGroups(cluster: Cluster): Promise<ReadonlySet<string>> {
+  const active = (await listAllGroups(cluster)).filter((each) => each.protocolType === 'share' && isActive(each.state))
+  return new Set(active.map(({ groupId }) => groupId))
+}
+
+/** Gives the share groups of the target the progress of another cluster's. */
+export class ShareGroupCopier {
+  readonly #target: Cluster
+  readonly #onLeftOut: (text: string) => void
+  /** The position that was written last, by group and `placeName`. */
+  #last = new Map<string, Map<string, string>>()
+  /** Groups that were seen with members in the target. */
+  readonly #used = new Set<string>()
+
+  constructor(target: Cluster, onLeftOut: (text: string) => void) {
+    this.#target = target
+    this.#onLeftOut = onLeftOut
+  }
+
+  /** Nothing beyond `endOf` counts as finished, since new records will get those offsets. */
+  async copy(groups: readonly ShareGroup[], endOf: (place: Place) => Offset | undefined): Promise<CopiedGroups> {
+    if (groups.length === 0) return { copied: [], leftAlone: [] }
+    const ids = groups.map(({ groupId }) => groupId)
+    const active = await activeShareGroups(this.#target)
+    for (const id of ids) if (active.has(id)) this.#used.add(id)
+    this.#last = new Map(ids.map((id) => [id, this.#last.get(id) ?? new Map()]))
+    const stored = new ShareStates(this.#target)
+    await forEachBounded(groups, maxConcurrentGroups, async ({ groupId, positions }) => {
+      const last = this.#last.get(groupId)!
+      const changed = positions
+        .flatMap((position) => clipped(position, endOf(position)) ?? [])
+        .filter((position) => last.get(placeName(position)) !== JSON.stringify(position))
+      if (this.#used.has(groupId) || changed.length === 0) return
+      if (!(await this.#reset(groupId, changed))) return void this.#used.add(groupId)
+      for (const position of changed) {
+        const isExact = position.states.length === 0 || (await stored.write(groupId, position))
+        if (!isExact) this.#onLeftOut(inexactText(groupId, 'target'))
+        last.set(placeName(position), JSON.stringify(position))
+      }
+    })
+    return { copied: ids.filter((id) => !this.#used.has(id)), leftAlone: ids.filter((id) => this.#used.has(id)) }
+  }
+
+  /** The next `copy` writes every position of every group that has no members then. */
+  forget(): void {
+    this.#last.clear()
+    this.#used.clear()
+  }
+
+  /** False if the group has members, or if its id belongs to a consumer group. */
+  async #reset(groupId: string, positions: readonly SharePosition[]): Promise<boolean> {
+    try {
+      const resets = positions.map((each) => ({ ...each, newOffset: each.startOffset }))
+      await alterShareOffsets(this.#target, groupId, resets)
+      return true
+    } catch (error) {
+      const taken: readonly number[] = [ErrorCode.NON_EMPTY_GROUP, ErrorCode.GROUP_ID_NOT_FOUND]
+      if (error instanceof RequestRefusedError && taken.includes(error.errorCode)) return false
+      throw error
+    }
+  }
+}
+
+function clipped(position: SharePosition, endOffset: Offset | undefined): SharePosition | undefined {
+  if (endOffset === undefined) return undefined
+  const states = position.states
+    .filter(({ firstOffset }) => firstOffset < endOffset)
+    .map((each) => ({ ...each, lastOffset: Math.min(each.lastOffset, endOffset - 1) }))
+  return { ...position, startOffset: Math.min(position.startOffset, endOffset), states }
+}

@@ -1,0 +1,124 @@
+import type { Offset, Uuid } from '../../base/index.ts'
+import type { BrokerConnection, Cluster } from '../../client/index.ts'
+import { expectNoError, isPermissionFault, type Place, placeName } from '../../client/index.ts'
+import { apis, coordinatorKeyTypes, ErrorCode } from '../../protocol/index.ts'
+
+/** The state of consecutive records in a share group, with Kafka's numbers. Both ends are included. */
+export interface RecordStates {
+  readonly firstOffset: Offset
+  readonly lastOffset: Offset
+  readonly deliveryState: number
+  readonly deliveryCount: number
+}
+
+interface StoredState {
+  readonly startOffset: Offset
+  readonly states: readonly RecordStates[]
+}
+
+/** Acknowledged and archived. */
+const finishedStates: readonly number[] = [2, 4]
+const versionWithShareKeys = 6
+
+/**
+ * The states of single records, which only a share coordinator tells. The admin calls know only the start offset, so one
+ * slow job would make all jobs after it run again. These are calls between brokers, and need ClusterAction.
+ */
+export class ShareStates {
+  readonly #cluster: Cluster
+  readonly #topicIds = new Map<string, Uuid>()
+  #isDenied = false
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  /** Null if the user may not. It reads in the stored leader epoch, which fences nobody and changes nothing. */
+  read(groupId: string, place: Place): Promise<StoredState | null> {
+    return this.#ask(groupId, place, async (coordinator, request, only) => {
+      const summary = only(await coordinator.call(apis.ReadShareGroupStateSummary, request({ leaderEpoch: -1 })))
+      const { leaderEpoch } = summary
+      if (leaderEpoch < 0 || summary.startOffset < 0) return { startOffset: summary.startOffset, states: [] }
+      const { startOffset, stateBatches } = only(
+        await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch })),
+      )
+      const states = stateBatches
+        .filter(({ lastOffset }) => lastOffset >= startOffset)
+        .map(({ firstOffset, lastOffset, deliveryState, deliveryCount }) => {
+          return { firstOffset: Math.max(firstOffset, startOffset), lastOffset, deliveryState, deliveryCount }
+        })
+      return { startOffset, states }
+    })
+  }
+
+  /** Adds the states to a start offset that was just set. Returns false if the user may not. */
+  async write(groupId: string, { startOffset, states, ...place }: Place & StoredState): Promise<boolean> {
+    const deliveryCompleteCount = states
+      .filter(({ deliveryState }) => finishedStates.includes(deliveryState))
+      .reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
+    const written = await this.#ask(groupId, place, async (coordinator, request, only) => {
+      // Every leader has this epoch or a later one, so none is fenced.
+      const leaderEpoch = 0
+      const { stateEpoch } = only(await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch })))
+      const state = { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: states }
+      return only(await coordinator.call(apis.WriteShareGroupState, request(state)))
+    })
+    return written !== null
+  }
+
+  async #ask<T>(
+    groupId: string,
+    { topic, partition }: Place,
+    work: (coordinator: BrokerConnection, request: Request, only: Only) => Promise<T>,
+  ): Promise<T | null> {
+    if (this.#isDenied) return null
+    const cluster = this.#cluster
+    const subject = `State of group ${groupId} in ${placeName({ topic, partition })}`
+    const only: Only = ({ results }) => {
+      const result = results[0]?.partitions[0]
+      expectNoError(subject, result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, result?.errorMessage)
+      return result!
+    }
+    try {
+      return await cluster.retrying(async () => {
+        const topicId = await this.#topicIdOf(topic)
+        const wanted = { keyType: coordinatorKeyTypes.share, coordinatorKeys: [`${groupId}:${topicId}:${partition}`] }
+        const { coordinators } = await (await cluster.any()).callVersion(
+          apis.FindCoordinator,
+          versionWithShareKeys,
+          wanted,
+        )
+        const { errorCode, errorMessage, nodeId } = coordinators[0]!
+        expectNoError(subject, errorCode, errorMessage)
+        const request: Request = (fields) => ({
+          groupId,
+          topics: [{ topicId, partitions: [{ partition, ...fields }] }],
+        })
+        return await work(await cluster.broker(nodeId), request, only)
+      })
+    } catch (error) {
+      if (!isPermissionFault(error)) throw error
+      this.#isDenied = true
+      return null
+    }
+  }
+
+  async #topicIdOf(topic: string): Promise<Uuid> {
+    if (!this.#topicIds.has(topic)) {
+      const { errorCode, topicId } = (await this.#cluster.refresh([topic])).topics[0]!
+      expectNoError(`Topic ${topic}`, errorCode)
+      this.#topicIds.set(topic, topicId)
+    }
+    return this.#topicIds.get(topic)!
+  }
+}
+
+/** Builds a request for the one partition. */
+type Request = <Fields extends object>(
+  fields: Fields,
+) => { groupId: string; topics: { topicId: Uuid; partitions: (Fields & { partition: number })[] }[] }
+
+/** Returns the one partition of a response, or throws its error. */
+type Only = <Result extends { readonly errorCode: number; readonly errorMessage: string | null }>(response: {
+  readonly results: readonly { readonly partitions: readonly Result[] }[]
+}) => Result
