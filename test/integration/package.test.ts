@@ -3,6 +3,7 @@ import { cp, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { describeInstalledBackup } from '../package/backup.ts'
 import { describeInstallMatrix } from '../package/matrix.ts'
 import { describeInstalledQueue } from '../package/queue.ts'
 import { portsOfNodes } from '../support/cluster-processes.ts'
@@ -324,6 +325,7 @@ describe('the installed package', () => {
 })
 
 describeInstalledQueue(() => (missing === undefined ? project : undefined))
+describeInstalledBackup(() => (missing === undefined ? project : undefined))
 
 describeInstallMatrix(() =>
   missing === undefined ? { folder: folder.path, tarball: join(folder.path, packed.filename) } : undefined,

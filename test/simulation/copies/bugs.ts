@@ -1,6 +1,9 @@
 import { placeName } from '../../../src/client/offsets.ts'
+import { Archive } from '../../../src/operations/backup/archive.ts'
+import { Scrubber } from '../../../src/operations/backup/scrubber.ts'
 import { SliceSink } from '../../../src/operations/backup/slice-sink.ts'
 import type { Chunk } from '../../../src/operations/mirror/batch-sink.ts'
+import { ShareGroupCopier } from '../../../src/operations/mirror/share-groups.ts'
 import { TargetLog } from '../../../src/operations/mirror/target-log.ts'
 import { replacing } from '../cluster/replacing.ts'
 
@@ -38,5 +41,37 @@ export const copyBugs: Readonly<Record<string, CopyBug>> = {
   'a snapshot does not wait for its slices': {
     install: () => replacing(SliceSink, 'flush', { call: () => Promise.resolve() }),
     property: /^a copy is complete/,
+  },
+}
+
+/** `firstSeed` is even for a bug that needs a store that loses objects. */
+export const backupBugs: Readonly<Record<string, CopyBug & { readonly firstSeed: number }>> = {
+  'a topic that a snapshot did not select counts as deleted': {
+    install: () =>
+      replacing(Archive, 'readSnapshot', {
+        call: async (read, [key]) => {
+          const snapshot = await read(key)
+          const { timeMs, topics } = snapshot
+          const guessed = topics.filter((topic) => topic.timeMs < timeMs).map((topic) => ({ ...topic, timeMs }))
+          return { ...snapshot, deletedTopics: [...snapshot.deletedTopics, ...guessed] }
+        },
+      }),
+    firstSeed: 1,
+    property: /^what was saved is restored/,
+  },
+  'share groups are left out without a word': {
+    install: () => replacing(ShareGroupCopier, 'copy', { call: async () => ({ copied: [], leftAlone: [] }) }),
+    firstSeed: 1,
+    property: /^what was saved is restored/,
+  },
+  'a damaged slice stops its topic for good': {
+    install: () => replacing(SliceSink, 'beginGeneration', { call: () => undefined }),
+    firstSeed: 2,
+    property: /^backups go on/,
+  },
+  'the metrics do not count damage': {
+    install: () => replacing(Scrubber, 'problems', { get: () => [] }),
+    firstSeed: 2,
+    property: /^a job that is unwell says so/,
   },
 }

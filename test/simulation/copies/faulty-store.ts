@@ -3,11 +3,12 @@ import { sleep } from '../node/world.ts'
 
 export type Objects = Map<string, { readonly content: Buffer; readonly modifiedMs: number }>
 
-/** A store in memory, as one process sees it. While `isFaulty`, calls are slow, fail, or take effect and then fail. */
-export function faultyStore(objects: Objects, platform: Platform, isFaulty: () => boolean): ObjectStore {
+/** A store in memory, as one process sees it. While `isFaulty`, calls are slow, fail, or take effect and then fail. A share `hangs` of them never ends. */
+export function faultyStore(objects: Objects, platform: Platform, isFaulty: () => boolean, hangs = 0): ObjectStore {
   const { random, timers, clock } = platform
   const maybeFail = async (): Promise<void> => {
     await sleep(timers, isFaulty() && random.float() < 0.02 ? random.int(2000) : random.int(10))
+    if (hangs > 0 && isFaulty() && random.float() < hangs) await new Promise(() => undefined)
     if (isFaulty() && random.float() < 0.04) throw new ObjectStoreError('The store has failed', { retriable: true })
   }
   const call = async <T>(effect: () => T): Promise<T> => {

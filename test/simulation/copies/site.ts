@@ -34,6 +34,8 @@ export class Site {
       'replica.lag.time.max.ms=2000',
       'offsets.topic.num.partitions=1',
       'transaction.state.log.num.partitions=1',
+      'share.coordinator.state.topic.num.partitions=1',
+      'auto.create.topics.enable=false',
       'log.flush.interval.messages=1',
       `default.replication.factor=${nodeCount}`,
       `min.insync.replicas=${Math.min(2, nodeCount)}`,
