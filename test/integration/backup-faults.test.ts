@@ -350,6 +350,26 @@ describe('a failing store', () => {
     expect(await values(broker, 'orders')).toEqual([...'abc'])
   })
 
+  test('a topic whose slices the store refuses is named, and holds up no other', async () => {
+    const { source, follow, real, storeWith, restored } = await setUp({ topics: ['a', 'b'] })
+    let isRefusing = true
+    const put: ObjectStore['put'] = async (key, chunks) => {
+      if (isRefusing && Buffer.concat(chunks).includes('of topic b'))
+        throw new ObjectStoreError('No', { retriable: false })
+      await real.put(key, chunks)
+    }
+    for (const topic of 'ab') await write(source, topic, `of topic ${topic}`)
+    const job = await follow({ store: storeWith({ put }) })
+    await job.snapshots()
+    expect(job.results.at(-1)).toMatchObject({ topics: ['a'], failedTopics: [{ name: 'b' }] })
+    expect([job.backup.problems.topic, job.backup.newestTimeMs]).toEqual([1, undefined])
+    expect((await restored()).stdout).toContain('Topics that were never backed up: b')
+    isRefusing = false
+    await job.snapshots()
+    await job.stop()
+    expect(await values((await restored()).target, 'b')).toEqual(['of topic b'])
+  })
+
   test('a store that refuses deletions fails only the expiry, which the job reports and tries again', async () => {
     const { follow, real, storeWith, notices, files } = await setUp({ topics: ['orders'] })
     let isRefusing = true

@@ -60,8 +60,9 @@ export class RecordCopier {
     return this.#scrubber.problems
   }
 
-  flush(): Promise<void> {
-    return this.#sink.flush()
+  /** A partition whose slice is refused is reported by the next `copy`. */
+  async flush(): Promise<void> {
+    await this.#sink.flush()
   }
 
   /** Resolves when the store lists slices with all that the source has now. A topic that fails holds up no other. */
@@ -77,16 +78,20 @@ export class RecordCopier {
         const { generation, startOffset, endOffset } = stream
         return { place, stream, range: { generation, startOffset, endOffset } }
       })
-      await this.#sink.flush()
+      const refusals = await this.#sink.flush()
+      for (const { name, topicId } of topics)
+        if (refusals.has(topicId)) failed.set(name, refusals.get(topicId)!.message)
       const inventory = await this.#archive.readInventory()
       if (round === 1) await this.#scrub(inventory, base)
-      const unsound = copied.filter(
-        ({ place, stream, range }) =>
-          // A generation that began meanwhile is not complete.
-          this.#sink.streamOf(place) !== stream ||
-          range.endOffset < ends.get(placeName(place))! ||
-          !this.#checkStored(place, range, inventory),
-      )
+      const unsound = copied
+        .filter(({ place }) => !failed.has(place.topic))
+        .filter(
+          ({ place, stream, range }) =>
+            // A generation that began meanwhile is not complete.
+            this.#sink.streamOf(place) !== stream ||
+            range.endOffset < ends.get(placeName(place))! ||
+            !this.#checkStored(place, range, inventory),
+        )
       if (unsound.length > 0 && round < maxRounds) continue
       for (const { place } of unsound) failed.set(place.topic, `The store keeps losing slices of ${placeName(place)}`)
       const ranges = new Map(copied.map(({ place, range }) => [placeName(place), range]))
@@ -125,7 +130,11 @@ export class RecordCopier {
     this.follower.setTopics(followed)
     this.#sink.retain(new Set(topics.map(({ name }) => name)))
     // The cause of a stop may have been removed.
-    for (const each of this.follower.partitions) if (each.stop !== undefined) this.follower.restart(each)
+    for (const each of this.follower.partitions) {
+      const stream = this.#sink.streamOf(each)!
+      if (each.stop !== undefined || stream.refusal !== undefined) this.follower.restart(each)
+      stream.refusal = undefined
+    }
   }
 
   #onStopped(place: Place, { cause, reason }: Stop): void {

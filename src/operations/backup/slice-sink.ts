@@ -33,6 +33,8 @@ interface Stream {
   /** The slice that ends at `storedOffset`. */
   lastSlice: Pick<Slice, 'key' | 'sizeBytes'> | undefined
   writing: Promise<void> | undefined
+  /** The store has refused a slice. The stream takes no chunks meanwhile. */
+  refusal?: ObjectStoreError | undefined
 }
 
 interface BufferedChunk {
@@ -180,6 +182,7 @@ export class SliceSink implements BatchSink {
 
   #buffer(stream: Stream | undefined, chunk: Chunk): ChunkResult {
     const { fromOffset, endOffset, batches } = chunk
+    if (stream?.refusal !== undefined) return { ok: false, isRetriable: false, reason: stream.refusal.message }
     if (stream === undefined || stream !== this.streamOf(chunk) || fromOffset !== stream.endOffset)
       return { ok: false, isRetriable: true, reason: 'A new generation has begun' }
     const view = new BatchView(batches)
@@ -209,20 +212,29 @@ export class SliceSink implements BatchSink {
     }
   }
 
-  /** Writes all that is in memory now. Throws `ObjectStoreError`. */
-  async flush(): Promise<void> {
+  /** Writes all that is in memory now. Returns the refusals of the store, by topic id. Throws a failure that may pass. */
+  async flush(): Promise<ReadonlyMap<string, ObjectStoreError>> {
     const goals = [...this.#retired, ...this.#streams.values()].map((stream) => ({ stream, offset: stream.endOffset }))
     await forEachBounded(goals, maxConcurrentWrites, async ({ stream, offset }) => {
-      while (stream.storedOffset < offset) await this.#write(stream)
+      while (stream.storedOffset < offset && stream.chunks.length > 0) await this.#write(stream)
       if (stream.chunks.length === 0) this.#retired.delete(stream)
     })
+    return new Map(
+      goals.flatMap(({ stream }) => (stream.refusal === undefined ? [] : [[stream.topicId, stream.refusal] as const])),
+    )
   }
 
   /** Writes one slice, or waits for the one that is being written. */
   #write(stream: Stream): Promise<void> {
-    stream.writing ??= this.#writeSlice(stream).finally(() => {
-      stream.writing = undefined
-    })
+    stream.writing ??= this.#writeSlice(stream)
+      .catch((error: unknown) => {
+        if (!(error instanceof ObjectStoreError) || error.retriable) throw error
+        // Its chunks would fill the memory that the other partitions need. They are fetched again.
+        Object.assign(stream, { refusal: error, chunks: [], bufferedBytes: 0, endOffset: stream.storedOffset })
+      })
+      .finally(() => {
+        stream.writing = undefined
+      })
     return stream.writing
   }
 

@@ -1,11 +1,13 @@
 import { placeName } from '../../../src/client/offsets.ts'
 import { Archive } from '../../../src/operations/backup/archive.ts'
+import { RecordCopier } from '../../../src/operations/backup/record-copier.ts'
 import { Scrubber } from '../../../src/operations/backup/scrubber.ts'
 import { SliceSink } from '../../../src/operations/backup/slice-sink.ts'
 import type { Chunk } from '../../../src/operations/mirror/batch-sink.ts'
 import { ShareGroupCopier } from '../../../src/operations/mirror/share-groups.ts'
 import { TargetLog } from '../../../src/operations/mirror/target-log.ts'
 import { replacing } from '../cluster/replacing.ts'
+import { places } from './workload.ts'
 
 interface CopyBug {
   /** The result removes the bug. */
@@ -39,7 +41,21 @@ export const copyBugs: Readonly<Record<string, CopyBug>> = {
     property: /^a copy is (a prefix|complete)/,
   },
   'a snapshot does not wait for its slices': {
-    install: () => replacing(SliceSink, 'flush', { call: () => Promise.resolve() }),
+    install: () => {
+      const removals = [
+        replacing(SliceSink, 'flush', { call: async () => new Map() }),
+        replacing(RecordCopier, 'copy', {
+          call: async (copy, [topics, base, timeMs]) => {
+            const partitions = places.map(() => ({ generation: 0, startOffset: 0, endOffset: 0 }))
+            const saved = topics.map(({ name, topicId }) => ({ name, topicId, timeMs, settings: {}, partitions }))
+            return { ...(await copy(topics, base, timeMs)), saved, failed: new Map() }
+          },
+        }),
+      ]
+      return () => {
+        for (const remove of removals) remove()
+      }
+    },
     property: /^a copy is complete/,
   },
 }
