@@ -12,7 +12,7 @@ const rolls = Number(process.env.ROOKERY_ROLLING_RESTARTS ?? 1)
 
 describeWithPeer('openssl', 'three processes with TLS, logins and ACLs', () => {
   test('lose nothing, double nothing and tell nothing twice differently, under faults of each kind', async () => {
-    const faults = ['kill one', 'one hears nobody', 'suspend one', 'disk errors', 'kill all']
+    const faults = ['kill one', 'one hears nobody', 'suspend one', 'stalled disk', 'disk errors', 'kill all']
     const { violations, history, logs } = await runChaos({ seed: 1, isSecured: true, faults, maxFaults: faults.length })
     expect(violations).toEqual([])
     // Disks did fail.

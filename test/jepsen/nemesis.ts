@@ -142,6 +142,9 @@ const faults: Readonly<Record<string, Fault>> = {
   },
   'slow disk': ({ cluster, pick, between }) =>
     withDisk(cluster, pick(), { path: '', share: 1, slowMs: between(50, 1500) }, () => pause(between(...longMs))),
+  // Long enough for the node to step back.
+  'stalled disk': ({ cluster, pick, between }) =>
+    withDisk(cluster, pick(), { path: '', share: 1, slowMs: 6000 }, () => pause(between(3000, 6000))),
   'full disk': async ({ cluster, pick, between }) => {
     if (!cluster.hasOwnDisks) return
     const id = pick()

@@ -21,6 +21,7 @@ const messages = await loadNodeMessages()
 await loadDataThreads()
 export const [dataPort, controlPort] = [9092, 9093]
 export const voterIds = [1, 2, 3]
+const defaultSeed = 31
 
 interface ClusterOptions {
   readonly settings?: readonly string[]
@@ -28,21 +29,28 @@ interface ClusterOptions {
   readonly hasObserver?: boolean
   readonly hasThreads?: boolean
   readonly usesZooKeeper?: boolean
+  readonly seed?: number
+  /** False leaves the writing to the test. */
+  readonly hasProbe?: boolean
 }
 
 /** Each broker leads one partition of 'orders', which a client writes to five times a second. */
 export class ProbedCluster {
-  readonly simulation: Simulation = createSimulation({ seed: 31 })
+  readonly simulation: Simulation
   readonly lines: Line[] = []
   readonly #coordinations = new Map<number, Coordination>()
-  /** `host:port` that no other node can reach. */
+  /** `caller>host:port` for each node that can't reach that port. */
   readonly #blocked = new Set<string>()
   /** By partition. */
   readonly #ackedAtMs: number[] = []
   #longestGapMs = 0
 
+  private constructor(seed: number) {
+    this.simulation = createSimulation({ seed })
+  }
+
   static async start(options: ClusterOptions = {}): Promise<ProbedCluster> {
-    const cluster = new ProbedCluster()
+    const cluster = new ProbedCluster(options.seed ?? defaultSeed)
     const ids = options.hasObserver ? [...voterIds, 4] : voterIds
     const zookeeper = options.usesZooKeeper ? await SimulatedZooKeeper.start(cluster.simulation) : undefined
     const quorum = zookeeper?.settings ?? [
@@ -52,7 +60,7 @@ export class ProbedCluster {
     await cluster.simulation.run(Promise.all(ids.map((id) => cluster.#startNode(id, { ...options, settings }))))
     const replicasOf = (i: number) => [0, 1, 2].map((j) => ids[(i + j) % ids.length]!)
     await cluster.createTopic('orders', [...ids.keys()].map(replicasOf))
-    for (const partition of ids.keys()) void cluster.#write(partition)
+    if (options.hasProbe !== false) for (const partition of ids.keys()) void cluster.#write(partition)
     await cluster.simulation.runFor(3000)
     cluster.lines.length = 0
     return cluster
@@ -108,7 +116,11 @@ export class ProbedCluster {
   }
 
   block(id: number, ...ports: number[]): void {
-    for (const port of ports) this.#blocked.add(`n${id}:${port}`)
+    for (const caller of this.#coordinations.keys()) this.blockFor(caller, id, ...ports)
+  }
+
+  blockFor(caller: number, id: number, ...ports: number[]): void {
+    for (const port of ports) this.#blocked.add(`${caller}>n${id}:${port}`)
   }
 
   /** Runs for `ms`, and returns the longest time that a partition went without an acknowledgement. */
@@ -125,9 +137,9 @@ export class ProbedCluster {
     expect(this.image.index).toBe(index)
   }
 
-  #startNode(id: number, { settings = [], hasThreads }: ClusterOptions) {
+  #startNode(id: number, { settings = [], hasThreads, seed = defaultSeed }: ClusterOptions) {
     const isVoter = voterIds.includes(id)
-    const platform = this.#behindFirewalls(this.host(id).platform)
+    const platform = this.#behindFirewalls(id, this.host(id).platform)
     const overrides = [
       `node.id=${id}`,
       'log.dirs=/data',
@@ -143,17 +155,17 @@ export class ProbedCluster {
       logger: recorder(this.lines, { node: id }),
       loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
       openRaftStorage: openSimulatedRaftStorage,
-      dataThreads: hasThreads ? new ThreadDraws(31, `n${id}`).next(platform, {}) : undefined,
+      dataThreads: hasThreads ? new ThreadDraws(seed, `n${id}`).next(platform, {}) : undefined,
       onAssembled: ({ coordination }) => this.#coordinations.set(id, coordination),
     })
   }
 
   /** Drops all that is sent to a blocked port. */
-  #behindFirewalls(platform: Platform): Platform {
+  #behindFirewalls(id: number, platform: Platform): Platform {
     const network = overriding(platform.network, {
       connect: async (target) => {
         const socket = await platform.network.connect(target)
-        const isBlocked = () => this.#blocked.has(`${target.host}:${target.port}`)
+        const isBlocked = () => this.#blocked.has(`${id}>${target.host}:${target.port}`)
         return overriding(socket, { write: (...input) => isBlocked() || socket.write(...input) })
       },
     })
