@@ -35,8 +35,8 @@ import type {
  * higher leader epoch. A follower may hold records of the old epoch that the broker lost in a crash, so it never leads
  * in that epoch again. A replica that may have lost acknowledged records also leaves the ELR (KIP-966).
  *
- * An intact replica stays in an ISR that has a member whom this controller has never heard. All nodes may have lost
- * power, and the one that stays away must not be left as the only member.
+ * Where there is no ELR, an intact replica stays in an ISR that has a member whom this controller has never heard. All
+ * nodes may have lost power, and the one that stays away must not be left as the only member.
  */
 export function registerBroker(
   image: MetadataImage,
@@ -223,7 +223,7 @@ export function changesWithout(
   options: {
     /** Selects the replicas that may lack what they acknowledged. Defaults to none. */
     readonly isLost?: PartitionFilter | undefined
-    /** Selects the partitions in whose ISR it stays, unless it is lost. Defaults to none. */
+    /** Selects the partitions in whose ISR it stays, unless it is lost or an ELR protects them. Defaults to none. */
     readonly staysInSync?: (partition: PartitionImage) => boolean
     readonly election?: 'online'
     /** Selects the affected partitions. Defaults to all. */
@@ -239,8 +239,9 @@ export function changesWithout(
       const lost = isLost?.(partition, topic) === true
       if (!isr.includes(brokerId) && leader !== brokerId && !(lost && elr.includes(brokerId))) continue
       if (concerns !== undefined && !concerns(partition)) continue
+      const stays = !lost && staysInSync?.(partition) === true && !rules.keepsEligible(topic, partition)
       const change = rules.change(topic, partition, {
-        isr: !lost && staysInSync?.(partition) ? isr : isr.filter((member) => member !== brokerId),
+        isr: stays ? isr : isr.filter((member) => member !== brokerId),
         ...(lost ? { lost: brokerId } : {}),
         ...(election === undefined ? {} : { election }),
       })

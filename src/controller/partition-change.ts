@@ -135,6 +135,11 @@ export class PartitionRules {
     return text === undefined ? this.#uncleanElection : isTrue(text)
   }
 
+  /** True if a replica that leaves the ISR to a single member stays eligible. */
+  keepsEligible(topic: TopicImage, { replicas }: PartitionImage): boolean {
+    return this.#keepsElr && this.#minInSyncReplicas(topic.name, replicas.length) > 1
+  }
+
   /** True if the replicas' reports decide an election that may lose records. */
   ranksLogs(replicas: readonly BrokerId[]): boolean {
     return this.#hasReports && replicas.length > 1
