@@ -155,7 +155,8 @@ export class SteeredClient {
 
   /** Requests that wait for followers or coordinators end with the connection, and the client sends them elsewhere. */
   onCutOff(): void {
-    if (!this.#isBroker) this.#session.connection.destroy()
+    const isSpared = this.#clientId === undefined || this.#isBroker || (this.#isTool && this.#use !== 'records')
+    if (!isSpared) this.#session.connection.destroy()
   }
 
   close(): void {

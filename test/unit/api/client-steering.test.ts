@@ -170,7 +170,7 @@ describe('a notice', () => {
     ])
     await consumer.fetch()
     await follower.fetch({ replicaState: { replicaId: 2, replicaEpoch: 1 } })
-    expect(replicas.fetches.map(({ signal }) => signal!.aborted)).toEqual([true, false, false])
+    expect(replicas.fetches.map(({ signal }) => signal!.aborted)).toEqual([true, false, false, false])
   })
 
   test('refuses an incremental Fetch at the top, and before version 13 the full one that follows', async () => {
@@ -236,11 +236,12 @@ describe('a notice', () => {
 })
 
 describe('a broker that is cut off', () => {
-  test('closes the connections of clients, but not those of brokers and its own console', async () => {
+  test('closes the connections of clients, but not those of brokers, tools and its own console', async () => {
     const { connect, steering } = setUp()
     const clients = [
       await connect(java),
       await connect('none', { clientId: 'broker-2-fetcher' }),
+      await connect('none', { clientId: 'rookery-cli' }),
       await connect('none', { isInProcess: true }),
     ]
     steering.apply({ kind: 'access', access: 'closed' })
