@@ -2,7 +2,7 @@ import type { Clock, Timer, Timers } from '../../platform/index.ts'
 import type { Hello, Probe } from '../../rpc/index.ts'
 import { RecentMaximum } from '../recent-maximum.ts'
 
-export interface SilenceWatchOptions {
+interface SilenceWatchOptions {
   readonly platform: { readonly clock: Clock; readonly timers: Timers }
   /** `broker.session.timeout.ms`. */
   readonly sessionTimeoutMs: number
@@ -12,7 +12,7 @@ export interface SilenceWatchOptions {
   readonly ping: (nodeId: number) => void
 }
 
-export interface SilenceListener {
+interface SilenceListener {
   /** This node has begun to miss the peer. */
   onMissed(nodeId: number): void
   /** A peer may have got another witness. */
@@ -22,7 +22,7 @@ export interface SilenceListener {
 }
 
 /** 'link': on a stream that this node opened. 'accepted': on one that the peer opened. */
-export type HeardOn = 'link' | 'accepted'
+type HeardOn = 'link' | 'accepted'
 
 /** Times are monotonic. Those of silence are moved forward by stalls of this process. */
 interface Peer {
