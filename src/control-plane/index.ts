@@ -57,7 +57,6 @@ export type {
   ReassignmentRequest,
   ReassignmentResult,
   ReplicaAssignment,
-  Trouble,
   UnregisterBrokerResult,
   UnregisterControllerResult,
   UpdateFeaturesResult,
