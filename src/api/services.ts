@@ -87,7 +87,7 @@ export interface ApiServicesOptions {
     'heartbeat' | 'describe' | 'progress' | 'resetOffsets' | 'deleteOffsets'
   >
   readonly transactions: Pick<TransactionCoordinator, 'init' | 'add' | 'verify' | 'end' | 'describe' | 'list'>
-  readonly share: Pick<ShareService, 'state' | 'fetch' | 'acknowledge' | 'coordinate' | 'topicsInSession'>
+  readonly share: Pick<ShareService, 'state' | 'fetch' | 'acknowledge' | 'coordinate' | 'topicsInSession' | 'countsOf'>
   readonly producerIds: ProducerIds
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'random'>
   readonly log: Logger

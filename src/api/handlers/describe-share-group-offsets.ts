@@ -21,6 +21,8 @@ import { refusalFields, shareGroupsOff } from '../share-group-errors.ts'
  * A partition without a start offset is no error: offset and lag are -1. That includes an unknown topic or group. Without
  * topics in the request, the response has all partitions with state that the client may describe. If a partition's state
  * cannot be read, it gets the error; Kafka reports it as having no start offset.
+ *
+ * With the tagged field `asksLeader`, any broker counts the locks of the named partitions. Only their leader has any.
  */
 export const describeShareGroupOffsets = defineApi({
   api: apis.DescribeShareGroupOffsets,
@@ -32,8 +34,9 @@ export const describeShareGroupOffsets = defineApi({
   },
   async handle(request, context) {
     const asked = distinct(request.groups, ({ groupId }) => groupId)
+    const answer = request.asksLeader ? countLocks : describe
     return {
-      body: { groups: await inTurns(asked, context.services.platform.timers, (group) => describe(group, context)) },
+      body: { groups: await inTurns(asked, context.services.platform.timers, (group) => answer(group, context)) },
     }
   },
   errorResponse: ({ groups }, errorCode) => ({
@@ -78,6 +81,29 @@ async function describe({ groupId, topics: asked }: AskedGroup, context: Request
       return { topicName, topicId: zeroUuid, partitions }
     })
   return { groupId, topics: [...found, ...others], errorCode: ErrorCode.NONE }
+}
+
+async function countLocks({ groupId, topics: asked }: AskedGroup, context: RequestContext): Promise<DescribedGroup> {
+  const { permissions, services } = context
+  const topics: DescribedGroup['topics'][number][] = []
+  for (const { topicName, partitions: indexes } of distinct(asked ?? [], (each) => each.topicName)) {
+    const topic = services.coordination.image.topics.byName(topicName)
+    if (topic === undefined || !permissions.authorize('describe', 'topic', topicName)) continue
+    const { topicId } = topic
+    const count = async (partition: number) => {
+      const counts = await services.share.countsOf({ groupId, topicId, partition })
+      return {
+        partitionIndex: partition,
+        startOffset: -1,
+        leaderEpoch: 0,
+        errorCode: ErrorCode.NONE,
+        acquired: counts?.acquired ?? 0,
+      }
+    }
+    const known = [...new Set(indexes)].filter((index) => topic.partitions[index] !== undefined)
+    topics.push({ topicName, topicId, partitions: await Promise.all(known.map(count)) })
+  }
+  return { groupId, topics, errorCode: ErrorCode.NONE }
 }
 
 function partitionFields({ partition, startOffset, leaderEpoch, lag, error = 'NONE' }: PartitionProgress) {

@@ -1,5 +1,5 @@
 import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, int16, int32, int64, string, uuid } from '../schema.ts'
+import { array, arrayOf, boolean, int16, int32, int64, string, uuid } from '../schema.ts'
 
 const error = { errorCode: int16(), errorMessage: string({ nullable: true, default: null }) }
 
@@ -14,6 +14,8 @@ export const DescribeShareGroupOffsetsRequest = request({
       /** Null for all partitions that the group has state for. */
       topics: array({ topicName: string(), partitions: arrayOf(int32()) }, { nullable: true }),
     }),
+    /** Only Rookery has it. The broker answers as the partitions' leader, with `acquired` and nothing else. */
+    asksLeader: boolean({ default: false, tag: 10_000 }),
   },
 })
 export type DescribeShareGroupOffsetsRequest = MessageType<typeof DescribeShareGroupOffsetsRequest>
@@ -36,6 +38,8 @@ export const DescribeShareGroupOffsetsResponse = response({
           leaderEpoch: int32(),
           lag: int64({ versions: '1+', default: -1, ignorable: true }),
           ...error,
+          /** Only Rookery has it. The records that members have locked. */
+          acquired: int32({ default: -1, tag: 10_000 }),
         }),
       }),
       ...error,

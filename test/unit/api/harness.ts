@@ -643,5 +643,6 @@ function shareOf(coordination: Pick<Coordination, 'image'>): Parameters<typeof c
     acknowledge: answer,
     coordinate: async () => unavailable,
     topicsInSession: () => [],
+    countsOf: async () => undefined,
   }
 }
