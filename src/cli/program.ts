@@ -9,6 +9,7 @@ import { addGroups } from './declarations/groups.ts'
 import { addLog } from './declarations/log.ts'
 import { addMirror } from './declarations/mirror.ts'
 import { addProfiles } from './declarations/profiles.ts'
+import { addQueues } from './declarations/queues.ts'
 import { addQuorum } from './declarations/quorum.ts'
 import { addConsume, addProduce } from './declarations/records.ts'
 import { addLeaders, addReassign } from './declarations/replicas.ts'
@@ -95,6 +96,7 @@ export function createProgram(): Command {
   addConsume(program)
   addSchemas(program)
   addGroups(program)
+  addQueues(program)
   addTransactions(program)
   addOffsets(program)
   addConfigs(program)

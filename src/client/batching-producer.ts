@@ -30,6 +30,8 @@ const badRecordCodes: ReadonlySet<number> = new Set([
   ErrorCode.MESSAGE_TOO_LARGE,
   ErrorCode.RECORD_LIST_TOO_LARGE,
   ErrorCode.INVALID_RECORD,
+  // A full schedule topic refuses new ids, but takes a cancellation.
+  ErrorCode.POLICY_VIOLATION,
 ])
 /** The broker has stored nothing, because it has forgotten the producer: it was idle, or the topic was made again. */
 const forgottenCodes: ReadonlySet<number> = new Set([

@@ -44,10 +44,13 @@ export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/feature
 export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
 export { deleteGroup, describeGroup, type GroupDescription, type GroupOffset, listGroups } from './admin/groups.ts'
 export { abortHanging, findHanging, type OpenTransaction, openTransactions } from './admin/hanging-transactions.ts'
+export { type RetryResult, retryJobs } from './admin/job-retries.ts'
 export { findOverloadedLeader, overloadedLeaderAdvice, overloadedLeaderText } from './admin/leader-spread.ts'
 export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
 export { applyReset, type OffsetReset, planCopy, planReset, shiftedReset } from './admin/offset-reset.ts'
+export { type FailedJob, previewOf, wholeTopicScan } from './admin/queue-records.ts'
+export { type QueueDescription, QueueSurvey } from './admin/queues.ts'
 export { addVoter, removeVoter, unregisterController } from './admin/quorum-voters.ts'
 export { alterQuotas, type EntityQuotas, listQuotas, type QuotaEntity } from './admin/quotas.ts'
 export {
@@ -123,7 +126,14 @@ export {
 } from './offsets.ts'
 export { partitionOfKey } from './partitioner.ts'
 export { knownOrCreated, Producer, type ProducerOptions } from './producer.ts'
-export { deadLetterPrefix, ensureScheduleTopic, ensureTopic, groupSettingsOf } from './queue-topics.ts'
+export {
+  deadLetterPrefix,
+  deadLetterTopicKey,
+  ensureScheduleTopic,
+  ensureTopic,
+  groupSettingsOf,
+  jobIdHeader,
+} from './queue-topics.ts'
 export { badField, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
 export { isConnectionFault } from './retry-state.ts'
 export { SecurityError } from './security-faults.ts'

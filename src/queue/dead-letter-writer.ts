@@ -5,6 +5,7 @@ import {
   type Cluster,
   type ConfigResource,
   deadLetterPrefix,
+  deadLetterTopicKey,
   describeConfigs,
   ensureTopic,
   groupSettingsOf,
@@ -13,7 +14,6 @@ import {
 import { QueueError } from './errors.ts'
 import type { Job } from './types.ts'
 
-const topicKey = 'errors.deadletterqueue.topic.name'
 const copyKey = 'errors.deadletterqueue.copy.record.enable'
 const enableKey = 'errors.deadletterqueue.group.enable'
 const maxMessageLength = 2000
@@ -27,14 +27,14 @@ export class DeadLetterWriter {
   /** Also turns on the broker's letters, which cover crashes. Changes only the settings that are missing. */
   static async open(cluster: Cluster, groupId: string): Promise<DeadLetterWriter> {
     const settings = await cluster.retrying(() => groupSettingsOf(cluster, groupId))
-    const topic = settings.get(topicKey) || (await defaultTopicOf(cluster, groupId))
+    const topic = settings.get(deadLetterTopicKey) || (await defaultTopicOf(cluster, groupId))
     const prepare = async () => {
       const wanted = { [enableKey]: 'true' }
       await setMissing(cluster, { kind: 'topic', name: topic }, await ensureTopic(cluster, topic, wanted), wanted)
     }
     const producer = new BatchingProducer(cluster, topic, prepare)
     await producer.open()
-    const wanted = { [topicKey]: topic, [copyKey]: 'true' }
+    const wanted = { [deadLetterTopicKey]: topic, [copyKey]: 'true' }
     await cluster.retrying(() => setMissing(cluster, { kind: 'group', name: groupId }, settings, wanted))
     return new DeadLetterWriter(cluster, groupId, producer)
   }
@@ -73,11 +73,11 @@ async function defaultTopicOf(cluster: Cluster, groupId: string): Promise<string
   const { brokers } = await cluster.refresh([])
   const reading = cluster.retrying(() => describeConfigs(cluster, { kind: 'broker', name: `${brokers[0]?.nodeId}` }))
   const entries = await reading.catch((error: unknown) => (isPermissionFault(error) ? [] : Promise.reject(error)))
-  const name = (entries.find(({ key }) => key === `${topicKey}.prefix`)?.value ?? 'dlq.') + groupId
+  const name = (entries.find(({ key }) => key === `${deadLetterTopicKey}.prefix`)?.value ?? 'dlq.') + groupId
   if (isLegalTopicName(name)) return name
   throw new QueueError(
     'CONFIG_INVALID',
-    `deadLetters: ${name} cannot be the name of a topic. Set the group's ${topicKey}`,
+    `deadLetters: ${name} cannot be the name of a topic. Set the group's ${deadLetterTopicKey}`,
   )
 }
 

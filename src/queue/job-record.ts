@@ -1,7 +1,7 @@
 import { types } from 'node:util'
 import { messageOf, type ParsedTime, parseDelay, parseTime, scheduleHeaders } from '../base/index.ts'
+import { jobIdHeader } from '../client/index.ts'
 import type { RecordInput } from '../protocol/index.ts'
-import { jobIdHeader } from './job.ts'
 import { check, invalid, isObject, unknownNames } from './options.ts'
 import type { AddOptions } from './types.ts'
 

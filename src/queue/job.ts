@@ -1,11 +1,10 @@
 import { inspect } from 'node:util'
 import { maxTimerMs } from '../base/index.ts'
+import { jobIdHeader } from '../client/index.ts'
 import type { Delivery } from '../client/share/index.ts'
 import { QueueError } from './errors.ts'
 import { check, invalid } from './options.ts'
 import type { Job } from './types.ts'
-
-export const jobIdHeader = 'job-id'
 
 /** The end of a handler. `message` is for a dead letter, and `waitMs` is from `job.retryAfter`. */
 type JobEnd =

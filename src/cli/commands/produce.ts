@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Producer } from '../../client/index.ts'
+import { ensureScheduleTopic, knownOrCreated, Producer } from '../../client/index.ts'
 import type { Codec } from '../../protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { type DataFormat, parseData, schemaParts } from '../data-format.ts'
@@ -8,6 +8,7 @@ import { endSignals, UsageError } from '../exit.ts'
 import { type InputLine, type LineInput, openLineInput, readLines } from '../line-input.ts'
 import { clearProgress, counted, note, Progress, show } from '../output.ts'
 import { type LineFormat, type LineRecord, parseHeader, parseJsonLine, parseTextLine } from '../record-text.ts'
+import { scheduledLines } from '../scheduled-lines.ts'
 
 export interface ProduceOptions extends ClusterCommandOptions {
   readonly file?: string
@@ -27,6 +28,8 @@ export interface ProduceOptions extends ClusterCommandOptions {
   readonly max?: number
   /** Records in a second. */
   readonly rate?: number
+  readonly delay?: string
+  readonly at?: string
   readonly compression: Codec
   readonly acks: 'all' | '1' | '0'
 }
@@ -36,12 +39,17 @@ const flushBytes = 1024 * 1024
 
 export async function produce(topic: string, options: ProduceOptions): Promise<void> {
   checkOptions(options)
-  const parse = await withSchemas(lineParser(options), topic, options)
+  const schedule = scheduledLines(options)
+  const parsePlain = await withSchemas(lineParser(options), topic, options)
+  const parse: LineParser = schedule === undefined ? parsePlain : (line) => schedule(parsePlain(line), line.place)
   const input = await openLineInput(options.file)
   const summary = input.isRegularFile ? await checkFile(options, parse).finally(clearProgress) : undefined
   await withCluster(options, async (cluster) => {
     const acks = options.acks === 'all' ? -1 : (Number(options.acks) as 0 | 1)
-    const producer = await Producer.open(cluster, { topic, acks, codec: options.compression })
+    // Scheduled records would wait for a missing target without a word.
+    if (schedule !== undefined && (await knownOrCreated(cluster, topic)).isCreated) note(`Topic ${topic} was created`)
+    const written = schedule === undefined ? topic : await ensureScheduleTopic(cluster, topic)
+    const producer = await Producer.open(cluster, { topic: written, acks, codec: options.compression })
     if (producer.isTopicCreated) {
       note(`Topic ${topic} was created with ${counted(producer.partitionCount, 'partition')}`)
     }
@@ -67,7 +75,7 @@ export async function produce(topic: string, options: ProduceOptions): Promise<v
       for (const signal of endSignals) process.off(signal, stop)
     }
     // Report after a failure too, since acknowledged records are stored.
-    await report(topic, options, producer)
+    await report(written, options, producer)
     if (failure !== undefined) throw failure
   })
 }

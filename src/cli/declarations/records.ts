@@ -37,6 +37,8 @@ export function addProduce(program: Command): void {
     .option('-p, --partition <number>', 'write to this partition, regardless of the key', wholeNumber(0))
     .option('-n, --max <count>', 'stop after this many lines', wholeNumber(1))
     .option('--rate <count>', 'maximum records per second', wholeNumber(1))
+    .option('--delay <duration>', 'deliver each record this much later, through TOPIC.scheduled: 90s, 1h30m, 7d')
+    .option('--at <time>', 'deliver each record at this time: ISO 8601 with Z or an offset')
     .addOption(
       choice('-z, --compression <codec>', 'the compression codec', ['none', 'gzip', 'snappy', 'lz4', 'zstd'], 'none'),
     )

@@ -5,10 +5,10 @@ import { AxeBuilder } from '@axe-core/playwright'
 import { Kafka, logLevel } from 'kafkajs'
 import type { Browser, Locator, Page } from 'playwright-core'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { alterReassignments, setThrottle, throttleOf } from '../../../src/client/index.ts'
+import { alterConfigs, alterReassignments, setThrottle, throttleOf } from '../../../src/client/index.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { apis } from '../../../src/protocol/index.ts'
-import { work } from '../../../src/queue.ts'
+import { openQueue, work } from '../../../src/queue.ts'
 import { launchBrowser } from '../../support/browser.ts'
 import { ClusterProcesses } from '../../support/cluster-processes.ts'
 import { callConsole, commit, withClient, write } from '../../support/console.ts'
@@ -328,6 +328,47 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await inspect('rebalance')
     await page.goto(`${await own.console()}#/group?group=workers`)
     await shows(/Start offset End offset Lag jobs-0 1 2 1/)
+    await page.goto(url)
+  })
+
+  test("a queue's jobs, with markup in every field, and their retry", async () => {
+    await using own = await startBroker({ topics: ['emails'] })
+    const target = { bootstrapServers: own.brokers, topic: 'emails' }
+    const dlq = 'errors.deadletterqueue.topic.name'
+    const change = { operation: 'set', key: dlq, value: 'dlq.emails' } as const
+    await withClient(own, async (cluster) => {
+      expect(await alterConfigs(cluster, { kind: 'group', name: hostile }, [change], false)).toBeUndefined()
+    })
+    await using queue = await openQueue(target)
+    const job = { value: Buffer.from(hostile), key: hostile, headers: { [hostile]: hostile } }
+    await queue.addMany([{ ...job, id: hostile }, { value: { to: 'anna' } }, { value: 'slow' }, { value: 'next' }])
+    const gate = Promise.withResolvers<void>()
+    await using _worker = await work({ ...target, group: hostile, deadLetters: true }, (each) =>
+      each.offset < 2 ? each.reject(each.offset === 0 ? hostile : 'The mailbox is full') : gate.promise,
+    )
+    try {
+      await queue.addMany([{ ...job, id: hostile, at: '2100-01-01T12:00Z', headers: { repeat: '0 9 * * 1' } }])
+      await page.goto(`${await own.console()}#/queues`)
+      await shows(`Workers Waiting Running Scheduled Failed ${hostile} emails 1 1 1 1 2`)
+      await inspect('queues')
+      await press(link(hostile))
+      await shows(`emails-0@0 ${hostile} ${hostile} ${hostile} 1`, table('Failed jobs'))
+      await shows(`${hostile} emails ${hostile} 0 9 * * 1 2100-01-0`, table('Scheduled jobs'))
+      await inspect('queue')
+      expect(await page.getByRole('main').locator('img, script').count()).toBe(0)
+
+      await page.getByLabel('Read-only').check()
+      await expect.poll(() => table('Failed jobs').locator('td button').count(), patiently).toBe(0)
+      expect(await button('Retry 2 failed jobs').count()).toBe(0)
+      await page.getByLabel('Read-only').uncheck()
+      await press(button('Retry emails-0@0'))
+      await shows('Every group that reads the topic gets it', dialog())
+      await press(button('Retry now'))
+      await shows('emails 2 1 1 1', table('Jobs'))
+      expect((await own.records('emails')).at(-1)).toMatchObject({ offset: 4, keyText: hostile, valueText: hostile })
+    } finally {
+      gate.resolve()
+    }
     await page.goto(url)
   })
 

@@ -2,6 +2,7 @@ import { cluster, disks, settings, status, trouble } from './cluster.ts'
 import { deleteGroup, group, groups, previewReset, resetOffsets } from './groups.ts'
 import { download, message } from './message.ts'
 import { messages, produce } from './messages.ts'
+import { queue, queues, retryJobs } from './queues.ts'
 import { reassignments } from './reassignments.ts'
 import { subject, subjects } from './schemas.ts'
 import { acls, users } from './security.ts'
@@ -28,6 +29,8 @@ export const questions = {
   groups,
   group,
   previewReset,
+  queues,
+  queue,
   subjects,
   subject,
   transactions,
@@ -45,6 +48,7 @@ export const changes = {
   produce,
   resetOffsets,
   deleteGroup,
+  retryJobs,
 }
 
 type Calls = typeof questions & typeof changes

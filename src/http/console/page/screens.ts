@@ -5,6 +5,7 @@ import { GroupScreen } from './group.tsx'
 import { GroupsScreen, TopicGroupsScreen } from './groups.tsx'
 import { MessageScreen } from './message-view.tsx'
 import { MessagesScreen } from './messages.tsx'
+import { QueueScreen, QueuesScreen } from './queues.tsx'
 import { ReassignmentsScreen } from './reassignments.tsx'
 import { AclsScreen, UsersScreen } from './security.tsx'
 import { SubjectScreen } from './subject.tsx'
@@ -44,6 +45,11 @@ export const sections: readonly Section[] = [
     title: 'Groups',
     icon: 'M9 4a4 4 0 100 8 4 4 0 000-8M2 21c0-7 14-7 14 0M16 4.5a4 4 0 010 7M19 16.5c2 .8 3 2.3 3 4.5',
     screens: { groups: GroupsScreen, group: GroupScreen },
+  },
+  {
+    title: 'Queues',
+    icon: 'M3 7v10M8 7v10M13 7v10M17 12h5M19 9l3 3-3 3',
+    screens: { queues: QueuesScreen, queue: QueueScreen },
   },
   {
     title: 'Schemas',

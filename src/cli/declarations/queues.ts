@@ -1,0 +1,38 @@
+/** Declares `queues`. */
+import type { Command } from 'commander'
+import type { ListJobsOptions, RetryOptions } from '../commands/queues.ts'
+import type { ClusterCommandOptions } from '../connect.ts'
+import { connected, wholeNumber } from '../options.ts'
+
+export function addQueues(program: Command): void {
+  const queues = program.command('queues').description('show the jobs of share groups, and retry failed ones')
+  connected(
+    queues.command('list', { isDefault: true }).description('count the waiting, running, scheduled and failed jobs'),
+  ).action(async (options: ClusterCommandOptions) => (await import('../commands/queues.ts')).list(options))
+  connected(
+    queues
+      .command('describe')
+      .description("show a group's counts and its next scheduled jobs")
+      .argument('<group>')
+      .option('-n, --max <count>', 'the most scheduled jobs to show', wholeNumber(1), 20),
+  ).action(async (id: string, options: ListJobsOptions) =>
+    (await import('../commands/queues.ts')).describe(id, options),
+  )
+  connected(
+    queues
+      .command('failed')
+      .description("show a group's dead letters that were not retried, with their errors")
+      .argument('<group>')
+      .option('-n, --max <count>', 'the most jobs to show, from the newest', wholeNumber(1), 100),
+  ).action(async (id: string, options: ListJobsOptions) => (await import('../commands/queues.ts')).failed(id, options))
+  connected(
+    queues
+      .command('retry')
+      .description('preview a retry of failed jobs, and add them to their topic again with --execute')
+      .argument('<group>')
+      .argument('[jobs...]', 'job ids, or positions such as emails-0@17 (default: all failed jobs)')
+      .option('--execute', 'add the jobs; every group that reads the topic gets them'),
+  ).action(async (id: string, jobs: string[], options: RetryOptions) =>
+    (await import('../commands/queues.ts')).retry(id, jobs, options),
+  )
+}

@@ -1,0 +1,86 @@
+import { chunksOf, messageOf, UsageError } from '../../base/index.ts'
+import type { RecordInput } from '../../protocol/index.ts'
+import { BatchingProducer } from '../batching-producer.ts'
+import type { Cluster } from '../cluster.ts'
+import type { FetchedRecord } from '../fetcher.ts'
+import { latest, listOffsets, placeName } from '../offsets.ts'
+import { deadLetterPrefix } from '../queue-topics.ts'
+import { type FailedJob, headerOf, readRanges, retriedHeader } from './queue-records.ts'
+import { fetchShareOffsets } from './share-offsets.ts'
+
+export interface RetryResult {
+  /** The names of the jobs that were added again. */
+  readonly retried: readonly string[]
+  readonly failures: readonly { readonly name: string; readonly error: string }[]
+}
+
+/** An interruption repeats at most this many jobs at the next retry. */
+const jobsPerStep = 500
+
+/**
+ * Adds failed jobs of one group to their topics again. No dead letter is deleted: a record after them lists the retried
+ * jobs. It is written last, so an interruption loses no job.
+ */
+export async function retryJobs(cluster: Cluster, groupId: string, jobs: readonly FailedJob[]): Promise<RetryResult> {
+  // Whoever may write a dead letter must not be able to choose a topic for the user who retries it.
+  const ownTopics = new Set((await fetchShareOffsets(cluster, groupId)).map(({ topic }) => topic))
+  const producers = new Map<string, BatchingProducer>()
+  const send = (topic: string, partition: number, record: Omit<RecordInput, 'timestamp'>) => {
+    if (!producers.has(topic)) producers.set(topic, new BatchingProducer(cluster, topic, () => cluster.topic(topic)))
+    return producers.get(topic)!.send({ ...record, timestamp: cluster.platform.clock.now() }, partition)
+  }
+  const retried: string[] = []
+  const failures: RetryResult['failures'][number][] = []
+  for (const step of chunksOf(jobs, jobsPerStep)) {
+    const added: FailedJob[] = []
+    const retry = async (job: FailedJob) => {
+      try {
+        if (!ownTopics.has(job.topic)) throw new UsageError(`Group ${groupId} does not read ${job.topic}`)
+        await send(job.topic, job.partition, await contentOf(cluster, job))
+        added.push(job)
+      } catch (error) {
+        failures.push({ name: job.name, error: messageOf(error) })
+      }
+    }
+    await Promise.all(step.map(retry))
+    for (const own of Map.groupBy(added, ({ letter }) => letter.partition).values()) {
+      const { topic, partition } = own[0]!.letter
+      const record = {
+        key: Buffer.from(`retried-${cluster.platform.random.uuid()}`),
+        value: Buffer.from(own.map(({ name }) => name).join('\n')),
+        headers: [{ key: retriedHeader, value: Buffer.from(groupId) }],
+      }
+      await send(topic, partition, record).catch((cause: unknown) => {
+        const message = `The jobs were added again, but are still listed as failed: ${messageOf(cause)}`
+        throw new UsageError(message, { cause })
+      })
+    }
+    const isAdded = new Set(added)
+    retried.push(...step.filter((job) => isAdded.has(job)).map(({ name }) => name))
+  }
+  return { retried, failures }
+}
+
+/** A worker's letter is a whole copy. The broker's lacks the job's headers, and perhaps its key and value. */
+async function contentOf(cluster: Cluster, job: FailedJob): Promise<Omit<RecordInput, 'timestamp'>> {
+  const { letter } = job
+  const isWhole = headerOf(letter, `${deadLetterPrefix}timestamp`) !== undefined
+  const original = isWhole ? undefined : await originalOf(cluster, job)
+  if (original !== undefined) return { key: original.key, value: original.value, headers: original.headers }
+  if (!isWhole && letter.value === null) throw new UsageError('Its record is deleted, and its dead letter has no copy')
+  const headers = letter.headers.filter(({ key }) => !key.startsWith(deadLetterPrefix))
+  return { key: letter.key, value: letter.value, headers }
+}
+
+async function originalOf(cluster: Cluster, job: FailedJob): Promise<FetchedRecord | undefined> {
+  const { topic, partition, offset, letter } = job
+  if (offset >= ((await listOffsets(cluster, [job], latest)).get(placeName(job)) ?? 0)) return undefined
+  const found: FetchedRecord[] = []
+  await readRanges(cluster, [{ topic, partition, nextOffset: offset, endOffset: offset + 1 }], (each) =>
+    found.push(each),
+  )
+  // In a topic that was made again, the offset belongs to another record.
+  return found.find(({ value, timestamp }) =>
+    letter.value === null ? timestamp <= letter.timestamp : value?.equals(letter.value),
+  )
+}

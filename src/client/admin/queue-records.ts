@@ -1,0 +1,141 @@
+import { parseDelay, parseTime, scheduleHeaders } from '../../base/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { type FetchedRecord, Fetcher } from '../fetcher.ts'
+import { earliest, latest, listOffsets, placeName } from '../offsets.ts'
+import { deadLetterPrefix, jobIdHeader } from '../queue-topics.ts'
+
+/**
+ * Passes a topic's committed records to `take`, in the order of each partition. Resolves with false if it has left out
+ * the oldest ones.
+ */
+export type TopicScan = (topic: string, take: (record: FetchedRecord) => void) => Promise<boolean>
+
+export interface ScheduledJob {
+  readonly id: string
+  /** Milliseconds since 1970. Null until the first occurrence of a cron expression. */
+  readonly dueTimestamp: number | null
+  readonly repeat: string | null
+  /** The start of the value, as UTF-8. */
+  readonly preview: string
+}
+
+export interface FailedJob {
+  /** The position of the job's record: `emails-0@17`. */
+  readonly name: string
+  readonly groupId: string
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly id: string | null
+  readonly deliveryCount: number
+  readonly error: string
+  readonly letter: FetchedRecord
+}
+
+/** The header of a record in a dead-letter topic that lists retried jobs. Its value is their group. */
+export const retriedHeader = '__dlq.retried'
+const previewBytes = 200
+
+/** Reads whole topics. `cluster` must be `read_committed`. */
+export function wholeTopicScan(cluster: Cluster): TopicScan {
+  return async (topic, take) => {
+    const partitions = (await cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+    const firsts = await listOffsets(cluster, partitions, earliest)
+    const ends = await listOffsets(cluster, partitions, latest)
+    const ranges = partitions.map((each) => ({
+      ...each,
+      nextOffset: firsts.get(placeName(each)) ?? 0,
+      endOffset: ends.get(placeName(each)) ?? 0,
+    }))
+    await readRanges(cluster, ranges, take)
+    return true
+  }
+}
+
+export async function readRanges(
+  cluster: Cluster,
+  ranges: ConstructorParameters<typeof Fetcher>[1],
+  take: (record: FetchedRecord) => void,
+): Promise<void> {
+  const fetcher = new Fetcher(cluster, ranges, {
+    async onRecords(records) {
+      for (const record of records) take(record)
+      return records.length
+    },
+    onOutOfRange(_partition, fetchOffset, resumeOffset) {
+      // The log has become shorter, so the end of the range would never be reached.
+      if (resumeOffset < fetchOffset) fetcher.stop()
+    },
+  })
+  await fetcher.run()
+}
+
+/** The pending records of a schedule topic, the next one first. */
+export async function scanScheduled(scan: TopicScan, topic: string) {
+  const pending = new Map<string, ScheduledJob>()
+  const isComplete = await scan(topic, (record) => {
+    if (record.key === null) return
+    const name = `${record.partition} ${record.key.toString('latin1')}`
+    if (record.value === null) return void pending.delete(name)
+    const repeat = headerOf(record, scheduleHeaders.repeat) ?? null
+    pending.set(name, {
+      id: record.key.toString(),
+      dueTimestamp: dueTimeOf(record),
+      repeat,
+      preview: previewOf(record),
+    })
+  })
+  const jobs = [...pending.values()].sort((left, right) => (left.dueTimestamp ?? 0) - (right.dueTimestamp ?? 0))
+  return { jobs, isComplete }
+}
+
+/** The jobs of all groups that have a dead letter and were not retried since, the oldest first. */
+export async function scanFailed(scan: TopicScan, topic: string) {
+  // A crash can repeat a letter. The letters of a job and the record of its retry are all in one partition.
+  const failed = new Map<string, FailedJob>()
+  const isComplete = await scan(topic, (record) => {
+    const retriedGroup = headerOf(record, retriedHeader)
+    const job = failedJobOf(record)
+    if (job !== undefined) failed.set(`${job.name} ${job.groupId}`, job)
+    else if (retriedGroup !== undefined) {
+      for (const name of `${record.value}`.split('\n')) failed.delete(`${name} ${retriedGroup}`)
+    }
+  })
+  const jobs = [...failed.values()].sort((left, right) => left.letter.timestamp - right.letter.timestamp)
+  return { jobs, isComplete }
+}
+
+export function previewOf({ value }: FetchedRecord): string {
+  return value === null ? '' : value.toString('utf8', 0, previewBytes) + (value.length > previewBytes ? '…' : '')
+}
+
+export function headerOf({ headers }: FetchedRecord, name: string): string | undefined {
+  return headers.findLast(({ key }) => key === name)?.value?.toString()
+}
+
+function dueTimeOf(record: FetchedRecord): number | null {
+  const at = parseTime(headerOf(record, scheduleHeaders.at) ?? '')
+  if (at.ok) return at.ms
+  const after = parseDelay(headerOf(record, scheduleHeaders.after) ?? '')
+  return after.ok ? record.timestamp + after.ms : null
+}
+
+/** Undefined for a record that is no dead letter. */
+function failedJobOf(letter: FetchedRecord): FailedJob | undefined {
+  const field = (name: string) => headerOf(letter, deadLetterPrefix + name)
+  const [groupId, topic] = [field('group'), field('topic')]
+  const [partition, offset] = [Number(field('partition')), Number(field('offset'))]
+  const isPosition = [partition, offset].every((each) => Number.isSafeInteger(each) && each >= 0)
+  if (groupId === undefined || topic === undefined || !isPosition) return undefined
+  return {
+    name: `${topic}-${partition}@${offset}`,
+    groupId,
+    topic,
+    partition,
+    offset,
+    id: headerOf(letter, jobIdHeader) ?? null,
+    deliveryCount: Number(field('delivery.count')) || 0,
+    error: field('message') ?? '',
+    letter,
+  }
+}
