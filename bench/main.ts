@@ -96,6 +96,10 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
         const { queues } = await import('./queues.ts')
         return await queues({ ...(await sideBySide(40, {})), seconds: seconds(1) })
       }
+      case 'jobs': {
+        const { jobs } = await import('./jobs.ts')
+        return await jobs({ directory, seconds: seconds(1), runs, results })
+      }
       case 'groups': {
         const { groups } = await import('./groups.ts')
         return await groups({ ...(await sideBySide(40, {})), seconds: seconds(1), rows })

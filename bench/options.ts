@@ -8,6 +8,7 @@ npm run bench -- cores [options]           one broker with 1, 2, 4 and 8 data th
 npm run bench -- acls [options]            the produce rate with 1,000 ACLs and without an authorizer
 npm run bench -- transactions [options]    transactions a second, and the cost of read_committed
 npm run bench -- queues [options]          records per second that a share group receives and accepts
+npm run bench -- jobs [options]            jobs per second through rookery/queue, beside BullMQ on Redis
 npm run bench -- groups [options]          rebalances with the consumer protocol, and queues; rows: join, queue, large
 npm run bench -- tls [options]             only the TLS rows of throughput
 npm run bench -- start [options]           start-up time and memory
@@ -76,6 +77,7 @@ const optionsOf = {
   cores: ['threads', 'load-processes', 'rows', 'runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   transactions: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   queues: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
+  jobs: ['runs', 'save', 'seconds'],
   groups: ['runs', 'save', 'rows', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   tls: ['runs', 'save', 'threads', 'columns', 'resume', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   start: ['runs', 'save', 'rows', 'full', 'seconds', 'profile'],
