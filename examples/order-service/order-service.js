@@ -5,8 +5,11 @@ const pricesInCents = new Map([
   ['latte', 400],
 ])
 
-/** Reads `orders`, and writes each one to `invoices` or to `rejected-orders`. It works with any Kafka cluster. */
-export async function startOrderService(brokers) {
+/**
+ * Reads `orders`, and writes each one to `invoices` or to `rejected-orders`. Without `reminders`, it works with any Kafka
+ * cluster.
+ */
+export async function startOrderService(brokers, reminders) {
   const kafka = new Kafka({ clientId: 'order-service', brokers, logLevel: logLevel.NOTHING })
   // Idempotent, so that a retry after a lost response writes no second invoice.
   const producer = kafka.producer({
@@ -26,7 +29,14 @@ export async function startOrderService(brokers) {
   await consumer.connect()
   await consumer.subscribe({ topic: 'orders', fromBeginning: true })
   // The offset is committed after the send, so a crash may repeat an order but never loses one.
-  await consumer.run({ eachMessage: ({ message }) => producer.send(resultOf(message)) })
+  await consumer.run({
+    async eachMessage({ partition, message }) {
+      const { invoice, ...records } = resultOf(message)
+      await producer.send(records)
+      if (invoice === undefined) return
+      await reminders?.schedule(`invoice-${partition}-${message.offset}`, { customer: message.key?.toString(), ...invoice })
+    },
+  })
   return {
     async stop() {
       await consumer.disconnect()
@@ -41,7 +51,7 @@ function resultOf({ key, value }) {
     if (!pricesInCents.has(item)) throw new Error(`Unknown item ${item}`)
     if (!Number.isInteger(quantity) || quantity < 1) throw new Error(`Invalid quantity ${quantity}`)
     const invoice = { totalCents: pricesInCents.get(item) * quantity }
-    return { topic: 'invoices', messages: [{ key, value: JSON.stringify(invoice) }] }
+    return { invoice, topic: 'invoices', messages: [{ key, value: JSON.stringify(invoice) }] }
   } catch (error) {
     return { topic: 'rejected-orders', messages: [{ key, value, headers: { reason: error.message } }] }
   }

@@ -159,7 +159,7 @@ describe('the installed package', () => {
     await cp(join(root, 'examples/order-service'), example, { recursive: true, filter })
     const { exitCode, output } = await vitest('--root', example)
     expect(exitCode, output).toBe(0)
-    expect(output).toContain('4 passed')
+    expect(output).toContain('6 passed')
   })
 
   test("runs README's test with the broker of a whole run", async ({ skip }) => {

@@ -7,7 +7,7 @@ import { startBroker } from '../../src/index.ts'
 import { until } from '../support/condition.ts'
 import { startKafkaBroker } from '../support/kafka-broker.ts'
 import { describeWithPeer } from '../support/peers.ts'
-import { startProgram } from '../support/programs.ts'
+import { runProgram, startProgram } from '../support/programs.ts'
 import { queueScenarios } from '../support/queue-scenarios.ts'
 import { jobValues, QueueAdmin, queueBrokerConfig } from '../support/queues.ts'
 import { readmeExample } from '../support/readme.ts'
@@ -21,6 +21,16 @@ export function describeInstalledQueue(project: () => string | undefined): void 
       project,
       useBroker(project, () => startBroker({ config: queueBrokerConfig, storage: 'temporary' })),
     )
+
+    test("runs tomorrow's job when the manual clock has moved, in under a second of processor time", async () => {
+      const path = join(project()!, 'tomorrow.mjs')
+      await writeFile(path, tomorrow)
+      const { exitCode, stdout, output } = await runProgram(process.execPath, [path])
+      expect(exitCode, output).toBe(0)
+      const { early, value, cpuMs } = JSON.parse(stdout)
+      expect({ early, value }).toEqual({ early: 0, value: { to: 'anna' } })
+      expect(cpuMs).toBeLessThan(1000)
+    })
   })
 
   describeWithPeer('kafka', 'the installed rookery/queue on Kafka', (kafka) => {
@@ -28,6 +38,14 @@ export function describeInstalledQueue(project: () => string | undefined): void 
     workerProcesses(project, servers)
     const installed = () => createRequire(join(project()!, 'package.json'))('rookery/queue')
     queueScenarios(() => ({ bootstrapServers: servers(), ...installed() }))
+
+    test('a delayed job is refused, and leaves no topic behind', async () => {
+      await using admin = await QueueAdmin.connect(servers())
+      await admin.createTopic('plain', 1)
+      await using queue = await installed().openQueue({ bootstrapServers: servers(), topic: 'plain' })
+      await expect(queue.add(1, { delay: 1000 })).rejects.toThrow('This cluster has no schedule topics')
+      expect((await admin.cluster.allTopics()).map(({ name }) => name)).not.toContain('plain.scheduled')
+    })
   })
 }
 
@@ -89,7 +107,6 @@ function workerProcesses(project: () => string | undefined, servers: () => strin
   test("the manual's worker runs a job", async () => {
     await using admin = await QueueAdmin.connect(servers())
     await admin.createTopic('emails', 1)
-    await admin.produce('emails', ['{"to":"anna"}'])
     const program = await run('worker.mjs', readmeExample('file=worker.mjs', servers()))
     await program.until(({ stdout }) => stdout.includes('anna'), 'it has run the job')
   })
@@ -106,6 +123,27 @@ async function readRecords(admin: QueueAdmin, topic: string, count: number): Pro
   await Promise.all([reading, until(() => all.length === count, `${topic} has ${count} records`)])
   return all
 }
+
+/** The time on the wall is only printed: it depends on the load of the machine. */
+const tomorrow = `import { startBroker } from 'rookery'
+import { openQueue, work } from 'rookery/queue'
+const groups = { mailers: { 'share.isolation.level': 'read_committed' } }
+const broker = await startBroker({ topics: ['emails'], groups, clock: 'manual' })
+const [startMs, cpu] = [performance.now(), process.cpuUsage()]
+const target = { bootstrapServers: broker.brokers, topic: 'emails' }
+const queue = await openQueue(target)
+const { promise, resolve } = Promise.withResolvers()
+const worker = await work({ ...target, group: 'mailers' }, (job) => resolve(job.json()))
+await queue.add({ to: 'anna' }, { delay: '1d' })
+await broker.clock.advance(24 * 3600 * 1000 - 1)
+const early = (await broker.records('emails')).length
+await broker.clock.advance(1)
+const value = await promise
+const { user, system } = process.cpuUsage(cpu)
+console.log(JSON.stringify({ early, value, cpuMs: (user + system) / 1000, wallMs: performance.now() - startMs }))
+await Promise.all([worker.stop(), queue.close()])
+await broker.stop()
+`
 
 /** Prints each delivery, and ends by itself after SIGTERM. */
 const worker = `const [bootstrapServers, mode] = process.argv.slice(2)

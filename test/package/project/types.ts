@@ -1,5 +1,5 @@
 import { ConfigError, startBroker } from 'rookery'
-import { type Worker, work } from 'rookery/queue'
+import { openQueue, type Worker, work } from 'rookery/queue'
 
 export async function firstKey(): Promise<string | undefined> {
   const broker = await startBroker({ topics: ['orders'], port: process.env.PORT })
@@ -9,6 +9,13 @@ export async function firstKey(): Promise<string | undefined> {
   // @ts-expect-error: there is no such API
   broker.faults.delay({ api: 'Produces' }, 10)
   return record?.key?.toString('hex')
+}
+
+export async function addEmail(): Promise<string> {
+  const queue = await openQueue<{ to: string }>({ bootstrapServers: 'localhost:9092', topic: 'emails' })
+  // @ts-expect-error: a value has the queue's type
+  await queue.add({ to: 7 })
+  return (await queue.add({ to: 'anna' }, { delay: '1h' })).id
 }
 
 export const isRefusal = (error: unknown): boolean => error instanceof ConfigError && error.problems.length > 0
