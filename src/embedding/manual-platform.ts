@@ -21,7 +21,7 @@ export interface ManualPlatform {
   /**
    * Advances both clocks by `ms`, 0 or more. Due timers run in time order, ties in the order they were set. After each
    * instant it waits for pending file and worker calls and their continuations. Concurrent calls run in sequence.
-   * Rejects if a timer throws.
+   * A timer of `running` that is set meanwhile runs at the end, if it is due by then. Rejects if a timer throws.
    */
   advance(ms: number): Promise<void>
   /** Makes `advance` wait for `work` as for a file call, but at most `maxWorkMs` of real time. */
@@ -117,6 +117,11 @@ class ManualTime {
   readonly #calls: CallCount
   /** In the order in which they were set. */
   readonly #waiting = new Set<Waiting>()
+  /**
+   * Client waits that began during this advance. A consumer answers the end of a long poll with the next one, so a jump
+   * that stopped for them would take 172,800 round trips for one day.
+   */
+  #postponed: Set<Waiting> | undefined
   /** How far both clocks were moved. */
   #movedMs = 0
   #lastAdvance: Promise<void> = Promise.resolve()
@@ -143,28 +148,36 @@ class ManualTime {
   async #advance(ms: number): Promise<void> {
     await this.#calls.settled(this.#real.timers)
     const endMs = this.#movedMs + ms
-    for (;;) {
-      const nextMs = this.#nextMoment()
-      if (nextMs > endMs) break
-      this.#movedMs = Math.max(this.#movedMs, nextMs)
-      this.#runDue()
-      await this.#calls.settled(this.#real.timers)
+    this.#postponed = new Set()
+    try {
+      for (let nextMs = this.#nextMoment(); nextMs <= endMs; nextMs = this.#nextMoment()) {
+        this.#movedMs = Math.max(this.#movedMs, nextMs)
+        this.#runDue()
+        await this.#calls.settled(this.#real.timers)
+      }
+    } finally {
+      this.#postponed = undefined
     }
     this.#movedMs = endMs
+    this.#runDue()
     await this.#calls.settled(this.#real.timers)
   }
 
   /** The value of `#movedMs` at which the next timer is due. Infinity if there is none. */
   #nextMoment(): number {
     let leftMs = Number.POSITIVE_INFINITY
-    for (const { dueMs, clock } of this.#waiting) leftMs = Math.min(leftMs, dueMs - clock.monotonic())
+    for (const { dueMs, clock } of this.#eligible()) leftMs = Math.min(leftMs, dueMs - clock.monotonic())
     return this.#movedMs + Math.max(0, leftMs)
+  }
+
+  #eligible(): Waiting[] {
+    return [...this.#waiting].filter((each) => this.#postponed?.has(each) !== true)
   }
 
   /** Runs the due timers. Timers that they set run in a later pass, even if already due. */
   #runDue(): void {
     // Allow a microsecond for floating-point error.
-    const due = [...this.#waiting].filter(({ dueMs, clock }) => dueMs <= clock.monotonic() + 0.001)
+    const due = this.#eligible().filter(({ dueMs, clock }) => dueMs <= clock.monotonic() + 0.001)
     for (const each of due) {
       // A timer of the same moment may have cancelled it.
       if (this.#waiting.has(each)) this.#run(each)
@@ -186,6 +199,7 @@ class ManualTime {
           const dueMs = clock.monotonic() + delayMs
           const waiting: Waiting = { dueMs, clock, callback, real: real?.set(delayMs, () => this.#run(waiting)) }
           this.#waiting.add(waiting)
+          if (real !== undefined) this.#postponed?.add(waiting)
           return {
             cancel: () => {
               this.#waiting.delete(waiting)

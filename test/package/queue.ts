@@ -22,14 +22,15 @@ export function describeInstalledQueue(project: () => string | undefined): void 
       useBroker(project, () => startBroker({ config: queueBrokerConfig, storage: 'temporary' })),
     )
 
-    test("runs tomorrow's job when the manual clock has moved, in under a second of processor time", async () => {
+    test("runs tomorrow's job when the manual clock has moved, without polling through the day", async () => {
       const path = join(project()!, 'tomorrow.mjs')
       await writeFile(path, tomorrow)
       const { exitCode, stdout, output } = await runProgram(process.execPath, [path])
       expect(exitCode, output).toBe(0)
       const { early, value, cpuMs } = JSON.parse(stdout)
       expect({ early, value }).toEqual({ early: 0, value: { to: 'anna' } })
-      expect(cpuMs).toBeLessThan(1000)
+      // It needs 0.6 s. A jump that stops for each poll of the worker needs 40 s.
+      expect(cpuMs).toBeLessThan(10_000)
     })
   })
 

@@ -121,3 +121,14 @@ test('a wait of the running clock ends in real time, or when the other is moved,
   await turn()
   expect(ended).toHaveLength(2)
 })
+
+test('a long poll that is repeated during a jump ends once more, and not for each of its periods', async () => {
+  const { running, advance } = manual()
+  let endCount = 0
+  const poll = () => running.timers.set(600_000, () => ++endCount < 3 && poll())
+  poll()
+  await advance(24 * 3600 * 1000)
+  expect(endCount).toBe(2)
+  await advance(600_000)
+  expect(endCount).toBe(3)
+})
