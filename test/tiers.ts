@@ -45,7 +45,7 @@ export const tiers = {
   },
   system: {
     directories: ['jepsen', 'soak', 'deploy'],
-    files: ['integration/full-disk*'],
+    files: ['integration/full-disk*', 'integration/power-loss'],
   },
 } as const satisfies Record<string, Tier>
 

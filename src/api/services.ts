@@ -2,7 +2,7 @@ import type { BrokerCondition, BrokerId, RateCounters, RateWindows } from '../ba
 import type { DynamicConfig, GroupSettingsOf, ParsedConfig } from '../config/index.ts'
 import type { Coordination, VoterReach } from '../control-plane/index.ts'
 import type { GroupCoordinator } from '../group/index.ts'
-import type { LogManager, PartitionCopy, PartitionLog } from '../log/index.ts'
+import type { DamagedPartition, LogManager, PartitionCopy, PartitionLog } from '../log/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { FetchSessions, type ReplicaService, type TopicTraffic } from '../replication/index.ts'
 import type { Authenticator } from '../security/index.ts'
@@ -37,7 +37,8 @@ export interface LogDirectoryFacts {
   /** Absolute. */
   readonly path: string
   /** Undefined while the directory is online. */
-  readonly error: Error | undefined
+  readonly error: (Error & { readonly isDiskFull?: boolean }) | undefined
+  readonly damaged?: readonly DamagedPartition[]
   readonly partitions: readonly Pick<
     PartitionLog,
     'topic' | 'partition' | 'sizeBytes' | 'highWatermark' | 'logEndOffset'

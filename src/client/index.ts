@@ -18,6 +18,7 @@ export {
   describeQuorum,
   downNodesText,
   findDownNodes,
+  findFullNodes,
   findNodesWithoutVote,
   missingVoteText,
   type NodeDescription,

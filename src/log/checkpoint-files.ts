@@ -9,8 +9,14 @@ export const recoveryPointFile = 'recovery-point-offset-checkpoint'
 export const highWatermarkFile = 'replication-offset-checkpoint'
 export const logStartFile = 'log-start-offset-checkpoint'
 export const cleanerFile = 'cleaner-offset-checkpoint'
-const leaderEpochFile = 'leader-epoch-checkpoint'
+export const leaderEpochFile = 'leader-epoch-checkpoint'
 export const partitionMetadataFile = 'partition.metadata'
+
+/**
+ * A wrong log start would delete records, so that checkpoint ends with a checksum. It has the form of a partition that
+ * can't exist, which Kafka's format allows and older releases drop.
+ */
+const checksumEntry = 'crc32c 9999999999 '
 
 const maxCheckpointBytes = 256 * 1024 * 1024
 
@@ -28,7 +34,8 @@ export async function readLines(files: Files, path: string, maxVersion = 0): Pro
   if (!/^\d$/.test(version) || count !== String(lines.length)) {
     throw new StorageError(`Checkpoint ${path} is damaged: its line count or version is wrong`, path)
   }
-  if (version === '1' && checksum !== checksumOf(lines)) {
+  const entry = lines.at(-1)?.startsWith(checksumEntry) ? lines.pop() : undefined
+  if (version === '1' ? checksum !== checksumOf(lines) : entry !== undefined && entry !== checksumEntryOf(lines)) {
     throw new StorageError(`Checkpoint ${path} is damaged: its checksum does not match`, path)
   }
   return lines
@@ -41,12 +48,17 @@ export function writeLines(
   lines: readonly string[],
   version = 0,
 ): Promise<void> {
-  const all = [version, lines.length, ...lines, ...(version === 0 ? [] : [checksumOf(lines)])]
+  const entries = name === logStartFile && lines.length > 0 ? [...lines, checksumEntryOf(lines)] : lines
+  const all = [version, entries.length, ...entries, ...(version === 0 ? [] : [checksumOf(lines)])]
   return replaceFile(files, directory, name, Buffer.from(`${all.join('\n')}\n`))
 }
 
 function checksumOf(lines: readonly string[]): string {
   return `crc32c ${crc32c(Buffer.from(lines.join('\n')))}`
+}
+
+function checksumEntryOf(lines: readonly string[]): string {
+  return `${checksumEntry}${crc32c(Buffer.from(lines.join('\n')))}`
 }
 
 export function damagedLine(path: string, line: string): StorageError {

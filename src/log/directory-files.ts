@@ -1,6 +1,14 @@
 import { join } from 'node:path'
 import { type Files, replaceFile } from '../platform/index.ts'
-import { readLines, writeLines } from './checkpoint-files.ts'
+import {
+  cleanerFile,
+  highWatermarkFile,
+  logStartFile,
+  readLines,
+  readOffsets,
+  recoveryPointFile,
+  writeLines,
+} from './checkpoint-files.ts'
 import { DiskReserve } from './disk-reserve.ts'
 import type { LogEnvironment } from './environment.ts'
 import { ForeignFormatError, refuseNewer, StorageError } from './errors.ts'
@@ -47,7 +55,7 @@ export function directoryFiles(
     return markInDoubt()
   }
   return {
-    async open(keepsDamagedJournal) {
+    async open(goesOn) {
       const text = (await files.readFile(marker, 64 * 1024))?.toString('utf8')
       refuseNewer(marker, /"version"\s*:\s*(\d+)/.exec(text ?? '')?.[1], 0)
       const stored = (await files.readFile(integrity, 64 * 1024))?.toString('utf8')
@@ -57,9 +65,13 @@ export function directoryFiles(
         await doubt(`${marksFile.name} is ${marks}`)
         await remove(join(directory, marksFile.name))
       }
+      for (const name of goesOn ? await damagedCheckpoints(files, directory) : []) {
+        await doubt(`${name} is damaged`)
+        await remove(join(directory, name))
+      }
       await adoptSyncNotes(environment, directory)
       const isExpected = await isMarkedWithJournal(files, directory)
-      await replayJournal(environment, directory, { afterCrash: { isExpected, keepsDamagedJournal, doubt } })
+      await replayJournal(environment, directory, { afterCrash: { isExpected, keepsDamagedJournal: goesOn, doubt } })
       await markJournal(files, directory, false)
       return { marker: text, isIntact }
     },
@@ -86,14 +98,27 @@ export function directoryFiles(
   }
 }
 
+/** Names of the checkpoints of offsets that can't be read. Logs can be loaded without them. */
+export async function damagedCheckpoints(files: Files, directory: string): Promise<string[]> {
+  const damaged: string[] = []
+  for (const name of [recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile]) {
+    if (await isDamaged(readOffsets(files, directory, name))) damaged.push(name)
+  }
+  return damaged
+}
+
 async function stateOfMarks(files: Files, directory: string): Promise<'sound' | 'missing' | 'damaged'> {
   const path = join(directory, marksFile.name)
   if ((await files.stat(path)) === undefined) return 'missing'
+  return (await isDamaged(readLines(files, path, marksFile.version))) ? 'damaged' : 'sound'
+}
+
+async function isDamaged(reading: Promise<unknown>): Promise<boolean> {
   try {
-    await readLines(files, path, marksFile.version)
-    return 'sound'
+    await reading
+    return false
   } catch (error) {
-    if (error instanceof StorageError && !(error instanceof ForeignFormatError)) return 'damaged'
+    if (error instanceof StorageError && !(error instanceof ForeignFormatError)) return true
     throw error
   }
 }

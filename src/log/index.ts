@@ -6,7 +6,8 @@
  * - `PartitionLog` (`types.ts`) is the contract. `LocalLog` implements it over the `Segment`s of a `SegmentStore` (`segments/`).
  * - `LeaderAppends` checks batches, `LogState` tracks epochs, producers and transactions, and `LogReader` reads.
  * - `LogWriter` appends. `journal/` makes small appends of all logs durable with one sync, and `Flusher` syncs one log's segments.
- * - `partition-loader.ts` loads a folder, and recovers it after a crash.
+ * - `partition-loader.ts` loads a folder, and `integrity/` recovers it after a crash. `integrity/` also knows which replicas
+ *   may have lost records, and has the scrubber and the repair of damaged logs.
  * - `cleaning/` has retention and compaction. `moving/` takes logs to other directories.
  * - `LogDirectory` and `LogManager` hold the logs of one folder and of the node. `DirectoryClaims` locks the folders.
  * - All logs of a thread share `FlushScheduler`, `HandlePool` and `TailCache`.
@@ -32,10 +33,13 @@
  *   with a fence. A start replays and removes the journal before it recovers any log.
  * - A failed write or sync takes its directory offline in the same turn. A full disk can still be read. A failed sync
  *   is never retried and then trusted. A handle with unsynced bytes or I/O in flight is never closed: its error would be lost.
- * - Index files of the segment that takes appends are written when it is closed. Until then they are in memory; after a
+ * - Index files of the segment that takes appends are written when it is closed or idle. Until then they are in memory; after a
  *   crash they are rebuilt, with the producer state, from the recovery point's segment on.
  * - The recovery point is never above the durable records: lowered durably before a truncation, raised after syncs. So damage
- *   below it is a disk fault, reported as a `StorageError` and never cut away; damage above it is a torn tail.
+ *   below it is a disk fault, and only a repair cuts it; damage above it is a torn tail. `SyncNotes` keeps it current.
+ * - Recovery writes the bytes above the recovery point again before it syncs them: the page cache may hold a failed write.
+ * - A replica that may have lost acknowledged records is in doubt. That is stored before anything is cut or removed, and
+ *   before a log acknowledges without a sync. It lasts until the replica is in sync.
  * - A `.txnindex` is durable before any snapshot behind its entries. Entries from the newest snapshot on are rebuilt by replay.
  * - The log start offset is durable before segments below it go, so that a crash in between leaves no hole.
  * - Compaction looks only at closed segments that are flushed and below the LSO. Its output is `<base offset>.log.cleaned`
@@ -71,10 +75,12 @@ export type { RecordValidator } from './environment.ts'
 export type { EpochEntry } from './epoch-cache.ts'
 export { ClusterIdMismatchError, DamagedSegmentError, StorageError } from './errors.ts'
 export { FlushScheduler } from './flush-scheduler.ts'
+export { executeRepair, type PartitionRepair, planRepair, type RepairPlan } from './integrity/offline-repair.ts'
 export { mergeIntegrity } from './integrity/replica-integrity.ts'
 export { readJournal } from './journal/replay.ts'
 export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
 export type {
+  DamagedPartition,
   DirectoryIntegrity,
   LogDamage,
   LogDirectoryStatus,
@@ -89,6 +95,7 @@ export {
   type LogManagerSettings,
   openLogManager,
 } from './open-log-manager.ts'
+export { cutRecordsFolder } from './own-files.ts'
 export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { snapshotsIn } from './producer-replay.ts'
 export { decodeProducerSnapshot } from './producer-snapshot.ts'

@@ -1,6 +1,5 @@
 import { assert, type LeaderEpoch, type Offset, type ProducerEpoch, type ProducerId, type Uuid } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
-import type { FileHandle } from '../platform/index.ts'
 import { BatchView, CorruptBatchError } from '../protocol/index.ts'
 import { AppendQueue } from './append-queue.ts'
 import { checkReplicated, startsWithin } from './batch-validator.ts'
@@ -13,12 +12,13 @@ import type { LogEnvironment, LogHost } from './environment.ts'
 import { StorageError } from './errors.ts'
 import { Flusher } from './flusher.ts'
 import { keepTruncated } from './integrity/cut-records.ts'
+import type { SegmentReader } from './integrity/verify-segment.ts'
 import { journalKey } from './journal/format.ts'
 import type { Journal } from './journal/journal.ts'
 import { JournaledLog } from './journal/journaled-log.ts'
 import { LeaderAppends } from './leader-appends.ts'
 import { LogHealth } from './log-health.ts'
-import { LogReader, type ReadLog } from './log-reader.ts'
+import { LogReader } from './log-reader.ts'
 import { LogState } from './log-state.ts'
 import { LogWriter } from './log-writer.ts'
 import { Mutex } from './mutex.ts'
@@ -109,7 +109,10 @@ export class LocalLog implements PartitionLog {
       onSyncWanted: () => this.#flusher.request(),
     })
     this.#tail = environment.tailCache.openTail()
-    this.#reader = new LogReader({ log: this.#asRead(), store: this.#store, tail: this.#tail, environment })
+    this.#reader = new LogReader({
+      ...{ log: this, health: this.#health, store: this.#store, tail: this.#tail, environment },
+      onDamage: (error) => this.#host.onDamage(this, error),
+    })
     const store = this.#store
     const flusher = new Flusher({
       log: this,
@@ -289,8 +292,8 @@ export class LocalLog implements PartitionLog {
     return options.withAborted ? readWithAborted(this.#reader, this.#store, options) : this.#reader.read(options)
   }
 
-  verify(offset: Offset, file?: Pick<FileHandle, 'read'>): Promise<void> {
-    return this.#reader.verify(this, offset, file)
+  verify(offset: Offset, readerOf?: SegmentReader): Promise<void> {
+    return this.#reader.verify(this, offset, readerOf)
   }
 
   offsetForTimestamp(timestamp: number, endOffset: Offset): Promise<TimestampAndOffset | undefined> {
@@ -299,24 +302,6 @@ export class LocalLog implements PartitionLog {
 
   offsetOfMaxTimestamp(endOffset: Offset): Promise<TimestampAndOffset | undefined> {
     return this.#reader.findMaxTimestamp(endOffset)
-  }
-
-  #asRead(): ReadLog {
-    const logStartOffset = () => this.#logStartOffset
-    const logEndOffset = () => this.logEndOffset
-    return {
-      get logStartOffset() {
-        return logStartOffset()
-      },
-      get logEndOffset() {
-        return logEndOffset()
-      },
-      requireReadable: () => {
-        if (!this.isReadable) throw this.#health.refusal
-      },
-      readFault: (error) => this.#health.failRead(error),
-      onDamage: (error) => this.#host.onDamage(this, error),
-    }
   }
 
   // Epochs and producers
@@ -475,6 +460,10 @@ export class LocalLog implements PartitionLog {
     await this.#exclusive(() => this.#moveLogStart(offset))
   }
 
+  discardBelow(offset: Offset): Promise<void> {
+    return this.#exclusive(() => this.#moveLogStart(Math.min(offset, this.logEndOffset)), true)
+  }
+
   /**
    * Writes the checkpoint first. After a crash, files below it are then removed instead of reported missing, and the
    * log starts no lower than was announced.
@@ -608,6 +597,15 @@ export class LocalLog implements PartitionLog {
   /** `#exclusive`, for work on segments that a cleaning may be reading: it is aborted first. */
   async #exclusiveWithoutCleaning(work: () => Promise<void>): Promise<void> {
     await this.#cleaning.without(() => this.#exclusive(work))
+  }
+
+  /** Syncs, and stores indexes and producer state, so that a start after a crash needn't read the active segment. */
+  storeIdleState(): Promise<void> {
+    return this.#exclusive(async () => {
+      await this.#flusher.syncNow()
+      if (this.#flusher.syncedOffset < this.logEndOffset) return
+      await this.#store.storeIdleState(this.logEndOffset, this.#logState.snapshot())
+    })
   }
 
   // The end

@@ -55,6 +55,10 @@ export class LogHealth {
     if (this.#state !== 'online') throw this.refusal
   }
 
+  requireReadable(): void {
+    if (!this.isReadable) throw this.refusal
+  }
+
   /** A disk fault takes the directory offline, a bug only this log. Returns the error to throw. */
   fail(error: unknown): unknown {
     if (this.#state === 'closed') return this.refusal // its files were removed while in use

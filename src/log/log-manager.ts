@@ -9,7 +9,9 @@ import type { Claims, NewIdentity } from './directory-claims.ts'
 import type { LogEnvironment, ScheduleCheck } from './environment.ts'
 import { type DamagedSegmentError, StorageError, storageErrorOf } from './errors.ts'
 import { freeDirectories } from './foreign-entries.ts'
+import { IdleLogs } from './integrity/idle-logs.ts'
 import { ReplicaIntegrity } from './integrity/replica-integrity.ts'
+import { Scrubber, scrubCheckMs } from './integrity/scrubber.ts'
 import type { LocalLog } from './local-log.ts'
 import { LogDirectory } from './log-directory.ts'
 import type { PacedIo } from './log-share.ts'
@@ -42,6 +44,7 @@ export class DirectoryLogManager implements LogManager {
   readonly #timers = new Set<Timer>()
   readonly #cleaner: LogCleaner
   readonly #integrity: ReplicaIntegrity
+  readonly #scrubber: Scrubber
   readonly #moves: LogMoves
   readonly #movePace: CleanerPace
   /** Requested directory paths for partitions that don't exist here yet, by partition name. */
@@ -76,6 +79,11 @@ export class DirectoryLogManager implements LogManager {
     this.metadataDirectory = claims.metadataDirectory
     this.#cleaner = new LogCleaner({ environment, settings: config.values, logs: () => this.#configuredLogs() })
     this.#integrity = new ReplicaIntegrity(environment, this.#directories)
+    this.#scrubber = new Scrubber({
+      ...{ environment, directories: this.#directories, integrity: this.#integrity },
+      intervalMs: config.values.logScrubIntervalMs,
+      maxBytesPerSecond: config.values.logScrubIoMaxBytesPerSecond,
+    })
     this.#cleanerBackoffMs = config.values.logCleanerBackoffMs
     const { clock, timers } = environment.platform
     const maxBytesPerSecond = config.values.replicaAlterLogDirsIoMaxBytesPerSecond
@@ -145,6 +153,13 @@ export class DirectoryLogManager implements LogManager {
     this.#every(values.logFlushOffsetCheckpointIntervalMs, values.logInitialTaskDelayMs, () =>
       this.#onEachOnline((directory) => directory.saveChangedRecoveryPoints()),
     )
+    const idleLogs = new IdleLogs()
+    if (!this.#environment.platform.files.isVolatile) {
+      const idleMs = values.logFlushOffsetCheckpointIntervalMs
+      this.#every(idleMs, values.logInitialTaskDelayMs, () => idleLogs.storeStates(this.#allLogs()))
+      const scrubMs = Math.min(values.logScrubIntervalMs, scrubCheckMs)
+      if (scrubMs > 0) this.#every(scrubMs, scrubMs, () => this.scrub())
+    }
     const watermarkIntervalMs = values.replicaHighWatermarkCheckpointIntervalMs
     this.#every(watermarkIntervalMs, watermarkIntervalMs, () =>
       this.#onEachOnline((directory) => directory.saveChangedHighWatermarks()),
@@ -429,6 +444,10 @@ export class DirectoryLogManager implements LogManager {
     return enforceRetention(log, this.#environment.platform.clock.now())
   }
 
+  scrub(): Promise<void> {
+    return this.#scrubber.run()
+  }
+
   clean(): Promise<void> {
     return this.#cleaner.run()
   }
@@ -437,7 +456,8 @@ export class DirectoryLogManager implements LogManager {
     const opened = this.#directories.map((directory) => {
       const { path, directoryId, error, sizeBytes, logs } = directory
       const copies = this.#moves.copiesIn(directory)
-      return { path, directoryId, error, sizeBytes, partitions: [...logs.values()], copies }
+      const damaged = this.#integrity.damagedIn(directory)
+      return { path, directoryId, error, sizeBytes, partitions: [...logs.values()], damaged, copies }
     })
     const unopened = [...this.#claims.unopened].map(([path, error]) => ({
       path,
@@ -445,6 +465,7 @@ export class DirectoryLogManager implements LogManager {
       error,
       sizeBytes: 0,
       partitions: [],
+      damaged: [],
       copies: [],
     }))
     return [...opened, ...unopened]
@@ -454,6 +475,7 @@ export class DirectoryLogManager implements LogManager {
     this.#isClosed = true
     this.#cleaner.stop()
     for (const timer of this.#timers) timer.cancel()
+    await this.#scrubber.stop()
     await Promise.all(this.#changes.values())
     await this.#moves.stop()
     for (const directory of this.#directories) await directory.close(brokerEpoch ?? null, hasServed)
@@ -515,8 +537,12 @@ export class DirectoryLogManager implements LogManager {
   async #freeSpace(directory: LogDirectory): Promise<void> {
     await directory.files.releaseReserve()
     await directory.removeNow()
-    for (const log of [...directory.logs.values()]) if (this.#configured.has(log)) await this.#expire(log)
-    await directory.removeNow()
+    this.#listener?.onStillFull?.()
+    for (const log of [...directory.logs.values()]) {
+      if (this.#configured.has(log)) await this.#expire(log)
+      // The roll of the next log needs space for its indexes.
+      await directory.removeNow()
+    }
   }
 
   /** Deletes the logs of a reopened directory that were replaced meanwhile or belong to deleted topics. */

@@ -1,8 +1,8 @@
 import type { Offset } from '../base/index.ts'
-import type { FileHandle } from '../platform/index.ts'
 import type { LogEnvironment } from './environment.ts'
 import { DamagedSegmentError } from './errors.ts'
-import { type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
+import { type SegmentReader, type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
+import type { LogHealth } from './log-health.ts'
 import type { SegmentRead } from './segments/segment.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
 import type { LogTail } from './tail-cache.ts'
@@ -20,14 +20,9 @@ const nothingRead: ReadResult = Object.freeze({
 })
 
 /** The reader's view of its log. */
-export interface ReadLog {
+interface ReadLog {
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
-  /** Throws unless the log can be read. */
-  requireReadable(): void
-  /** Returns the error to throw for a failed read. An I/O error takes the directory offline. */
-  readFault(error: unknown): unknown
-  onDamage(error: DamagedSegmentError): void
 }
 
 /**
@@ -36,6 +31,8 @@ export interface ReadLog {
  */
 export class LogReader {
   readonly #log: ReadLog
+  readonly #health: LogHealth
+  readonly #onDamage: (error: DamagedSegmentError) => void
   readonly #store: SegmentStore
   readonly #tail: LogTail
   readonly #environment: LogEnvironment
@@ -44,11 +41,15 @@ export class LogReader {
 
   constructor(options: {
     readonly log: ReadLog
+    readonly health: LogHealth
+    readonly onDamage: (error: DamagedSegmentError) => void
     readonly store: SegmentStore
     readonly tail: LogTail
     readonly environment: LogEnvironment
   }) {
     this.#log = options.log
+    this.#health = options.health
+    this.#onDamage = options.onDamage
     this.#store = options.store
     this.#tail = options.tail
     this.#environment = options.environment
@@ -56,7 +57,7 @@ export class LogReader {
 
   /** As `PartitionLog.read`. */
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange> {
-    this.#log.requireReadable()
+    this.#health.requireReadable()
     const { fetchOffset, maxBytes, minOneBatch } = options
     const { logStartOffset, logEndOffset } = this.#log
     if (fetchOffset < logStartOffset || fetchOffset > logEndOffset) {
@@ -110,13 +111,13 @@ export class LogReader {
     return nothingRead
   }
 
-  /** As `PartitionLog.verify`. `file` reads the segment in place of its own handle. */
-  async verify(log: VerifiedLog, offset: Offset, file?: Pick<FileHandle, 'read'>): Promise<void> {
+  /** As `PartitionLog.verify`. */
+  async verify(log: VerifiedLog, offset: Offset, readerOf?: SegmentReader): Promise<void> {
     const store = this.#store
     await store.renamed
     const segment = store.segments[store.indexOf(offset)]
     if (segment === undefined || !log.isOnline) return
-    const damage = await verifySegment(this.#environment, log, store, segment, file).catch((error: unknown) => error)
+    const damage = await verifySegment(this.#environment, log, store, segment, readerOf?.(segment))
     if (damage !== undefined) this.#fault(damage)
   }
 
@@ -126,8 +127,8 @@ export class LogReader {
       const { path: file, position, message } = error
       this.#environment.logger.error({ file, position, error: message }, 'segment is damaged')
     }
-    if (error instanceof DamagedSegmentError) this.#log.onDamage(error)
-    return this.#log.readFault(error)
+    if (error instanceof DamagedSegmentError) this.#onDamage(error)
+    return this.#health.failRead(error)
   }
 
   #result(found: SegmentRead): ReadResult {
@@ -155,7 +156,7 @@ export class LogReader {
     find: (log: SearchedLog) => Promise<TimestampAndOffset | undefined>,
   ): Promise<TimestampAndOffset | undefined> {
     const store = this.#store
-    this.#log.requireReadable()
+    this.#health.requireReadable()
     await store.renamed
     const segments = store.segments.slice()
     const { rewrites } = store

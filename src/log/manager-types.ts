@@ -13,6 +13,8 @@ export interface LogManagerListener {
   onDirectoryOnline(path: string): void
   /** A log was opened in this directory, or has moved into it; then it is the same object as before. */
   onPlaced(log: PartitionLog, directoryId: Uuid): void
+  /** Called every few seconds while a disk is full. */
+  onStillFull?(): void
   /** True if damage that a read or the scrubber finds takes the log offline. Otherwise only reads of that batch fail. */
   hasOtherReplicas?(topic: string, partition: number): boolean
   /** Such a log is offline now, and waits for `repair`. Damage that loading finds is not announced. */
@@ -55,6 +57,7 @@ export interface LogDirectoryStatus {
   readonly error: StorageError | undefined
   readonly sizeBytes: number
   readonly partitions: readonly PartitionLog[]
+  readonly damaged: readonly DamagedPartition[]
   /** Partitions that move here, as far as they are. */
   readonly copies: readonly PartitionCopy[]
 }
@@ -153,6 +156,8 @@ export interface LogManager {
   countIo(kind: PacedIo, bytes: number): void
   /** Runs retention now. Like compaction, it leaves out logs that `getOrCreate` has not given their settings yet. */
   enforceRetention(): Promise<void>
+  /** Checks every log that is due for the scrubber, now. */
+  scrub(): Promise<void>
   /** Compacts every log that is due, now. */
   clean(): Promise<void>
   directories(): readonly LogDirectoryStatus[]

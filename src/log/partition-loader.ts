@@ -5,6 +5,7 @@ import { partitionMetadataFile, readEpochs, writeEpochs } from './checkpoint-fil
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
 import { DamagedLogError, DamagedSegmentError, ForeignFormatError, StorageError } from './errors.ts'
 import { checkPartitionEntries } from './foreign-entries.ts'
+import { minIdleBytes } from './integrity/idle-logs.ts'
 import { recoverSegments, rewrite } from './integrity/recovery.ts'
 import type { LoadOptions } from './load-options.ts'
 import { isLeftoverFile, removeOwnFile } from './own-files.ts'
@@ -76,7 +77,10 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   if (segments.length > 0) segments = await resumeOrRecover(options, segments, names, epochs)
   // Both are stored after the records that they cover, unless a truncation came between.
   const foundEnd = segments.at(-1)?.endOffset ?? 0
-  if (Math.max(options.highWatermark, ...snapshotsIn(names).slice(-1)) > foundEnd) {
+  const lastSnapshot = snapshotsIn(names).at(-1) ?? -1
+  // A snapshot at the end is that of a roll, unless the log was closed or idle there.
+  const hasLostRoll = lastSnapshot === foundEnd && foundEnd > Math.max(recoveryPoint, segments.at(-1)?.baseOffset ?? 0)
+  if (Math.max(options.highWatermark, lastSnapshot) > foundEnd || (hasLostRoll && !options.isClean)) {
     await options.doubt('files-missing', foundEnd)
   }
   const logStartOffset = Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0)
@@ -229,9 +233,6 @@ async function checkNoneLost(
   throw new DamagedLogError(`Segment ${path} is missing`, path, segment === undefined ? undefined : { segment, ...end })
 }
 
-/** From this size on, an idle segment gets its indexes and a snapshot stored, so that recovery needn't read it. */
-export const minIdleBytes = 1024 * 1024
-
 /** Finds the end of the log, by a look at the last batches if that is enough. Returns the remaining segments. */
 async function resumeOrRecover(
   options: LoadOptions,
@@ -264,7 +265,9 @@ async function resumeOrRecover(
     )
     // Without a line in the checkpoint, the recovery point of a clean log is 0.
     const isAtEnd = active.endOffset === recoveryPoint || (options.isClean && recoveryPoint === 0)
-    if (isResumed && isAtEnd && (await active.largestTimestamp()).offset <= active.endOffset) return segments
+    // An index that was stored before a truncation may lead past the end.
+    const isIndexSound = async () => options.isClean || (await active.largestTimestamp()).offset < active.endOffset
+    if (isResumed && isAtEnd && (await isIndexSound())) return segments
   }
   const from = Math.min(recoveryPoint, options.checkFrom ?? recoveryPoint)
   const first = segments.findLastIndex((segment) => segment.baseOffset <= from)

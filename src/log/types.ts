@@ -200,7 +200,7 @@ export interface PartitionLog {
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange>
   /**
    * Checks every batch of the segment that holds `offset`. Damage has the same effects as if a read had found it. Reads
-   * check the CRC only of batches from an earlier run, so call this when a follower keeps rejecting one. Never rejects.
+   * check the CRC only of batches from an earlier run, so call this when a follower keeps rejecting one.
    */
   verify(offset: Offset): Promise<void>
   /** First record whose timestamp is at least `timestamp`, below `endOffset`; undefined when there is none. */
@@ -228,6 +228,8 @@ export interface PartitionLog {
   startWithin(records: Buffer): Promise<void>
   /** Moves the log start up (DeleteRecords): at most to `limit`, the high watermark. */
   deleteRecordsBefore(offset: Offset, limit: Offset): Promise<void>
+  /** Moves the log start up to a leader's, at most to the LEO. Also on a full disk, where the segments below it go at once. */
+  discardBelow(offset: Offset): Promise<void>
   /** Retention doesn't delete segments at or above the high watermark, and the checkpoint remembers it. */
   setHighWatermark(offset: Offset): void
 

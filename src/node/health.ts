@@ -42,6 +42,8 @@ export interface HealthSubject extends HealthOptions {
   readonly membership: Membership | undefined
   /** Undefined until the broker is assembled. */
   readonly conditions?: readonly BrokerCondition[] | undefined
+  /** Paths of the log directories whose disk is full. */
+  readonly fullDirectories?: readonly string[] | undefined
   readonly threads: Pick<ThreadsWatch, 'unresponsive'>
   minInSyncReplicas(topic: string, image: MetadataImage): number
 }
@@ -62,8 +64,10 @@ export async function checkHealth(check: HealthCheck, node: HealthSubject): Prom
   const hung = state === 'running' ? await threads.unresponsive(threadTimeoutMs) : []
   const problems = hung.map((thread) => `Data thread ${thread} has not responded for ${threadTimeoutMs / 1000} s`)
   const problem = check === 'live' ? undefined : readinessProblem(node)
-  if (problem !== undefined) problems.push(problem)
   const warnings: string[] = []
+  // A node that is ready all the same serves reads, or has other disks.
+  if (check !== 'live') (problem === undefined ? warnings : problems).push(...fullDiskFindings(node))
+  if (problem !== undefined) problems.push(problem)
   if (check !== 'live' && state === 'running') {
     for (const { message, isCritical } of node.conditions ?? []) (isCritical ? problems : warnings).push(message)
   }
@@ -75,6 +79,11 @@ export async function checkHealth(check: HealthCheck, node: HealthSubject): Prom
   }
   const report = { ok: problems.length === 0, nodeId: config.nodeId, state, problems, warnings }
   return state === 'recovering' ? { ...report, recovery } : report
+}
+
+function fullDiskFindings({ fullDirectories = [], hidesNames }: HealthSubject): string[] {
+  if (fullDirectories.length === 0) return []
+  return [`Writes are rejected: disk full${hidesNames ? '' : ` (${fullDirectories.join(', ')})`}`]
 }
 
 function readinessProblem({ config, state, recovery, membership }: HealthSubject): string | undefined {

@@ -5,6 +5,7 @@ import type { MetadataImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
 import {
   type AskForIsrs,
+  FullFollowers,
   ReplicaManager,
   ReplicaRepairs,
   ReplicationQuotas,
@@ -94,6 +95,11 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     },
     quotas,
   })
+  const fullFollowers = new FullFollowers({
+    ...{ platform, logger, localId: nodeId, image: options.image, hosted: () => manager.allHosted() },
+    listenerName: config.interBrokerListenerName,
+    security: interBrokerSecurity(config, certificates),
+  })
   const repairs: ReplicaRepairs = new ReplicaRepairs({
     localId: nodeId,
     timers: platform.timers,
@@ -106,6 +112,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
   logs.setListener({
     hasOtherReplicas: (topic, partition) => repairs.hasOtherReplicas(topic, partition),
     onDamaged: (damage) => repairs.onDamaged(damage),
+    onStillFull: () => fullFollowers.followLogStarts(),
     onDirectoryOffline: (path, error) => {
       logger.error({ path, error: error.message }, 'log directory offline')
       thread?.onDirectoryChange(path, error)

@@ -228,6 +228,9 @@ class Node implements RunningNode {
       state: this.#state,
       recovery: this.#recovery,
       threads: this.#threads.watch,
+      fullDirectories: this.instruments.logs
+        ?.directories()
+        .flatMap(({ path, error }) => (error?.isDiskFull ? path : [])),
       membership: this.#membership,
       conditions: this.instruments.conditions?.(),
       minInSyncReplicas: (topic, image) => topicConfigAt(this.#dynamicConfig, topic, image).minInSyncReplicas,

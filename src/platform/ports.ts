@@ -104,8 +104,8 @@ export interface Files {
 }
 
 /**
- * 'direct' is 'write' for bytes that are synced at once and not read back. It bypasses the page cache where the system can.
- * Its writes take whole blocks of 4096 bytes from `allocateAligned`, and its `sync` covers only its own writes.
+ * 'direct' is 'write' that bypasses the page cache where the system can, and syncs each write at once.
+ * Its asynchronous reads and writes take whole blocks of 4096 bytes from `allocateAligned`, and its `sync` covers only its own writes.
  */
 export type OpenMode = 'read' | 'write' | 'create' | 'direct'
 

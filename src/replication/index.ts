@@ -46,6 +46,7 @@
 export { type AskedPartition, byPlace, FetchSession, type FetchSessionId } from './fetch-session.ts'
 export { type FetchSessionRefusal, FetchSessions } from './fetch-sessions.ts'
 export { FollowerWatch } from './follower-watch.ts'
+export { FullFollowers } from './full-followers.ts'
 export type { IsrAnswer } from './in-sync-replicas.ts'
 export type { AskForIsrs, IsrChangeRequest } from './isr-changes.ts'
 export type { LedReplica, LedReplicas } from './led-replica.ts'

@@ -8,6 +8,7 @@ import { until } from '../support/condition.ts'
 import { watchHeldUp } from '../support/held-up.ts'
 import { connect, readPartition } from '../support/kafka-connection.ts'
 import { ProduceError, produceBatch } from '../support/producing.ts'
+import { rookeryInProcess } from '../support/rookery-in-process.ts'
 import { runRunbook } from '../support/runbook.ts'
 import { describeWithSmallDisk, SmallDisk } from '../support/small-disk.ts'
 
@@ -80,14 +81,16 @@ await describeWithSmallDisk('a node whose disk is full', () => {
 
   test('the runbook for a full disk brings a broker of a cluster back', async () => {
     await using disk = await SmallDisk.make(64)
-    await using cluster = await ClusterProcesses.prepare({ nodeCount: 3, controllerCount: 1 })
+    await using cluster = await ClusterProcesses.prepare({
+      nodeCount: 3,
+      controllerCount: 1,
+      config: { 'log.retention.check.interval.ms': 1000, 'log.initial.task.delay.ms': 1000 },
+    })
     const onSmallDisk = { 'log.dirs': `${disk.path}/data`, 'metadata.log.dir': `${cluster.folder}/metadata-3` }
     await Promise.all(cluster.ids.map((id) => cluster.launch(id, id === 3 ? onSmallDisk : {}).whenServing()))
     const client = await cluster.connect(2)
     const assignments = [{ partitionIndex: 0, brokerIds: [2, 3] }]
-    // A full follower keeps its newest segment, because it never learns that the last records are committed.
-    const configs = [{ name: 'segment.bytes', value: `${2 ** 21}` }]
-    const topics = [{ name: 'orders', numPartitions: -1, replicationFactor: -1, assignments, configs }]
+    const topics = [{ name: 'orders', numPartitions: -1, replicationFactor: -1, assignments, configs: [] }]
     await client.request(apis.CreateTopics, 7, { topics, timeoutMs: 30_000 })
     await cluster.untilInSync(['orders'])
     await until(
@@ -101,7 +104,12 @@ await describeWithSmallDisk('a node whose disk is full', () => {
     await write()
     const patient = { timeout: 60_000, interval: 200 }
     const servers = cluster.address(2)
-    await expect.poll(() => runRunbook('disk-find', servers), patient).toMatch(/^ +3 .* down [\s\S]*^orders .* MiB$/m)
+    await expect
+      .poll(() => runRunbook('disk-find', servers), patient)
+      .toMatch(/^ +3 .* disk full [\s\S]*^orders .* MiB$/m)
+    for (const command of ['doctor', 'cluster']) {
+      expect((await rookeryInProcess(command, '-b', servers)).stdout).toContain('Node 3 is fenced: disk full')
+    }
     await runRunbook('disk-free', servers)
     await runRunbook('disk-after', servers)
     await cluster.untilInSync(['orders'])

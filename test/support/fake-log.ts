@@ -133,6 +133,10 @@ export class FakeLog implements PartitionLog {
     this.activeListener?.onLogStartMoved(offset)
   }
 
+  discardBelow(offset: Offset): Promise<void> {
+    return this.deleteRecordsBefore(offset)
+  }
+
   setHighWatermark(offset: Offset): void {
     this.highWatermark = offset
   }

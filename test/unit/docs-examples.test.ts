@@ -89,6 +89,7 @@ test('every example that is marked is run here or from the package', () => {
     'vote',
     ...['broker', 'vote', 'add', 'drain', 'remove', 'same-id', 'new-id'].map((step) => `runbook-${step}`),
     ...['find', 'free', 'after'].map((step) => `runbook-disk-${step}`),
+    ...['damage-find', 'damage-repair', 'power'].map((step) => `runbook-${step}`),
     'file=cluster.test.ts',
     'file=queue.test.js',
     ...[

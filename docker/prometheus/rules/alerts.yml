@@ -33,6 +33,25 @@ groups:
         annotations:
           summary: "A log directory on {{ $labels.instance }} of {{ $labels.env }} is offline"
 
+      - alert: RookeryLogDamaged
+        expr: rookery_log_damaged{app="rookery"} > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} logs on {{ $labels.instance }} of {{ $labels.env }} are damaged and not repaired"
+
+      - alert: RookeryRecordsTruncated
+        expr: increase(rookery_log_kept_truncations_total{app="rookery"}[15m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.env }} moved committed records to cut-records"
+
+      - alert: RookeryLogRepaired
+        expr: increase(rookery_log_repairs_total{app="rookery"}[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.env }} repaired a damaged log, so its disk may be failing"
+
       - alert: RookeryUncleanElection
         expr: sum by (env) (increase(kafka_controller_controllerstats_uncleanleaderelectionspersec_total{app="rookery"}[15m])) > 0
         labels: { severity: critical }

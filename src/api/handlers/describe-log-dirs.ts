@@ -58,9 +58,9 @@ async function describe(
   wanted: Wanted | undefined,
   { services }: RequestContext,
 ): Promise<DirectoryAnswer> {
-  const { path, error } = facts
+  const { path, error, damaged = [] } = facts
   const offline = { errorCode: ErrorCode.KAFKA_STORAGE_ERROR, logDir: path, topics: [] }
-  if (error !== undefined) return offline
+  if (error !== undefined) return { ...offline, isFull: error.isDiskFull === true }
   try {
     const { totalBytes, freeBytes } = await services.logDirectories.space(path)
     return {
@@ -69,6 +69,7 @@ async function describe(
       topics: topicAnswers(facts, wanted),
       totalBytes,
       usableBytes: freeBytes,
+      damaged,
     }
   } catch (fault) {
     services.log.warn({ directory: path, error: fault }, 'cannot read the size of the disk')

@@ -31,12 +31,12 @@ export async function cluster(options: ClusterOptions): Promise<void> {
   })
 }
 
-function problemsOf({ nodes, downNodes, nodesWithoutVote, partitions }: ClusterDescription): string[] {
+function problemsOf({ nodes, downNodes, fullNodes, nodesWithoutVote, partitions }: ClusterDescription): string[] {
   const unreachable = nodes.filter(({ id, fault }) => fault !== null && !downNodes.includes(id))
   const inState = (state: string, { length }: readonly unknown[]) =>
     length === 0 ? [] : [`${counted(length, 'partition')} ${length === 1 ? 'is' : 'are'} ${state}`]
   return [
-    ...(downNodes.length === 0 ? [] : [downNodesText(downNodes)]),
+    ...(downNodes.length === 0 ? [] : [downNodesText(downNodes, fullNodes)]),
     ...nodesWithoutVote.map(voteText),
     ...unreachable.map(({ id }) => `Node ${id} is unreachable`),
     ...inState('offline', partitions.offline),
@@ -57,12 +57,12 @@ function nodeCountText({ nodes, downNodes, quorum }: ClusterDescription): string
 }
 
 function textOf(description: ClusterDescription, withApis: boolean): string {
-  const { clusterId, controllerId, nodes, quorum, downNodes, nodesWithoutVote } = description
+  const { clusterId, controllerId, nodes, quorum, downNodes, fullNodes, nodesWithoutVote } = description
   const controller = controllerId === null ? 'no controller' : `controller ${controllerId}`
   const parts = [
     `Cluster ${printable(clusterId ?? '(no id)')}: ${nodeCountText(description)}, ${controller}\n\n`,
     nodesText(nodes),
-    downNodes.length === 0 ? '' : `${downNodesText(downNodes)}\n`,
+    downNodes.length === 0 ? '' : `${downNodesText(downNodes, fullNodes)}\n`,
     ...nodesWithoutVote.map((id) => `${voteText(id)}\n`),
     '\n',
     partitionsText(description),

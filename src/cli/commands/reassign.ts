@@ -6,6 +6,7 @@ import {
   type Cluster,
   copiedBytes,
   downNodesText,
+  findFullNodes,
   listReassignments,
   matchingTopics,
   moveToFolders,
@@ -73,7 +74,9 @@ export async function plan(patterns: readonly string[], options: PlanOptions): P
     const down = brokers.filter(({ isDown }) => isDown).map(({ id }) => id)
     if (down.length > 0) {
       const whose = down.length === 1 ? 'its' : 'their'
-      note(`rookery: ${downNodesText(down)}: ${whose} replicas stay. To move them, name the other brokers with --to`)
+      note(
+        `rookery: ${downNodesText(down, await findFullNodes(cluster))}: ${whose} replicas stay. To move them, name the other brokers with --to`,
+      )
     }
     const lowered = placements.filter(({ replicas }) => replicas.length > maxCount).length
     if (replicationFactor === undefined && lowered > 0) {

@@ -1,10 +1,11 @@
 /** Declares `log`. */
 import type { Command } from 'commander'
 import type { DumpOptions, VerifyOptions } from '../commands/log.ts'
+import type { RepairOptions } from '../commands/log-repair.ts'
 import { wholeNumber } from '../options.ts'
 
 export function addLog(program: Command): void {
-  const log = program.command('log').description("inspect a broker's data directory offline")
+  const log = program.command('log').description("inspect or repair a broker's data directory offline")
   log
     .command('dump')
     .description('print the batches of segments or partitions, and with --records their records')
@@ -21,4 +22,13 @@ export function addLog(program: Command): void {
     .option('-r, --records', 'also decompress each batch and check its records')
     .option('--json', 'print JSON instead of text')
     .action(async (path: string, options: VerifyOptions) => (await import('../commands/log.ts')).verify(path, options))
+  log
+    .command('repair')
+    .description("cut a stopped node's damaged logs after their last sound batch, and keep the rest in files")
+    .argument('<path>', 'a directory of log.dirs, or a partition directory')
+    .option('--execute', 'repair; without it, only show what would go')
+    .option('--json', 'print JSON instead of text')
+    .action(async (path: string, options: RepairOptions) =>
+      (await import('../commands/log-repair.ts')).repair(path, options),
+    )
 }

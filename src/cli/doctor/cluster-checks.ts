@@ -8,6 +8,7 @@ import {
   downNodesText,
   findBrokerConditions,
   findDownNodes,
+  findFullNodes,
   findNodesWithoutVote,
   findOverloadedLeader,
   missingVoteText,
@@ -35,10 +36,11 @@ export async function checkNodes(cluster: Cluster): Promise<readonly DoctorFindi
   const findings = findNodesWithoutVote(quorum)
     .map(missingVoteText)
     .map(({ summary, advice }) => warn('nodes', summary, advice))
-  if (down.length > 0)
-    findings.push(
-      warn('nodes', downNodesText(down), `Start ${down.length === 1 ? 'it' : 'them'} before another node fails`),
-    )
+  if (down.length > 0) {
+    const full = await findFullNodes(cluster)
+    const advice = full.length > 0 ? roomAdvice : `Start ${down.length === 1 ? 'it' : 'them'} before another node fails`
+    findings.push(warn('nodes', downNodesText(down, full), advice))
+  }
   return findings.length > 0 ? findings : [ok('nodes', 'No node is known to be down')]
 }
 
@@ -212,9 +214,11 @@ export async function checkDisks(cluster: Cluster): Promise<readonly DoctorFindi
       const connection = await cluster.broker(id)
       if (!connection.serves(apis.DescribeLogDirs)) continue
       const { results } = await connection.call(apis.DescribeLogDirs, { topics: [] })
-      for (const { logDir, errorCode, totalBytes, usableBytes } of results) {
+      for (const { logDir, errorCode, isFull, damaged, totalBytes, usableBytes } of results) {
         const name = `${logDir} of broker ${id}`
-        if (errorCode !== 0) {
+        for (const each of damaged) findings.push(damageFinding(id, each))
+        if (isFull) findings.push(fail('disk', `${name} is offline: disk full`, roomAdvice))
+        else if (errorCode !== 0) {
           findings.push(
             fail('disk', `${name} is offline`, "See the broker's log for the cause, such as a full or failing disk"),
           )
@@ -234,12 +238,23 @@ export async function checkDisks(cluster: Cluster): Promise<readonly DoctorFindi
   return findings
 }
 
+const roomAdvice =
+  'Free up space: shorten retention (retention.ms, retention.bytes), delete topics, or use a larger disk'
+
+function damageFinding(brokerId: number, damage: { name: string; message: string; isOffline: boolean }): DoctorFinding {
+  const state = damage.isOffline ? 'damaged and offline' : 'damaged'
+  return fail(
+    'disk',
+    `${damage.name} of broker ${brokerId} is ${state}: ${damage.message}`,
+    'It repairs itself once another replica leads. If there is no other, stop the node and see what `rookery log repair` would cut',
+  )
+}
+
 export function roomFinding(name: string, freeBytes: number, totalBytes: number): DoctorFinding {
   const share = freeBytes / totalBytes
   const text = `${name} has ${sizeText(freeBytes)} of ${sizeText(totalBytes)} left`
-  const advice = 'Free up space: shorten retention (retention.ms, retention.bytes), delete topics, or use a larger disk'
-  if (freeBytes < 64 * 1024 * 1024) return fail('disk', text, advice)
-  return share < 0.1 ? warn('disk', text, advice) : ok('disk', text)
+  if (freeBytes < 64 * 1024 * 1024) return fail('disk', text, roomAdvice)
+  return share < 0.1 ? warn('disk', text, roomAdvice) : ok('disk', text)
 }
 
 /** The first names of a list. */

@@ -6,6 +6,7 @@ import { ClusterUnreachableError, connectionFaultText, RequestRefusedError } fro
 import { latest, type Place, probeOffsets } from '../offsets.ts'
 import { isConnectionFault } from '../retry-state.ts'
 import { featuresOf } from './features.ts'
+import { findFencedFullDisks } from './full-disks.ts'
 import { findOverloadedLeader, type OverloadedLeader } from './leader-spread.ts'
 import { findUnderReplicated } from './reassignments.ts'
 
@@ -23,6 +24,8 @@ export interface ClusterDescription {
   readonly quorumFault: string | null
   /** Ids of fenced brokers and of silent voters, sorted. */
   readonly downNodes: readonly number[]
+  /** Those of `downNodes` that run, and are fenced because their disk is full. Left out if there are none. */
+  readonly fullNodes?: readonly number[]
   /** Ids of running nodes whose vote belongs to a data directory that they no longer have. */
   readonly nodesWithoutVote: readonly number[]
   readonly overloadedLeader: OverloadedLeader | null
@@ -100,6 +103,8 @@ export async function describeCluster(cluster: Cluster): Promise<ClusterDescript
     }),
   )
   const controllerId = quorumFault === null ? (quorum?.leaderId ?? metadata.controllerId) : -1
+  const downNodes = await findDownNodes(cluster, quorum)
+  const fullNodes = downNodes.length === 0 ? [] : await findFullNodes(cluster)
   return {
     clusterId: metadata.clusterId,
     // A broker of a cluster with separate controllers names any broker, which passes requests on.
@@ -108,7 +113,8 @@ export async function describeCluster(cluster: Cluster): Promise<ClusterDescript
     partitions: await describeHealth(cluster, topics),
     quorum,
     quorumFault,
-    downNodes: await findDownNodes(cluster, quorum),
+    downNodes,
+    ...(fullNodes.length > 0 && { fullNodes }),
     nodesWithoutVote: findNodesWithoutVote(quorum),
     overloadedLeader: findOverloadedLeader(topics),
   }
@@ -146,9 +152,19 @@ export function missingVoteText(id: number): { readonly summary: string; readonl
   }
 }
 
-/** `Node 1 is down`, `Nodes 1 and 2 are down` */
-export function downNodesText(ids: readonly number[]): string {
-  return ids.length === 1 ? `Node ${ids[0]} is down` : `Nodes ${listText(ids)} are down`
+/** Ids of the brokers that are fenced because their disk is full. */
+export async function findFullNodes(cluster: Cluster): Promise<readonly number[]> {
+  return [...new Set((await findFencedFullDisks(cluster)).map(({ brokerId }) => brokerId))]
+}
+
+/** `Node 1 is down`, `Nodes 1 and 2 are down`, `Node 3 is fenced: disk full` */
+export function downNodesText(ids: readonly number[], fullIds: readonly number[] = []): string {
+  const sentence = (some: readonly number[], state: string) =>
+    some.length === 0
+      ? []
+      : [some.length === 1 ? `Node ${some[0]} is ${state}` : `Nodes ${listText(some)} are ${state}`]
+  const [full, down] = [true, false].map((isFull) => ids.filter((id) => fullIds.includes(id) === isFull))
+  return [...sentence(down!, 'down'), ...sentence(full!, 'fenced: disk full')].join('. ')
 }
 
 /** All brokers, up or down. */

@@ -7,6 +7,8 @@ export interface LogDir {
   readonly path: string
   /** An offline directory lists no replicas. */
   readonly isOffline: boolean
+  /** Set if it is offline because its disk is full. */
+  readonly isFull?: true
   /** Size and free space of its disk; null if the broker does not report them. */
   readonly totalBytes: number | null
   readonly freeBytes: number | null
@@ -22,9 +24,10 @@ export async function describeLogDirs(
   const topics = places && groupByTopic(places).map(([topic, partitions]) => ({ topic, partitions }))
   const response = await (await cluster.broker(brokerId)).call(apis.DescribeLogDirs, { topics })
   expectNoError(`Log directories of broker ${brokerId}`, response.errorCode)
-  return response.results.map(({ logDir, errorCode, totalBytes, usableBytes, topics: found }) => ({
+  return response.results.map(({ logDir, errorCode, isFull, totalBytes, usableBytes, topics: found }) => ({
     path: logDir,
     isOffline: errorCode !== ErrorCode.NONE,
+    ...(isFull && { isFull }),
     totalBytes: totalBytes < 0 ? null : totalBytes,
     freeBytes: usableBytes < 0 ? null : usableBytes,
     replicas: found.flatMap(({ name: topic, partitions }) =>

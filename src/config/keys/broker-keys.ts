@@ -342,6 +342,16 @@ export const brokerKeys = declareKeys({
     dynamic: true,
     doc: 'A record older than this is compacted regardless of the ratio',
   }),
+  logScrubIntervalMs: long('log.scrub.interval.ms', {
+    default: 604_800_000,
+    min: 0,
+    doc: 'How often every log is read to find damage. 0 turns that off',
+  }),
+  logScrubIoMaxBytesPerSecond: long('log.scrub.io.max.bytes.per.second', {
+    default: 8 * 1024 * 1024,
+    min: 1,
+    doc: 'The maximum bytes per second that are read to find damage',
+  }),
   logFlushIntervalMessages: long('log.flush.interval.messages', {
     default: 1,
     kafkaDefault: maxLong,

@@ -42,13 +42,15 @@ export async function enforceRetention(
 export async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: number): Promise<void> {
   const { store } = steps
   const { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline } = log
+  // A full log syncs no more, and records below its start need no sync.
+  const stableOffset = () => Math.max(steps.stableOffset(), log.isOnline ? 0 : log.logStartOffset)
   const before = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline }
-  let count = await countExpired(before, steps.stableOffset(), nowMs, steps.files)
+  let count = await countExpired(before, stableOffset(), nowMs, steps.files)
   // A roll writes, so on a full disk the closed segments go first.
   if (!log.isOnline && count > 1) count = Math.min(count, store.segments.length - 1)
   if (count === store.segments.length) {
     // The active one too, unless something was appended meanwhile.
-    if (log.logEndOffset > steps.stableOffset()) count--
+    if (log.logEndOffset > stableOffset()) count--
     else await steps.roll()
   }
   if (count === 0) return
@@ -68,7 +70,7 @@ async function countExpired(log: RetainedLog, stableOffset: Offset, nowMs: numbe
   for (const segment of segments) {
     const endOffset = segments[count + 1]?.baseOffset ?? log.logEndOffset
     if (endOffset > stableOffset || (segment === active && segment.sizeBytes === 0)) break
-    const isBelowStart = endOffset <= log.logStartOffset && segment !== active
+    const isBelowStart = endOffset <= log.logStartOffset && (segment !== active || !log.isOnline)
     const isExcess = cleanupPolicy.delete && excessBytes >= segment.sizeBytes
     if (!isBelowStart && !isExcess) {
       if (!cleanupPolicy.delete || retentionMs === Number.POSITIVE_INFINITY) break

@@ -141,6 +141,11 @@ export class ReplicaIntegrity {
     return { ...parsePartitionName(name)!, topicId, error, leaderEpoch, endOffset, highWatermark }
   }
 
+  /** Damage that was found in a log that is still online. */
+  damageIn(log: TopicPartition): DamagedSegmentError | undefined {
+    return this.#found.get(log)
+  }
+
   noteDamage(log: TopicPartition, error: DamagedSegmentError): void {
     if (this.#found.has(log)) return
     this.#found.set(log, error)

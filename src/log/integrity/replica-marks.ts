@@ -18,6 +18,8 @@ interface Marks {
   readonly isUnsynced?: true | undefined
   /** Base offset of a segment in which damage was found. Every start checks it until the log is repaired. */
   readonly damagedSegment?: Offset | undefined
+  /** When the scrubber began its last pass that found nothing, in milliseconds since 1970. */
+  readonly scrubbedMs?: number | undefined
 }
 
 const none: Marks = {}
@@ -83,19 +85,20 @@ export class ReplicaMarks {
   }
 }
 
-function textOf({ topicId, doubt, isUnsynced, damagedSegment }: Marks): string {
-  return Object.entries({ id: topicId, doubt, unsynced: isUnsynced, damaged: damagedSegment })
+function textOf({ topicId, doubt, isUnsynced, damagedSegment, scrubbedMs }: Marks): string {
+  return Object.entries({ id: topicId, doubt, unsynced: isUnsynced, damaged: damagedSegment, scrubbed: scrubbedMs })
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ')
 }
 
 function marksOf(fields: readonly string[]): Marks {
-  const { id, doubt, unsynced, damaged } = Object.fromEntries(fields.map((field) => field.split('=')))
+  const { id, doubt, unsynced, damaged, scrubbed } = Object.fromEntries(fields.map((field) => field.split('=')))
   return {
     topicId: id,
     doubt,
     isUnsynced: unsynced === undefined ? undefined : true,
     damagedSegment: damaged === undefined ? undefined : Number(damaged),
+    scrubbedMs: scrubbed === undefined ? undefined : Number(scrubbed),
   }
 }

@@ -13,7 +13,7 @@ export interface SoundEnd {
   readonly leaderEpoch: LeaderEpoch
 }
 
-export interface SegmentCheck extends Pick<Scan, 'file' | 'buffers'> {
+export interface SegmentCheck extends Pick<Scan, 'file' | 'buffers' | 'chunkBytes'> {
   readonly baseOffset: Offset
   readonly sizeBytes: number
   /** Base offset of the next segment; infinity if there is none. */
@@ -35,7 +35,7 @@ export interface CheckedSegment extends SoundEnd {
 
 /** Checks every batch of a segment. The CRC covers neither base offset nor leader epoch, so their neighbours must agree. */
 export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment> {
-  const { file, buffers, baseOffset, recoveryPoint } = check
+  const { file, buffers, chunkBytes, baseOffset, recoveryPoint } = check
   let end = { position: 0, endOffset: baseOffset, leaderEpoch: -1 as LeaderEpoch }
   let previous = end
   let isAfterGap = false
@@ -56,7 +56,7 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
     end = { position: position + view.sizeBytes, endOffset: view.lastOffset + 1, leaderEpoch }
     return true
   }
-  const scan = await scanBatches({ file, buffers, from: 0, to: check.sizeBytes, verifyCrc: true, visit })
+  const scan = await scanBatches({ file, buffers, chunkBytes, from: 0, to: check.sizeBytes, verifyCrc: true, visit })
   const endsAfterGap = isAfterGap && end.endOffset > recoveryPoint
   return { ...end, segment: baseOffset, fault: fault ?? scan.fault, endsAfterGap }
 }
@@ -75,4 +75,4 @@ function headerFaultOf(
   return stored >= 0 && stored !== leaderEpoch ? epochFault : undefined
 }
 
-const epochFault = 'leader epoch'
+export const epochFault = 'leader epoch'

@@ -6,6 +6,12 @@ import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 import { checkSegment } from './segment-check.ts'
 
+/** The checksum of this much holds up the event loop for about a tenth of a millisecond. */
+export const verifyChunkBytes = 128 * 1024
+
+/** Reads a segment in place of its own handle. */
+export type SegmentReader = (segment: Segment) => Pick<FileHandle, 'read'>
+
 export interface VerifiedLog {
   readonly isOnline: boolean
   epochForOffset(offset: Offset): number
@@ -29,6 +35,7 @@ export async function verifySegment(
   try {
     const found = await checkSegment({
       ...{ file, buffers: environment.buffers, baseOffset, sizeBytes, nextOffset: endOffset, recoveryPoint: endOffset },
+      chunkBytes: verifyChunkBytes,
       epochs: environment.isInCluster ? { epochAt: (offset) => log.epochForOffset(offset) } : undefined,
       visit: (view, at) => {
         position = at + view.sizeBytes

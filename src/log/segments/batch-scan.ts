@@ -2,7 +2,7 @@ import { BatchView, batchCrcFrom, batchHeaderBytes, checkBatchShape, crc32c } fr
 import type { PooledFile } from './handle-pool.ts'
 import type { ReadBuffers } from './read-buffers.ts'
 
-const chunkBytes = 1024 * 1024
+const defaultChunkBytes = 1024 * 1024
 
 export interface Scan {
   readonly file: Pick<PooledFile, 'read'>
@@ -12,7 +12,9 @@ export interface Scan {
   /** End position of the scan; exclusive. */
   readonly to: number
   readonly verifyCrc: boolean
-  /** The view is valid during the call. A batch over 1 MiB has only its header. False ends the scan after this batch. */
+  /** Size of a read; 1 MiB by default. */
+  readonly chunkBytes?: number | undefined
+  /** The view is valid during the call. A batch larger than a read has only its header. False ends the scan after this batch. */
   visit(view: BatchView, position: number): boolean
 }
 
@@ -28,7 +30,7 @@ export interface ScanEnd {
  * event loop at a time. A damaged length causes no allocation; the CRC of a large batch is taken by chunks.
  */
 export async function scanBatches(scan: Scan): Promise<ScanEnd> {
-  const { file, to } = scan
+  const { file, to, chunkBytes = defaultChunkBytes } = scan
   const buffer = scan.buffers.borrow(chunkBytes)
   const { bytes } = buffer
   const view = new BatchView(bytes)
@@ -70,6 +72,7 @@ export async function scanBatches(scan: Scan): Promise<ScanEnd> {
 }
 
 async function crcOfLarge(scan: Scan, position: number, sizeBytes: number): Promise<number> {
+  const { chunkBytes = defaultChunkBytes } = scan
   const buffer = scan.buffers.borrow(chunkBytes)
   try {
     let crc = 0

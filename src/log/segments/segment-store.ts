@@ -257,6 +257,25 @@ export class SegmentStore {
     this.#changedNames++
   }
 
+  /** The offset of the newest stored snapshot; -1 if there is none. */
+  get snapshotOffset(): Offset {
+    return this.#snapshotOffset
+  }
+
+  /** As `storeState`, for a log that is synced up to `endOffset` and may get appends meanwhile. Durable when it resolves. */
+  async storeIdleState(endOffset: Offset, snapshot: Buffer): Promise<void> {
+    const { files } = this.#environment.platform
+    const { active } = this
+    await active.storeIndexes()
+    await active.storeAborted()
+    await this.#storeSnapshot(endOffset, snapshot)
+    await files.syncDirectory(this.directory)
+    const needed = new Set([endOffset, ...this.#segments.map(({ baseOffset }) => baseOffset)])
+    for (const offset of snapshotsIn(((await files.list(this.directory)) ?? []).map(({ name }) => name))) {
+      if (!needed.has(offset)) await removeOwnFile(this.#environment, join(this.directory, snapshotName(offset)))
+    }
+  }
+
   async #storeSnapshot(offset: Offset, content: Buffer): Promise<void> {
     const file = this.#environment.handles.file(join(this.directory, snapshotName(offset)))
     try {

@@ -338,8 +338,9 @@ class DataThread {
   }
 
   #describeDirectories(): ReturnType<DataThreadCalls['describeDirectories']> {
-    return this.#logs!.directories().map(({ path, partitions, copies }) => ({
+    return this.#logs!.directories().map(({ path, partitions, damaged, copies }) => ({
       path,
+      damaged,
       copies,
       partitions: partitions.map(({ topic, partition, sizeBytes, highWatermark, logEndOffset }) => ({
         topic,

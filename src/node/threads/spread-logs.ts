@@ -79,7 +79,8 @@ export class SpreadLogs implements NodeLogs {
     return this.directories().map((own) => {
       const all = [own, ...described.filter(({ path }) => path === own.path)]
       const partitions = all.flatMap((each): LogDirectoryFacts['partitions'] => each.partitions)
-      return { path: own.path, error: own.error, partitions, copies: all.flatMap(({ copies }) => copies) }
+      const damaged = all.flatMap((each) => each.damaged ?? [])
+      return { path: own.path, error: own.error, partitions, damaged, copies: all.flatMap(({ copies }) => copies) }
     })
   }
 

@@ -4,6 +4,7 @@ import {
   askQuorum,
   describeConfigs,
   expectNoError,
+  findFullNodes,
   registeredBrokers,
   sizesForListing,
   totalBytes,
@@ -16,8 +17,8 @@ export interface BrokerListing {
   /** Null unless the broker is live. */
   readonly address: string | null
   readonly rack: string | null
-  /** `no disk`: all its log directories have failed or are full. `unregistered`: only its replicas are left. */
-  readonly state: 'up' | 'down' | 'no disk' | 'unregistered'
+  /** `no disk`: all its log directories have failed. `unregistered`: only its replicas are left. */
+  readonly state: 'up' | 'down' | 'disk full' | 'no disk' | 'unregistered'
   /** Null if the cluster does not describe its quorum. */
   readonly isVoter: boolean | null
   readonly replicas: number
@@ -32,7 +33,11 @@ export interface BrokerListing {
 export async function listBrokers(cluster: Cluster): Promise<BrokerListing[]> {
   const racks = new Map((await registeredBrokers(cluster)).map(({ id, rack }) => [id, rack]))
   const partitions = (await cluster.allTopics()).flatMap((topic) => topic.partitions)
-  const [sizes, { quorum }] = await Promise.all([sizesForListing(cluster, null), askQuorum(cluster)])
+  const [sizes, { quorum }, fullIds] = await Promise.all([
+    sizesForListing(cluster, null),
+    askQuorum(cluster),
+    findFullNodes(cluster),
+  ])
   const ids = new Set([...racks.keys(), ...partitions.flatMap(({ replicas }) => replicas)])
   return [...ids]
     .sort((left, right) => left - right)
@@ -42,11 +47,13 @@ export async function listBrokers(cluster: Cluster): Promise<BrokerListing[]> {
       const free = directories.flatMap(({ freeBytes }) => freeBytes ?? [])
       const replicaBytes = directories.flatMap(({ replicas }) => replicas.map(({ bytes }) => bytes))
       const liveState = hasNoDisk(sizes, id) ? 'no disk' : 'up'
+      const isFull = fullIds.includes(id) || sizes.logDirs.get(id)?.some((directory) => directory.isFull)
+      const fencedState = racks.has(id) ? 'down' : 'unregistered'
       return {
         id,
         address: address === undefined ? null : addressText(address),
         rack: racks.get(id) ?? null,
-        state: address !== undefined ? liveState : racks.has(id) ? 'down' : 'unregistered',
+        state: isFull ? 'disk full' : address === undefined ? fencedState : liveState,
         isVoter: quorum?.voters.some((voter) => voter.id === id) ?? null,
         replicas: partitions.filter(({ replicas }) => replicas.includes(id)).length,
         leaders: partitions.filter(({ leaderId }) => leaderId === id).length,

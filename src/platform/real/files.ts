@@ -344,6 +344,16 @@ class DirectFileHandle extends RealFileHandle {
     await super.write(chunks, position)
   }
 
+  override async read(target: Uint8Array, position: number): Promise<number> {
+    try {
+      return await this.#direct.read(target, position)
+    } catch (error) {
+      // As for a write. Some file systems also refuse the read that looks for more after a partial last block.
+      if (!(error instanceof FileError && error.systemCode === 'EINVAL')) throw error
+      return await super.read(target, position)
+    }
+  }
+
   override sync(): Promise<void> {
     return this.#isRefused ? super.sync() : Promise.resolve()
   }

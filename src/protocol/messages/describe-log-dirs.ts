@@ -41,6 +41,12 @@ export const DescribeLogDirsResponse = response({
       totalBytes: int64({ versions: '4+', default: -1, ignorable: true }),
       usableBytes: int64({ versions: '4+', default: -1, ignorable: true }),
       isCordoned: boolean({ versions: '5+', default: false, ignorable: true }),
+      /** This field and the next are Rookery's. Other clients skip them. */
+      isFull: boolean({ versions: '2+', default: false, ignorable: true, tag: 10_000 }),
+      damaged: array(
+        { name: string(), message: string(), isOffline: boolean() },
+        { versions: '2+', ignorable: true, tag: 10_001 },
+      ),
     }),
   },
 })

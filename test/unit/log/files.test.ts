@@ -2,6 +2,7 @@ import { beforeEach, expect, test } from 'vitest'
 import type { LeaderEpoch, ProducerEpoch, ProducerId } from '../../../src/base/index.ts'
 import type { LogManager } from '../../../src/log/index.ts'
 import { decodeProducerSnapshot, encodeProducerSnapshot } from '../../../src/log/producer-snapshot.ts'
+import { crc32c } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
 import { appended, batchOf, directory, idempotent, openLog, openLogs } from './support.ts'
 
@@ -59,7 +60,9 @@ test('every file of a folder that was shut down cleanly has the bytes that Kafka
   `)
   expect(await text('recovery-point-offset-checkpoint')).toBe('0\n1\norders 0 8\n')
   expect(await text('replication-offset-checkpoint')).toBe('0\n1\norders 0 6\n')
-  expect(await text('log-start-offset-checkpoint')).toBe('0\n1\norders 0 3\n')
+  expect(await text('log-start-offset-checkpoint')).toBe(
+    `0\n2\norders 0 3\ncrc32c 9999999999 ${crc32c(Buffer.from('orders 0 3'))}\n`,
+  )
   expect(await text('.kafka_cleanshutdown')).toBe('{"version":0,"brokerEpoch":-1}')
 })
 

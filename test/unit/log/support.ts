@@ -29,6 +29,13 @@ export const epoch = 1 as LeaderEpoch
 
 export type Keys = Readonly<Record<string, string | number>>
 
+/** Settings of a node that has peers. */
+export const inCluster: Keys = {
+  'controller.quorum.voters': '1@127.0.0.1:9093,2@127.0.0.1:9095,3@127.0.0.1:9097',
+  listeners: 'PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093',
+  'controller.listener.names': 'CONTROLLER',
+}
+
 /** A small generator of its own: the simulation's must not depend on what the test draws. */
 export function drawing(seed: number): (end: number) => number {
   let state = (seed + 1) * 0x9e3779b9

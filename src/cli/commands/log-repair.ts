@@ -1,0 +1,66 @@
+import { join } from 'node:path'
+import { cutRecordsFolder, executeRepair, type PartitionRepair, planRepair, type RepairPlan } from '../../log/index.ts'
+import { createRealPlatform } from '../../platform/index.ts'
+import { silentLogger } from '../../telemetry/index.ts'
+import { exitCodes, UsageError } from '../exit.ts'
+import { lockHolderOf, logDirectoryOf, openLogPath } from '../log-files/folder.ts'
+import { note, type OutputOptions, show, sizeText } from '../output.ts'
+import { printable } from '../table.ts'
+
+export interface RepairOptions extends OutputOptions {
+  readonly execute?: boolean
+}
+
+/** Shows what a repair would remove from a stopped node's logs, and removes it with `--execute`. */
+export async function repair(path: string, options: RepairOptions): Promise<void> {
+  const log = await openLogPath(path)
+  if (log.kind === 'segment') {
+    throw new UsageError(`${path} is a segment, but repair takes a partition directory or a directory of log.dirs`)
+  }
+  const directory = logDirectoryOf(log)
+  const holder = await lockHolderOf(directory)
+  if (holder !== undefined) throw new UsageError(`${directory} is in use by ${holder}. Stop the node first`)
+  const platform = createRealPlatform()
+  // Apache Kafka's directories have no such lock.
+  const signs = ['.rookery-lock', 'meta.properties'].map((name) => platform.files.kindOf(join(directory, name)))
+  if ((await Promise.all(signs)).includes(undefined))
+    throw new UsageError(`${directory} is not a log directory of Rookery`)
+  const names = (log.kind === 'directory' ? log.partitions : [log.partition]).map(({ name }) => name)
+  let plan = await planRepair(platform.files, directory, names)
+  const hasWork =
+    plan.journal !== null || plan.checkpoints.length > 0 || plan.partitions.some(({ action }) => action !== 'none')
+  const executed = hasWork && options.execute === true
+  if (executed)
+    plan = { ...plan, partitions: await executeRepair({ platform, logger: silentLogger }, directory, names) }
+  await show(options, { executed, ...plan }, () => planText(plan, executed, join(directory, cutRecordsFolder)))
+  if (hasWork && !executed) {
+    note(
+      'Nothing was changed; --execute repairs the directory. A node in a cluster needs that only for partitions ' +
+        'that have no other replica: start it, and it copies the others',
+    )
+  }
+  if (plan.partitions.some(({ action }) => action === 'none')) process.exitCode = exitCodes.fault
+}
+
+function planText({ checkpoints, journal, partitions }: RepairPlan, executed: boolean, keptIn: string): string {
+  const is = executed ? 'was' : 'would be'
+  const lines = checkpoints.map((name) => `${name} is damaged, and ${is} removed. No records go`)
+  if (journal !== null) {
+    lines.push(
+      `${journal.file} is damaged. The journal ${is} replayed as far as it is sound, and moved to ${keptIn}`,
+      '  The records of the damaged commit are lost, unless their segments have them',
+      ...journal.lostBytes.map(({ partition, bytes }) => `  ${partition} loses ${sizeText(bytes)} of later records`),
+    )
+  }
+  for (const each of partitions) lines.push(`${each.partition}: ${each.cause}. ${effectText(each, is, keptIn)}`)
+  return lines.length === 0 ? 'Nothing to repair\n' : lines.map((line) => `${printable(line)}\n`).join('')
+}
+
+function effectText(repair: PartitionRepair, is: string, keptIn: string): string {
+  if (repair.action === 'none') return 'Restore that file, or delete the topic'
+  if (repair.action === 'remove') return `No records go: only ${repair.files.join(', ')} ${is} removed`
+  const offsets = `The log ${is} cut at offset ${repair.end?.endOffset ?? 0} of ${repair.syncedOffset}`
+  return repair.cutBytes === 0
+    ? offsets
+    : `${offsets}, and ${sizeText(repair.cutBytes)} ${is} moved to ${repair.keptIn ?? keptIn}`
+}

@@ -1,0 +1,198 @@
+/** `rookery log repair`: cuts the damaged logs of a directory that no node uses. */
+import { join } from 'node:path'
+import type { Offset } from '../../base/index.ts'
+import type { Files, Platform } from '../../platform/index.ts'
+import type { Logger } from '../../telemetry/index.ts'
+import {
+  cleanerFile,
+  highWatermarkFile,
+  leaderEpochFile,
+  logStartFile,
+  offsetLines,
+  readEpochs,
+  readOffsets,
+  readPartitionMetadata,
+  recoveryPointFile,
+  writeLines,
+} from '../checkpoint-files.ts'
+import { damagedCheckpoints, directoryFiles } from '../directory-files.ts'
+import { EpochCache } from '../epoch-cache.ts'
+import { ForeignFormatError, StorageError } from '../errors.ts'
+import { FlushScheduler } from '../flush-scheduler.ts'
+import { type JournaledPartition, readJournal } from '../journal/replay.ts'
+import { removeOwnFile } from '../own-files.ts'
+import { ReadBuffers } from '../segments/read-buffers.ts'
+import { segmentFileName } from '../segments/segment.ts'
+import { cutPartition } from './cut-records.ts'
+import { checkSegment, epochFault, type SoundEnd } from './segment-check.ts'
+import { readRecoveryPoints } from './sync-notes.ts'
+
+export interface RepairPlan {
+  /** Checkpoints that can't be read. A repair removes them, and the next start checks the logs instead. */
+  readonly checkpoints: readonly string[]
+  /** Null unless the journal is damaged. */
+  readonly journal: JournalRepair | null
+  readonly partitions: readonly PartitionRepair[]
+}
+
+interface JournalRepair {
+  readonly file: string
+  /** Sound entries that follow the lost ones, and can't be used without them. */
+  readonly lostBytes: readonly { readonly partition: string; readonly bytes: number }[]
+}
+
+export type PartitionRepair = { readonly partition: string; readonly cause: string } & (
+  | {
+      /** Everything from `end` on goes. Null: no segment is left. */
+      readonly action: 'cut'
+      readonly end: SoundEnd | null
+      /** The offset up to which the log had been synced; exclusive. */
+      readonly syncedOffset: Offset
+      readonly cutBytes: number
+      /** Set once it is cut. */
+      readonly keptIn?: string
+    }
+  /** Files that contradict the segments are removed. No record goes. */
+  | { readonly action: 'remove'; readonly files: readonly string[] }
+  | { readonly action: 'none' }
+)
+
+/** Reads only. `names` are the partitions to check. */
+export async function planRepair(files: Files, directory: string, names: readonly string[]): Promise<RepairPlan> {
+  const checkpoints = await damagedCheckpoints(files, directory)
+  const none = new Map<string, Offset>()
+  const points = checkpoints.includes(recoveryPointFile) ? none : await readRecoveryPoints(files, directory)
+  const starts = checkpoints.includes(logStartFile) ? none : await readOffsets(files, directory, logStartFile)
+  const { damage, partitions: journaled } = await readJournal(files, directory)
+  const partitions: PartitionRepair[] = []
+  for (const name of names) {
+    const offsets = { recoveryPoint: points.get(name) ?? 0, logStartOffset: starts.get(name) ?? 0 }
+    partitions.push(...(await planPartition(files, directory, name, offsets)))
+  }
+  const journal = damage && { file: damage.path, lostBytes: await bytesAfterHoles(files, directory, journaled) }
+  return { checkpoints, journal: journal ?? null, partitions }
+}
+
+/** Plans again, since a replay of the journal may mend a segment, and repairs. Throws `DirectoryLockedError`. */
+export async function executeRepair(
+  { platform, logger }: { readonly platform: Platform; readonly logger: Logger },
+  directory: string,
+  names: readonly string[],
+): Promise<readonly PartitionRepair[]> {
+  const { files } = platform
+  const environment = { platform, logger, scheduler: new FlushScheduler({ maxConcurrent: 3 }) }
+  const lock = await files.lockDirectory(directory)
+  try {
+    const shared = directoryFiles(environment, directory)
+    await shared.open(true)
+    // The next start recovers every log, and tells its cluster that records may be missing.
+    await shared.markInUse()
+    await shared.markIntact(false)
+    const done: PartitionRepair[] = []
+    for (const repair of (await planRepair(files, directory, names)).partitions) {
+      const path = join(directory, repair.partition)
+      if (repair.action === 'remove') {
+        for (const name of repair.files) await removeOwnFile(environment, join(path, name))
+        await files.syncDirectory(path)
+      }
+      if (repair.action !== 'cut') {
+        done.push(repair)
+        continue
+      }
+      const { partition, end } = repair
+      await lower(files, directory, recoveryPointFile, partition, end?.segment ?? 0)
+      await lower(files, directory, highWatermarkFile, partition, end?.endOffset ?? 0)
+      await lower(files, directory, cleanerFile, partition, end?.endOffset ?? 0)
+      const hasRest = end !== null && repair.cutBytes > 0
+      done.push(hasRest ? { ...repair, keptIn: await cutPartition(environment, path, end, 'repaired') } : repair)
+    }
+    return done
+  } finally {
+    await lock.release()
+  }
+}
+
+async function lower(files: Files, directory: string, file: string, name: string, offset: Offset): Promise<void> {
+  const offsets = await readOffsets(files, directory, file)
+  if ((offsets.get(name) ?? 0) > offset)
+    await writeLines(files, directory, file, offsetLines(offsets.set(name, offset)))
+}
+
+async function planPartition(
+  files: Files,
+  logDirectory: string,
+  partition: string,
+  { recoveryPoint, logStartOffset }: { readonly recoveryPoint: Offset; readonly logStartOffset: Offset },
+): Promise<PartitionRepair[]> {
+  const directory = join(logDirectory, partition)
+  if (recoveryPoint <= 0) return []
+  if ((await readPartitionMetadata(files, directory).catch(ifDamaged(undefined))) === undefined) {
+    return [{ partition, action: 'none', cause: 'its partition.metadata is missing or damaged' }]
+  }
+  const names = ((await files.list(directory)) ?? []).map(({ name }) => name).sort()
+  const bases = names.filter((name) => /^\d{20}\.log$/.test(name)).map((name) => Number.parseInt(name, 10))
+  const repairs: PartitionRepair[] = []
+  const orphans = names.filter((name) => /^\d{20}\.\w*index$/.test(name) && !bases.includes(Number.parseInt(name, 10)))
+  if (orphans.length > 0) {
+    repairs.push({ partition, action: 'remove', files: orphans, cause: 'indexes have no segment' })
+  }
+  let epochs: EpochCache | undefined = new EpochCache()
+  epochs.load(await readEpochs(files, directory).catch(ifDamaged([])))
+  const sizes = await Promise.all(bases.map((base) => sizeOf(files, directory, base)))
+  const buffers = new ReadBuffers({ maxIdleBytes: 4 * 1024 * 1024 })
+  for (const [index, baseOffset] of bases.entries()) {
+    const nextOffset = bases[index + 1] ?? Number.POSITIVE_INFINITY
+    if (nextOffset <= logStartOffset) continue
+    const name = segmentFileName(baseOffset, 'log')
+    const file = await files.open(join(directory, name), 'read')
+    try {
+      const check = { file, buffers, baseOffset, sizeBytes: sizes[index]!, nextOffset, recoveryPoint }
+      let found = await checkSegment({ ...check, epochs })
+      if (found.fault === epochFault && found.endOffset < recoveryPoint) {
+        epochs = undefined
+        repairs.push({ partition, action: 'remove', files: [leaderEpochFile], cause: `${name} has other epochs` })
+        found = await checkSegment({ ...check, epochs })
+      }
+      // A start cuts a torn tail by itself.
+      if (found.endOffset >= recoveryPoint) return repairs
+      if (found.fault === undefined && nextOffset <= recoveryPoint) continue
+      const { segment, position, endOffset, leaderEpoch, fault } = found
+      const cutBytes = sizes.slice(index).reduce((sum, size) => sum + size, -position)
+      const cause = fault === undefined ? `${name} ends too early` : `${name} is damaged at byte ${position} (${fault})`
+      const end = { segment, position, endOffset, leaderEpoch }
+      return [...repairs, { partition, action: 'cut', cause, end, syncedOffset: recoveryPoint, cutBytes }]
+    } finally {
+      await file.close()
+    }
+  }
+  if (bases.length > 0 || recoveryPoint <= logStartOffset) return repairs
+  const cause = 'it has no segment'
+  return [...repairs, { partition, action: 'cut', cause, end: null, syncedOffset: recoveryPoint, cutBytes: 0 }]
+}
+
+async function bytesAfterHoles(files: Files, directory: string, journaled: readonly JournaledPartition[]) {
+  const lost: { partition: string; bytes: number }[] = []
+  for (const { name, ranges } of journaled) {
+    let bytes = 0
+    for (const [baseOffset, ofSegment] of Map.groupBy(ranges, (range) => range.baseOffset)) {
+      let end = await sizeOf(files, join(directory, name), baseOffset)
+      for (const { position, sizeBytes } of ofSegment) {
+        if (position > end) bytes += sizeBytes
+        else end = Math.max(end, position + sizeBytes)
+      }
+    }
+    if (bytes > 0) lost.push({ partition: name, bytes })
+  }
+  return lost
+}
+
+async function sizeOf(files: Files, directory: string, baseOffset: Offset): Promise<number> {
+  return (await files.stat(join(directory, segmentFileName(baseOffset, 'log'))))?.sizeBytes ?? 0
+}
+
+function ifDamaged<T>(value: T): (error: unknown) => T {
+  return (error) => {
+    if (error instanceof StorageError && !(error instanceof ForeignFormatError)) return value
+    throw error
+  }
+}

@@ -1,0 +1,83 @@
+import { type BrokerId, messageOf } from '../base/index.ts'
+import { type MetadataImage, noLeader, type PartitionImage } from '../metadata/index.ts'
+import { type ClientSecurity, KafkaClient } from '../network/index.ts'
+import type { Platform } from '../platform/index.ts'
+import { apis, ErrorCode } from '../protocol/index.ts'
+import type { Logger } from '../telemetry/index.ts'
+import type { Partition } from './partition.ts'
+
+interface FullFollowersOptions {
+  readonly platform: Platform
+  readonly logger: Logger
+  readonly localId: BrokerId
+  /** The listener over which brokers replicate. */
+  readonly listenerName: string
+  readonly security: ClientSecurity | undefined
+  readonly image: () => MetadataImage
+  readonly hosted: () => readonly { readonly image: PartitionImage; readonly partition: Partition | undefined }[]
+}
+
+interface Follower {
+  readonly image: PartitionImage
+  readonly log: Partition['log']
+}
+
+const listOffsetsVersion = 7
+const earliestTimestamp = -2n
+const timeoutMs = 4000
+
+/**
+ * Frees the space of followers whose disk is full. They don't fetch, so they would never learn that their last records
+ * are committed, or that their leader has deleted them. They ask for the leader's log start instead.
+ */
+export class FullFollowers {
+  readonly #options: FullFollowersOptions
+  readonly #asked = new Set<BrokerId>()
+
+  constructor(options: FullFollowersOptions) {
+    this.#options = options
+  }
+
+  /** Asks each leader once, in the background. */
+  followLogStarts(): void {
+    const { hosted, localId, logger } = this.#options
+    const followers = hosted().flatMap(({ image, partition: { log } = {} }) =>
+      log !== undefined && !log.isOnline && log.isReadable && log.sizeBytes > 0 ? [{ image, log }] : [],
+    )
+    for (const [leaderId, led] of Map.groupBy(followers, ({ image }) => image.leader)) {
+      if (leaderId === noLeader || leaderId === localId || this.#asked.has(leaderId)) continue
+      this.#asked.add(leaderId)
+      this.#follow(leaderId, led)
+        .catch((error: unknown) => logger.debug({ leaderId, error: messageOf(error) }, 'log starts were not followed'))
+        .finally(() => this.#asked.delete(leaderId))
+    }
+  }
+
+  async #follow(leaderId: BrokerId, followers: readonly Follower[]): Promise<void> {
+    const { platform, localId, listenerName, security, image } = this.#options
+    const leader = image().cluster.broker(leaderId)
+    const endpoint = leader?.endpoints.find(({ name }) => name === listenerName)
+    if (endpoint === undefined) return
+    const byTopic = Map.groupBy(followers, ({ log }) => log.topic)
+    const topics = [...byTopic].map(([name, ofTopic]) => ({
+      name,
+      partitions: ofTopic.map(({ image: { partition, leaderEpoch } }) => ({
+        partitionIndex: partition,
+        currentLeaderEpoch: leaderEpoch,
+        timestamp: earliestTimestamp,
+      })),
+    }))
+    const { host, port } = endpoint
+    const clientId = `broker-${localId}-fetcher`
+    const client = await KafkaClient.connect({ platform, host, port, security, clientId, timeoutMs })
+    const response = await client
+      .request(apis.ListOffsets, listOffsetsVersion, { replicaId: localId, isolationLevel: 0, topics }, { timeoutMs })
+      .finally(() => client.close())
+    const moves = response.topics.flatMap(({ name, partitions }) => {
+      const logs = new Map(byTopic.get(name)?.map(({ log }) => [log.partition, log]))
+      const found = partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
+      return found.map(({ partitionIndex, offset }) => logs.get(partitionIndex)?.discardBelow(offset))
+    })
+    await Promise.all(moves)
+  }
+}

@@ -1,0 +1,83 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { BrokerProcess } from '../../support/broker-process.ts'
+import { copyDataFixture, fixtureBatch } from '../../support/data-fixtures.ts'
+import { connect, readPartition } from '../../support/kafka-connection.ts'
+import { produceBatch } from '../../support/producing.ts'
+import { readmeExample } from '../../support/readme.ts'
+import { rookeryInProcess } from '../../support/rookery-in-process.ts'
+import { runRunbook } from '../../support/runbook.ts'
+
+function flipBit(path: string, position: number): Buffer {
+  const bytes = readFileSync(path)
+  bytes[position < 0 ? bytes.length + position : position]! ^= 4
+  writeFileSync(path, bytes)
+  return bytes
+}
+
+test('the runbook for a damaged disk cuts the only copy, shows that first, and keeps the rest', async () => {
+  await using fixture = await copyDataFixture('integrity')
+  const directory = ['a', 'b']
+    .map((name) => join(fixture.path, name))
+    .find((path) => readdirSync(path).includes('orders-0'))!
+  const segment = join(
+    directory,
+    'orders-0',
+    readdirSync(join(directory, 'orders-0')).findLast((name) => name.endsWith('.log'))!,
+  )
+  const damaged = flipBit(segment, -3)
+  const [preview = [], execute = []] = readmeExample('runbook-damage-repair', '')
+    .trim()
+    .split('\n')
+    .map((line) => line.replace('/var/lib/rookery', directory).split(' ').slice(1))
+  {
+    await using node = await BrokerProcess.start(fixture.options)
+    await expect(runRunbook('damage-find', node.bootstrapServers)).rejects.toThrow('rookery doctor')
+    const { stdout } = await rookeryInProcess('doctor', '-b', node.bootstrapServers)
+    expect(stdout).toMatch(/^FAIL +disk +orders-0 of broker 1 is damaged and offline: .*rookery log repair/m)
+    expect(await rookeryInProcess(...execute)).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining('Stop the node'),
+    })
+    await node.stop()
+  }
+
+  const shown = await rookeryInProcess(...preview)
+  expect(shown.stdout).toMatch(
+    /^orders-0: \d{20}\.log is damaged at byte \d+ \(crc\)\. The log would be cut at offset \d+ of 3,/,
+  )
+  expect(readFileSync(segment)).toEqual(damaged)
+  const done = await rookeryInProcess(...execute)
+  const keptIn = /was moved to (.*)$/m.exec(done.stdout)![1]!
+  const kept = readdirSync(keptIn).map((name) => readFileSync(join(keptIn, name)))
+  expect(Buffer.concat([readFileSync(segment), ...kept])).toEqual(damaged)
+  expect((await rookeryInProcess(...preview)).stdout).toBe('Nothing to repair\n')
+
+  await using node = await BrokerProcess.start(fixture.options)
+  const client = await connect(node.bootstrapServers)
+  const endOffset = Number(/at offset (\d+)/.exec(done.stdout)![1])
+  expect(await produceBatch(client, 'orders', 0, fixtureBatch('order=9'))).toBe(endOffset)
+  client.close()
+})
+
+test('a single node refuses a damaged journal, and starts after a repair', async () => {
+  await using fixture = await copyDataFixture('journal')
+  const directory = join(fixture.path, 'a')
+  const journal = join(directory, 'journal-1-8820763c.wal')
+  flipBit(journal, readFileSync(journal).indexOf('events-0') + 20)
+  await using refused = new BrokerProcess(fixture.options)
+  expect((await refused.program.ended()).output).toContain(`rookery log repair ${directory}`)
+
+  expect((await rookeryInProcess('log', 'repair', directory)).stdout).toMatch(/events-0 loses .* of later records/)
+  expect(await rookeryInProcess('log', 'repair', directory, '--execute')).toMatchObject({ code: 0 })
+  const kept = readdirSync(join(directory, 'cut-records'), { recursive: true, encoding: 'utf8' })
+  expect(kept.filter((name) => name.endsWith('.wal'))).toHaveLength(2)
+
+  await using node = await BrokerProcess.start(fixture.options)
+  const client = await connect(node.bootstrapServers)
+  const { batches } = fixture.contents.topics.find(({ name }) => name === 'events')!.partitions[0]!
+  expect((await readPartition(client, 'events', 0)).length).toSatisfy((n: number) => n > 0 && n < batches.length)
+  expect(node.logLines()).toContainEqual(expect.objectContaining({ msg: 'log truncated after its last sound batch' }))
+  client.close()
+})

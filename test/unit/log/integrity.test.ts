@@ -1,0 +1,214 @@
+import { beforeEach, describe, expect, test } from 'vitest'
+import { type LogDamage, type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
+import { replaceFile } from '../../../src/platform/index.ts'
+import { crc32c } from '../../../src/protocol/index.ts'
+import { Metrics } from '../../../src/telemetry/index.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import {
+  appended,
+  batchOf,
+  directory,
+  inCluster,
+  type Keys,
+  openLog,
+  openLogs,
+  read,
+  readAll,
+  topicId,
+} from './support.ts'
+
+let simulation: Simulation
+let host: SimulatedHost
+let logs: LogManager
+let log: PartitionLog
+let metrics: Metrics
+let held: LogDamage[]
+
+const firstLog = `${directory}/orders-0/${'0'.repeat(20)}.log`
+const batchBytes = batchOf(1, 'v'.repeat(1000)).length
+const small = { 'internal.segment.bytes': 5 * batchBytes }
+
+beforeEach(() => {
+  simulation = createSimulation({ seed: 5 })
+  host = simulation.host('a')
+  held = []
+})
+
+async function start(keys: Keys = inCluster, topicKeys: Keys = small): Promise<void> {
+  metrics = new Metrics()
+  logs = await simulation.run(openLogs(host.platform, { keys, metrics, settings: { tailCacheBytes: 0 } }))
+  logs.setListener({
+    ...{ onDirectoryOffline: () => {}, onDirectoryOnline: () => {}, onPlaced: () => {} },
+    hasOtherReplicas: () => keys === inCluster,
+    onDamaged: (damage) => void held.push(damage),
+  })
+  if (logs.faultOf('orders', 0) === undefined) log = await simulation.run(openLog(logs, topicKeys))
+}
+
+async function fill(count: number, valueBytes = 1000): Promise<void> {
+  for (let i = 0; i < count; i++) appended(log, batchOf(1, 'v'.repeat(valueBytes)))
+  await simulation.run(log.flush())
+}
+
+async function startInSync(keys?: Keys, topicKeys?: Keys): Promise<void> {
+  await start(keys, topicKeys)
+  await simulation.run(logs.clearDoubt('orders', 0))
+  await simulation.run(logs.settleDoubts())
+}
+
+function crash(end: 'crash' | 'kill' = 'crash'): void {
+  host[end]()
+  host.restart()
+}
+
+const cutFiles = () => host.disk.filesUnder(`${directory}/cut-records`)
+const sizeOf = (path: string) => host.disk.file('measure', path, false).sizeBytes
+
+describe('a directory', () => {
+  test('is in doubt while it is new, and intact after an idle power loss or a clean stop', async () => {
+    await start()
+    expect(logs.integrity()).toMatchObject([{ isIntact: false, inDoubt: [{ topic: 'orders', partition: 0 }] }])
+    await simulation.run(logs.clearDoubt('orders', 0))
+    await simulation.run(logs.settleDoubts())
+    await fill(12)
+    crash()
+    await start()
+    expect(logs.integrity()).toMatchObject([{ isIntact: true, inDoubt: [] }])
+    await simulation.run(logs.close())
+    await start()
+    expect(logs.integrity()).toMatchObject([{ isIntact: true, inDoubt: [] }])
+  })
+
+  test('is in doubt without its journal, also after a clean stop', async () => {
+    await startInSync()
+    for (let i = 0; i < 3; i++) await fill(1, 10)
+    await simulation.runFor(100)
+    crash()
+    for (const path of host.disk.filesUnder(directory)) if (path.endsWith('.wal')) host.disk.loseFile(path)
+    await start()
+    await simulation.run(logs.close())
+    await start()
+    expect(logs.integrity()[0]!.isIntact).toBe(false)
+  })
+
+  test('deletes no record for a flipped bit in its log starts', async () => {
+    await startInSync()
+    await fill(12)
+    await simulation.run(log.deleteRecordsBefore(1, 12))
+    await simulation.run(logs.close())
+    host.disk.flipBit(`${directory}/log-start-offset-checkpoint`, '0\n2\norders 0 '.length, 3)
+    await start()
+    expect([log.logStartOffset, logs.isInDoubt('orders', 0)]).toEqual([0, true])
+  })
+})
+
+describe('recovery', () => {
+  test.each([
+    ['base offset of a batch in the middle', 1, 6, 'offset jumps'],
+    ['base offset of the last batch', 3, 6, 'offset jumps'],
+    ['leader epoch of the last batch', 3, 14, 'leader epoch'],
+  ])('finds a flipped bit in the %s, which no CRC covers', async (_, batch, position, cause) => {
+    await startInSync()
+    await fill(4)
+    crash('kill')
+    host.disk.flipBit(firstLog, batch * batchBytes + position)
+    await start()
+    expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: batch, leaderEpoch: 1 })
+    expect(logs.faultOf('orders', 0)?.message).toContain(cause)
+  })
+
+  test('reads no segment of a log that was idle', async () => {
+    await startInSync({}, {})
+    await fill(20, 100_000)
+    await simulation.runFor(180_000)
+    crash()
+    await start({}, {})
+    expect([metrics.counter('LogRecoveredSegments').value, log.logEndOffset]).toEqual([0, 20])
+    await fill(1)
+    crash()
+    await start({}, {})
+    expect(await simulation.run(readAll(log))).toHaveLength(21)
+  })
+})
+
+describe('the scrubber', () => {
+  test('has a damaged log held uncut through a restart, until a repair cuts it and keeps the rest', async () => {
+    await startInSync()
+    await fill(12)
+    host.disk.flipBit(firstLog, 2 * batchBytes + 500)
+    await simulation.runFor(11 * 60_000)
+    expect(held).toMatchObject([{ topic: 'orders', partition: 0, leaderEpoch: 1, endOffset: 2 }])
+    expect([log.isOnline, metrics.gauge('DamagedLogCount').value]).toEqual([false, 1])
+    crash()
+    await start()
+    expect([logs.damageOf('orders', 0)?.endOffset, sizeOf(firstLog)]).toEqual([2, 5 * batchBytes])
+
+    await simulation.run(logs.repair('orders', 0))
+    log = await simulation.run(openLog(logs, small))
+    expect([log.logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([2, true])
+    expect(cutFiles().map(sizeOf)).toEqual([3, 5, 2].map((batches) => batches * batchBytes))
+    await simulation.run(logs.clearDoubt('orders', 0))
+    expect([cutFiles(), metrics.gauge('DamagedLogCount').value]).toEqual([[], 0])
+  })
+
+  test('reports damage in the only copy, which stays readable around it', async () => {
+    await startInSync({})
+    await fill(12)
+    host.disk.flipBit(firstLog, 2 * batchBytes + 500)
+    await simulation.run(logs.close())
+    await start({})
+    await simulation.run(logs.scrub())
+    expect(logs.directories()[0]!.damaged).toMatchObject([{ name: 'orders-0', isOffline: false }])
+    await expect(simulation.run(read(log, 2))).rejects.toBeInstanceOf(StorageError)
+    expect(await simulation.run(readAll(log, 3))).toHaveLength(9)
+  })
+
+  test('keeps to its rate, and to its interval through a restart', async () => {
+    const slow = { 'log.scrub.io.max.bytes.per.second': batchBytes }
+    await startInSync(slow)
+    await fill(12)
+    const startedMs = host.platform.clock.monotonic()
+    await simulation.run(logs.scrub())
+    expect(host.platform.clock.monotonic() - startedMs).toBeGreaterThan(11_900)
+    expect(metrics.counter('LogScrubbedBytes').value).toBe(12 * batchBytes)
+    crash()
+    await start(slow)
+    await simulation.run(logs.scrub())
+    expect(metrics.counter('LogScrubbedBytes').value).toBe(0)
+  })
+})
+
+test('truncateKeeping() saves the batches that it drops', async () => {
+  await startInSync()
+  await fill(12)
+  const dropped = Buffer.concat(await simulation.run(readAll(log, 3)))
+  await simulation.run(log.truncateKeeping(3))
+  crash()
+  const kept = await simulation.run(Promise.all(cutFiles().map((path) => host.platform.files.readFile(path, 1 << 20))))
+  expect(Buffer.concat(kept as Buffer[]).equals(dropped)).toBe(true)
+  await start()
+  expect(log.logEndOffset).toBe(3)
+})
+
+test('a full log drops its only segment below the start of its leader, though nothing is committed', async () => {
+  await startInSync(inCluster, {})
+  await fill(12)
+  host.disk.capacityBytes = host.disk.usedBytes + 500
+  expect(() => appended(log, batchOf(1, 'v'.repeat(1000)))).toThrow(/^Disk full/)
+  host.disk.capacityBytes += 2000 // as when the reserve is removed
+  await simulation.run(log.discardBelow(100))
+  await simulation.runFor(6000)
+  expect([log.logStartOffset, host.disk.find(firstLog)]).toEqual([12, undefined])
+})
+
+test('marks of format 1 are read', async () => {
+  await startInSync()
+  await fill(12)
+  await simulation.run(logs.close())
+  host.disk.flipBit(firstLog, batchBytes + 500)
+  const lines = `orders 0 id=${topicId} doubt=damaged damaged=0 scrubbed=1735689600000\norders 1 doubt=cut unsynced=true`
+  const text = `1\n2\n${lines}\ncrc32c ${crc32c(Buffer.from(lines))}\n`
+  await simulation.run(replaceFile(host.platform.files, directory, 'replica-marks-checkpoint', Buffer.from(text)))
+  await start()
+  expect([logs.damageOf('orders', 0)?.endOffset, logs.isInDoubt('orders', 1)]).toEqual([1, true])
+})
