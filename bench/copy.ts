@@ -22,7 +22,7 @@ import { figure, percentile, Table } from './table.ts'
  * Numbers: MB/s over the whole command with its start from the sources, and the processor time and peak resident
  * memory of its process. The move lasts from the source's last acknowledgement to the target's first.
  *
- * To compare: the targets are 150 MB/s and 300 MB for the mirror and the backup, and 5 s for the move.
+ * To compare: the targets are 150 MB/s and 300 MB for the mirror, the backup and the restore, and 5 s for the move.
  */
 interface CopyOptions {
   readonly directory: string

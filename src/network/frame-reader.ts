@@ -22,6 +22,8 @@ export interface FrameMemory {
 export class FrameReader {
   /** A change applies from the next length on. */
   maxFrameBytes: number
+  /** A frame up to this size gets all of its memory at once. For a peer whose lengths can be believed. */
+  trustedBytes = 0
   readonly #pool: FrameMemory | undefined
   /** Chunks not cut yet, oldest first; the first one from `#position` on. */
   readonly #chunks: Buffer[] = []
@@ -161,7 +163,8 @@ export class FrameReader {
     if (current !== undefined && current.length >= sizeBytes) return current
     // A pool rounds sizes up, so it needs less headroom until the last step.
     const growth = this.#pool !== undefined && 4 * sizeBytes < this.#expectedBytes ? 2 : 4
-    const wantedBytes = Math.min(this.#expectedBytes, Math.max(minCollectBytes, growth * sizeBytes))
+    const leastBytes = this.#expectedBytes <= this.trustedBytes ? this.#expectedBytes : minCollectBytes
+    const wantedBytes = Math.min(this.#expectedBytes, Math.max(leastBytes, growth * sizeBytes))
     const grown = this.#take(wantedBytes)
     if (current !== undefined) {
       copyBytes(current, 0, this.#collectedBytes, grown, 0)

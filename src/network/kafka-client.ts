@@ -90,6 +90,8 @@ export class KafkaClient {
     this.#socket = socket
     this.#memory = options.reusesMemory === true ? new ReusedFrame() : undefined
     this.#reader = new FrameReader(maxResponseBytes, this.#memory)
+    // Growing toward a large Fetch response would copy a third of it twice, and leave that much garbage.
+    if (this.#memory === undefined) this.#reader.trustedBytes = 8 * 1024 * 1024
     socket.start({
       onData: (chunk) => this.#onData(chunk),
       onClose: (error) =>

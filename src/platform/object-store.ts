@@ -14,7 +14,7 @@ export interface ObjectStore {
   readonly url: string
   /** Durable when it resolves. Nobody ever sees a part of an object. */
   put(key: string, chunks: readonly Uint8Array[]): Promise<void>
-  /** The object, or the bytes from `range.start` to `range.end`, exclusive. Undefined if there is no such object. */
+  /** The object, or the bytes from `range.start` to `range.end`, exclusive. Undefined if there is none. The caller owns the memory. */
   get(key: string, range?: { readonly start: number; readonly end: number }): Promise<Buffer | undefined>
   /** All objects below `prefix`, which is empty or ends with a slash, sorted by key. */
   list(prefix: string): Promise<readonly StoredObject[]>

@@ -1,4 +1,5 @@
 import { type ObjectStore, ObjectStoreError } from '../../platform/index.ts'
+import { freeBuffer } from '../mirror/free-buffer.ts'
 import {
   ArchiveError,
   batchesOfSlice,
@@ -11,6 +12,7 @@ import {
   type Snapshot,
   type SnapshotName,
 } from './format/index.ts'
+import type { PatientStore } from './patient-store.ts'
 
 /** The backup at one time. */
 export interface View {
@@ -27,11 +29,11 @@ const maxUnreadableInARow = 8
 
 /** Reads the objects of one cluster in a store. A read throws `DamagedObjectError` if only that object is at fault. */
 export class Archive {
-  readonly store: ObjectStore
+  readonly store: PatientStore
   readonly clusterId: string
   #unreadableInARow = new Set<string>()
 
-  constructor(store: ObjectStore, clusterId: string) {
+  constructor(store: PatientStore, clusterId: string) {
     this.store = store
     this.clusterId = clusterId
   }
@@ -76,6 +78,10 @@ export class Archive {
 
   async readSlice({ key }: Slice): Promise<Buffer> {
     return batchesOfSlice(key, await this.read(key))
+  }
+
+  async checkSlice(slice: Slice): Promise<void> {
+    freeBuffer(await this.readSlice(slice))
   }
 
   async read(key: string, range?: { readonly start: number; readonly end: number }): Promise<Buffer> {

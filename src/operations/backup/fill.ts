@@ -3,6 +3,7 @@ import { forEachBounded, type Offset } from '../../base/index.ts'
 import { type Cluster, type Place, placeName } from '../../client/index.ts'
 import { BatchView } from '../../protocol/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
+import { freeBuffer } from '../mirror/free-buffer.ts'
 import { endOffsets } from '../mirror/quiet.ts'
 import { noBytes } from '../mirror/raw-fetch.ts'
 import type { TargetLog } from '../mirror/target-log.ts'
@@ -57,7 +58,10 @@ async function fillPartition(
     onSlice(slice.sizeBytes)
     const isWhole = slice.maxTimestamp <= untilMs
     if (isWhole) {
-      if (slice.endOffset > writer.endOffset) await writer.append(await archive.readSlice(slice), slice.endOffset)
+      if (slice.endOffset > writer.endOffset) {
+        const batches = await archive.readSlice(slice)
+        if ((await writer.append(batches, slice.endOffset)) === 'sent-once') freeBuffer(batches)
+      }
       endOffset = slice.endOffset
       lastTimeMs = Math.max(lastTimeMs, slice.maxTimestamp)
       continue
@@ -95,13 +99,15 @@ class PartitionWriter {
     this.endOffset = endOffset
   }
 
-  /** Appends the batches that the log lacks, so that it ends at `endOffset`. */
-  async append(batches: Buffer, endOffset: Offset): Promise<void> {
+  /** Appends the batches that the log lacks, so that it ends at `endOffset`. After a retry a socket may still hold them. */
+  async append(batches: Buffer, endOffset: Offset): Promise<'sent-once' | 'retried'> {
     const { topic, partition, startOffset, gaps } = this.#partition
     const place = { topic, partition }
     const acknowledged = this.endOffset
     let isUnknown = false
+    let attempts = 0
     await this.#target.retrying(async () => {
+      attempts++
       if (isUnknown) this.endOffset = (await endOffsets(this.#target, [place])).get(placeName(place))!
       if (this.endOffset < acknowledged)
         throw new MirrorError(`${placeName(place)} has lost restored records. Run this again`)
@@ -117,5 +123,6 @@ class PartitionWriter {
       await this.#log.appendOrThrow([{ ...chunk, followsDeletion }])
       this.endOffset = endOffset
     })
+    return attempts === 1 ? 'sent-once' : 'retried'
   }
 }

@@ -6,17 +6,27 @@ const timeoutMs = 150_000
 /** A listing takes one request for each thousand objects. */
 const listTimeoutMs = 30 * 60_000
 
+export interface PatientStore extends ObjectStore {
+  /** True while a call runs that has missed its deadline. It may still read the chunks that it was given. */
+  readonly hasAbandonedCalls: boolean
+}
+
 /** The same store, with a deadline for each call, and retries of failures that may pass. */
-export function patientStore(store: ObjectStore, timers: Pick<Timers, 'set'>): ObjectStore {
+export function patientStore(store: ObjectStore, timers: Pick<Timers, 'set'>): PatientStore {
   let isClosed = false
+  const abandoned = new Set<object>()
   const once = <T>(call: () => Promise<T>, limitMs: number): Promise<T> =>
     new Promise((resolve, reject) => {
-      const timer = timers.set(limitMs, () =>
-        reject(new ObjectStoreError(`${store.url} did not respond within ${limitMs / 1000} s`, { retriable: true })),
-      )
+      const timer = timers.set(limitMs, () => {
+        abandoned.add(timer)
+        reject(new ObjectStoreError(`${store.url} did not respond within ${limitMs / 1000} s`, { retriable: true }))
+      })
       call()
         .then(resolve, reject)
-        .finally(() => timer.cancel())
+        .finally(() => {
+          timer.cancel()
+          abandoned.delete(timer)
+        })
     })
   const retried = async <T>(call: () => Promise<T>, limitMs = timeoutMs): Promise<T> => {
     for (const delayMs of retryDelaysMs) {
@@ -31,6 +41,9 @@ export function patientStore(store: ObjectStore, timers: Pick<Timers, 'set'>): O
   }
   return {
     url: store.url,
+    get hasAbandonedCalls() {
+      return abandoned.size > 0
+    },
     put: (key, chunks) => retried(() => store.put(key, chunks)),
     get: (key, range) => retried(() => store.get(key, range)),
     list: (prefix) => retried(() => store.list(prefix), listTimeoutMs),

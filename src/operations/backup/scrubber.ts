@@ -43,7 +43,7 @@ export class Scrubber {
       for (const key of known.keys()) if (!listed.has(key)) known.delete(key)
     }
     for (const slice of this.#dueSlices(inventory, before)) {
-      const read = await unlessDamaged(this.#archive.readSlice(slice))
+      const read = await unlessDamaged(this.#archive.checkSlice(slice))
       if (read instanceof DamagedObjectError) this.#planner.damaged.set(slice.key, read.message)
       else this.#planner.damaged.delete(slice.key)
     }

@@ -3,6 +3,7 @@ import { type Place, placeName } from '../../client/index.ts'
 import { ObjectStoreError } from '../../platform/index.ts'
 import { BatchView, checkBatch } from '../../protocol/index.ts'
 import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../mirror/batch-sink.ts'
+import { freeBuffer } from '../mirror/free-buffer.ts'
 import type { Archive } from './archive.ts'
 import {
   ArchiveError,
@@ -51,6 +52,7 @@ const maxConcurrentWrites = 16
 
 /** Collects batches in memory and writes them as slices. Only `flush` makes them durable. */
 export class SliceSink implements BatchSink {
+  readonly keepsBatches = true
   /** Bytes that were written. */
   storedBytes = 0
   readonly #archive: Archive
@@ -134,7 +136,7 @@ export class SliceSink implements BatchSink {
   async #lastBatchOf({ chunks, lastSlice }: Stream): Promise<Buffer | undefined> {
     const chunk = chunks.at(-1)
     if (chunk !== undefined)
-      return chunk.batches.length === 0 ? undefined : chunk.batches.subarray(chunk.lastBatchPosition)
+      return chunk.batches.length === 0 ? undefined : ownCopy(chunk.batches.subarray(chunk.lastBatchPosition))
     if (lastSlice === undefined) return undefined
     const { key, sizeBytes } = lastSlice
     const footerRange = { start: sizeBytes - footerBytes, end: sizeBytes }
@@ -263,6 +265,7 @@ export class SliceSink implements BatchSink {
     stream.storedBytes += sizeBytes
     stream.lastSlice = { key, sizeBytes: sizeBytes + footerBytes }
     this.storedBytes += sizeBytes
+    if (!this.#archive.store.hasAbandonedCalls) for (const part of parts) freeBuffer(part)
   }
 }
 

@@ -16,7 +16,7 @@ import {
   type Snapshot,
   type SnapshotTopic,
 } from './format/index.ts'
-import { patientStore } from './patient-store.ts'
+import { type PatientStore, patientStore } from './patient-store.ts'
 
 export interface BackupSelection {
   readonly store: ObjectStore
@@ -70,7 +70,7 @@ export async function findBackup(selection: BackupSelection, timers: Pick<Timers
   return { archive, inventory, snapshot, topics, damagedSnapshots }
 }
 
-async function clusterIdIn(store: ObjectStore, clusterId: string | undefined): Promise<string> {
+async function clusterIdIn(store: PatientStore, clusterId: string | undefined): Promise<string> {
   const finished: string[] = []
   let refusal: unknown
   for (const id of (await store.listTop()).filter((each) => /^[\w-]+$/.test(each))) {
@@ -152,7 +152,7 @@ export class SlicePlanner {
       if (unread.length === 0) return planned
       const totalBytes = doneBytes + bytesOf(unread)
       await forEachBounded(unread, concurrencyFor(unread), async (slice) => {
-        const read = await unlessDamaged(this.#archive.readSlice(slice))
+        const read = await unlessDamaged(this.#archive.checkSlice(slice))
         if (read instanceof DamagedObjectError) this.damaged.set(slice.key, read.message)
         else this.#intact.add(slice.key)
         doneBytes += slice.sizeBytes

@@ -29,6 +29,8 @@ export type ChunkResult =
 
 /** The destination of a `Follower`: a cluster, or a backup. It remembers the position, so the follower keeps no state. */
 export interface BatchSink {
+  /** True if it uses a chunk's memory after `append` has confirmed it. Otherwise the follower frees that memory. */
+  readonly keepsBatches: boolean
   /** By `placeName`. A partition that cannot be asked now has an error. */
   locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>>
   /** One result for each chunk. A partition has at most one chunk in flight. */

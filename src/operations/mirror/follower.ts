@@ -6,6 +6,7 @@ import { ErrorCode } from '../../protocol/index.ts'
 import type { BatchSink, Chunk } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { type Cursor, FollowedPartition } from './followed-partition.ts'
+import { freeBuffer } from './free-buffer.ts'
 import { fetchRaw, type RawPartition } from './raw-fetch.ts'
 import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.ts'
 
@@ -312,7 +313,9 @@ export class Follower {
 
   async #append(chunks: ReadonlyMap<FollowedPartition, Chunk>): Promise<void> {
     if (chunks.size === 0) return
-    const results = (await this.#options.sink.append([...chunks.values()])).values()
+    const { sink } = this.#options
+    const all = await sink.append([...chunks.values()])
+    const results = all.values()
     for (const [each, { endOffset, batches }] of chunks) {
       const result = results.next().value!
       if (result.ok) {
@@ -325,6 +328,8 @@ export class Follower {
         this.#halt(each, { cause: 'refused', reason: result.reason })
       }
     }
+    // The chunks share one response. After a failure a socket may still be sending it.
+    if (!sink.keepsBatches && all.every(({ ok }) => ok)) for (const { batches } of chunks.values()) freeBuffer(batches)
   }
 
   #fail(each: FollowedPartition, error: unknown): void {

@@ -31,6 +31,7 @@ const maxConcurrentFetches = 32
 
 /** Appends batches to the partitions of a Rookery cluster, at the offsets that they have. */
 export class TargetLog implements BatchSink {
+  readonly keepsBatches = false
   readonly #cluster: Cluster
   readonly #topicOf: (name: string) => WritableTopic | undefined
 

@@ -26,7 +26,10 @@ export function faultyStore(objects: Objects, platform: Platform, isFaulty: () =
     url: 'memory',
     put: (key, chunks) =>
       call(() => void objects.set(key, { content: Buffer.concat(chunks), modifiedMs: clock.now() })),
-    get: (key, range) => call(() => objects.get(key)?.content.subarray(range?.start, range?.end)),
+    get: (key, range) =>
+      call(() =>
+        objects.has(key) ? Buffer.from(objects.get(key)!.content.subarray(range?.start, range?.end)) : undefined,
+      ),
     list: (prefix) => call(() => keys().flatMap((key) => (key.startsWith(prefix) ? describe(key) : []))),
     listTop: () => call(() => [...new Set(keys().map((key) => key.split('/')[0]!))]),
     delete: (key) => call(() => void objects.delete(key)),
