@@ -170,7 +170,7 @@ describe('a notice', () => {
     ])
     await consumer.fetch()
     await follower.fetch({ replicaState: { replicaId: 2, replicaEpoch: 1 } })
-    expect(replicas.fetches.map(({ signal }) => signal!.aborted)).toEqual([true, false, false, false])
+    expect(replicas.fetches.map(({ signal }) => signal!.aborted)).toEqual([true, false, false])
   })
 
   test('refuses an incremental Fetch at the top, and before version 13 the full one that follows', async () => {
@@ -245,7 +245,7 @@ describe('a broker that is cut off', () => {
       await connect('none', { isInProcess: true }),
     ]
     steering.apply({ kind: 'access', access: 'closed' })
-    expect(clients.map(({ state }) => state.isClosed)).toEqual([true, false, false])
+    expect(clients.map(({ state }) => state.isClosed)).toEqual([true, false, false, false])
   })
 
   test.each([-1, 1, 0])('refuses acks=%i, and appends nothing more from that connection', async (acks) => {
