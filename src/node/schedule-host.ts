@@ -27,7 +27,7 @@ interface ScheduleHostOptions extends Pick<ScheduleOptions, 'logger' | 'metrics'
   readonly replicas: ReplicaManager
 }
 
-/** Gives a thread its schedulers, from the moment at which it first leads a partition of a schedule topic. */
+/** Gives a thread its schedulers, once it has a partition of a schedule topic. */
 export class ScheduleHost {
   readonly #options: ScheduleHostOptions
   #opening: Promise<Schedules> | undefined
@@ -60,8 +60,8 @@ export class ScheduleHost {
 
   #update(topic: string, partition: number): void {
     const { replicas, logger, time } = this.#options
-    const hosted = replicas.hosted(topic, partition)
-    if (hosted?.config.schedule === undefined || !hosted.partition?.isLeader) return
+    // A follower loads the code too, so that a failover need not wait for that.
+    if (replicas.hosted(topic, partition)?.config.schedule === undefined) return
     const work = this.#open().then(
       (schedules) => schedules.update(topic, partition),
       (error: unknown) => logger.error({ topic, error }, 'scheduler cannot be loaded'),

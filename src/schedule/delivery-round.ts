@@ -9,7 +9,7 @@ import type { DeliveryProducer } from './delivery-producer.ts'
 import type { Pace } from './pace.ts'
 import type { DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
-import type { ScheduleLog } from './schedule-log.ts'
+import type { Contents, ScheduleLog } from './schedule-log.ts'
 
 interface RoundParts extends DeliveryContext, Pick<ScheduleOptions, 'logs'> {
   readonly replica: Partition
@@ -39,11 +39,11 @@ export class DeliveryRound {
   }
 
   /** Resolves with the number of delivered records. */
-  async run(due: readonly DueRecord[]): Promise<number> {
-    const { replica, log, pending, producer, target } = this.#parts
+  async run(due: readonly DueRecord[], contents: Contents): Promise<number> {
+    const { replica, log, pending, producer, target, pace } = this.#parts
     // This first check spares a transaction. The one in `#claim` decides.
     const settled = await log.atLogEnd(() => due.filter((each) => this.#keepIfSettled(each)))
-    const planned = await this.#withValidSchemas(await this.#plan(settled))
+    const planned = await this.#withValidSchemas(await this.#plan(settled, contents))
     if (planned.length === 0) return 0
     const targets = [...new Set(planned.map(({ partition }) => partition))]
     const own = { topic: replica.topic, partition: replica.partition }
@@ -55,7 +55,10 @@ export class DeliveryRound {
       return claimed.length > 0
     })
     // A client's open transaction may keep the tombstones from being read for long. These records are not late.
-    for (const { due } of claimed) pending.delete(due.id)
+    for (const { due } of claimed) {
+      pending.remove(due)
+      if (pace.isSpent) await pace.nextTurn()
+    }
     return claimed.length
   }
 
@@ -65,15 +68,14 @@ export class DeliveryRound {
     return false
   }
 
-  async #plan(due: readonly DueRecord[]): Promise<Delivery[]> {
-    const { log, pending, pace, target, onRefused } = this.#parts
-    const contents = await log.recordsAt(due.map(({ offset }) => offset).sort((left, right) => left - right))
+  async #plan(due: readonly DueRecord[], contents: Contents): Promise<Delivery[]> {
+    const { pending, pace, target, onRefused } = this.#parts
     const planned: Delivery[] = []
     for (const each of due) {
       const content = contents.get(each.offset)
       if (content === undefined) {
         // Compaction removed it, and then its tombstone, before the scheduler had read that far.
-        pending.delete(each.id)
+        pending.remove(each)
         continue
       }
       const delivery = content instanceof CorruptBatchError ? content.message : deliveryOf(each, content, this.#parts)

@@ -1,13 +1,14 @@
 /**
  * schedule: delivers the records of schedule topics to their targets when they are due. A broker loads it when it first
- * leads a partition of such a topic.
+ * has a partition of such a topic.
  *
  *   schedules.ts          the schedulers of one thread, one for each partition that it leads
  *   scheduler.ts          the loop of one partition: read the log, take the due records, deliver them
  *   schedule-log.ts       reads and writes that partition
- *   pending-records.ts    id, due time and offset of each pending record
+ *   pending-records.ts    id, due time and offset of each pending record; `id-table.ts` finds an id
  *   due-time.ts           the headers of a record as a due time; `repeats.ts` has the cron expressions
  *   record-check.ts       refuses bad records, and new ids above the limit, at produce
+ *   delivery-round.ts     one transaction
  *   delivery.ts           a due record as its target gets it; `target.ts` says where it can go
  *   delivery-producer.ts  the partition's transactional producer
  *   cluster-calls.ts      carries that producer's requests to coordinators and leaders, from the first thread

@@ -1,20 +1,11 @@
-import { hash } from 'node:crypto'
-import type { Brand, Offset } from '../base/index.ts'
-
-/** A record's key as a short string. */
-export type RecordId = Brand<string, 'RecordId'>
-
-const maxPlainIdBytes = 64
-
-/** A long key is replaced by its digest, which has 88 characters and so equals no short key. */
-export function idOf(key: Buffer): RecordId {
-  return (key.length <= maxPlainIdBytes ? key.toString('latin1') : hash('sha512', key, 'base64')) as RecordId
-}
+import type { Offset } from '../base/index.ts'
+import { doubled, IdTable, type RecordId } from './id-table.ts'
 
 /** A record that was taken from the queue. It is valid until the next change of its id. */
 export interface DueRecord {
   readonly id: RecordId
   readonly offset: Offset
+  readonly sizeBytes: number
   readonly slot: number
 }
 
@@ -30,31 +21,25 @@ export interface DueRecord {
 const reasons = ['taken', 'unsettled', 'unavailable', 'refused', 'invalid'] as const
 export type AsideReason = (typeof reasons)[number]
 
-/** A `Map` rehashes all its entries at once when it grows, which takes too long with a million. */
-const shardCount = 64
-const initialCapacity = 64
-
 /**
  * The pending records of one partition: by id, and in a queue by due time and offset. A record is a slot in typed arrays,
- * so the garbage collector sees only its id.
+ * which the garbage collector need not visit. They begin with different lengths, so that they grow in different turns.
  */
 export class PendingRecords {
-  readonly #slotsById: (Map<RecordId, number> | undefined)[] = new Array(shardCount)
-  readonly #ids: (RecordId | undefined)[] = []
-  readonly #freeSlots: number[] = []
-  #dueMs = new Float64Array(initialCapacity)
-  #offsets = new Float64Array(initialCapacity)
-  #sizes = new Int32Array(initialCapacity)
+  readonly #ids = new IdTable()
+  #dueMs = new Float64Array(64)
+  #offsets = new Float64Array(72)
+  #sizes = new Int32Array(80)
   /** By slot: its index in `#heap`, or -1 less the index of its reason in `reasons`. */
-  #positions = new Int32Array(initialCapacity)
+  #positions = new Int32Array(88)
   /** A binary heap of slots. */
-  #heap = new Int32Array(initialCapacity)
+  #heap = new Int32Array(96)
   #queuedCount = 0
   /** By reason: slots, in the order in which they were set aside. */
   readonly #aside = reasons.map(() => new Set<number>())
 
   get size(): number {
-    return this.#ids.length - this.#freeSlots.length
+    return this.#ids.size
   }
 
   /** The due time of the first record in the queue; Infinity if it is empty. */
@@ -62,19 +47,16 @@ export class PendingRecords {
     return this.#queuedCount === 0 ? Number.POSITIVE_INFINITY : this.#dueMs[this.#heap[0]!]!
   }
 
-  has(id: RecordId): boolean {
-    return this.#shardOf(id).has(id)
+  has(key: Buffer): boolean {
+    return this.#ids.find(key) !== undefined
   }
 
   /** Adds or replaces a record. Without a due time it is set aside as invalid. */
-  set(id: RecordId, offset: Offset, dueMs: number | undefined, sizeBytes: number): void {
-    const shard = this.#shardOf(id)
-    let slot = shard.get(id)
-    if (slot === undefined) {
-      slot = this.#allocate()
-      this.#ids[slot] = id
-      shard.set(id, slot)
-    } else this.#detach(slot)
+  set(key: Buffer, offset: Offset, dueMs: number | undefined, sizeBytes: number): void {
+    const { size } = this
+    const slot = this.#ids.findOrAdd(key)
+    if (this.size > size) this.#makeRoom(slot)
+    else this.#detach(slot)
     this.#dueMs[slot] = dueMs ?? 0
     this.#offsets[slot] = offset
     this.#sizes[slot] = sizeBytes
@@ -82,27 +64,23 @@ export class PendingRecords {
     else this.#enqueue(slot)
   }
 
-  delete(id: RecordId): void {
-    const shard = this.#shardOf(id)
-    const slot = shard.get(id)
-    if (slot === undefined) return
-    shard.delete(id)
-    this.#detach(slot)
-    this.#ids[slot] = undefined
-    this.#freeSlots.push(slot)
+  delete(key: Buffer): void {
+    const slot = this.#ids.find(key)
+    if (slot !== undefined) this.remove({ slot })
   }
 
-  /** Takes the first due records, in order. The first is taken whatever its size. */
-  takeDue(nowMs: number, maxCount: number, maxBytes: number): DueRecord[] {
-    const taken: DueRecord[] = []
-    for (let sizeBytes = 0; this.nextDueMs <= nowMs && taken.length < maxCount && sizeBytes < maxBytes; ) {
-      const slot = this.#heap[0]!
-      this.#detach(slot)
-      this.#putAside(slot, 'taken')
-      sizeBytes += this.#sizes[slot]!
-      taken.push({ id: this.#ids[slot]!, offset: this.#offsets[slot]!, slot })
-    }
-    return taken
+  remove({ slot }: Pick<DueRecord, 'slot'>): void {
+    this.#detach(slot)
+    this.#ids.remove(slot)
+  }
+
+  /** Takes the first record of the queue if it is due. */
+  takeDue(nowMs: number): DueRecord | undefined {
+    if (this.nextDueMs > nowMs) return undefined
+    const slot = this.#heap[0]!
+    this.#detach(slot)
+    this.#putAside(slot, 'taken')
+    return { id: this.#ids.idAt(slot), offset: this.#offsets[slot]!, sizeBytes: this.#sizes[slot]!, slot }
   }
 
   setAside({ slot }: DueRecord, reason: AsideReason): void {
@@ -130,27 +108,16 @@ export class PendingRecords {
     return slot === undefined ? Number.POSITIVE_INFINITY : this.#dueMs[slot]!
   }
 
-  #shardOf(id: RecordId): Map<RecordId, number> {
-    let sum = 0
-    for (let i = 0; i < id.length; i++) sum = (sum * 31 + id.charCodeAt(i)) % shardCount
-    this.#slotsById[sum] ??= new Map()
-    return this.#slotsById[sum]!
-  }
-
   #asideFor(reason: AsideReason): Set<number> {
     return this.#aside[reasons.indexOf(reason)]!
   }
 
-  #allocate(): number {
-    const slot = this.#freeSlots.pop() ?? this.#ids.length
-    if (slot === this.#dueMs.length) {
-      this.#dueMs = copied(this.#dueMs, new Float64Array(2 * slot))
-      this.#offsets = copied(this.#offsets, new Float64Array(2 * slot))
-      this.#sizes = copied(this.#sizes, new Int32Array(2 * slot))
-      this.#positions = copied(this.#positions, new Int32Array(2 * slot))
-      this.#heap = copied(this.#heap, new Int32Array(2 * slot))
-    }
-    return slot
+  #makeRoom(slot: number): void {
+    if (slot === this.#dueMs.length) this.#dueMs = doubled(this.#dueMs)
+    if (slot === this.#offsets.length) this.#offsets = doubled(this.#offsets)
+    if (slot === this.#sizes.length) this.#sizes = doubled(this.#sizes)
+    if (slot === this.#positions.length) this.#positions = doubled(this.#positions)
+    if (slot === this.#heap.length) this.#heap = doubled(this.#heap)
   }
 
   #putAside(slot: number, reason: AsideReason): void {
@@ -199,9 +166,4 @@ export class PendingRecords {
     const difference = this.#dueMs[left]! - this.#dueMs[right]!
     return difference < 0 || (difference === 0 && this.#offsets[left]! < this.#offsets[right]!)
   }
-}
-
-function copied<Numbers extends Float64Array | Int32Array>(source: Numbers, target: Numbers): Numbers {
-  target.set(source)
-  return target
 }

@@ -1,8 +1,8 @@
 import type { Refused } from '../log/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import { dueTimeOf } from './due-time.ts'
+import { idOf } from './id-table.ts'
 import type { Pace } from './pace.ts'
-import { idOf, type RecordId } from './pending-records.ts'
 import type { Repeats } from './repeats.ts'
 
 /** The pending ids of a partition, for its `schedule.max.pending`. */
@@ -10,7 +10,7 @@ export interface Capacity {
   readonly maxPending: number
   /** The number of ids that may be added. */
   readonly room: number
-  has(id: RecordId): boolean
+  has(key: Buffer): boolean
 }
 
 const maxRecordErrors = 100
@@ -34,7 +34,7 @@ export async function refusalOfRecords(
   const [first] = recordErrors
   if (first !== undefined) return { ok: false, reason: 'invalid-record', message: first.message, recordErrors }
   if (keys.length <= capacity.room) return undefined
-  if (new Set(keys.map(idOf).filter((id) => !capacity.has(id))).size <= capacity.room) return undefined
+  if (new Set(keys.filter((key) => !capacity.has(key)).map(idOf)).size <= capacity.room) return undefined
   const message = `The partition has no room for new ids: schedule.max.pending=${capacity.maxPending}. Pending ids can be replaced or cancelled`
   return { ok: false, reason: 'policy-violation', message }
 }

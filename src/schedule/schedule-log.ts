@@ -1,6 +1,6 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
 import type { ProducerRef } from '../coordinator-runtime/index.ts'
-import { AbortedRanges } from '../log/index.ts'
+import { AbortedRanges, type ReadOptions } from '../log/index.ts'
 import type { Offload } from '../platform/index.ts'
 import {
   BatchView,
@@ -17,8 +17,11 @@ import {
 } from '../protocol/index.ts'
 import type { Partition } from '../replication/index.ts'
 import { DeliveryError } from './delivery-error.ts'
+import { idOf, type RecordId } from './id-table.ts'
 import type { Pace } from './pace.ts'
-import { idOf, type RecordId } from './pending-records.ts'
+
+/** Records by offset. One in a damaged batch has the error instead. */
+export type Contents = Map<Offset, RecordContent | CorruptBatchError>
 
 const readBytes = 256 * 1024
 /** For a wanted record that has no other within `nearOffsets`. */
@@ -58,19 +61,17 @@ export class ScheduleLog {
   }
 
   /** Passes the committed records up to the last stable offset to `apply`, each once. */
-  async readSettled(apply: (id: RecordId, record: KafkaRecord) => void): Promise<void> {
+  async readSettled(apply: (key: Buffer, record: KafkaRecord) => void): Promise<void> {
     const endOffset = this.#replica.lastStableOffset
     while (this.#settledOffset < endOffset) {
-      const { batches, aborted, nextOffset } = await this.#read(this.#settledOffset, endOffset, readBytes, true)
-      for (const batch of batches) {
-        if (batch.isControl || aborted.find(batch) !== undefined) continue
+      const range = { fetchOffset: this.#settledOffset, endOffset, maxBytes: readBytes, withAborted: true }
+      this.#settledOffset = await this.#read(range, async (batch) => {
         for (const record of readRecords(batch, await this.#open(batch))) {
           // A topic may have had records without a key before it became a schedule topic.
-          if (record.key !== null) apply(idOf(record.key), record)
+          if (record.key !== null) apply(record.key, record)
           if (this.#pace.isSpent) await this.#pace.nextTurn()
         }
-      }
-      this.#settledOffset = nextOffset
+      })
     }
     for (const [id, offset] of this.#unsettled) {
       if (offset >= this.#settledOffset) break
@@ -93,18 +94,19 @@ export class ScheduleLog {
     return this.#unsettled.has(id)
   }
 
-  /** The records at these ascending offsets. Compaction may have removed some. A damaged batch gives its error. */
-  async recordsAt(offsets: readonly Offset[]): Promise<Map<Offset, RecordContent | CorruptBatchError>> {
-    const found = new Map<Offset, RecordContent | CorruptBatchError>()
+  /** The records at these ascending offsets. Compaction may have removed some. */
+  async recordsAt(offsets: Float64Array): Promise<Contents> {
+    const found: Contents = new Map()
     for (let next = 0; next < offsets.length; ) {
       const isAlone = (offsets[next + 1] ?? Number.POSITIVE_INFINITY) - offsets[next]! > nearOffsets
-      const read = await this.#read(offsets[next]!, this.#settledOffset, isAlone ? singleReadBytes : readBytes)
-      for (const batch of read.batches) {
+      const maxBytes = isAlone ? singleReadBytes : readBytes
+      const range = { fetchOffset: offsets[next]!, endOffset: this.#settledOffset, maxBytes }
+      const nextOffset = await this.#read(range, async (batch) => {
         const first = next
         while (offsets[next]! <= batch.lastOffset) next++
-        if (next > first && !batch.isControl) await this.#copy(batch, offsets.slice(first, next), found)
-      }
-      while (offsets[next]! < read.nextOffset) next++
+        if (next > first) await this.#copy(batch, offsets.subarray(first, next), found)
+      })
+      while (offsets[next]! < nextOffset) next++
       if (this.#pace.isSpent) await this.#pace.nextTurn()
     }
     return found
@@ -124,9 +126,8 @@ export class ScheduleLog {
 
   async #scan(endOffset: Offset, isPaced: boolean): Promise<void> {
     while (this.#scannedOffset < endOffset) {
-      const { batches, nextOffset } = await this.#read(this.#scannedOffset, endOffset, readBytes)
-      for (const batch of batches) {
-        if (batch.isControl) continue
+      const range = { fetchOffset: this.#scannedOffset, endOffset, maxBytes: readBytes }
+      this.#scannedOffset = await this.#read(range, async (batch) => {
         const recordBytes = isPaced ? await this.#open(batch) : openRecordBytes(batch, maxUnpackedBytes)
         for (const { key, offset } of readRecords(batch, recordBytes)) {
           if (key === null) continue
@@ -135,12 +136,11 @@ export class ScheduleLog {
           this.#unsettled.set(id, offset)
           if (isPaced && this.#pace.isSpent) await this.#pace.nextTurn()
         }
-      }
-      this.#scannedOffset = nextOffset
+      })
     }
   }
 
-  async #copy(batch: BatchView, offsets: readonly Offset[], found: Map<Offset, RecordContent | CorruptBatchError>) {
+  async #copy(batch: BatchView, offsets: Float64Array, found: Contents) {
     try {
       const cursor = new RecordCursor(batch, await this.#open(batch))
       for (let next = 0; next < offsets.length && cursor.next(); ) {
@@ -163,20 +163,28 @@ export class ScheduleLog {
     return await openRecordBytesOff(batch, maxUnpackedBytes, this.#offload)
   }
 
-  /** The batches are copies, since a paced reader keeps them over several turns. */
-  async #read(fromOffset: Offset, endOffset: Offset, maxBytes: number, withAborted = false) {
+  /** Reads once, and passes on the batches of records, without those known as aborted. Resolves with the next offset. */
+  async #read(range: Omit<ReadOptions, 'minOneBatch'>, use: (batch: BatchView) => Promise<void>): Promise<Offset> {
     this.#requireLed()
     const { log } = this.#replica
-    const fetchOffset = Math.max(fromOffset, log.logStartOffset)
-    const read = await log.read({ fetchOffset, endOffset, maxBytes, minOneBatch: true, withAborted })
+    const fetchOffset = Math.max(range.fetchOffset, log.logStartOffset)
+    const read = await log.read({ ...range, fetchOffset, minOneBatch: true })
     if ('outOfRange' in read) throw new DeliveryError('The schedule topic was truncated')
-    const bytes = Buffer.concat(read.chunks)
-    read.release()
-    const batches: BatchView[] = []
-    for (let at = 0; at < bytes.length; at += batches.at(-1)!.sizeBytes) batches.push(new BatchView(bytes, at))
+    const aborted = new AbortedRanges(read.abortedTransactions)
     // Nothing is read if compaction has removed all batches up to the end.
-    const nextOffset = batches.length === 0 ? endOffset : batches.at(-1)!.lastOffset + 1
-    return { batches, aborted: new AbortedRanges(read.abortedTransactions), nextOffset }
+    let nextOffset = range.endOffset
+    try {
+      for (const chunk of read.chunks) {
+        const batch = new BatchView(chunk)
+        for (let at = 0; at < chunk.length; at += batch.sizeBytes) {
+          nextOffset = batch.moveTo(chunk, at).lastOffset + 1
+          if (!batch.isControl && aborted.find(batch) === undefined) await use(batch)
+        }
+      }
+    } finally {
+      read.release()
+    }
+    return nextOffset
   }
 
   #requireLed(): void {

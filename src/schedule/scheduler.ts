@@ -9,7 +9,7 @@ import { DeliveryProducer } from './delivery-producer.ts'
 import { DeliveryRound } from './delivery-round.ts'
 import { dueTimeOf } from './due-time.ts'
 import type { Pace } from './pace.ts'
-import { type AsideReason, type DueRecord, PendingRecords, type RecordId } from './pending-records.ts'
+import { type AsideReason, type DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
 import { probeScheduler, type SchedulerStatus } from './probe.ts'
 import type { Capacity } from './record-check.ts'
@@ -23,8 +23,10 @@ interface SchedulerOptions extends ScheduleOptions {
 }
 
 /** The limits of one transaction. Its tombstones are appended in one turn. */
-const maxRoundRecords = 5000
-const maxRoundBytes = 4 * 1024 * 1024
+const maxRoundRecords = 4000
+const maxRoundBytes = 2 * 1024 * 1024
+/** Records that are due together may lie all over the log. So those of several transactions are read in one pass. */
+const roundsPerRead = 10
 /** The former leader's time to commit its transaction, before this one aborts it. */
 const handoverMs = 250
 const maxBackoffMs = 2000
@@ -89,7 +91,7 @@ export class Scheduler {
     if (!this.#isLoaded || maxPending === undefined) return undefined
     const unread = this.replica.log.logEndOffset - this.#log.settledOffset
     const room = Math.max(0, maxPending - this.#pending.size - Math.max(0, unread - maxUncountedRecords))
-    return { maxPending, room, has: (id) => this.#pending.has(id) }
+    return { maxPending, room, has: (key) => this.#pending.has(key) }
   }
 
   onMetadata(): void {
@@ -153,7 +155,7 @@ export class Scheduler {
     // Also when nothing can be delivered: an earlier transaction may be open.
     await this.#producer.open()
     if (typeof target === 'string') return false
-    if (target !== undefined) await this.#deliverDue(target)
+    if (target !== undefined) await this.#deliverDue()
     if (this.#isBlocked) this.#logger.info({}, 'scheduled records can be delivered again')
     this.#isBlocked = false
     return target !== undefined
@@ -163,20 +165,20 @@ export class Scheduler {
   async #catchUp(): Promise<boolean> {
     const { isEndKnown } = this.replica
     const { settledOffset } = this.#log
-    await this.#log.readSettled((id, record) => this.#apply(id, record))
+    await this.#log.readSettled((key, record) => this.#apply(key, record))
     if (this.#log.settledOffset > settledOffset) this.#retries.add('unsettled')
     if (isEndKnown && !this.#isLoaded) this.#logger.info({ pending: this.#pending.size }, 'schedule loaded')
     this.#isLoaded ||= isEndKnown
     return this.#isLoaded
   }
 
-  #apply(id: RecordId, record: KafkaRecord): void {
+  #apply(key: Buffer, record: KafkaRecord): void {
     if (record.value === null) {
-      this.#pending.delete(id)
+      this.#pending.delete(key)
       return
     }
     const due = dueTimeOf(record, this.#options.repeats)
-    this.#pending.set(id, record.offset, due.ok ? due.ms : undefined, sizeOf(record))
+    this.#pending.set(key, record.offset, due.ok ? due.ms : undefined, sizeOf(record))
     if (!due.ok) this.#reportRecord(record.offset, due.error)
   }
 
@@ -188,19 +190,56 @@ export class Scheduler {
     return targetOf(own.schedule.target, this.#options.image(), target)
   }
 
-  async #deliverDue(target: Target): Promise<void> {
-    const { ruleTime, pace } = this.#options
+  async #deliverDue(): Promise<void> {
     for (const reason of this.#retries) {
       this.#retries.delete(reason)
-      while (this.#pending.countOf(reason) > 0) {
-        this.#pending.requeue(reason, maxRoundRecords)
+      await this.#requeue(reason)
+    }
+    const rounds = await this.#takeRounds()
+    if (rounds.length === 0) return
+    try {
+      const offsets = Float64Array.from(rounds.flatMap((due) => due.map(({ offset }) => offset)))
+      const contents = await this.#log.recordsAt(offsets.sort())
+      for (const due of rounds) {
+        const target = this.#findTarget()
+        if (typeof target !== 'object') break
+        this.#deliveredCount += await this.#round(target).run(due, contents)
+      }
+    } finally {
+      // If a failed transaction did commit, its tombstones are in the log, and the next round finds them.
+      await this.#requeue('taken')
+      this.#isWoken = true
+    }
+  }
+
+  async #takeRounds(): Promise<DueRecord[][]> {
+    const { ruleTime, pace } = this.#options
+    const nowMs = ruleTime.clock.now()
+    const rounds: DueRecord[][] = []
+    while (rounds.length < roundsPerRead && this.#pending.nextDueMs <= nowMs) {
+      const round: DueRecord[] = []
+      for (let sizeBytes = 0; round.length < maxRoundRecords && sizeBytes < maxRoundBytes; ) {
+        const due = this.#pending.takeDue(nowMs)
+        if (due === undefined) break
+        round.push(due)
+        sizeBytes += due.sizeBytes
         if (pace.isSpent) await pace.nextTurn()
       }
+      rounds.push(round)
     }
-    const nowMs = ruleTime.clock.now()
-    const due = this.#pending.takeDue(nowMs, maxRoundRecords, maxRoundBytes)
-    if (due.length === 0) return
-    const round = new DeliveryRound({
+    return rounds
+  }
+
+  async #requeue(reason: AsideReason): Promise<void> {
+    const { pace } = this.#options
+    while (this.#pending.countOf(reason) > 0) {
+      this.#pending.requeue(reason, maxRoundRecords)
+      if (pace.isSpent) await pace.nextTurn()
+    }
+  }
+
+  #round(target: Target): DeliveryRound {
+    return new DeliveryRound({
       ...this.#options,
       replica: this.replica,
       log: this.#log,
@@ -208,20 +247,13 @@ export class Scheduler {
       producer: this.#producer,
       target,
       config: this.#settings.own,
-      nowMs,
+      nowMs: this.#options.ruleTime.clock.now(),
       isWanted: () => {
         const { schedule } = this.#settings.own
         return !this.#isStopped && schedule?.target === target.topic && !schedule.isPaused
       },
       onRefused: (record, reason) => this.#refuse(record, reason),
     })
-    try {
-      this.#deliveredCount += await round.run(due)
-    } finally {
-      // If the transaction did commit, its tombstones are in the log, and the next round finds them.
-      this.#pending.requeue('taken', due.length)
-      this.#isWoken = true
-    }
   }
 
   #refuse(record: DueRecord, reason: string): void {
