@@ -1,0 +1,30 @@
+import { AbortedRanges } from '../../../src/log/index.ts'
+import { PendingRecords } from '../../../src/schedule/pending-records.ts'
+import { ScheduleLog } from '../../../src/schedule/schedule-log.ts'
+import { replacing } from '../cluster/replacing.ts'
+
+interface ScheduleBug {
+  /** Puts the bug into every node. The result removes it. */
+  readonly install: () => () => void
+  readonly property: RegExp
+}
+
+export const scheduleBugs: Readonly<Record<string, ScheduleBug>> = {
+  'a tombstone overwrites a later record of its id': {
+    install: () => replacing(ScheduleLog, 'isUnsettled', { call: () => false }),
+    property: /^exactly once/,
+  },
+  'records are delivered before their tombstones are replicated': {
+    install: () =>
+      replacing(ScheduleLog, 'append', { call: async (append, args) => void append(...args).catch(() => undefined) }),
+    property: /^exactly once/,
+  },
+  'the scheduler takes aborted records for committed ones': {
+    install: () => replacing(AbortedRanges, 'find', { call: () => undefined }),
+    property: /^(exactly once|everything goes on)/,
+  },
+  'a transaction takes along the records that are due soon': {
+    install: () => replacing(PendingRecords, 'takeDue', { call: (take, [nowMs]) => take(nowMs + 20) }),
+    property: /^never early/,
+  },
+}
