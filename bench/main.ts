@@ -169,6 +169,10 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
         const { partitions } = await import('./partitions.ts')
         return await partitions({ directory, seconds: seconds(5), rows, profileDirectory })
       }
+      case 'schedules': {
+        const { schedules } = await import('./schedules.ts')
+        return await schedules({ directory, seconds: seconds(20), results, profileDirectory })
+      }
       case 'drain': {
         const { drain } = await import('./drain.ts')
         return await drain({ directory, seconds: seconds(12), runs, results })

@@ -22,6 +22,7 @@ npm run bench -- starvation [options]      Raft beside a data plane that does al
 npm run bench -- failover [options]        one of three nodes dies, hangs or is stopped: how long clients wait
 npm run bench -- failover --compare        Raft against ZooKeeper, in Rookery and in Kafka (docs/reference/benchmarks.md)
 npm run bench -- partitions [options]      thousands of replicated partitions on three nodes
+npm run bench -- schedules [options]       the lateness of scheduled records, and the cost of a million pending ones
 npm run bench -- drain [options]           the time of a plan, and producers' latency while a broker is drained
 npm run bench -- copy [options]            a mirror, a backup and a restore: MB/s and memory; the time of a planned move
 npm run bench -- micro [options]           parts of the hot path by themselves
@@ -91,6 +92,7 @@ const optionsOf = {
   starvation: ['seconds', 'profile', 'inline'],
   failover: ['save', 'against', 'rows', 'runs', 'peer-runs', 'peer', 'kafka-jars', 'peers-only', 'inline', 'profile'],
   partitions: ['seconds', 'rows', 'profile'],
+  schedules: ['seconds', 'profile'],
   drain: ['runs', 'save', 'seconds'],
   copy: ['runs', 'save', 'gigabytes', 'rows'],
   micro: ['seconds', 'rows'],
