@@ -306,7 +306,13 @@ describeWithPeer('openssl', 'a secured cluster', () => {
     expect(seen.all('kafka_server_raft_metrics_current_state_info', { current_state: 'observer' })).toEqual([1, 1])
     expect(seen.all('rookery_certificate_expiry_timestamp_seconds')).toEqual(Array(5).fill(endMs / 1000))
     // A declaration whose probe was renamed would silently have no series.
-    const { 'ZooKeeper mode': _, 'Schema registry': _registry, Queues: _queues, ...inRaftMode } = metricSections
+    const {
+      'ZooKeeper mode': _,
+      'Schema registry': _registry,
+      Queues: _queues,
+      'Schedule topics': _schedules,
+      ...inRaftMode
+    } = metricSections
     const absent = Object.values(inRaftMode)
       .flat()
       .filter(({ name }) => seen.all(name).length === 0)

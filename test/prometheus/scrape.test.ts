@@ -136,7 +136,8 @@ describeWithPeer('prometheus', 'Prometheus with the shipped files, on three node
       expect(rules.filter(({ health }) => health !== 'ok')).toEqual([])
       const inputs = rules.flatMap(({ type, query }) => (type === 'recording' ? query : query.match(/\w+\{.*?\}/g)!))
       // No node has these: the commands serve them, and integration/backup.test.ts checks their names.
-      expect(await withoutData(inputs.filter((input) => !/^rookery_(mirror|backup)_/.test(input)))).toEqual([])
+      // This cluster has no schedule topic either: integration/schedules.test.ts checks those names.
+      expect(await withoutData(inputs.filter((input) => !/^rookery_(mirror|backup|schedule)_/.test(input)))).toEqual([])
     }))
 
   test.each([

@@ -147,6 +147,28 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} of {{ $labels.env }} is {{ $value }} records behind in {{ $labels.topic }}"
 
+      # A paused topic is late too: after a restore, somebody has to resume it.
+      - alert: RookeryScheduleLate
+        expr: max by (env, topic) (rookery_schedule_lateness_seconds{app="rookery"}) > 60
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Records of {{ $labels.topic }} in {{ $labels.env }} are {{ $value | humanizeDuration }} late"
+
+      - alert: RookeryScheduleBlocked
+        expr: max by (env, topic) (rookery_schedule_blocked{app="rookery"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Schedule topic {{ $labels.topic }} of {{ $labels.env }} cannot deliver to its target"
+
+      - alert: RookeryScheduleUndeliverable
+        expr: sum by (env, topic) (rookery_schedule_undeliverable_records{app="rookery"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} records of {{ $labels.topic }} in {{ $labels.env }} cannot be delivered"
+
       # These five need the --metrics option of `rookery mirror run` and `rookery backup --follow`.
       - alert: RookeryMirrorBehind
         expr: max by (env, topic) (rookery_mirror_lag_seconds{app="rookery"}) > 300

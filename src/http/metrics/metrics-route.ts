@@ -7,6 +7,7 @@ import { nodeMetrics } from './node-metrics.ts'
 import { queueMetrics } from './queue-metrics.ts'
 import { registryMetrics } from './registry-metrics.ts'
 import { requestMetrics } from './request-metrics.ts'
+import { scheduleMetrics } from './schedule-metrics.ts'
 import { type Scrape, Scraper } from './scraper.ts'
 import { contentType, render } from './text-format.ts'
 import { topicMetrics } from './topic-metrics.ts'
@@ -14,6 +15,7 @@ import { topicMetrics } from './topic-metrics.ts'
 export const metricSections: Sections = {
   ...topicMetrics,
   ...queueMetrics,
+  ...scheduleMetrics,
   ...clusterMetrics,
   ...requestMetrics,
   ...registryMetrics,

@@ -1,0 +1,35 @@
+import { counter, gauge, probed, type Sections } from './declare.ts'
+
+const labels = ['topic', 'partition']
+
+/** Only the leader of a partition has its series. */
+export const scheduleMetrics: Sections = {
+  'Schedule topics': [
+    gauge(
+      'rookery_schedule_pending_records',
+      'Records that wait for their delivery.',
+      probed('schedule-pending', labels),
+    ),
+    counter(
+      'rookery_schedule_delivered_records_total',
+      'Records delivered in this leader epoch.',
+      probed('schedule-delivered', labels),
+    ),
+    gauge(
+      'rookery_schedule_lateness_seconds',
+      'How long the oldest due record has waited. Undeliverable records do not count.',
+      probed('schedule-lateness-ms', labels, ({ value }) => value / 1000),
+    ),
+    gauge(
+      'rookery_schedule_undeliverable_records',
+      'Pending records that have no valid time, or that the target refuses.',
+      probed('schedule-undeliverable', labels),
+    ),
+    gauge(
+      'rookery_schedule_blocked',
+      '1 while no record can be delivered, for example because the target is missing.',
+      probed('schedule-blocked', labels),
+    ),
+    gauge('rookery_schedule_paused', '1 while schedule.paused is true.', probed('schedule-paused', labels)),
+  ],
+}
