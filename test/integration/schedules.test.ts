@@ -189,6 +189,7 @@ describe('a schedule topic', () => {
     await rookery(broker, 'configs alter topic later --set schedule.target=jobs --set cleanup.policy=compact')
     await broker.clock.advance(hourMs)
     expect(await valuesOf(broker)).toEqual(['timed'])
+    expect(await rookery(broker, 'doctor')).toContain('the id no time has no valid time')
   })
 
   test('is empty after a reset, and delivers again', async () => {
@@ -205,8 +206,10 @@ describe('a schedule topic', () => {
     await using node = await startLoggedBroker({ topics: [later()], storage: 'memory' })
     await node.broker.produce('later', job('a', '0'))
     await eventually(() => node.complaints()).toMatchObject([{ fields: { reason: 'The target jobs does not exist' } }])
+    expect(await rookery(node, 'doctor')).toMatch(/FAIL +schedules +later delivers nothing: its target jobs does not/)
     await rookery(node, 'topics create jobs')
     await node.broker.waitForRecords('jobs', 1, { timeoutMs })
+    expect(await rookery(node, 'doctor')).toMatch(/OK +schedules +later delivers to jobs/)
   })
 })
 
@@ -323,9 +326,12 @@ test('a broker with data threads loads the scheduler for its first schedule topi
   expect(node.program.stderr).toContain('LOADED')
   const alerts = readFileSync(join(root, 'docker/prometheus/rules/alerts.yml'), 'utf8')
   expect(names).toEqual(expect.arrayContaining(alerts.match(/rookery_schedule_\w+/g)!))
+  const stuck = /FAIL +schedules +later has not delivered 2 of 2 pending records to jobs; the id keyless \d is .* late/
+  await eventually(() => rookery(node, 'doctor')).toMatch(stuck)
 
   await rookery(node, 'configs alter topic later --set schedule.paused=true')
   await (await clients.producer()).send({ topic: 'later', messages })
   await eventually(async () => Math.min(...(await scrape()).lateness_seconds!)).toBeGreaterThan(86_400)
   expect(await scrape()).toMatchObject({ paused: [1, 1], delivered_records_total: [1, 1] })
+  expect(await rookery(node, 'doctor')).toMatch(/WARN +schedules +later is paused/)
 })

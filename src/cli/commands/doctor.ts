@@ -13,6 +13,7 @@ import { type DoctorFinding, fail, warn } from '../doctor/finding.ts'
 import { checkFolders, checkLocal, configuredFolders } from '../doctor/machine.ts'
 import { checkWriting } from '../doctor/probe.ts'
 import { checkAdvertised, checkBootstrap, checkVersions } from '../doctor/reach.ts'
+import { checkSchedules } from '../doctor/schedules.ts'
 import { checkPermissions, missingOnCluster } from '../doctor/security.ts'
 import { exitCodes } from '../exit.ts'
 import { endWithReader, hasColors, write } from '../output.ts'
@@ -50,7 +51,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
   await check('bootstrap', () => checkBootstrap(target, timeoutMs))
   if (folders !== undefined) await check('disk', () => checkFolders(folders))
   if (findings.some(({ check: name, status }) => name === 'bootstrap' && status === 'ok')) {
-    const cluster = await Cluster.connect({ ...target, timeoutMs })
+    const cluster = await Cluster.connect({ ...target, timeoutMs, isolation: 'read_committed' })
     try {
       await check('versions', async () => [checkVersions(await cluster.any())])
       // A failure of this question shows in the checks that follow.
@@ -70,6 +71,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
       )
       if (missing.length === 0)
         await check('replication', async () => checkReplication(cluster, await cluster.allTopics()))
+      if (hasQuorum) await check('schedules', () => checkSchedules(cluster))
       if (mayDescribe) await check('disk', () => checkDisks(cluster))
       if (mayDescribe && folders === undefined) await check('files', () => checkLocal(cluster))
       if (hasQuorum && options.write === true) {

@@ -1,0 +1,83 @@
+import { RookeryError } from '../../base/index.ts'
+import {
+  type Cluster,
+  describeTopicSettings,
+  scanScheduled,
+  type TopicScan,
+  wholeTopicScan,
+} from '../../client/index.ts'
+import { isUnpromotedCopy, scheduleTargetOf } from '../../config/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
+import { durationText } from '../output.ts'
+import { type DoctorFinding, fail, ok, warn } from './finding.ts'
+
+const check = 'schedules'
+/** It allows for a failover, and for a difference between the clocks. */
+const overdueMs = 60_000
+const maxScannedRecords = 500_000
+
+type TopicSettings = Awaited<ReturnType<typeof describeTopicSettings>>[number]
+
+class ScanLimitError extends RookeryError {
+  override readonly code = 'SCAN_LIMIT'
+}
+
+/** One finding for each schedule topic. `cluster` must be `read_committed`. */
+export async function checkSchedules(cluster: Cluster): Promise<readonly DoctorFinding[]> {
+  const names = (await cluster.allTopics()).map(({ name }) => name)
+  const keys = ['schedule.target', 'schedule.paused', 'mirror.source', 'mirror.state']
+  const findings: DoctorFinding[] = []
+  for (const settings of await describeTopicSettings(cluster, names, keys)) {
+    const target = scheduleTargetOf(settings.own)
+    // A mirror's copy is not meant to deliver.
+    if (target === undefined || isUnpromotedCopy(settings.own)) continue
+    const [targetSettings] = await describeTopicSettings(cluster, [target], keys)
+    findings.push(settingsFinding(settings, targetSettings!) ?? (await recordsFinding(cluster, settings.topic, target)))
+  }
+  return findings
+}
+
+function settingsFinding({ topic, own }: TopicSettings, target: TopicSettings): DoctorFinding | undefined {
+  const subject = `${topic} delivers nothing: its target ${target.topic}`
+  if (target.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
+    return fail(check, `${subject} does not exist`, `Run \`rookery topics create ${target.topic}\``)
+  }
+  if (isUnpromotedCopy(target.own)) {
+    return fail(check, `${subject} is a copy from another cluster`, 'Promote it with `rookery mirror promote`')
+  }
+  if (own.get('schedule.paused')?.trim().toLowerCase() !== 'true') return undefined
+  const advice = `Unless another cluster delivers its records, run \`rookery configs alter topic ${topic} --set schedule.paused=false\``
+  return warn(check, `${topic} is paused`, advice)
+}
+
+/** The protocol cannot ask a scheduler for its state. Records that stay after their time show that the target refuses them. */
+async function recordsFinding(cluster: Cluster, topic: string, target: string): Promise<DoctorFinding> {
+  let pending: Awaited<ReturnType<typeof scanScheduled>>
+  try {
+    pending = await scanScheduled(limited(wholeTopicScan(cluster)), topic)
+  } catch (error) {
+    if (!(error instanceof RookeryError)) throw error
+    return ok(check, `${topic} delivers to ${target}. Its records were not checked: ${error.message}`)
+  }
+  const nowMs = Date.now()
+  const stuck = pending.jobs.filter(({ dueTimestamp, repeat }) =>
+    dueTimestamp === null ? repeat === null : dueTimestamp < nowMs - overdueMs,
+  )
+  const [first] = stuck
+  const count = pending.jobs.length
+  if (first === undefined) return ok(check, `${topic} delivers to ${target}: ${count} pending, none overdue`)
+  const state =
+    first.dueTimestamp === null ? 'has no valid time' : `is ${durationText(nowMs - first.dueTimestamp)} late`
+  const message = `${topic} has not delivered ${stuck.length} of ${count} pending records to ${target}; the id ${first.id} ${state}`
+  return fail(check, message, "The log of the partition's leader has the cause. Fix that, or replace or cancel the ids")
+}
+
+function limited(scan: TopicScan): TopicScan {
+  let count = 0
+  return (topic, take) =>
+    scan(topic, (record) => {
+      if (++count > maxScannedRecords)
+        throw new ScanLimitError('there are too many; see the metrics rookery_schedule_*')
+      take(record)
+    })
+}
