@@ -24,7 +24,7 @@ export type PartitionChange = Extract<MetadataRecord, { type: 'PartitionChange' 
  *   unclean     as online; then a replica that may lack what was acknowledged. Where brokers report their logs,
  *               `LengthElections` chooses among several.
  */
-export type Election = 'online' | 'preferred' | 'unclean'
+type Election = 'online' | 'preferred' | 'unclean'
 
 /** Desired state of a partition. Absent fields are unchanged. Leader, ELR and epochs are derived from it. */
 export interface PartitionTarget {

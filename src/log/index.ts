@@ -81,7 +81,6 @@ export { readJournal } from './journal/replay.ts'
 export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
 export type {
   DamagedPartition,
-  DirectoryIntegrity,
   LogDamage,
   LogDirectoryStatus,
   LogManager,

@@ -34,7 +34,6 @@
  */
 
 export { memoryRaftStorage, type RaftStorageRequest, raftStorageOnDisk } from '../control-plane/index.ts'
-export type { BrokerAccess } from './broker-access.ts'
 export { brokerClientOptions } from './broker-client.ts'
 export { BrokerLinks } from './broker-links.ts'
 export { credentialOf, parseUser, parseUserLines } from './first-users.ts'

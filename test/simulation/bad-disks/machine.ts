@@ -11,7 +11,7 @@ import type { ThreadDraws } from '../node/threads.ts'
 import type { SimulatedHost, Simulation } from '../platform/index.ts'
 
 export const logDirectory = '/data'
-export const metadataDirectory = '/metadata'
+const metadataDirectory = '/metadata'
 
 interface MachineOptions {
   readonly simulation: Simulation
