@@ -11,6 +11,7 @@ import {
   MalformedRequestError,
   type MessageInput,
   type MessageType,
+  ownApis,
   Reader,
   type RequestHeader,
   readRequestHeader,
@@ -159,8 +160,9 @@ export class Dispatcher implements RequestHandler {
 
   /** Counts the kinds of fetches and of clients, which only a request's body shows. */
   #classify({ apiKey, apiVersion }: RequestHeader, request: object, session: Session): void {
-    if (apiKey === apis.Fetch.key) {
-      const kind = replicaOf(request as FetchRequest, apiVersion) < 0 ? 'FetchConsumer' : 'FetchFollower'
+    if (apiKey === apis.Fetch.key || apiKey === ownApis.Replicate.key) {
+      const isConsumer = apiKey === apis.Fetch.key && replicaOf(request as FetchRequest, apiVersion) < 0
+      const kind = isConsumer ? 'FetchConsumer' : 'FetchFollower'
       this.#fetchProbes[kind].countRequest(apiVersion)
       session.connection.classifyRequest?.(kind)
     } else if (apiKey === apis.ApiVersions.key) {

@@ -1,9 +1,14 @@
 import type { Answer, ConnectionFacts } from '../network/index.ts'
-import { apis } from '../protocol/index.ts'
+import { apis, ownApis } from '../protocol/index.ts'
 import type { Session } from './session.ts'
 
 /** The APIs whose handlers need only `DataServices`. A data thread forwards all others to the first thread. */
-export const dataApiKeys: ReadonlySet<number> = new Set([apis.Produce.key, apis.Fetch.key, apis.ApiVersions.key])
+export const dataApiKeys: ReadonlySet<number> = new Set([
+  apis.Produce.key,
+  apis.Fetch.key,
+  apis.ApiVersions.key,
+  ownApis.Replicate.key,
+])
 
 /** The state of a connection that a forwarded request depends on. */
 export type ForwardedClient = Pick<Session, 'principal' | 'isLibrdkafka'>

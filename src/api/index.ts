@@ -39,7 +39,7 @@ export type { Forward, ForwardedClient, Forwarding } from './forwarding.ts'
 export { replicaOf } from './handlers/fetch.ts'
 export { writeMarker } from './handlers/write-txn-markers.ts'
 export { ProducerIds } from './producer-ids.ts'
-export { servedApis } from './registry.ts'
+export { nodeApis, servedApis } from './registry.ts'
 export {
   type ApiThreads,
   createApiServices,

@@ -53,6 +53,7 @@ import { offsetFetch } from './handlers/offset-fetch.ts'
 import { offsetForLeaderEpoch } from './handlers/offset-for-leader-epoch.ts'
 import { produce } from './handlers/produce.ts'
 import { removeRaftVoter } from './handlers/remove-raft-voter.ts'
+import { replicate } from './handlers/replicate.ts'
 import { saslAuthenticate, saslHandshake } from './handlers/sasl.ts'
 import { alterUserScramCredentials, describeUserScramCredentials } from './handlers/scram-credentials.ts'
 import { shareAcknowledge } from './handlers/share-acknowledge.ts'
@@ -140,3 +141,6 @@ export const servedApis: readonly ServedApi[] = [
   describeTransactions,
   listTransactions,
 ].sort((left, right) => left.api.key - right.api.key)
+
+/** The APIs of a node: those of `servedApis`, and the unlisted ones between brokers. */
+export const nodeApis: readonly ServedApi[] = [...servedApis, replicate]

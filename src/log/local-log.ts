@@ -263,9 +263,10 @@ export class LocalLog implements PartitionLog {
     return this.#flusher.syncedOffset >= logEndOffset ? Promise.resolve() : this.#flusher.whenSynced(logEndOffset)
   }
 
-  whenStored(): Promise<void> {
+  whenStored(endOffset = this.logEndOffset): Promise<void> {
     this.#health.requireOnline()
-    return this.storedOffset >= this.logEndOffset ? Promise.resolve() : this.#flusher.whenStored(this.logEndOffset)
+    const offset = Math.min(endOffset, this.logEndOffset)
+    return this.storedOffset >= offset ? Promise.resolve() : this.#flusher.whenStored(offset)
   }
 
   /** Makes durable, in the segments, all that the log holds when this is called. */

@@ -194,8 +194,8 @@ export interface PartitionLog {
   appendAsFollower(records: Buffer): void
   /** Syncs all appends so far in the segments, so that `flushedOffset` covers them. Throws `StorageError`. */
   flush(): Promise<void>
-  /** Resolves when `storedOffset` covers all appends so far. It starts no sync of its own. Throws `StorageError`. */
-  whenStored(): Promise<void>
+  /** Resolves when `storedOffset` covers the appends so far, or those of them below `endOffset`. It starts no sync of its own. Throws `StorageError`. */
+  whenStored(endOffset?: Offset): Promise<void>
 
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange>
   /**

@@ -60,6 +60,8 @@ interface Entry {
   readonly isBrief: boolean
   /** Held until the answer is ready, then returned to the pool. */
   frame: Buffer | undefined
+  /** The request memory that it holds. */
+  heldBytes: number
   reservation: Reservation | undefined
   answer: Answer | undefined
 }
@@ -101,6 +103,7 @@ export class Connection implements ConnectionFacts {
   /** The socket has more queued than its mark. */
   #isSocketFull: boolean = false
   #hasHadFrame: boolean = false
+  #isFollower: boolean = false
   readonly #requests = new RequestAccount(() => {
     this.#lastActiveMs = this.#host.monotonic()
     this.#updateReading()
@@ -165,6 +168,20 @@ export class Connection implements ConnectionFacts {
   classifyRequest(kind: string): void {
     const times = this.#inFlight.at(-1)?.times
     if (times !== undefined) times.kind = kind
+  }
+
+  noteFollowerRequest(): void {
+    this.#isFollower = true
+    if (this.#state !== 'open') return
+    // A handler may run late, so its request need not be the last one.
+    for (const entry of this.#inFlight) if (entry.heldBytes > 0) this.#releaseRequest(entry)
+    this.#updateReading()
+  }
+
+  #releaseRequest(entry: Entry): void {
+    this.#host.requests.release(this.#requests, entry.heldBytes, entry.reservation)
+    entry.heldBytes = 0
+    entry.reservation = undefined
   }
 
   /** A whole request has arrived and may not begin yet. */
@@ -323,7 +340,7 @@ export class Connection implements ConnectionFacts {
     reader.keep()
     if (this.#state === 'open' && reader.expectedBytes >= 0) {
       const apiKey = reader.leadingInt16
-      const mayBeAppend = apiKey === undefined || this.#host.handler.mayOverlap(apiKey)
+      const mayBeAppend = !this.#isFollower && (apiKey === undefined || this.#host.handler.mayOverlap(apiKey))
       requests.continueFrame(this.#requests, reader.expectedBytes + 4, reader.spareBytes, mayBeAppend)
     }
     this.#updateReading()
@@ -361,6 +378,7 @@ export class Connection implements ConnectionFacts {
         overlaps: false,
         isBrief: true,
         frame: undefined,
+        heldBytes: 0,
         reservation: undefined,
         answer: this.#refusalOf(error),
       })
@@ -422,6 +440,7 @@ export class Connection implements ConnectionFacts {
       overlaps: handler.mayOverlap(apiKey),
       isBrief: handler.isBrief(apiKey),
       frame,
+      heldBytes: frame.length + 4,
       reservation: this.#waitingReservation,
       answer: undefined,
     }
@@ -464,8 +483,7 @@ export class Connection implements ConnectionFacts {
     entry.answer = answer
     this.#unanswered--
     if (!entry.overlaps) this.#unansweredExclusive--
-    this.#host.requests.release(this.#requests, frame.length + 4, entry.reservation)
-    entry.reservation = undefined
+    this.#releaseRequest(entry)
     this.#host.responses.add(this.#responses, sizeOf(answer))
     if (answer !== 'none' && 'muteMs' in answer) this.#muteFor(answer.muteMs)
   }

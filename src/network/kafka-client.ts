@@ -8,6 +8,7 @@ import {
   encodeRequest,
   type MessageInput,
   type MessageType,
+  ownApis,
   Reader,
   readResponseHeader,
   type SaslCredentials,
@@ -47,7 +48,7 @@ interface Pending {
   readonly api: Api
   readonly version: number
   readonly correlationId: number
-  readonly timer: Timer
+  readonly timer: Timer | undefined
   readonly timeoutMs: number
   readonly resolve: (response: unknown) => void
   readonly reject: (error: KafkaClientError) => void
@@ -62,8 +63,8 @@ export class KafkaClient {
   readonly #socket: Socket
   readonly #memory: ReusedFrame | undefined
   readonly #reader: FrameReader
-  /** The last Fetch response, with `reusesMemory`. */
-  #fetchFrame: Buffer | undefined
+  /** With `reusesMemory`: the last Fetch response, or the Replicate responses in use, oldest first. */
+  readonly #recordFrames: Buffer[] = []
   /** Sent and not answered, oldest first. */
   readonly #pending: Pending[] = []
   #correlationId = 0
@@ -115,7 +116,7 @@ export class KafkaClient {
 
   /**
    * Resolves with the response, error codes and all. Throws `KafkaClientError`. Record data in it is a slice of the
-   * answer.
+   * answer. Requests resolve in their order. An infinite `timeoutMs` sets no timer.
    */
   request<Request extends ApiMessage, Response extends ApiMessage>(
     api: Api<Request, Response>,
@@ -126,8 +127,27 @@ export class KafkaClient {
     const timeoutMs = options.timeoutMs ?? this.#options.timeoutMs
     const held = this.#renewIfDue()
     if (held === undefined) return this.#request(api, version, body, timeoutMs)
-    const sendLater = async () => await this.#request(api, version, body, timeoutMs)
-    return new Promise((resolve) => held.push(() => resolve(sendLater())))
+    return new Promise((resolve, reject) => {
+      held.push(() => {
+        try {
+          if (this.#fault !== undefined) throw this.#fault
+          this.#await(api, version, this.#send(api, version, body), timeoutMs, resolve, reject)
+        } catch (error) {
+          reject(error)
+        }
+      })
+    })
+  }
+
+  get isRenewalDue(): boolean {
+    return this.#isRenewalDue
+  }
+
+  /** Lets the requests of `send` go ahead of a due login, to end those that the broker holds. */
+  renewAfter(send: () => void): void {
+    this.#isRenewalDue = false
+    send()
+    this.#isRenewalDue = true
   }
 
   /** Sends a request that has no response (Produce with acks=0). */
@@ -142,10 +162,10 @@ export class KafkaClient {
     else held.push(() => this.isOpen && this.#send(api, version, body))
   }
 
-  /** With `reusesMemory`: the record data of the last Fetch response is no longer used, and may be overwritten. */
+  /** With `reusesMemory`: the record data of the oldest response with records is no longer used, and may be overwritten. */
   releaseFetched(): void {
-    if (this.#fetchFrame !== undefined) this.#memory?.giveBack(this.#fetchFrame)
-    this.#fetchFrame = undefined
+    const frame = this.#recordFrames.shift()
+    if (frame !== undefined) this.#memory?.giveBack(frame)
   }
 
   /** Requests that wait for an answer fail. */
@@ -202,12 +222,30 @@ export class KafkaClient {
   ): Promise<MessageType<Response>> {
     if (this.#fault !== undefined) return Promise.reject(this.#fault)
     const correlationId = this.#send(api, version, body)
-    return new Promise((resolve, reject) => {
-      const timer = this.#options.platform.timers.set(timeoutMs, () => {
-        this.#fail(`No response to ${api.name} within ${timeoutMs} ms`)
-      })
-      const settle = resolve as (response: unknown) => void
-      this.#pending.push({ api, version, correlationId, timer, timeoutMs, resolve: settle, reject })
+    return new Promise((resolve, reject) => this.#await(api, version, correlationId, timeoutMs, resolve, reject))
+  }
+
+  #await(
+    api: Api,
+    version: number,
+    correlationId: number,
+    timeoutMs: number,
+    resolve: (response: never) => void,
+    reject: Pending['reject'],
+  ): void {
+    const timer = Number.isFinite(timeoutMs)
+      ? this.#options.platform.timers.set(timeoutMs, () =>
+          this.#fail(`No response to ${api.name} within ${timeoutMs} ms`),
+        )
+      : undefined
+    this.#pending.push({
+      api,
+      version,
+      correlationId,
+      timer,
+      timeoutMs,
+      resolve: resolve as Pending['resolve'],
+      reject,
     })
   }
 
@@ -240,9 +278,10 @@ export class KafkaClient {
       throw new KafkaClientError(`Received a response to request ${answered}; expected ${correlationId}`)
     }
     const response = decodeMessage(api.response, version, reader)
-    if (this.#memory !== undefined && api === apis.Fetch) this.#fetchFrame = frame
+    if (this.#memory !== undefined && api === apis.Fetch) this.#recordFrames[0] = frame
+    else if (this.#memory !== undefined && api === ownApis.Replicate) this.#recordFrames.push(frame)
     this.#pending.shift()
-    pending.timer.cancel()
+    pending.timer?.cancel()
     pending.resolve(response)
   }
 
@@ -257,7 +296,7 @@ export class KafkaClient {
   #rejectAll(fault: KafkaClientError): void {
     this.#renewalTimer?.cancel()
     for (const { timer, reject } of this.#pending) {
-      timer.cancel()
+      timer?.cancel()
       reject(fault)
     }
     this.#pending.length = 0

@@ -54,6 +54,11 @@ export interface ConnectionFacts {
   waitForResponseMemory(): Promise<void> | undefined
   /** Also reports the times of the latest request under `kind`, which must be one of a few fixed names. */
   classifyRequest?(kind: string): void
+  /**
+   * The requests under way are a follower's, and may wait long. Their memory stops counting, or the appends that wait
+   * for the follower could keep its acknowledgements out.
+   */
+  noteFollowerRequest?(): void
   /** Closes the connection at once. */
   destroy(): void
 }

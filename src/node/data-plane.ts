@@ -1,4 +1,4 @@
-import { createApiServices, Dispatcher, servedApis } from '../api/index.ts'
+import { createApiServices, Dispatcher, nodeApis } from '../api/index.ts'
 import { zeroUuid } from '../base/index.ts'
 import { type DynamicConfig, groupSettingsFrom } from '../config/index.ts'
 import type { ControlPlane, Coordination } from '../control-plane/index.ts'
@@ -166,7 +166,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     metrics,
     threads: threads.loop?.usage,
   })
-  const dispatcher = new Dispatcher({ ...services, steering: failover.steering }, servedApis, options.interceptor)
+  const dispatcher = new Dispatcher({ ...services, steering: failover.steering }, nodeApis, options.interceptor)
   await threads.openDataPlanes(dispatcher, failover.onBootstrap)
   const listeners = new Listeners({
     config,

@@ -1,5 +1,5 @@
 import type { BrokerEpoch, BrokerId, Uuid } from '../base/index.ts'
-import { type DynamicConfig, type ParsedConfig, resolveTopicConfig } from '../config/index.ts'
+import { type DynamicConfig, type ParsedConfig, rackAwareSelector, resolveTopicConfig } from '../config/index.ts'
 import type { LogManager, StorageError } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
@@ -78,6 +78,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     onFollowerFetch: options.onFollowerFetch,
     onSlowFollower: options.onSlowFollower,
     owns: thread && ((topic, partition) => thread.owns(topic, partition)),
+    hasFollowerReads: values.replicaSelectorClass === rackAwareSelector,
     maxLagMs: values.replicaLagTimeMaxMs,
     maxFollowerDelayMs: Math.max(1000, values.brokerSessionTimeoutMs / 3),
     fetching: {
@@ -91,6 +92,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
         maxBytes: values.replicaFetchResponseMaxBytes,
         backoffMs: values.replicaFetchBackoffMs,
         requestTimeoutMs: values.replicaSocketTimeoutMs,
+        pushWindow: values.replicaPushWindow,
       },
     },
     quotas,

@@ -74,6 +74,7 @@ import { OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from './mes
 import { ProduceRequest, ProduceResponse } from './messages/produce.ts'
 import { RemoveRaftVoterRequest, RemoveRaftVoterResponse } from './messages/remove-raft-voter.ts'
 import { RenewDelegationTokenRequest, RenewDelegationTokenResponse } from './messages/renew-delegation-token.ts'
+import { ReplicateRequest, ReplicateResponse } from './messages/replicate.ts'
 import { SaslAuthenticateRequest, SaslAuthenticateResponse } from './messages/sasl-authenticate.ts'
 import { SaslHandshakeRequest, SaslHandshakeResponse } from './messages/sasl-handshake.ts'
 import { ShareAcknowledgeRequest, ShareAcknowledgeResponse } from './messages/share-acknowledge.ts'
@@ -262,7 +263,12 @@ export const apis = {
   UnregisterController: api(94, 'UnregisterController', UnregisterControllerRequest, UnregisterControllerResponse),
 } as const
 
-const byKey = new Map<number, Api>(Object.values(apis).map((each) => [each.key, each]))
+/** The APIs that Kafka lacks. Only brokers send them. */
+export const ownApis = {
+  Replicate: api(ReplicateRequest.apiKey, 'Replicate', ReplicateRequest, ReplicateResponse),
+} as const
+
+const byKey = new Map<number, Api>(Object.values({ ...apis, ...ownApis }).map((each) => [each.key, each]))
 
 /** Undefined for a key that isn't declared. */
 export function apiByKey(key: number): Api | undefined {

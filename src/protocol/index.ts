@@ -37,7 +37,7 @@
  *
  * Sources: Kafka's message definitions; KIP-482 (flexible versions), KIP-98 (batch format 2); the LZ4 frame format.
  */
-export { type Api, apiName, apis } from './apis.ts'
+export { type Api, apiName, apis, ownApis } from './apis.ts'
 export { type BatchOptions, buildBatch, type RecordInput } from './batch-builder.ts'
 export {
   BatchView,
@@ -111,6 +111,7 @@ export { OffsetDeleteResponse } from './messages/offset-delete.ts'
 export { OffsetFetchRequest, OffsetFetchResponse } from './messages/offset-fetch.ts'
 export { OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from './messages/offset-for-leader-epoch.ts'
 export { ProduceRequest, ProduceResponse } from './messages/produce.ts'
+export type { ReplicateRequest, ReplicateResponse } from './messages/replicate.ts'
 export { ShareAcknowledgeRequest } from './messages/share-acknowledge.ts'
 export { ShareFetchRequest, ShareFetchResponse } from './messages/share-fetch.ts'
 export { DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse } from './messages/share-group-offsets.ts'

@@ -188,13 +188,8 @@ export class FetchAttempt implements FetchAnswer {
   #refusalOf(partition: Partition, { currentLeaderEpoch }: FetchPartition): ReplicaRefused | undefined {
     const { follower, anyReplica } = this.#request
     if (anyReplica === true) return partition.checkReplica(currentLeaderEpoch)
-    const refused = partition.checkLeader(currentLeaderEpoch)
-    if (refused !== undefined || follower === undefined) return refused
-    // Refuses an earlier run of the follower, a broker without a replica, and this broker.
-    const { replica, brokerEpoch } = follower
-    const registered = this.#sources.image()?.cluster.broker(replica)?.brokerEpoch ?? -1
-    const isStale = brokerEpoch !== -1 && brokerEpoch < registered
-    return isStale || !partition.mayFollow(replica) ? { ok: false, reason: 'not-leader-or-follower' } : undefined
+    if (follower === undefined) return partition.checkLeader(currentLeaderEpoch)
+    return checkFollower(partition, currentLeaderEpoch, follower, this.#sources.image())
   }
 
   #watch(partition: Partition, { maxBytes }: FetchPartition): WatchedPartition {
@@ -290,10 +285,23 @@ function isSameReader(a: FetchReader, b: FetchReader): boolean {
   )
 }
 
+/** As `Partition.checkLeader`. Also refuses an earlier run of the follower, a broker without a replica, and this broker. */
+export function checkFollower(
+  partition: Partition,
+  currentLeaderEpoch: LeaderEpoch | -1,
+  { replica, brokerEpoch }: NonNullable<FetchRequest['follower']>,
+  image: MetadataImage | undefined,
+): ReplicaRefused | undefined {
+  const refused = partition.checkLeader(currentLeaderEpoch)
+  if (refused !== undefined) return refused
+  const isStale = brokerEpoch !== -1 && brokerEpoch < (image?.cluster.broker(replica)?.brokerEpoch ?? -1)
+  return isStale || !partition.mayFollow(replica) ? { ok: false, reason: 'not-leader-or-follower' } : undefined
+}
+
 /** Undefined if the reader's position is in this log. Otherwise a refusal, or the point at which the two logs diverge. */
-function checkPosition(
+export function checkPosition(
   { log, wasEmptied }: Partition,
-  { fetchOffset, lastFetchedEpoch = -1 }: FetchPartition,
+  { fetchOffset, lastFetchedEpoch = -1 }: Pick<FetchPartition, 'fetchOffset' | 'lastFetchedEpoch'>,
 ): ReplicaRefused | FetchedPartition['divergingEpoch'] {
   // Out of range for an emptied log: all clients handle that, while some take a diverging epoch for an empty answer.
   if (lastFetchedEpoch >= 0 && !(wasEmptied && fetchOffset > log.logEndOffset)) {

@@ -3,8 +3,9 @@ import { type MetadataDelta, type MetadataImage, noLeader, type PartitionImage }
 import type { ClientSecurity } from '../network/index.ts'
 import type { Platform } from '../platform/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
+import type { FetcherSettings } from './leader-connection.ts'
+import { LeaderLink } from './leader-link.ts'
 import type { Partition } from './partition.ts'
-import { type FetcherSettings, ReplicaFetcher } from './replica-fetcher.ts'
 import type { ReplicationQuota } from './replication-quota.ts'
 
 export interface FetchersOptions {
@@ -22,10 +23,10 @@ export interface FetchersOptions {
   readonly quota: ReplicationQuota
 }
 
-/** One fetcher for each leader that this broker follows. */
+/** One link to each leader that this broker follows. */
 export class Fetchers {
   readonly #options: FetchersOptions
-  readonly #byLeader = new Map<BrokerId, ReplicaFetcher>()
+  readonly #byLeader = new Map<BrokerId, LeaderLink>()
   /** The leader and leader epoch that each partition follows. */
   readonly #followed = new Map<Partition, { readonly leader: BrokerId; readonly leaderEpoch: LeaderEpoch }>()
   #image: MetadataImage | undefined
@@ -73,7 +74,7 @@ export class Fetchers {
     this.#followed.clear()
   }
 
-  #fetcherOf(leaderId: BrokerId): ReplicaFetcher {
+  #fetcherOf(leaderId: BrokerId): LeaderLink {
     const existing = this.#byLeader.get(leaderId)
     if (existing !== undefined) return existing
     const { listenerName, metrics, ...shared } = this.#options
@@ -81,7 +82,7 @@ export class Fetchers {
       const endpoints = this.#image?.cluster.broker(leaderId)?.endpoints ?? []
       return endpoints.find(({ name }) => name === listenerName)
     }
-    const fetcher = new ReplicaFetcher({
+    const fetcher = new LeaderLink({
       ...shared,
       leaderId,
       endpoint,

@@ -9,6 +9,8 @@ export interface FollowerFetch {
   /** Everything below is on its disk, where acknowledgements wait for syncs. Exclusive. */
   readonly fetchOffset: Offset
   readonly logStartOffset: Offset
+  /** Batches above `fetchOffset` are on their way to it. */
+  readonly hasMoreUnderWay?: boolean
 }
 
 /** Another ISR that this leader wants the controller to make so. */
@@ -31,11 +33,11 @@ interface Follower {
   brokerEpoch: BrokerEpoch | -1
   offset: Offset
   logStartOffset: Offset
-  /** Last time at which the follower had reached the leader's LEO as of that fetch or the previous one. */
+  /** The latest time whose LEO the follower has reached. */
   caughtUpMs: number
-  fetchedMs: number
-  /** The leader's LEO at its last fetch. */
-  leaderEndOffset: Offset
+  /** The leader's LEO at `markMs`. It is renewed only when it is reached: a busy follower is always some responses behind. */
+  markOffset: Offset
+  markMs: number
 }
 
 /**
@@ -153,13 +155,19 @@ export class InSyncReplicas {
     }
     if (brokerEpoch !== -1 && brokerEpoch < follower.brokerEpoch) return // a request of a run that has ended
     if (fetchOffset >= leaderEndOffset) follower.caughtUpMs = nowMs
-    else if (fetchOffset >= follower.leaderEndOffset)
-      follower.caughtUpMs = Math.max(follower.caughtUpMs, follower.fetchedMs)
+    else if (fetchOffset >= follower.markOffset) follower.caughtUpMs = Math.max(follower.caughtUpMs, follower.markMs)
     follower.brokerEpoch = brokerEpoch
     follower.offset = fetchOffset
     follower.logStartOffset = logStartOffset
-    follower.fetchedMs = nowMs
-    follower.leaderEndOffset = leaderEndOffset
+    if (fetchOffset < follower.markOffset && follower.markOffset <= leaderEndOffset) return
+    follower.markOffset = leaderEndOffset
+    follower.markMs = nowMs
+  }
+
+  /** The follower had the whole log at `timeMs`, although it did not say so then. */
+  onCaughtUp(replica: BrokerId, timeMs: number): void {
+    const follower = this.#followers.get(replica)
+    if (follower !== undefined) follower.caughtUpMs = Math.max(follower.caughtUpMs, timeMs)
   }
 
   /**
@@ -243,7 +251,7 @@ function unknownFollower(caughtUpMs: number): Follower {
     offset: 0,
     logStartOffset: 0,
     caughtUpMs,
-    fetchedMs: caughtUpMs,
-    leaderEndOffset: Number.POSITIVE_INFINITY,
+    markOffset: Number.POSITIVE_INFINITY,
+    markMs: caughtUpMs,
   }
 }

@@ -8,7 +8,9 @@
  * `PartitionChanges` (wakes the readers of an idle partition).
  *
  * A leader uses `InSyncReplicas` (progress of followers, and the ISR) and `IsrChanges` (requests to the controller). A follower
- * uses `Fetchers` (assigns partitions to fetchers), `ReplicaFetcher` (one leader) and `FetchSessionClient` (its fetch session).
+ * uses `Fetchers` (assigns partitions to leaders), `LeaderLink` (chooses the protocol for one) and `FollowedReplica` (applies responses).
+ * `push/` has both ends of the API Replicate; docs/internals/replication.md describes it. With a leader that does not push,
+ * the follower uses `ReplicaFetcher` and `FetchSessionClient` (its fetch session).
  *
  * `SlowFollowers` removes a follower that holds up acks=all from the ISR. `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
  *
@@ -27,7 +29,8 @@
  * - The high watermark counts the *maximal* ISR, the committed one and the requested one. Either may be in force, and every
  *   electable replica must have all committed records. A request outlives a log that fails and is reopened.
  * - A follower's fetch offset is its acknowledgement. If acknowledgements wait for syncs, it fetches again only after its
- *   appends are on disk. Failed and refused fetches acknowledge nothing.
+ *   appends are on disk. Failed and refused fetches acknowledge nothing. With push, only the stored offset acknowledges, never
+ *   the sent one, and records are appended only if they were read from the follower's log end.
  * - A follower never drops committed records silently. A member of ISR or ELR keeps them, and any other saves them in a file.
  * - A damaged log is cut only while another replica leads, and this one is outside ISR and ELR.
  * - A leader's answer counts only while the follower is in the leader epoch of its request.
@@ -49,6 +52,7 @@ export { FollowerWatch } from './follower-watch.ts'
 export { FullFollowers } from './full-followers.ts'
 export type { IsrAnswer } from './in-sync-replicas.ts'
 export type { AskForIsrs, IsrChangeRequest } from './isr-changes.ts'
+export { followerSoftwareName } from './leader-link.ts'
 export type { LedReplica, LedReplicas } from './led-replica.ts'
 export { Partition } from './partition.ts'
 export { effectiveMinIsr } from './partition-state.ts'
@@ -77,6 +81,8 @@ export type {
   ListOffsetOutcome,
   ListOffsetRequest,
   PartitionRef,
+  PushedPartition,
+  PushStream,
   ReplicaRefusal,
   ReplicaService,
   TopicBatches,

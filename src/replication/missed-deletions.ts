@@ -34,10 +34,12 @@ export class MissedDeletions implements DeletionWatch {
     this.#removedBelow = logEndOffset
   }
 
-  onFetch({ replica, fetchOffset, logStartOffset }: FollowerFetch, highWatermark: Offset): void {
+  onFetch({ replica, fetchOffset, logStartOffset, hasMoreUnderWay }: FollowerFetch, highWatermark: Offset): void {
     const isBehind = fetchOffset < highWatermark || fetchOffset < this.#removedBelow
+    // Batches under way may have been read before a deletion was removed.
+    const isEmpty = fetchOffset === logStartOffset && hasMoreUnderWay !== true
     // A crash may have taken the end of the copy, and with it a deletion that is gone here by now.
-    const isWhole = fetchOffset === logStartOffset || fetchOffset >= (this.#copies.get(replica)?.offset ?? Infinity)
+    const isWhole = isEmpty || fetchOffset >= (this.#copies.get(replica)?.offset ?? Infinity)
     if (isBehind && isWhole) this.#copies.set(replica, { offset: fetchOffset, fetchedMs: this.#clock.monotonic() })
     else this.#copies.delete(replica)
   }

@@ -42,7 +42,7 @@ export class PartitionChanges implements ChangeSource {
   count = 0
   /** Each is told once. So a session that its client has left costs nothing after one change. */
   readonly #watches: ChangeWatch[] = []
-  readonly #listeners: ChangeListener[] = []
+  readonly listeners: ChangeListener[] = []
 
   add(watch: ChangeWatch): void {
     this.#watches.push(watch)
@@ -53,16 +53,16 @@ export class PartitionChanges implements ChangeSource {
   }
 
   listen(listener: ChangeListener): void {
-    this.#listeners.push(listener)
+    this.listeners.push(listener)
   }
 
   stopListening(listener: ChangeListener): void {
-    removeFrom(this.#listeners, listener)
+    removeFrom(this.listeners, listener)
   }
 
   tell(kind: ChangeKind = 'other'): void {
     this.count++
-    for (const listener of this.#listeners) listener.onChanged(kind)
+    for (const listener of this.listeners) listener.onChanged(kind)
     // Consumers see nothing of an append before its commit.
     if (kind === 'appended') return
     for (let watch = this.#watches.pop(); watch !== undefined; watch = this.#watches.pop()) {

@@ -1,85 +1,28 @@
-import {
-  type BrokerEpoch,
-  type BrokerId,
-  type LeaderEpoch,
-  messageOf,
-  partitionName,
-  type Uuid,
-} from '../base/index.ts'
-import { StorageError } from '../log/index.ts'
-import { type ClientSecurity, KafkaClient } from '../network/index.ts'
-import type { Platform, Timer } from '../platform/index.ts'
-import { apis, CorruptBatchError, ErrorCode, type FetchResponse } from '../protocol/index.ts'
-import type { Counter, Logger } from '../telemetry/index.ts'
+import { type LeaderEpoch, messageOf, type Uuid } from '../base/index.ts'
+import type { KafkaClient } from '../network/index.ts'
+import type { Timer } from '../platform/index.ts'
+import { apis, ErrorCode, type FetchResponse } from '../protocol/index.ts'
 import { FetchSessionClient, type PartitionFetch } from './fetch-session-client.ts'
+import { FollowedReplica } from './followed-replica.ts'
+import { backoffMsOf, connectToLeader, type LeaderOptions } from './leader-connection.ts'
 import type { Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
-import type { ReplicationQuota } from './replication-quota.ts'
 import { SilenceLimit } from './silence-limit.ts'
-import { divergenceOf, outOfRangeOf, type Truncation } from './truncation.ts'
 
-export interface FetcherSettings {
-  /** `replica.fetch.wait.max.ms`. */
-  readonly maxWaitMs: number
-  /** `replica.fetch.min.bytes`. */
-  readonly minBytes: number
-  /** `replica.fetch.max.bytes`, of one partition. */
-  readonly maxPartitionBytes: number
-  /** `replica.fetch.response.max.bytes`. */
-  readonly maxBytes: number
-  /** `replica.fetch.backoff.ms`: the longest wait after a failure. */
-  readonly backoffMs: number
-  /** `replica.socket.timeout.ms`. */
-  readonly requestTimeoutMs: number
-}
-
-export interface ReplicaFetcherOptions {
-  readonly platform: Platform
-  readonly logger: Logger
-  readonly localId: BrokerId
-  readonly leaderId: BrokerId
-  /** This broker's epoch; undefined until it is registered. */
-  readonly brokerEpoch: () => BrokerEpoch | undefined
-  /** The leader's current address; undefined if unknown. */
-  readonly endpoint: () => { readonly host: string; readonly port: number } | undefined
-  readonly security?: ClientSecurity | undefined
-  readonly settings: FetcherSettings
-  /** Counts the answered fetches. */
-  readonly fetches?: Counter | undefined
-  /** Quota for throttled replicas, shared by all fetchers of this broker. */
-  readonly quota: ReplicationQuota
-}
-
-/** A partition that is fetched, in the leader epoch in which it began to be. */
-interface Followed {
-  readonly topicId: Uuid
-  readonly partition: Partition
-  readonly leaderEpoch: LeaderEpoch
-  /** Earliest monotonic time of the next fetch, after a refusal by the leader or during a truncation. */
-  delayedUntilMs: number
-  /** How often in a row the leader refused it. */
-  refusals: number
-  /** Its last fetch brought all that was committed: it is never throttled then, or it would fall behind again. */
-  isCaughtUp: boolean
+class Followed extends FollowedReplica {
   /** Number of the last fetch that included it. */
-  fetchNumber: number
+  fetchNumber = -1
 }
 
 type PartitionAnswer = FetchResponse['responses'][number]['partitions'][number]
 
 const fetchVersion = 17
 const listOffsetsVersion = 7
-/** The first wait after a failure; doubled up to the setting. */
-const firstBackoffMs = 25
-/** The first wait after a leader refused a partition; doubled up to a quarter of the setting. */
-const firstRefusedMs = 5
 /** A new partition may cut a long poll short, but not more often than this. */
 const interruptMs = 10
-/** A longer attempt would wait in TCP's backoff after the network is repaired. */
-const maxConnectMs = 5000
 
 /**
- * Copies all partitions that this broker follows from one leader, one request at a time over one connection. Fetched
+ * Copies all partitions that this broker follows from a leader that does not push, one request at a time over one connection. Fetched
  * records are appended before the next request, and synced if acknowledgements wait for that. The next fetch offsets
  * are the only acknowledgement.
  *
@@ -87,7 +30,7 @@ const maxConnectMs = 5000
  * log, a bad batch, another leader) delays no other.
  */
 export class ReplicaFetcher {
-  readonly #options: ReplicaFetcherOptions
+  readonly #options: LeaderOptions
   /** By topic name. */
   readonly #followed = new PartitionMap<Followed>()
   /** Topic names by id, for the partitions of the fetch under way. */
@@ -107,7 +50,7 @@ export class ReplicaFetcher {
   #isPolling = false
   #interrupt: Timer | undefined
 
-  constructor(options: ReplicaFetcherOptions) {
+  constructor(options: LeaderOptions) {
     this.#options = options
     this.#silence = new SilenceLimit(options.platform.timers, (ms) => this.#client?.abandon(`Silent for ${ms} ms`))
   }
@@ -116,17 +59,8 @@ export class ReplicaFetcher {
     return this.#followed.size === 0
   }
 
-  /** A replica in the ISR is not throttled even for its first fetch, because producers wait for it. */
   follow(topicId: Uuid, partition: Partition, leaderEpoch: LeaderEpoch, isInSync = false): void {
-    const followed = {
-      topicId,
-      partition,
-      leaderEpoch,
-      delayedUntilMs: 0,
-      refusals: 0,
-      isCaughtUp: isInSync,
-      fetchNumber: -1,
-    }
+    const followed = new Followed(this.#options, topicId, partition, leaderEpoch, isInSync)
     this.#followed.set(partition.topic, partition.partition, followed)
     this.#hasNew = true
     this.#wake?.()
@@ -159,7 +93,7 @@ export class ReplicaFetcher {
       while (!this.#isStopped && this.#followed.size > 0) {
         const due = await this.#prepare()
         if (due.length === 0) await this.#pause(this.#nextDelayMs())
-        else if (!(await this.#fetchOnce(due))) await this.#pause(this.#backoffMs())
+        else if (!(await this.#fetchOnce(due))) await this.#pause(backoffMsOf(this.#options, this.#failures++))
       }
     } finally {
       this.#isRunning = false
@@ -176,11 +110,15 @@ export class ReplicaFetcher {
     const { isExceeded } = this.#options.quota
     const due = this.#followed
       .values()
-      .filter((followed) => followed.delayedUntilMs <= nowMs && !(isExceeded && isThrottled(followed)))
+      // A truncation that began under another leader or protocol may still be under way.
+      .filter(
+        (followed) =>
+          !followed.partition.isTruncating && followed.delayedUntilMs <= nowMs && !(isExceeded && followed.isThrottled),
+      )
     let hasWaited = false
     // The logs of a directory are stored together, so the first wait usually covers the others.
     for (const followed of due) {
-      if (isStored(followed)) continue
+      if (followed.isStored) continue
       hasWaited = true
       try {
         await followed.partition.log.whenStored() // throws at once where the log is offline
@@ -189,7 +127,7 @@ export class ReplicaFetcher {
       }
     }
     if (!hasWaited) return due
-    return due.filter((followed) => isStored(followed) && this.#isFollowed(followed))
+    return due.filter((followed) => followed.isStored && this.#isFollowed(followed))
   }
 
   /** False: nothing came of it, and the next attempt should wait. */
@@ -288,73 +226,25 @@ export class ReplicaFetcher {
 
   /** Appends synchronously. Returns a promise for any slower work. */
   #onAnswer(followed: Followed, answer: PartitionAnswer): Promise<void> | undefined {
-    const { partition, leaderEpoch } = followed
     const { errorCode, divergingEpoch, records, highWatermark, logStartOffset } = answer
-    if (errorCode !== ErrorCode.NONE) return this.#onRefused(followed, errorCode)
-    followed.refusals = 0
-    if (divergingEpoch.epoch >= 0) {
-      const { epoch, endOffset } = divergingEpoch
-      const message =
-        endOffset === 0
-          ? 'deleting the log to copy it again from the leader'
-          : "truncating the log: it diverges from the leader's"
-      const fields = { epoch, endOffset, own: partition.log.logEndOffset }
-      const truncation = divergenceOf(partition.log, { epoch: epoch as LeaderEpoch, endOffset })
-      return this.#cut(followed, truncation, (logger) => logger.info(fields, message))
-    }
-    // Replicas that are caught up count too, as in Kafka: the limit covers all listed replicas.
-    if (partition.isThrottledAsFollower) this.#options.quota.record(records?.length ?? 0)
-    if (partition.startsWithin(records)) return partition.appendFirst(leaderEpoch, records, highWatermark)
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#startAnew(followed)
     try {
-      if (!partition.appendFetched(leaderEpoch, records, highWatermark)) return undefined
-      followed.isCaughtUp = highWatermark <= partition.log.logEndOffset
+      if (errorCode !== ErrorCode.NONE) followed.onRefused(errorCode)
+      else if (divergingEpoch.epoch >= 0) return followed.onDiverged(divergingEpoch)
+      else return followed.append(records, highWatermark, logStartOffset)
     } catch (error) {
       this.#onPartitionFault(followed, error)
-      return undefined
     }
-    return logStartOffset > partition.log.logStartOffset
-      ? partition.followLogStart(leaderEpoch, logStartOffset)
-      : undefined
-  }
-
-  #onRefused(followed: Followed, errorCode: number): Promise<void> | undefined {
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#startAnew(followed)
-    // Leadership is moving, or one side's metadata lags, usually briefly. New metadata settles it.
-    this.#delay(followed, firstRefusedMs * 2 ** followed.refusals++)
-    this.#logOf(followed).debug({ errorCode }, 'leader rejected a fetch')
     return undefined
   }
 
-  /** This replica's end is outside the leader's log, which began later, or ends earlier after an unclean election. */
   async #startAnew(followed: Followed): Promise<void> {
-    const { log } = followed.partition
     const [startOffset, endOffset] = await Promise.all([
       this.#leaderOffset(followed, earliestTimestamp),
       this.#leaderOffset(followed, latestTimestamp),
     ])
-    if (startOffset === undefined || endOffset === undefined) {
-      this.#delay(followed)
-      return
-    }
-    const fields = { startOffset, endOffset, own: log.logEndOffset }
-    await this.#cut(followed, outOfRangeOf(log, startOffset, endOffset), (logger) =>
-      logger.warn(fields, 'fetch offset is out of range at the leader, resetting the log'),
-    )
-  }
-
-  /** Backs off if nothing was truncated, because the leader would repeat its answer at once. */
-  async #cut(followed: Followed, truncation: Truncation, tell: (logger: Logger) => void): Promise<void> {
-    const { partition, leaderEpoch } = followed
-    const { log, isAhead: wasAhead, highWatermark } = partition
-    const { logEndOffset, latestEpoch } = log
-    const truncated = partition.truncateToLeader(leaderEpoch, truncation)
-    if (!partition.isAhead) tell(this.#logOf(followed))
-    else if (!wasAhead) {
-      const fields = { offset: truncation.divergesAt, highWatermark }
-      this.#logOf(followed).error(fields, 'leader lacks committed records: asking the controller to replace it')
-    }
-    await truncated
-    if (log.logEndOffset === logEndOffset && log.latestEpoch === latestEpoch) this.#delay(followed)
+    if (startOffset === undefined || endOffset === undefined) followed.delay()
+    else await followed.reset(startOffset, endOffset)
   }
 
   async #leaderOffset({ topicId, partition, leaderEpoch }: Followed, timestamp: bigint): Promise<number | undefined> {
@@ -378,20 +268,11 @@ export class ReplicaFetcher {
 
   async #connect(): Promise<KafkaClient | undefined> {
     if (this.#client?.isOpen) return this.#client
-    const { platform, endpoint, localId, leaderId, settings, logger } = this.#options
-    const target = endpoint()
+    const { endpoint, leaderId, logger } = this.#options
     this.#session.reset()
-    if (target === undefined) return undefined
+    if (endpoint() === undefined) return undefined
     try {
-      const client = await KafkaClient.connect({
-        platform,
-        ...target,
-        security: this.#options.security,
-        clientId: `broker-${localId}-fetcher`,
-        timeoutMs: settings.requestTimeoutMs,
-        connectTimeoutMs: Math.min(settings.requestTimeoutMs, maxConnectMs),
-        reusesMemory: true,
-      })
+      const client = await connectToLeader(this.#options)
       if (this.#isStopped) {
         client.close()
         return undefined
@@ -430,12 +311,6 @@ export class ReplicaFetcher {
 
   // ---- waiting ----
 
-  #backoffMs(): number {
-    const { platform, settings } = this.#options
-    const delayMs = Math.min(firstBackoffMs * 2 ** this.#failures++, settings.backoffMs)
-    return delayMs * (0.75 + platform.random.float() / 2)
-  }
-
   /** Until the first of those that are not `due` may be fetched. */
   #nextDelayMs(due: readonly Followed[] = []): number {
     const { platform, quota } = this.#options
@@ -444,7 +319,7 @@ export class ReplicaFetcher {
     let nextMs = maxDelayMs
     for (const followed of this.#followed.values()) {
       if (isDue.has(followed)) continue
-      const quotaMs = isThrottled(followed) ? quota.waitMs : 0
+      const quotaMs = followed.isThrottled ? quota.waitMs : 0
       nextMs = Math.min(nextMs, Math.max(followed.delayedUntilMs - nowMs, quotaMs))
     }
     return Math.max(1, nextMs)
@@ -467,49 +342,17 @@ export class ReplicaFetcher {
     return this.#followed.get(followed.partition.topic, followed.partition.partition) === followed
   }
 
-  /** Pauses fetching the partition for at most `delayMs`. */
-  #delay(followed: Followed, delayMs = Number.POSITIVE_INFINITY): void {
-    const { platform, settings } = this.#options
-    followed.delayedUntilMs = platform.clock.monotonic() + Math.min(delayMs, settings.backoffMs / 4)
-  }
-
   #onPartitionFault(followed: Followed, error: unknown): void {
-    this.#delay(followed)
-    if (error instanceof StorageError) {
-      // A lack of file handles fails only this append.
-      if (error.isOutOfFiles && followed.partition.log.isOnline) return
-      // The log is offline and has reported that. The partition may have another log by now.
-      if (this.#isFollowed(followed)) this.unfollow(followed.partition)
-      return
-    }
-    const isDamage = error instanceof CorruptBatchError
-    this.#logOf(followed).error(
-      { error },
-      isDamage ? 'leader sent a damaged batch' : 'replica cannot follow its leader',
-    )
+    followed.onFault(error)
+    // The partition may have another log by now.
+    if (followed.isOffline && this.#isFollowed(followed)) this.unfollow(followed.partition)
   }
-
-  #logOf({ partition }: Followed): Logger {
-    return this.#options.logger.child({ partition: nameOf(partition), leaderId: this.#options.leaderId })
-  }
-}
-
-function isStored({ partition: { log } }: Followed): boolean {
-  return log.storedOffset >= log.logEndOffset
-}
-
-function isThrottled({ partition, isCaughtUp }: Followed): boolean {
-  return partition.isThrottledAsFollower && !isCaughtUp
 }
 
 /** A limit may be lifted while a fetcher waits for it. */
 const maxDelayMs = 1000
 const latestTimestamp = -1n
 const earliestTimestamp = -2n
-
-function nameOf({ topic, partition }: Partition): string {
-  return partitionName(topic, partition)
-}
 
 function byTopic<T extends { readonly topicId: Uuid }>(each: readonly T[]): [Uuid, T[]][] {
   const topics = new Map<Uuid, T[]>()

@@ -32,6 +32,7 @@ import { type Found, Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
 import { appendOne, PendingAppends } from './pending-appends.ts'
 import { ReplicaProbe } from './probe.ts'
+import { PushSender } from './push/push-sender.ts'
 import { ReplicaReads } from './replica-reads.ts'
 import type { ReplicationQuotas } from './replication-quota.ts'
 import type {
@@ -49,6 +50,7 @@ import type {
   ListOffsetRequest,
   MarkerRequest,
   PartitionRef,
+  PushStream,
   ReplicaService,
 } from './service.ts'
 import { SlowFollowers } from './slow-followers.ts'
@@ -105,6 +107,8 @@ export interface ReplicaManagerOptions {
   readonly onSlowFollower?: (replica: BrokerId, isSlow: boolean) => void
   /** See `ReplicaRepairs.onChange`. */
   readonly onReplicaChange?: (replica: HostedReplica) => void
+  /** Consumers may be sent to followers. */
+  readonly hasFollowerReads?: boolean
   /** False for the partitions of other threads. */
   readonly owns?: ((topic: string, partition: number) => boolean) | undefined
 }
@@ -612,6 +616,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   openFetchPart(request: FetchRequest): FetchPart {
     this.#noteFetch(request)
     return this.#reads.openPart(request)
+  }
+
+  openPush(): PushStream {
+    return new PushSender({ ...this.#options, find: (ref) => this.#find(ref), image: () => this.#image })
   }
 
   /** A fetch that lacks a follower's permission has no partitions. */

@@ -1,6 +1,6 @@
 import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 import type { AbortedTransaction, ActiveProducer, AppendOrigin, AppendRefusal, PartitionLog } from '../log/index.ts'
-import type { TransactionMarker } from '../protocol/index.ts'
+import type { ReplicateRequest, TransactionMarker } from '../protocol/index.ts'
 import type { ChangeWatch } from './partition-changes.ts'
 import type { MembershipRefusal } from './transaction-membership.ts'
 
@@ -25,6 +25,8 @@ export interface ReplicaService {
   appendMarker(request: MarkerRequest): Promise<AppendOutcome>
   /** Long poll over many partitions. Never rejects. Call `release` on the answer once its chunks are written. */
   fetch(request: FetchRequest): Promise<FetchAnswer>
+  /** Opens the leader's end of a follower's connection, for the partitions of one data thread. */
+  openPush(thread: number): PushStream
   listOffset(request: ListOffsetRequest): Promise<ListOffsetOutcome>
   /** Removes the records at the start of a partition that this broker leads; durable when it resolves. Never rejects. */
   deleteRecords(request: DeleteRecordsRequest): Promise<DeleteRecordsOutcome>
@@ -201,6 +203,31 @@ export interface FetchedPartition {
   readonly sizeBytes: number
   /** There was nothing to read, and the partition's `watch` was started. */
   readonly isWatched?: boolean
+}
+
+/** The leader's end of one follower's connection. */
+export interface PushStream {
+  /** Requests overlap, and are resolved in their order. */
+  request(request: ReplicateRequest): Promise<PushResponse>
+  /** Ends all subscriptions. Waiting requests get empty responses. */
+  close(): void
+}
+
+export interface PushResponse {
+  readonly partitions: readonly PushedPartition[]
+  /** Call it once the chunks are written. */
+  readonly release: () => void
+}
+
+/** See `ReplicateResponse`. */
+export interface PushedPartition {
+  readonly id: number
+  readonly refusal: ReplicaRefusal | undefined
+  readonly divergingEpoch: FetchedPartition['divergingEpoch']
+  readonly offset: Offset
+  readonly highWatermark: Offset
+  readonly logStartOffset: Offset
+  readonly chunks: readonly Buffer[]
 }
 
 export interface ListOffsetRequest extends PartitionRef {

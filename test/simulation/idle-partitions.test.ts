@@ -3,7 +3,7 @@ import { LocalLog } from '../../src/log/local-log.ts'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
 import { SessionPartition } from '../../src/replication/fetch-session.ts'
 import { Partition } from '../../src/replication/index.ts'
-import { SessionConsumer, startQuietCluster } from './cluster/quiet-cluster.ts'
+import { type QuietCluster, SessionConsumer, startQuietCluster } from './cluster/quiet-cluster.ts'
 
 const oneThread = [1, 1, 1]
 const manyThreads = [3, 2, 1]
@@ -35,7 +35,8 @@ function countCalls(): { readonly byTopic: Record<string, number> } & Disposable
 }
 
 /** The calls that 20 records cause, each produced alone and read by a consumer that has all partitions in its session. */
-async function workOf(idleCount: number, threads: readonly number[], replicas: readonly number[]) {
+async function workOf(idleCount: number, threads: readonly number[]) {
+  const replicas = [1, 2, 3]
   // The checkpoint of the high watermarks visits every log, by the clock and not by the record.
   const settingsOf = () => ['replica.high.watermark.checkpoint.interval.ms=600000']
   const { simulation, connect, createTopic, produce, sleep } = await startQuietCluster({ threads, settingsOf })
@@ -59,10 +60,10 @@ async function workOf(idleCount: number, threads: readonly number[], replicas: r
 }
 
 test.each(threadCounts)(
-  'the work for a record does not grow with the idle partitions of its consumer (threads: $threads)',
+  'the work for a record does not grow with the idle partitions of its consumer and its followers (threads: $threads)',
   async ({ threads }) => {
-    const few = await workOf(1, threads, [1])
-    const many = await workOf(200, threads, [1])
+    const few = await workOf(1, threads)
+    const many = await workOf(200, threads)
     expect(many.idle).toBe(0)
     expect(few.busy).toBeGreaterThan(20)
     expect(many.busy).toBeLessThan(few.busy! * 1.1)
@@ -71,7 +72,7 @@ test.each(threadCounts)(
 
 describe.each(threadCounts)('an idle partition of a fetch session (threads: $threads)', ({ threads }) => {
   async function withIdleSession(
-    work: (cluster: Awaited<ReturnType<typeof startQuietCluster>>, consumer: SessionConsumer) => Promise<void>,
+    work: (cluster: QuietCluster, consumer: SessionConsumer) => Promise<void>,
   ): Promise<void> {
     const cluster = await startQuietCluster({ threads, threadDelayMs: 1 })
     const run = async () => {

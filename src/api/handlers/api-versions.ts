@@ -1,6 +1,8 @@
 import { supportedFeatures } from '../../metadata/index.ts'
 import { type ApiVersionsResponse, apis, ErrorCode, type MessageInput } from '../../protocol/index.ts'
+import { followerSoftwareName } from '../../replication/index.ts'
 import { type DataContext, defineApi, type ServedApi } from '../api.ts'
+import { pushThreadCountOf } from './replicate.ts'
 
 /**
  * ApiVersions, 0 to 5.
@@ -30,7 +32,8 @@ export function apiVersions(served: () => readonly ServedApi[]): ServedApi {
       if (errorCode !== undefined) return { body: { errorCode, apiKeys: [] } }
       const { peer } = context.connection
       context.services.log.debug({ peer, clientId: context.clientId, name, version }, 'client sent ApiVersions')
-      return { body: { errorCode: ErrorCode.NONE, apiKeys: served().map(rangeOf), ...features(context) } }
+      const push = name === followerSoftwareName && { pushThreadCount: pushThreadCountOf(context) }
+      return { body: { errorCode: ErrorCode.NONE, apiKeys: served().map(rangeOf), ...features(context), ...push } }
     },
     errorResponse: (_request, errorCode) => ({ errorCode, apiKeys: [] }),
   })

@@ -393,7 +393,7 @@ export const brokerKeys = declareKeys({
   replicaFetchMinBytes: int('replica.fetch.min.bytes', {
     default: 1,
     min: 0,
-    doc: "The minimum bytes that a follower's Fetch waits for, up to replica.fetch.wait.max.ms",
+    doc: "The minimum bytes that a follower's Fetch waits for, up to replica.fetch.wait.max.ms. Above 1, the follower uses Fetch instead of push",
   }),
   replicaFetchMaxBytes: int('replica.fetch.max.bytes', {
     default: 1_048_576,
@@ -404,6 +404,12 @@ export const brokerKeys = declareKeys({
     default: 10_485_760,
     min: 0,
     doc: 'The maximum bytes that a follower fetches from one leader per request',
+  }),
+  replicaPushWindow: int('replica.push.window', {
+    default: 4,
+    min: 0,
+    max: 64,
+    doc: 'The number of responses that a leader may push to this follower before the first is stored. With 0, this broker replicates by Fetch in both directions',
   }),
   replicaFetchBackoffMs: int('replica.fetch.backoff.ms', {
     default: 1000,

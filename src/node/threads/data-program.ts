@@ -1,4 +1,4 @@
-import { ClientSteering, createDataServices, Dispatcher, servedApis } from '../../api/index.ts'
+import { ClientSteering, createDataServices, Dispatcher, nodeApis } from '../../api/index.ts'
 import { assert, type BrokerEpoch, type BrokerId, messageOf, ownCopy, type Remote } from '../../base/index.ts'
 import { DynamicConfig, type ParsedConfig, receivedConfig } from '../../config/index.ts'
 import { MetadataLoader, PostedLogger, receivedError, sentError } from '../../control-plane/index.ts'
@@ -296,7 +296,7 @@ class DataThread {
     })
     const dispatcher = new Dispatcher(
       { ...services, steering },
-      servedApis,
+      nodeApis,
       this.#inline.interceptor,
       forwardingTo(first),
     )

@@ -46,6 +46,8 @@ export const ApiVersionsResponse = response({
       { versions: '3+', ignorable: true, tag: 2 },
     ),
     zkMigrationReady: boolean({ versions: '3+', ignorable: true, tag: 3 }),
+    /** Rookery's own, for followers: the broker serves Replicate, and has this many data threads. */
+    pushThreadCount: int16({ versions: '3+', ignorable: true, tag: 10_000 }),
   },
 })
 export type ApiVersionsResponse = MessageType<typeof ApiVersionsResponse>

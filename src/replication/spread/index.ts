@@ -5,6 +5,7 @@
  * `PartitionThreads` says which thread has a partition. `SpreadReplicas` splits a request, and `replicaCalls` serves the parts
  * on their threads. `sent-appends.ts` and `sent-fetch.ts` have the messages. `spread-fetch.ts` joins the parts of a fetch.
  * `remote-watches.ts` tells a fetch session when its idle partitions on other threads change.
+ * `sent-push.ts` relays a follower's connection to the thread of its partitions.
  * `SpreadLeaders` lets share groups follow the partitions of other threads, which serve it with `leaderCalls`.
  * `replica-survey.ts` has the replicas of all threads for metrics and the console.
  *

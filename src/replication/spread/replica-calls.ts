@@ -5,6 +5,7 @@ import type { AppendOutcome, AppendRequest, ReplicaService } from '../service.ts
 import { ServedWatches, type WatchCalls } from './remote-watches.ts'
 import { receivedAppends, type SentAppends, type SentOutcomes, sentOutcomes } from './sent-appends.ts'
 import { receivedFetch, type SentFetch, type SentRead, sentRead } from './sent-fetch.ts'
+import { type PushCalls, pushCalls } from './sent-push.ts'
 
 /** The calls with which one thread reaches the replicas of another. */
 export interface ReplicaCalls
@@ -12,7 +13,8 @@ export interface ReplicaCalls
       ReplicaService,
       'appendMarker' | 'listOffset' | 'deleteRecords' | 'endOffsetForEpoch' | 'activeProducers'
     >,
-    WatchCalls {
+    WatchCalls,
+    PushCalls {
   appendAll(sent: SentAppends): Promise<SentOutcomes>
   append(request: Omit<AppendRequest, 'records'> & { readonly records: Uint8Array }): Promise<AppendOutcome>
   /** These three are those of `FetchPart`. The caller chooses `id`, and only the first read has `sent`. */
@@ -39,6 +41,7 @@ export function replicaCalls(replicas: ReplicaManager, arena: SharedArena, their
   }
   return {
     ...watches.calls,
+    ...pushCalls(replicas, arena),
     appendAll: (sent) => replicas.appendAll(receivedAppends(sent, theirs)).then(sentOutcomes),
     append: (request) => replicas.append({ ...request, records: asBuffer(request.records) }),
     appendMarker: (request) => replicas.appendMarker(request),

@@ -19,6 +19,7 @@ import type {
   ListOffsetRequest,
   MarkerRequest,
   PartitionRef,
+  PushStream,
   ReplicaService,
   TopicBatches,
 } from '../service.ts'
@@ -27,6 +28,7 @@ import { RemoteWatches } from './remote-watches.ts'
 import type { ReplicaCalls } from './replica-calls.ts'
 import { addBatch, cloneable, receivedOutcomes, type SentAppends } from './sent-appends.ts'
 import { receivedRead, type SentFetch, sentFetch } from './sent-fetch.ts'
+import { relayedPush } from './sent-push.ts'
 import { joinParts, type PlacedPart } from './spread-fetch.ts'
 
 interface SpreadReplicasOptions {
@@ -138,6 +140,12 @@ export class SpreadReplicas implements ReplicaService {
         isClosed = true
       },
     }
+  }
+
+  openPush(thread: number): PushStream {
+    const other = this.#options.others[thread]
+    if (other === undefined) return this.#own.openPush()
+    return relayedPush(other, ++this.#lastFetchId, this.#options.arenas[thread]!)
   }
 
   append(request: AppendRequest): Promise<AppendOutcome> {

@@ -12,6 +12,7 @@ import { ThreadDraws } from '../node/threads.ts'
 import { type ClientWorld, Pace, sleep } from '../node/world.ts'
 import { createSimulation, SimulationStuckError } from '../platform/index.ts'
 import { routersOf } from './cluster-router.ts'
+import { pushDraws } from './push-checks.ts'
 import { QuorumWatch } from './quorum-watch.ts'
 import { allFaults, type ClusterFault, drawClusterScenario } from './scenario.ts'
 import { ClusterWatch } from './watch.ts'
@@ -94,6 +95,7 @@ export async function assembleCluster(options: ClusterOptions) {
           ...(options.settings ?? []),
         ],
         logger: options.createLogger?.(name, { now: () => Math.floor(simulation.nowMs) }) ?? silentLogger,
+        drawSettings: pushDraws(seed, name),
         mayFailToStart: true,
         threads: options.threads ? new ThreadDraws(seed, name) : undefined,
         onThreadAssembled: (parts) => watch.onThreadAssembled(name, parts),

@@ -8,6 +8,7 @@ import { ReplicaManager } from '../../../src/replication/index.ts'
 import { Partition } from '../../../src/replication/partition.ts'
 import { bugs as nodeBugs } from '../node/bugs.ts'
 import { overriding } from '../node/overriding.ts'
+import { pushBugs } from './push-bugs.ts'
 import { replacing } from './replacing.ts'
 import type { ClusterRunOptions } from './run.ts'
 
@@ -21,6 +22,8 @@ export interface ClusterBug {
 }
 
 export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
+  ...pushBugs,
+
   'the high watermark counts the committed ISR only': {
     firstSeed: 2,
     install: () => replacing(InSyncReplicas, 'maximal', { get: (isr) => isr.committed }),
@@ -65,7 +68,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a follower does not say in which epoch its log ends': {
-    firstSeed: 20,
+    firstSeed: 36,
     options: {
       openLogs: async (options) => {
         const logs = await openLogManager(options)
@@ -91,7 +94,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'replicas that lack records are elected': {
-    firstSeed: 4,
+    firstSeed: 8,
     options: { faults: ['kill', 'power-loss', 'kill-two', 'isolate'] },
     install: () =>
       replacing(PartitionRules, 'change', {

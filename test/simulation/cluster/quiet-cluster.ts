@@ -6,7 +6,7 @@ import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import { inlineThreads, pause } from '../../../src/platform/index.ts'
 import { apis, ErrorCode, type FetchResponse } from '../../../src/protocol/index.ts'
 import { loadNodeMessages } from '../../../src/rpc/index.ts'
-import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
+import { silentLogger } from '../../../src/telemetry/index.ts'
 import { produceBatch } from '../../support/producing.ts'
 import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
 import { createSocketRpc } from '../../support/socket-rpc.ts'
@@ -20,12 +20,13 @@ interface QuietClusterOptions {
   /** The time that a message between two threads takes. */
   readonly threadDelayMs?: number
   readonly settingsOf?: (nodeId: number) => readonly string[]
-  readonly logger?: Logger
 }
+
+export type QuietCluster = Awaited<ReturnType<typeof startQuietCluster>>
 
 /** Three simulated nodes without faults, and a client of node 1. Call its functions inside `simulation.run`. */
 export async function startQuietCluster(options: QuietClusterOptions = {}) {
-  const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [], logger = silentLogger } = options
+  const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [] } = options
   const messages = await loadNodeMessages()
   await loadDataThreads()
   const simulation = createSimulation({ seed: 1 })
@@ -44,13 +45,13 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
     return startNode({
       config: parseConfig({ overrides }),
       platform,
-      logger,
+      logger: silentLogger,
       loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
       openRaftStorage: openSimulatedRaftStorage,
       dataThreads: { count: threads[id - 1]!, threads: inlineThreads(platform, { delayMs: () => threadDelayMs }) },
     })
   }
-  const nodes = await simulation.run(Promise.all(ids.map(start)))
+  await simulation.run(Promise.all(ids.map(start)))
   const { platform } = simulation.host('client')
   const connect = (id = 1) =>
     KafkaClient.connect({ platform, host: `n${id}`, port: 9092, clientId: 'test', timeoutMs: 60_000 })
@@ -71,7 +72,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const produce = (topic: string, partition: number, value = Buffer.from('tea'), through = client) =>
     produceBatch(through, topic, partition, { records: [{ key: null, value, timestamp: platform.clock.now() }] })
 
-  return { simulation, nodes, client, start, connect, sleep, createTopic, produce }
+  return { simulation, client, connect, sleep, createTopic, produce }
 }
 
 /** A consumer with one fetch session over all partitions of its topics. Every batch has to be one record. */

@@ -10,6 +10,7 @@ import type { NodeParts } from '../../../src/node/index.ts'
 import { BatchView, openRecordBytes, readMarker, readRecords } from '../../../src/protocol/index.ts'
 import type { Partition } from '../../../src/replication/index.ts'
 import { getOrMake, PropertyViolation } from '../checkers/checker.ts'
+import { checkLists } from './push-checks.ts'
 import { nodeIdOf, nodeName, nodeNames } from './world.ts'
 
 /** Events between two looks at all replicas. */
@@ -262,6 +263,7 @@ export class ClusterWatch {
       if (partition.leader !== nodeId) continue
       const led = this.#ledAt(node, topic.name, partition)
       if (led?.log.topicId !== topic.topicId) continue
+      checkLists(node, led)
       const known = this.#knownOf(key)
       const leader = known.leaders.get(partition.leaderEpoch)
       if (leader === undefined) {

@@ -35,6 +35,8 @@ export interface ServerOptions {
   readonly logger: Logger
   /** Settings of the node, `key=value`. */
   readonly settings: readonly string[]
+  /** More settings, for one start. */
+  readonly drawSettings?: () => readonly string[]
   /** What else a node is started with: one of several needs more. `platform` is that of the run. */
   readonly moreOptions?: (platform: Platform) => Partial<NodeOptions>
   /** It may fail to start because others are not there: it is started again then. */
@@ -61,7 +63,7 @@ export class Server {
   isExcused = false
   /** A sync failed, or may have: what it should have covered is not to be believed, so the machine loses power with the node. */
   mustLosePower = false
-  /** Frozen, and the same for each run of the node. */
+  /** Frozen, and the same for each run of the node, unless settings are drawn. */
   readonly #config: ParsedConfig
   readonly #directory: DirectoryWatch
   #node: RunningNode | undefined
@@ -72,7 +74,7 @@ export class Server {
     this.host = host
     this.#world = world
     this.#options = options
-    this.#config = parseConfig({ overrides: [`log.dirs=${logDirectory}`, ...options.settings] })
+    this.#config = this.#configWith([])
     this.#directory = new DirectoryWatch(host.disk, options.isLasting ?? (() => false))
   }
 
@@ -174,16 +176,20 @@ export class Server {
     }
   }
 
+  #configWith(drawn: readonly string[]): ParsedConfig {
+    return parseConfig({ overrides: [`log.dirs=${logDirectory}`, ...drawn, ...this.#options.settings] })
+  }
+
   #nodeOptions(real: Platform): Parameters<typeof startNode>[0] {
     const counted = { ...real, files: this.#countCalls(real.files) }
     const platform = this.#options.wrapPlatform?.(counted) ?? counted
     // A run writes too little to reach a checkpoint with the default limits.
     const journal = real.random.int(2) === 0 ? {} : { ...smallJournal, minFileBytes: 100_000, maxFileBytes: 200_000 }
-    const { threads, onThreadAssembled = () => undefined } = this.#options
+    const { drawSettings, threads, onThreadAssembled = () => undefined } = this.#options
     const openLogs = (options: LogManagerOptions) =>
       (this.#options.openLogs ?? openLogManager)({ ...options, settings: { journal } })
     return {
-      config: this.#config,
+      config: drawSettings === undefined ? this.#config : this.#configWith(drawSettings()),
       platform,
       logger: this.#options.logger,
       openLogs,

@@ -392,6 +392,10 @@ class FakeReplicas implements ReplicaService {
     return await Promise.resolve(unknownPartition)
   }
 
+  openPush(): never {
+    throw new Error('The harness does not serve Replicate')
+  }
+
   fetch(request: FetchRequest): Promise<FetchAnswer> {
     this.fetches.push(request)
     return Promise.resolve({ partitions: this.fetchAnswer(request), release: () => this.released++ })

@@ -1,0 +1,133 @@
+import { type LeaderEpoch, type Offset, partitionName, type Uuid } from '../base/index.ts'
+import { StorageError } from '../log/index.ts'
+import { CorruptBatchError } from '../protocol/index.ts'
+import type { Logger } from '../telemetry/index.ts'
+import type { LeaderOptions } from './leader-connection.ts'
+import type { Partition } from './partition.ts'
+import { divergenceOf, outOfRangeOf, type Truncation } from './truncation.ts'
+
+type FollowingOptions = Pick<LeaderOptions, 'platform' | 'logger' | 'leaderId' | 'settings' | 'quota'>
+
+/** The first wait after a leader refused a partition; doubled up to a quarter of `replica.fetch.backoff.ms`. */
+const firstRefusedMs = 5
+
+/** A replica that follows one leader in one leader epoch. It applies the leader's responses, whether fetched or pushed. */
+export class FollowedReplica {
+  readonly topicId: Uuid
+  readonly partition: Partition
+  readonly leaderEpoch: LeaderEpoch
+  /** Earliest monotonic time of the next fetch or subscription, after a refusal or a failure. */
+  delayedUntilMs = 0
+  /** The last response brought all that was committed. It is never throttled then, or it would fall behind again. */
+  isCaughtUp: boolean
+  /** The log is offline and has reported that. A reopened log gets another `Partition`. */
+  isOffline: boolean = false
+  readonly #options: FollowingOptions
+  /** How often in a row the leader refused it. */
+  #refusals = 0
+
+  /** A replica in the ISR is not throttled even at first, because producers wait for it. */
+  constructor(options: FollowingOptions, topicId: Uuid, partition: Partition, epoch: LeaderEpoch, isInSync: boolean) {
+    this.#options = options
+    this.topicId = topicId
+    this.partition = partition
+    this.leaderEpoch = epoch
+    this.isCaughtUp = isInSync
+  }
+
+  get isStored(): boolean {
+    const { log } = this.partition
+    return log.storedOffset >= log.logEndOffset
+  }
+
+  get isThrottled(): boolean {
+    return this.partition.isThrottledAsFollower && !this.isCaughtUp
+  }
+
+  /** True if records that were read from `offset` leave no hole. The log cannot tell, because compaction leaves gaps too. */
+  continuesAt(offset: Offset): boolean {
+    return offset === this.partition.log.logEndOffset && !this.partition.isTruncating
+  }
+
+  /**
+   * Appends at once, unless `Partition.startsWithin` is true for the records. Returns a promise for that case, and for a
+   * move of the log start. Pass its errors to `onFault`.
+   */
+  append(records: Buffer | null, highWatermark: Offset, logStartOffset: Offset): Promise<void> | undefined {
+    const { partition, leaderEpoch } = this
+    this.#refusals = 0
+    // Replicas that are caught up count too, as in Kafka: the limit covers all listed replicas.
+    if (partition.isThrottledAsFollower) this.#options.quota.record(records?.length ?? 0)
+    if (partition.startsWithin(records)) return partition.appendFirst(leaderEpoch, records, highWatermark)
+    if (!partition.appendFetched(leaderEpoch, records, highWatermark)) return undefined
+    this.isCaughtUp = highWatermark <= partition.log.logEndOffset
+    return logStartOffset > partition.log.logStartOffset
+      ? partition.followLogStart(leaderEpoch, logStartOffset)
+      : undefined
+  }
+
+  /** Truncates the log after a response with a diverging epoch. */
+  onDiverged({ epoch, endOffset }: { readonly epoch: number; readonly endOffset: Offset }): Promise<void> {
+    const { log } = this.partition
+    this.#refusals = 0
+    const message =
+      endOffset === 0
+        ? 'deleting the log to copy it again from the leader'
+        : "truncating the log: it diverges from the leader's"
+    const fields = { epoch, endOffset, own: log.logEndOffset }
+    const truncation = divergenceOf(log, { epoch: epoch as LeaderEpoch, endOffset })
+    return this.#cut(truncation, (logger) => logger.info(fields, message))
+  }
+
+  /** This replica's end is outside the leader's log, which began later, or ends earlier after an unclean election. */
+  reset(startOffset: Offset, endOffset: Offset): Promise<void> {
+    const { log } = this.partition
+    const fields = { startOffset, endOffset, own: log.logEndOffset }
+    return this.#cut(outOfRangeOf(log, startOffset, endOffset), (logger) =>
+      logger.warn(fields, 'fetch offset is out of range at the leader, resetting the log'),
+    )
+  }
+
+  /** Leadership is moving, or one side's metadata lags, usually briefly. New metadata settles it. */
+  onRefused(errorCode: number): void {
+    this.delay(firstRefusedMs * 2 ** this.#refusals++)
+    this.#logger.debug({ errorCode }, 'leader rejected a fetch')
+  }
+
+  onFault(error: unknown): void {
+    this.delay()
+    if (error instanceof StorageError) {
+      // A lack of file handles fails only this append.
+      if (!error.isOutOfFiles || !this.partition.log.isOnline) this.isOffline = true
+      return
+    }
+    const isDamage = error instanceof CorruptBatchError
+    this.#logger.error({ error }, isDamage ? 'leader sent a damaged batch' : 'replica cannot follow its leader')
+  }
+
+  /** Pauses the replica for at most `delayMs`. */
+  delay(delayMs = Number.POSITIVE_INFINITY): void {
+    const { platform, settings } = this.#options
+    this.delayedUntilMs = platform.clock.monotonic() + Math.min(delayMs, settings.backoffMs / 4)
+  }
+
+  /** Backs off if nothing was truncated, because the leader would repeat its response at once. */
+  async #cut(truncation: Truncation, tell: (logger: Logger) => void): Promise<void> {
+    const { partition, leaderEpoch } = this
+    const { log, isAhead: wasAhead, highWatermark } = partition
+    const { logEndOffset, latestEpoch } = log
+    const truncated = partition.truncateToLeader(leaderEpoch, truncation)
+    if (!partition.isAhead) tell(this.#logger)
+    else if (!wasAhead) {
+      const fields = { offset: truncation.divergesAt, highWatermark }
+      this.#logger.error(fields, 'leader lacks committed records: asking the controller to replace it')
+    }
+    await truncated
+    if (log.logEndOffset === logEndOffset && log.latestEpoch === latestEpoch) this.delay()
+  }
+
+  get #logger(): Logger {
+    const { logger, leaderId } = this.#options
+    return logger.child({ partition: partitionName(this.partition.topic, this.partition.partition), leaderId })
+  }
+}

@@ -1,0 +1,432 @@
+import type { BrokerEpoch, BrokerId, LeaderEpoch } from '../../base/index.ts'
+import type { OffsetOutOfRange, ReadResult } from '../../log/index.ts'
+import type { Timer } from '../../platform/index.ts'
+import type { ReplicateRequest } from '../../protocol/index.ts'
+import { checkFollower, checkPosition, type ReadSources } from '../fetch-attempt.ts'
+import { type Found, Partition } from '../partition.ts'
+import type { ChangeKind } from '../partition-changes.ts'
+import { noteServed } from '../refetches.ts'
+import type { PushedPartition, PushResponse, PushStream, ReplicaRefusal, ReplicaRefused } from '../service.ts'
+import { type DivergingEpoch, startOverEpoch } from '../truncation.ts'
+import { type Subscriber, Subscription } from './subscription.ts'
+
+interface PushSenderOptions extends ReadSources {
+  /** Called for each request of a follower with subscriptions. */
+  readonly onFollowerFetch?: ((replica: BrokerId) => void) | undefined
+  /** Consumers may read from followers, so a new high watermark does not wait for the next records. */
+  readonly hasFollowerReads?: boolean | undefined
+}
+
+/** Subscriptions of each list that are handled before others get a turn of the event loop. */
+const subscriptionsPerTurn = 500
+/** Disk reads that may be under way when another begins: for replicas outside the ISR, and for members. */
+const maxCatchUpReads = 4
+const maxInSyncReads = 16
+/** Replicas outside the ISR leave the rest of the byte limit to the members, for which producers wait. */
+const catchUpShare = 0.75
+/** The shortest time between two attempts to bring the replicas outside the ISR into it. */
+const rejoinIntervalMs = 100
+const loneHighWatermarkMs = 10
+/** A throttle may be lifted while replicas wait for it. */
+const maxRestMs = 500
+
+const emptyResponse: PushResponse = { partitions: [], release() {} }
+
+/**
+ * Pushes records to one follower over one connection. It queues nothing but finished reads: the log is the queue.
+ *
+ * A subscription with news is on a list, and only the lists are visited. The oldest waiting request is answered at the end of
+ * a turn in which there are records, an error or a new log start. A high watermark rides on the next response.
+ */
+export class PushSender implements PushStream, Subscriber {
+  follower: Subscriber['follower'] = { replica: -1 as BrokerId, brokerEpoch: -1 }
+  lastRequestMs = 0
+  readonly #options: PushSenderOptions
+  /** From the latest request. */
+  #limits = { window: 0, maxWaitMs: 0, maxBytes: 0, partitionMaxBytes: 0 }
+  /** Oldest first. */
+  readonly #waiting: ((response: PushResponse) => void)[] = []
+  readonly #byId = new Map<number, Subscription>()
+  readonly #byPartition = new Map<Partition, Subscription>()
+  /** The ids of subscriptions whose logs are opening. */
+  readonly #opening = new Set<number>()
+
+  /** To be checked, and put on the lists below. */
+  readonly #changed = new Set<Subscription>()
+  /** With unread records, in the order of their turns: members of the ISR, and others. */
+  readonly #inSyncUnread = new Set<Subscription>()
+  readonly #catchingUp = new Set<Subscription>()
+  /** With unread records that wait for the leader's quota. */
+  readonly #resting = new Set<Subscription>()
+  /** With offsets that the follower has not been sent. */
+  readonly #moved = new Set<Subscription>()
+  readonly #outsideIsr = new Set<Subscription>()
+  /** Contents of the next response. */
+  readonly #reads = new Map<Subscription, ReadResult>()
+  #endings: PushedPartition[] = []
+
+  /** Bytes that were read, or are being read, and that the follower has not finished with. */
+  #usedBytes = 0
+  /** The part of `#usedBytes` that was sent. */
+  #sentBytes = 0
+  #diskReadCount = 0
+  #hasFinishedDiskRead = false
+  /** The next waiting request is answered even without records. */
+  #isResponseDue = false
+  #isTurnPlanned = false
+  #isClosed = false
+  /** Monotonic times. */
+  #silentSinceMs = 0
+  #lastRejoinMs = 0
+  #silenceTimer: Timer | undefined
+  #restTimer: Timer | undefined
+  #highWatermarkTimer: Timer | undefined
+
+  constructor(options: PushSenderOptions) {
+    this.#options = options
+  }
+
+  request(request: ReplicateRequest): Promise<PushResponse> {
+    if (this.#isClosed) return Promise.resolve(emptyResponse)
+    const { window, maxWaitMs, maxBytes, partitionMaxBytes } = request
+    this.#limits = { window: Math.max(0, window), maxWaitMs: Math.max(0, maxWaitMs), maxBytes, partitionMaxBytes }
+    this.lastRequestMs = this.#options.platform.clock.monotonic()
+    if (this.follower.replica < 0) {
+      this.follower = { replica: request.replicaId as BrokerId, brokerEpoch: request.replicaEpoch as BrokerEpoch }
+    }
+    if (this.#waiting.length === 0) this.#silentSinceMs = this.lastRequestMs
+    const response = new Promise<PushResponse>((resolve) => this.#waiting.push(resolve))
+    this.#apply(request)
+    if (this.#byId.size > 0) this.#options.onFollowerFetch?.(this.follower.replica)
+    if (this.#silenceTimer === undefined) this.#watchSilence(this.#limits.maxWaitMs)
+    if (this.#hasWork) this.#planTurn()
+    return response
+  }
+
+  close(): void {
+    this.#isClosed = true
+    for (const timer of [this.#silenceTimer, this.#restTimer, this.#highWatermarkTimer]) timer?.cancel()
+    for (const subscription of this.#byId.values()) this.#remove(subscription)
+    this.#opening.clear()
+    for (const respond of this.#waiting.splice(0)) respond(emptyResponse)
+  }
+
+  onChanged(subscription: Subscription, kind: ChangeKind): void {
+    if (kind !== 'committed') {
+      this.#changed.add(subscription)
+      if (this.#waiting.length > 0) this.#planTurn()
+      return
+    }
+    this.#moved.add(subscription)
+    if (this.#options.hasFollowerReads !== true) return
+    this.#highWatermarkTimer ??= this.#options.platform.timers.set(loneHighWatermarkMs, () => {
+      this.#highWatermarkTimer = undefined
+      if (this.#moved.size > 0) this.#respondSoon()
+    })
+  }
+
+  isListed(subscription: Subscription): boolean {
+    if (this.#changed.has(subscription)) return true
+    const queues = [this.#inSyncUnread, this.#catchingUp, this.#resting]
+    if (subscription.mayRead && !queues.some((queue) => queue.has(subscription))) return false
+    return !subscription.hasNewOffsets || this.#moved.has(subscription)
+  }
+
+  // ---- requests ----
+
+  #apply({ doneBytes, ended, subscriptions, progress }: ReplicateRequest): void {
+    const freedBytes = Math.max(0, Math.min(doneBytes, this.#sentBytes))
+    this.#sentBytes -= freedBytes
+    this.#usedBytes -= freedBytes
+    for (const id of ended) this.#unsubscribe(id)
+    for (const asked of subscriptions) {
+      this.#unsubscribe(asked.id)
+      const { topicId, partition } = asked
+      const topic = this.#options.image()?.topics.byId(topicId)?.name
+      if (topic === undefined) this.#tellEnded(asked.id, 'unknown-topic-or-partition')
+      else this.#subscribe(asked, this.#options.find({ topic, topicId, partition }))
+    }
+    for (const each of progress) this.#onProgress(each)
+    // Only a request shows that the follower is alive, so no timer may do this.
+    if (this.#outsideIsr.size === 0 || this.lastRequestMs - this.#lastRejoinMs < rejoinIntervalMs) return
+    this.#lastRejoinMs = this.lastRequestMs
+    for (const subscription of this.#outsideIsr) if (this.#check(subscription)) subscription.report()
+  }
+
+  #subscribe(asked: ReplicateRequest['subscriptions'][number], found: Found): void {
+    const { id } = asked
+    if (found instanceof Promise) {
+      this.#opening.add(id)
+      void found.then((opened) => this.#opening.delete(id) && this.#subscribe(asked, opened))
+      return
+    }
+    if (!(found instanceof Partition)) {
+      this.#tellEnded(id, found.reason)
+      return
+    }
+    const earlier = this.#byPartition.get(found)
+    if (earlier !== undefined) this.#end(earlier, 'fenced-leader-epoch')
+    found.traffic?.countFetch()
+    const epoch = Math.max(0, asked.currentLeaderEpoch) as LeaderEpoch
+    const position = { fetchOffset: asked.fetchOffset, lastFetchedEpoch: asked.lastFetchedEpoch as LeaderEpoch }
+    const mismatch = this.#refusalOf(found, epoch) ?? checkPosition(found, position)
+    if (mismatch !== undefined) {
+      this.#tellEnded(id, 'reason' in mismatch ? mismatch.reason : mismatch, found)
+      return
+    }
+    const subscription = new Subscription(this, found, asked)
+    this.#byId.set(id, subscription)
+    this.#byPartition.set(found, subscription)
+    this.onChanged(subscription, 'other')
+    subscription.report()
+  }
+
+  #unsubscribe(id: number): void {
+    this.#opening.delete(id)
+    const subscription = this.#byId.get(id)
+    if (subscription !== undefined) this.#remove(subscription)
+  }
+
+  #onProgress({ id, storedOffset, logStartOffset, maxReadOffset }: ReplicateRequest['progress'][number]): void {
+    const subscription = this.#byId.get(id)
+    if (subscription === undefined || !this.#check(subscription)) return
+    // The follower's log is not the one that was checked. It has to subscribe again.
+    if (storedOffset > subscription.sentOffset || storedOffset < subscription.storedOffset) {
+      this.#end(subscription, 'fenced-leader-epoch')
+      return
+    }
+    subscription.storedOffset = storedOffset
+    subscription.followerLogStartOffset = logStartOffset
+    subscription.maxReadOffset = maxReadOffset
+    subscription.report()
+    this.#enqueue(subscription)
+  }
+
+  #refusalOf(partition: Partition, leaderEpoch: LeaderEpoch): ReplicaRefused | undefined {
+    return checkFollower(partition, leaderEpoch, this.follower, this.#options.image())
+  }
+
+  /** False if the subscription has ended, now or earlier. Nothing is read, sent or acknowledged without this check. */
+  #check(subscription: Subscription): boolean {
+    if (subscription.hasEnded) return false
+    const refused = this.#refusalOf(subscription.partition, subscription.leaderEpoch)
+    if (refused !== undefined) this.#end(subscription, refused.reason)
+    return refused === undefined
+  }
+
+  #end(subscription: Subscription, cause: ReplicaRefusal | DivergingEpoch): void {
+    this.#remove(subscription)
+    this.#tellEnded(subscription.id, cause, subscription.partition)
+  }
+
+  #tellEnded(id: number, cause: ReplicaRefusal | DivergingEpoch, partition?: Partition): void {
+    const refusal = typeof cause === 'string' ? cause : undefined
+    const divergingEpoch = typeof cause === 'string' ? undefined : cause
+    if (refusal !== undefined) partition?.traffic?.countRefusedFetch(refusal)
+    const { logStartOffset = -1, logEndOffset: offset = -1 } = partition?.log ?? {}
+    this.#endings.push({ id, refusal, divergingEpoch, offset, highWatermark: -1, logStartOffset, chunks: [] })
+    this.#planTurn()
+  }
+
+  #remove(subscription: Subscription): void {
+    subscription.end()
+    this.#byId.delete(subscription.id)
+    this.#byPartition.delete(subscription.partition)
+    const lists = [this.#changed, this.#inSyncUnread, this.#catchingUp, this.#resting, this.#moved, this.#outsideIsr]
+    for (const list of lists) list.delete(subscription)
+    const read = this.#reads.get(subscription)
+    if (read === undefined) return
+    this.#reads.delete(subscription)
+    this.#usedBytes -= read.sizeBytes
+    read.release()
+  }
+
+  // ---- turns ----
+
+  get #hasResponse(): boolean {
+    const mustRespond = this.#isResponseDue || this.#waiting.length > this.#limits.window
+    return this.#waiting.length > 0 && (mustRespond || this.#reads.size > 0 || this.#endings.length > 0)
+  }
+
+  /** True if a turn would get something done. */
+  get #hasWork(): boolean {
+    if (this.#catchingUp.size > 0 && this.#roomFor(catchUpShare, maxCatchUpReads) > 0) return true
+    if (this.#waiting.length === 0) return false
+    const mayRead = this.#inSyncUnread.size > 0 && this.#roomFor(1, maxInSyncReads) > 0
+    return mayRead || this.#changed.size > 0 || this.#hasResponse
+  }
+
+  #planTurn(): void {
+    if (this.#isTurnPlanned) return
+    this.#isTurnPlanned = true
+    this.#options.platform.timers.defer(this.#takeTurn)
+  }
+
+  #respondSoon(): void {
+    this.#isResponseDue = true
+    this.#planTurn()
+  }
+
+  readonly #takeTurn = (): void => {
+    if (this.#isClosed) return
+    let leftCount = subscriptionsPerTurn
+    for (const subscription of this.#changed) {
+      if (leftCount-- === 0) break
+      this.#changed.delete(subscription)
+      this.#visit(subscription)
+    }
+    // Records in memory wait for a request, so that later appends join them. The disk is kept busy.
+    if (this.#waiting.length > 0 || this.#hasFinishedDiskRead) this.#readFrom(this.#inSyncUnread, 1, maxInSyncReads)
+    this.#hasFinishedDiskRead = false
+    this.#readFrom(this.#catchingUp, catchUpShare, maxCatchUpReads)
+    while (this.#hasResponse) this.#respond()
+    this.#isTurnPlanned = false
+    if (this.#hasWork) this.#planTurn()
+  }
+
+  #visit(subscription: Subscription): void {
+    if (!this.#check(subscription)) return
+    if (subscription.isInSync) this.#outsideIsr.delete(subscription)
+    else this.#outsideIsr.add(subscription)
+    this.#enqueue(subscription)
+    if (subscription.hasNewOffsets) this.#moved.add(subscription)
+    // DeleteRecords waits for the follower's log start.
+    if (subscription.hasNewLogStart) this.#isResponseDue = true
+  }
+
+  #enqueue(subscription: Subscription): void {
+    if (!subscription.mayRead) return
+    if (subscription.isInSync) this.#inSyncUnread.add(subscription)
+    else if (!this.#resting.has(subscription)) this.#catchingUp.add(subscription)
+  }
+
+  #watchSilence(delayMs: number): void {
+    const { clock, timers } = this.#options.platform
+    this.#silenceTimer = timers.set(delayMs, () => {
+      this.#silenceTimer = undefined
+      if (this.#waiting.length === 0) return
+      const { maxWaitMs } = this.#limits
+      const leftMs = Math.floor(this.#silentSinceMs + maxWaitMs - clock.monotonic())
+      if (leftMs <= 0) this.#respondSoon()
+      this.#watchSilence(leftMs > 0 ? leftMs : maxWaitMs)
+    })
+  }
+
+  // ---- reads ----
+
+  /** The bytes that the next read may have; 0 or less if none may begin. A read has at least one batch. */
+  #roomFor(share: number, maxDiskReads: number): number {
+    return this.#diskReadCount >= maxDiskReads ? 0 : Math.ceil(this.#limits.maxBytes * share) - this.#usedBytes
+  }
+
+  #readFrom(queue: Set<Subscription>, share: number, maxDiskReads: number): void {
+    let leftCount = subscriptionsPerTurn
+    for (const subscription of queue) {
+      const roomBytes = this.#roomFor(share, maxDiskReads)
+      if (roomBytes <= 0 || leftCount-- === 0) return
+      queue.delete(subscription)
+      if (!subscription.mayRead || !this.#check(subscription) || this.#rests(subscription)) continue
+      this.#read(subscription, Math.max(0, Math.min(roomBytes, this.#limits.partitionMaxBytes)))
+    }
+  }
+
+  /** Members of the ISR never wait for the quota, or they would not stay in it. */
+  #rests(subscription: Subscription): boolean {
+    const { quotas, platform } = this.#options
+    const waitMs = subscription.partition.isThrottledAsLeader && !subscription.isInSync ? quotas.leader.waitMs : 0
+    if (waitMs === 0) return false
+    this.#resting.add(subscription)
+    this.#restTimer ??= platform.timers.set(Math.min(Math.ceil(waitMs), maxRestMs), () => {
+      this.#restTimer = undefined
+      for (const rested of this.#resting) this.#catchingUp.add(rested)
+      this.#resting.clear()
+      this.#planTurn()
+    })
+    return true
+  }
+
+  #read(subscription: Subscription, maxBytes: number): void {
+    const { partition, sentOffset: fetchOffset } = subscription
+    const { log } = partition
+    partition.traffic?.countFetch()
+    subscription.isReading = true
+    let read: ReturnType<typeof log.read>
+    try {
+      read = log.read({ fetchOffset, endOffset: log.logEndOffset, maxBytes, minOneBatch: true })
+    } catch (error) {
+      this.#end(subscription, partition.refusalOf(error).reason)
+      return
+    }
+    if (read instanceof Promise) void this.#readLater(subscription, read, maxBytes)
+    else this.#onRead(subscription, read)
+  }
+
+  /** No response waits for the disk. The read counts with its whole limit meanwhile. */
+  async #readLater(subscription: Subscription, read: Promise<ReadResult | OffsetOutOfRange>, maxBytes: number) {
+    this.#diskReadCount++
+    this.#usedBytes += maxBytes
+    const result = await read.catch((error: unknown) => subscription.partition.refusalOf(error))
+    this.#diskReadCount--
+    this.#usedBytes -= maxBytes
+    if (!('reason' in result)) this.#onRead(subscription, result)
+    else if (this.#check(subscription)) this.#end(subscription, result.reason)
+    this.#hasFinishedDiskRead = true
+    this.#planTurn()
+  }
+
+  #onRead(subscription: Subscription, read: ReadResult | OffsetOutOfRange): void {
+    if ('outOfRange' in read) {
+      if (this.#check(subscription)) this.#end(subscription, 'offset-out-of-range')
+      return
+    }
+    const { partition, sentOffset, leaderEpoch } = subscription
+    const { replica } = this.follower
+    if (!this.#check(subscription)) read.release()
+    else if (read.sizeBytes === 0) {
+      // The log has no batch for the offsets before its end. The follower tries again after a pause.
+      read.release()
+      this.#end(subscription, 'offset-not-available')
+    } else if (partition.deletionWatch?.wouldMiss(replica, sentOffset, read.chunks) === true) {
+      read.release()
+      // The follower's last epoch is at most this leader's.
+      this.#end(subscription, startOverEpoch(leaderEpoch))
+    } else {
+      // A follower that rejects a batch subscribes at it again.
+      const isFirst = sentOffset === subscription.firstOffset
+      if (isFirst && sentOffset < partition.highWatermark) noteServed(partition.log, replica, sentOffset)
+      if (partition.isThrottledAsLeader) this.#options.quotas.leader.record(read.sizeBytes)
+      this.#usedBytes += read.sizeBytes
+      this.#reads.set(subscription, read)
+    }
+  }
+
+  // ---- responses ----
+
+  #respond(): void {
+    const partitions: PushedPartition[] = []
+    const reads: ReadResult[] = []
+    for (const [subscription, read] of this.#reads) {
+      if (!this.#check(subscription)) continue
+      partitions.push(subscription.send(read))
+      reads.push(read)
+      this.#sentBytes += read.sizeBytes
+      subscription.partition.traffic?.countSent(read.sizeBytes, false)
+      this.#enqueue(subscription)
+    }
+    this.#reads.clear()
+    for (const subscription of this.#moved) {
+      if (subscription.hasNewOffsets && this.#check(subscription)) partitions.push(subscription.send())
+    }
+    this.#moved.clear()
+    if (this.#endings.length > 0) {
+      for (const ending of this.#endings) partitions.push(ending)
+      this.#endings = []
+    }
+    this.#isResponseDue = false
+    this.#silentSinceMs = this.#options.platform.clock.monotonic()
+    const release = (): void => {
+      for (const read of reads) read.release()
+    }
+    this.#waiting.shift()!({ partitions, release })
+  }
+}

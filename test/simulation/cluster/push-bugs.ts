@@ -1,0 +1,47 @@
+import { FollowedReplica } from '../../../src/replication/followed-replica.ts'
+import { PushSender } from '../../../src/replication/push/push-sender.ts'
+import { Subscription } from '../../../src/replication/push/subscription.ts'
+import type { ClusterBug } from './bugs.ts'
+import { replacing } from './replacing.ts'
+
+/** Bugs of replication by push. `push.test.ts` has scripts for two more, which random faults seldom show. */
+export const pushBugs: Readonly<Record<string, ClusterBug>> = {
+  'the sent offset counts as an acknowledgement': {
+    firstSeed: 1,
+    install: () => {
+      const { get } = Object.getOwnPropertyDescriptor(Subscription.prototype, 'progress')!
+      return replacing(Subscription, 'progress', {
+        get: (each) => ({ ...get!.call(each), fetchOffset: each.sentOffset }),
+      })
+    },
+  },
+
+  'a follower drops a pushed response and appends the next': {
+    firstSeed: 1,
+    install: () => {
+      const pushed = new WeakSet<FollowedReplica>()
+      let count = 0
+      return together(
+        replacing(FollowedReplica, 'continuesAt', { call: (_continuesAt, _args, replica) => !!pushed.add(replica) }),
+        replacing(FollowedReplica, 'append', {
+          call: (append, args, replica) =>
+            pushed.has(replica) && args[0]?.length && ++count % 20 === 0 ? undefined : append(...args),
+        }),
+      )
+    },
+  },
+
+  'a new high watermark misses its list': {
+    firstSeed: 1,
+    install: () =>
+      replacing(PushSender, 'onChanged', {
+        call: (onChanged, [subscription, kind]) => kind === 'committed' || onChanged(subscription, kind),
+      }),
+  },
+}
+
+export function together(...takeBacks: (() => void)[]): () => void {
+  return () => {
+    for (const takeBack of takeBacks) takeBack()
+  }
+}
