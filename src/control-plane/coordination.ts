@@ -85,6 +85,8 @@ export interface Standing {
   readonly steppedBackFor: Trouble | undefined
   /** The trouble that the broker reports now, whether or not it may step back. */
   readonly trouble: Trouble | undefined
+  /** True while a heartbeat is held back, because a data thread has not responded. */
+  readonly waitsForThreads?: boolean
 }
 
 /** `sinceMs` is in milliseconds since 1970. `reason` is `QuorumState.outageReason`. */

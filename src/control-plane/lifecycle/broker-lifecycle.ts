@@ -72,6 +72,7 @@ export class BrokerLifecycle {
   #isDueAgain = false
   #wantShutdown: boolean = false
   #hasHungThread: boolean = false
+  #waitsForThreads = false
   /** Log directories that the controller was told to be offline. */
   #reportedOffline: readonly Uuid[] = []
   #confirmedAtMs: number | undefined
@@ -93,7 +94,8 @@ export class BrokerLifecycle {
 
   get standing(): Standing {
     const steppedBackFor = this.#hasReturned ? undefined : this.#stepBack?.trouble
-    return { confirmedAtMs: this.#confirmedAtMs, steppedBackFor, trouble: this.#report.trouble }
+    const { trouble } = this.#report
+    return { confirmedAtMs: this.#confirmedAtMs, steppedBackFor, trouble, waitsForThreads: this.#waitsForThreads }
   }
 
   /** This run, as it is registered. */
@@ -186,7 +188,9 @@ export class BrokerLifecycle {
     this.#isBeating = true
     this.#isDueAgain = false
     // A hung data thread holds the heartbeat back, as a hung event loop does.
+    this.#waitsForThreads = true
     if (hungThreads !== undefined) this.#noteHung(await hungThreads(heartbeatTimeoutMs))
+    this.#waitsForThreads = false
     if (this.#isStopped) return
     const nowMs = platform.clock.monotonic()
     this.#noteReport(findTrouble(Math.max(this.#lateInFlightMs, nowMs - dueMs)))

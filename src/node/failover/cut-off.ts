@@ -30,7 +30,8 @@ const closedMs = 10_000
  *   open --no heartbeat is confirmed and followers stop, or it steps back--> closed --10 s--> read-only
  *   closed, read-only --it is confirmed and unfenced, or all followers fetch--> open
  *
- * Time is counted in timer ticks, so a pause of this event loop counts as one tick.
+ * Time is counted in timer ticks, so a pause of this event loop counts as one tick. A pause of another data thread doesn't
+ * count either: it holds up the heartbeats and the followers' fetches, and so looks like a cut.
  */
 export class CutOff {
   readonly #options: CutOffOptions
@@ -68,8 +69,9 @@ export class CutOff {
   }
 
   #tick(): void {
-    const { confirmedAtMs, steppedBackFor } = this.#options.coordination.standing
-    this.#unconfirmedMs = confirmedAtMs === this.#confirmedAtMs ? this.#unconfirmedMs + tickMs : tickMs
+    const { confirmedAtMs, steppedBackFor, waitsForThreads } = this.#options.coordination.standing
+    if (confirmedAtMs !== this.#confirmedAtMs) this.#unconfirmedMs = tickMs
+    else if (!waitsForThreads) this.#unconfirmedMs += tickMs
     this.#confirmedAtMs = confirmedAtMs
     if (confirmedAtMs === undefined) return
     const isCutOff = steppedBackFor !== undefined || (this.isCutOff ? !this.#isBack() : this.#isLeftOut())

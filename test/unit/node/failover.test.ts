@@ -28,6 +28,7 @@ describe('CutOff', () => {
     const time = new ManualTime()
     const world = {
       isConfirmed: true,
+      waitsForThreads: false,
       steppedBackFor: undefined as Standing['steppedBackFor'],
       silent: [] as BrokerId[],
       inSyncCount: 2,
@@ -35,7 +36,8 @@ describe('CutOff', () => {
       silentFor: () => world.silent,
       get standing(): Standing {
         if (world.isConfirmed) confirmedAtMs = time.monotonic()
-        return { confirmedAtMs, steppedBackFor: world.steppedBackFor, trouble: undefined }
+        const { steppedBackFor, waitsForThreads } = world
+        return { confirmedAtMs, steppedBackFor, trouble: undefined, waitsForThreads }
       },
     }
     let confirmedAtMs = 0
@@ -81,6 +83,13 @@ describe('CutOff', () => {
     expect(changesIn(4000, { isConfirmed: false, silent: [2] })).toEqual([])
     expect(changesIn(250)).toEqual(['closed'])
     expect(changesIn(250, { silent: [] })).toEqual(['open'])
+  })
+
+  test('does not count a pause of a data thread, which holds up heartbeats and followers alike', () => {
+    const { changesIn } = setUp()
+    expect(changesIn(2500, { isConfirmed: false, silent: [2, 3], waitsForThreads: true })).toEqual([])
+    expect(changesIn(1000, { waitsForThreads: false })).toEqual([])
+    expect(changesIn(250)).toEqual(['closed'])
   })
 
   test('closes while the broker has stepped back', () => {
