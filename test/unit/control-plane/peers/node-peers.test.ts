@@ -2,27 +2,32 @@ import { expect, test } from 'vitest'
 import type { Uuid } from '../../../../src/base/index.ts'
 import { parseConfig } from '../../../../src/config/index.ts'
 import { NodePeers } from '../../../../src/control-plane/peers/node-peers.ts'
+import type { Platform } from '../../../../src/platform/index.ts'
 import { loadNodeMessages } from '../../../../src/rpc/index.ts'
 import { silentLogger } from '../../../../src/telemetry/index.ts'
 import { createSimulation } from '../../../simulation/platform/index.ts'
 import { createSocketRpc } from '../../../support/socket-rpc.ts'
 
 const messages = await loadNodeMessages()
+const config = parseConfig({
+  overrides: [
+    'node.id=1',
+    'controller.quorum.voters=1@n1:9093,2@n2:9093',
+    'listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093',
+    'controller.listener.names=CONTROLLER',
+    'log.dirs=/data/kafka',
+  ],
+})
+
+function peersOn(platform: Platform): NodePeers {
+  const services = { network: createSocketRpc(platform), messages }
+  return new NodePeers(config, platform, silentLogger, services, 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid)
+}
 
 test('a node tells nothing of itself before it knows what its folders hold', async () => {
   const simulation = createSimulation({ seed: 1 })
   const { platform } = simulation.host('n1')
-  const config = parseConfig({
-    overrides: [
-      'node.id=1',
-      'controller.quorum.voters=1@n1:9093,2@n2:9093',
-      'listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093',
-      'controller.listener.names=CONTROLLER',
-      'log.dirs=/data/kafka',
-    ],
-  })
-  const services = { network: createSocketRpc(platform), messages }
-  const peers = new NodePeers(config, platform, silentLogger, services, 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid)
+  const peers = peersOn(platform)
   const network = createSocketRpc(simulation.host('n2').platform)
   const describe = async () => {
     const channel = network.connect({ host: 'n1', port: 9093 })
@@ -45,4 +50,20 @@ test('a node tells nothing of itself before it knows what its folders hold', asy
   peers.formatted('cluster', [])
   expect((await simulation.run(describe())).clusterId).toBe('cluster')
   await simulation.run(peers.stop())
+})
+
+test('the end of a formation outlives a power loss', async () => {
+  // The seed decides whether a power loss keeps a removal that was not synced.
+  for (let seed = 1; seed <= 30; seed++) {
+    const simulation = createSimulation({ seed })
+    const host = simulation.host('n1')
+    const peers = peersOn(host.platform)
+    peers.identify().catch(() => undefined) // there is no node 2
+    await simulation.runFor(100)
+    expect(host.disk.filesUnder('/data/kafka')).toEqual(['/data/kafka/forming.id'])
+    await simulation.run(host.platform.files.syncDirectory('/data'))
+    await simulation.run(peers.forgetForming())
+    host.crash()
+    expect(host.disk.filesUnder('/data/kafka'), `seed ${seed}`).toEqual([])
+  }
 })

@@ -419,6 +419,22 @@ describe('a leader', () => {
     }
   })
 
+  test('sends acknowledged entries again to a follower whose disk was rolled back', () => {
+    const host = new Host({ entries: Array.from({ length: 9 }, (_, i) => entry(i + 1, 1)) }).lead()
+    host.acknowledge(2, 10)
+    host.propose('a', 'b')
+    host.propose('c')
+    host.settle()
+    // The first rejection makes the leader probe at the match index, and the second rejects that probe.
+    host.reject(2, 12, 4, 1)
+    host.reject(2, 10, 4, 1)
+    host.settle()
+    const sender = { from: id(2), fromDirectoryId: zeroUuid, to: id(1), term: host.core.term }
+    host.core.step({ type: 'heartbeatAnswer', readRound: 0, ...sender })
+    expect(host.settle()).toMatchObject([{ type: 'append', to: 2, prevIndex: 4 }])
+    expect([host.core.progressOf(id(2))?.matchIndex, host.core.commitIndex]).toEqual([0, 10])
+  })
+
   test('sends a snapshot to a follower whose missing entries were compacted, and not repeatedly', () => {
     const host = new Host({ entries: Array.from({ length: 9 }, (_, i) => entry(i + 1, 1)), commit: 9 }).lead()
     host.durable.replaceSnapshot({ ...host.durable.snapshot, index: at(8), term: term(1), data: Buffer.from('state') })
