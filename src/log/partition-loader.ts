@@ -77,10 +77,7 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   if (segments.length > 0) segments = await resumeOrRecover(options, segments, names, epochs)
   // Both are stored after the records that they cover, unless a truncation came between.
   const foundEnd = segments.at(-1)?.endOffset ?? 0
-  const lastSnapshot = snapshotsIn(names).at(-1) ?? -1
-  // A snapshot at the end is that of a roll, unless the log was closed or idle there.
-  const hasLostRoll = lastSnapshot === foundEnd && foundEnd > Math.max(recoveryPoint, segments.at(-1)?.baseOffset ?? 0)
-  if (Math.max(options.highWatermark, lastSnapshot) > foundEnd || (hasLostRoll && !options.isClean)) {
+  if (Math.max(options.highWatermark, snapshotsIn(names).at(-1) ?? -1) > foundEnd) {
     await options.doubt('files-missing', foundEnd)
   }
   const logStartOffset = Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0)
@@ -117,6 +114,7 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
       await rewrite(environment, file, 0, file.sizeSync())
         .then(() => file.sync())
         .finally(() => file.close())
+      if (environment.isInCluster && segments.length > 1) segments.at(-1)!.createIndexFile()
       await files.syncDirectory(directory)
     })
   }
@@ -190,6 +188,9 @@ async function findSegments(
   const indexes = names.filter((name) => /^\d{20}\.(index|timeindex|txnindex)$/.test(name))
   const orphans = indexes.filter((name) => !bases.includes(Number.parseInt(name, 10)))
   if (epochs !== undefined) await checkNoneLost(options, bases, orphans, epochs)
+  // In a cluster a segment has an index file before its records are acknowledged.
+  const lostNewest = orphans.map((name) => Number.parseInt(name, 10)).filter((base) => base > (bases.at(-1) ?? -1))
+  if (lostNewest.length > 0) await options.doubt('files-missing', Math.min(...lostNewest))
   for (const name of orphans) await removeOwnFile(environment, join(directory, name))
   const segments: Segment[] = []
   for (const [index, baseOffset] of bases.entries()) {

@@ -229,6 +229,8 @@ export class SegmentStore {
       await this.#storeSnapshot(snapshotOffset, snapshot)
       this.#environment.indexCache.touch(segment)
     }
+    // Nothing else may name the new segment for some seconds, so its loss would leave a log that looks whole.
+    if (rolled.length > 0 && this.#environment.isInCluster) active.createIndexFile()
     // A new folder has two files, which are synced side by side: its first record waits for the disk often enough.
     await Promise.all([active.log.sync(), ...newFiles.map((file) => file.sync())])
     for (const file of newFiles) file.discard()

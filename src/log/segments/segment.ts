@@ -192,6 +192,16 @@ export class Segment {
     return true
   }
 
+  /** Creates an empty `.index` file, unless there is one. A sync of the directory makes it durable. */
+  createIndexFile(): void {
+    const file = this.#files.handles.file(this.#path('index'))
+    try {
+      file.createSync()
+    } finally {
+      file.discard()
+    }
+  }
+
   /** Loads the `.txnindex` file. Returns false if it is damaged. */
   async loadAborted(): Promise<boolean> {
     const bytes = await this.#files.handles.files.readFile(this.#path('txnindex'), maxAbortedFileBytes)

@@ -59,9 +59,7 @@ async function damageAtPowerLoss(stage: Stage): Promise<void> {
   await stage.wait(50, 200)
   if (random.chance(0.3)) await depose(stage, others[0])
   const victims = isEligible(stage, keeper) ? others.slice(random.between(0, 1)) : []
-  // A file that is lost together with the unsynced note of it leaves no trace, so these disks get their whole cache.
   const losers = victims.filter(() => random.chance(0.3))
-  for (const loser of losers) loser.writeBack()
   losePower(stage)
   for (const victim of victims) {
     if (losers.includes(victim)) stage.tell(damage(victim, random, 'lose'))
@@ -221,12 +219,18 @@ function isEligible({ partitions }: Stage, { id }: Machine): boolean {
   return partitions.every(({ isr, elr }) => [...isr, ...elr].some((member) => member === id))
 }
 
-/** A node that cannot tell whose directory it has refuses to start. Only then an operator acts: with a new disk. */
+/**
+ * A node refuses to start if it cannot tell whose directory it has, or if a flipped bit has raised a checkpoint's format
+ * version. Only then an operator acts: with a new disk.
+ */
 async function replaceRefusedDisks(stage: Stage, damaged: readonly Machine[]): Promise<void> {
   await stage.until('every start ends', () => damaged.every(({ node, failure }) => node ?? failure))
   for (const machine of damaged) {
     if (machine.failure === undefined) continue
-    if (!stage.story.some((line) => line.includes(`n${machine.id} `) && line.endsWith('meta.properties'))) continue
+    const isRefused = new RegExp(
+      `n${machine.id} (.*meta\\.properties|flips bit [0-3] at 0 of /data/[a-z-]+-checkpoint)$`,
+    )
+    if (!stage.story.some((line) => isRefused.test(line))) continue
     stage.tell(`n${machine.id} gets a new disk, after: ${machine.failure}`)
     machine.losePower()
     for (const path of machine.host.disk.filesUnder('/data')) machine.host.disk.loseFile(path)

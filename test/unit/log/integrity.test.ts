@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { type LogDamage, type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
+import type { LocalLog } from '../../../src/log/local-log.ts'
 import { replaceFile } from '../../../src/platform/index.ts'
 import { crc32c } from '../../../src/protocol/index.ts'
 import { Metrics } from '../../../src/telemetry/index.ts'
@@ -115,6 +116,29 @@ describe('recovery', () => {
     await start()
     expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: batch, leaderEpoch: 1 })
     expect(logs.faultOf('orders', 0)?.message).toContain(cause)
+  })
+
+  test('raises doubt for a lost newest segment that no checkpoint or note names', async () => {
+    await startInSync()
+    await fill(5)
+    await simulation.runFor(120_000) // the stored recovery point is the end of the first segment
+    await fill(2)
+    crash()
+    const isNote = (path: string) => path.includes('sync-notes')
+    for (const path of host.disk.filesUnder(directory).filter(isNote)) host.disk.loseFile(path)
+    host.disk.loseFile(`${directory}/orders-0/${'5'.padStart(20, '0')}.log`)
+    await start()
+    expect([log.logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([5, true])
+  })
+
+  test('raises no doubt for an idle log whose last sync has no note', async () => {
+    await startInSync(inCluster, {})
+    await fill(20, 100_000)
+    await simulation.run((log as LocalLog).storeIdleState())
+    crash()
+    for (const path of host.disk.filesUnder(directory)) if (path.includes('sync-notes')) host.disk.loseFile(path)
+    await start(inCluster, {})
+    expect([log.logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([20, false])
   })
 
   test('reads no segment of a log that was idle', async () => {
