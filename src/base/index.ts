@@ -42,6 +42,7 @@ export { type ParsedTime, parseDelay, parseTime, scheduleHeaders, scheduleSuffix
 export { hasKeyMaterial, splitSetting, withoutKeyMaterial } from './secrets.ts'
 export { type Shape, shapes } from './shapes.ts'
 export { SharedArena } from './shared-arena.ts'
+export { asTestWait, isTestWaiting } from './test-waits.ts'
 export { dashed, isBase64, listText } from './text.ts'
 export { byteOrderMarkOf, decodeTextFile } from './text-file.ts'
 export { isLegalTopicName, metadataTopic, topicNameError } from './topic-name.ts'

@@ -1,5 +1,7 @@
+import { isTestWaiting } from '../base/index.ts'
 import type { FetchGate } from '../client/share/index.ts'
 import type { Platform, Timer } from '../platform/index.ts'
+import type { WorkOptions } from './types.ts'
 
 /** The pause after n failures is `pauseGrowth ** n` ms: 0.1 s after 21 of them, and the maximum after 36. */
 const pauseGrowth = 1.25
@@ -16,6 +18,7 @@ const burstMs = 50
 export class Intake implements FetchGate {
   readonly #platform: Pick<Platform, 'clock' | 'timers'>
   readonly #onOpen: () => void
+  readonly #hasDefaultBackoff: boolean
   /** Jobs per millisecond. Undefined without a rate. */
   readonly #perMs: number | undefined
   /** The rate's tokens at `#fetchedAtMs`. */
@@ -29,15 +32,20 @@ export class Intake implements FetchGate {
   #timer: { readonly dueMs: number; readonly timer: Timer } | undefined
 
   /** `onOpen` is called when the allowance may have grown. */
-  constructor(platform: Pick<Platform, 'clock' | 'timers'>, rate: number | undefined, onOpen: () => void) {
+  constructor(
+    platform: Pick<Platform, 'clock' | 'timers'>,
+    { rate, backoff }: Pick<WorkOptions, 'rate' | 'backoff'>,
+    onOpen: () => void,
+  ) {
     this.#platform = platform
     this.#onOpen = onOpen
+    this.#hasDefaultBackoff = backoff === undefined
     this.#perMs = rate === undefined ? undefined : rate / 1000
     this.#fetchedAtMs = platform.clock.monotonic()
   }
 
   allowance(): number {
-    const isSlowed = this.#pauseMs >= minPauseMs
+    const isSlowed = this.#pauseMs >= minPauseMs && !(this.#hasDefaultBackoff && isTestWaiting())
     if (!isSlowed && this.#perMs === undefined) return Number.POSITIVE_INFINITY
     const nowMs = this.#platform.clock.monotonic()
     const tokens = this.#tokensAt(nowMs)

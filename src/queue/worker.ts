@@ -60,7 +60,7 @@ class JobRunner {
     this.#topics = [...new Set([options.topic].flat())]
     this.#handler = handler
     this.#settings = new GroupSettings(cluster, options.group)
-    this.#intake = new Intake(cluster.platform, options.rate, () => this.#consumer.wake())
+    this.#intake = new Intake(cluster.platform, options, () => this.#consumer.wake())
     this.#consumer = new ShareConsumer(cluster, {
       groupId: options.group,
       topics: this.#topics,

@@ -301,3 +301,15 @@ describe('rookery consume --share', () => {
     expect({ code, stderr }).toEqual({ code: 2, stderr: expect.stringContaining(message) })
   })
 })
+
+test('a worker does not slow down for 200 jobs that always fail while a test waits for them', async () => {
+  await using broker = await startBroker({ topics: ['jobs'], groups: { workers: { 'share.delivery.count.limit': 2 } } })
+  await broker.produce(
+    'jobs',
+    Array.from({ length: 200 }, () => ({ value: 'not JSON' })),
+  )
+  const options = { bootstrapServers: broker.brokers, topic: 'jobs', group: 'workers', onError: () => undefined }
+  await using _worker = await work(options, (job) => job.json())
+  // One job in 3 s would take nine minutes.
+  expect(await broker.waitForQueue('workers', 'jobs', { timeoutMs: 60_000 })).toMatchObject({ archived: 200 })
+}, 90_000)

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { asTestWait } from '../../src/base/index.ts'
 import { alterConfigs, createTopics, describeGroup, latest, listOffsets } from '../../src/client/index.ts'
 import type { Job, JobHandler, WorkOptions } from '../../src/queue/index.ts'
 import { openQueueOn } from '../../src/queue/queue.ts'
@@ -67,6 +68,14 @@ test.each([1, 200])(
     expect(await survivors(2000, { concurrency })).toBe(200)
   },
 )
+
+test('an outage of 2 s loses no job while a test waits', async () => {
+  expect(await asTestWait(() => survivors(2000, {}))).toBe(200)
+})
+
+test('a worker with its own backoff slows down even while a test waits', async () => {
+  expect(await asTestWait(() => survivors(60_000, { concurrency: 10, backoff: {} }))).toBeGreaterThan(130)
+})
 
 test('an outage of 2 s loses jobs without backoff', async () => {
   expect(await survivors(2000, { backoff: false })).toBeLessThan(200)

@@ -3,6 +3,7 @@ import { checkInteger, invalid, timeoutOf } from './arguments.ts'
 import { listed, plural } from './errors.ts'
 import type { Observation } from './observation.ts'
 import { coordinatorOf, describeGroup, groupIdsOf, groupSummary } from './observed-group.ts'
+import { QueueProgress } from './queue-progress.ts'
 import { findQueue, queueLags } from './queue-waits.ts'
 import { TopicReader } from './topic-reader.ts'
 import type { GroupStateName, ObservedGroup, WaitForCatchUpOptions, WaitForGroupOptions } from './types.ts'
@@ -53,7 +54,7 @@ export async function waitForCatchUp(
   groupId: string,
   options: WaitForCatchUpOptions,
 ): Promise<void> {
-  const timeoutMs = timeoutOf(options)
+  const progress = new QueueProgress(observation)
   const { topics } = options
   if (topics !== undefined && !(Array.isArray(topics) && topics.length > 0)) {
     throw invalid('topics', 'a list of one or more names', topics)
@@ -70,7 +71,9 @@ export async function waitForCatchUp(
     const names = topics ?? topicsOf(group, [...committed.keys()])
     for (const name of names) {
       if (isShare) {
-        lags.push(...queueLags(observation, name, await findQueue(observation, groupId, name, wake)))
+        const queue = await findQueue(observation, groupId, name, wake)
+        progress.note(name, queue)
+        lags.push(...queueLags(observation, name, queue))
         continue
       }
       const reader = readers.get(name) ?? new TopicReader(observation, name, options)
@@ -80,12 +83,12 @@ export async function waitForCatchUp(
     }
     return names.length > 0 && lags.length === 0 ? true : undefined
   }
-  const describe = async () => {
+  const describe = async (timeoutMs: number) => {
     const found = [...(lags.length > 0 ? [listed(lags, '; ')] : []), await groupSummary(observation, group)]
     return `Group ${groupId} did not catch up within ${timeoutMs} ms: ${found.join('; ')}`
   }
   try {
-    await observation.until(timeoutMs, check, describe)
+    await progress.until(options, check, describe)
   } finally {
     for (const reader of readers.values()) reader.close()
   }

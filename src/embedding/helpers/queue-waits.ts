@@ -5,6 +5,7 @@ import { timeoutOf } from './arguments.ts'
 import { listed, ObservationError, plural } from './errors.ts'
 import type { Observation } from './observation.ts'
 import { describeGroup, groupSummary } from './observed-group.ts'
+import { QueueProgress } from './queue-progress.ts'
 import type { ObservedQueue, QueueCounts, QueuePartition, WaitOptions } from './types.ts'
 
 const retryMs = 50
@@ -32,20 +33,21 @@ export async function waitForQueue(
   topic: string,
   options: WaitOptions,
 ): Promise<ObservedQueue> {
-  const timeoutMs = timeoutOf(options)
+  const progress = new QueueProgress(observation)
   let queue: ObservedQueue | undefined
   const check = async (wake: () => void) => {
     queue = await findQueue(observation, groupId, topic, wake)
+    progress.note(topic, queue)
     return queue?.lag === 0 ? queue : undefined
   }
-  const describe = async () => {
+  const describe = async (timeoutMs: number) => {
     const group = await describeGroup(observation, groupId)
     const isOther = group?.type === 'classic' || group?.type === 'consumer'
     const summary = isOther ? 'it is not a share group' : await groupSummary(observation, group)
     const lags = listed(queueLags(observation, topic, queue), '; ')
     return `Group ${groupId} did not finish ${topic} within ${timeoutMs} ms: ${lags}; ${summary}`
   }
-  return await observation.until(timeoutMs, check, describe)
+  return await progress.until(options, check, describe)
 }
 
 /** Undefined if the topic is missing, or a partition cannot be read. No event ends the latter, so `wake` is called soon. */

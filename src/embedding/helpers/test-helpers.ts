@@ -1,3 +1,4 @@
+import { asTestWait } from '../../base/index.ts'
 import { invalid, knownOptions } from './arguments.ts'
 import type { BrokerRecord } from './broker-record.ts'
 import { type FixtureRecord, fixtureRecords } from './fixture-records.ts'
@@ -13,6 +14,8 @@ export interface HelperBackend
 
 /** Normalizes the user's arguments. It runs in the test's process, so warnings appear beside the test. */
 export function testHelpers(bootstrapServers: string, backend: HelperBackend): TestHelpers {
+  const waitForRecords: HelperBackend['waitForRecords'] = (topic, count, options) =>
+    asTestWait(() => backend.waitForRecords(nameOf('topic', topic), count, options))
   return {
     bootstrapServers,
     brokers: bootstrapServers.split(','),
@@ -23,23 +26,23 @@ export function testHelpers(bootstrapServers: string, backend: HelperBackend): T
     records: async (topic, options) => await backend.records(nameOf('topic', topic), knownOptions('records', options)),
     waitForRecords: async (topic, count, given) => {
       const options = knownOptions('waitForRecords', given)
-      if (typeof count !== 'function') return await backend.waitForRecords(nameOf('topic', topic), count, options)
+      if (typeof count !== 'function') return await waitForRecords(topic, count, options)
       if (options.where !== undefined) throw invalid('With the option where, the second argument', 'a number', count)
-      return await backend.waitForRecords(nameOf('topic', topic), 1, { ...options, where: count })
+      return await waitForRecords(topic, 1, { ...options, where: count })
     },
     waitForGroup: async (groupId, state, options) =>
       await backend.waitForGroup(nameOf('groupId', groupId), state, knownOptions('waitForGroup', options)),
     waitForConsumers: async (groupId, options) =>
       await backend.waitForConsumers(nameOf('groupId', groupId), knownOptions('waitForConsumers', options)),
     waitForCatchUp: async (groupId, options) =>
-      await backend.waitForCatchUp(nameOf('groupId', groupId), knownOptions('waitForCatchUp', options)),
+      await asTestWait(() =>
+        backend.waitForCatchUp(nameOf('groupId', groupId), knownOptions('waitForCatchUp', options)),
+      ),
     queue: async (groupId, topic, options) =>
       await backend.queue(nameOf('groupId', groupId), nameOf('topic', topic), knownOptions('queue', options)),
     waitForQueue: async (groupId, topic, options) =>
-      await backend.waitForQueue(
-        nameOf('groupId', groupId),
-        nameOf('topic', topic),
-        knownOptions('waitForQueue', options),
+      await asTestWait(() =>
+        backend.waitForQueue(nameOf('groupId', groupId), nameOf('topic', topic), knownOptions('waitForQueue', options)),
       ),
   }
 }
