@@ -80,7 +80,7 @@ export class Samples<Figure extends string> {
     const base = brokers.at(-1)!
     const table = new Table([
       { heading: 'row', width: 36, left: true },
-      { heading: 'broker', width: 8, left: true },
+      { heading: 'broker', width: Math.max(8, ...brokers.map(({ length }) => length)), left: true },
       ...this.#figures.map((heading) => ({ heading, width: Math.max(8, heading.length) })),
       { heading: `range of ${first}`, width: 24 },
       { heading: 'ratio', width: 6 },
