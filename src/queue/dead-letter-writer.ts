@@ -24,7 +24,7 @@ export class DeadLetterWriter {
   readonly #groupId: string
   readonly #producer: BatchingProducer
 
-  /** Also turns on the broker's letters, which cover crashes. Changes only the settings that are missing. */
+  /** Also turns on the broker's letters, which cover crashes. Writes only the settings that differ. */
   static async open(cluster: Cluster, groupId: string): Promise<DeadLetterWriter> {
     const settings = await cluster.retrying(() => groupSettingsOf(cluster, groupId))
     const topic = settings.get(deadLetterTopicKey) || (await defaultTopicOf(cluster, groupId))
