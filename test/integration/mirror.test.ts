@@ -1,4 +1,5 @@
-import { describe, expect, onTestFinished, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { BrokerConnection } from '../../src/client/connection.ts'
 import { alterConfigs, deleteRecords, describeTopic } from '../../src/client/index.ts'
 import { type Broker, startBroker } from '../../src/index.ts'
 import { commitOffsets, readGroups } from '../../src/operations/mirror/group-offsets.ts'
@@ -7,6 +8,8 @@ import { Clients, messagesOf } from '../smoke/clients.ts'
 import { until } from '../support/condition.ts'
 import { clientOf, startMirror } from '../support/mirrors.ts'
 import { rookeryInProcess } from '../support/rookery-in-process.ts'
+
+type ProduceBody = { topicData: { partitionData: { index: number; expectedEndOffset?: number }[] }[] }
 
 const inTime = { timeoutMs: 60_000 }
 
@@ -124,6 +127,21 @@ describe('mirror copy', () => {
     expect(await mirror('copy', source, target)).toMatchObject({ code: 0 })
     const copied = await target.records('orders', inTime)
     expect(copied.filter(({ partition, valueText }) => valueText === records[partition]!.value)).toHaveLength(150)
+  })
+
+  test('sends a large chunk in requests of at most 1 MiB, and keeps its offsets', async () => {
+    const [source, target] = [await start({ topics: ['orders:2'] }), await start()]
+    for (let index = 0; index < 12; index++)
+      await source.produce('orders', { partition: index % 2, value: `${index} `.padEnd(300_000) }, inTime)
+    const call = vi.spyOn(BrokerConnection.prototype, 'call')
+    onTestFinished(() => call.mockRestore())
+    expect(await mirror('copy', source, target)).toMatchObject({ code: 0 })
+    const sent = call.mock.calls.filter(([api]) => api === apis.Produce).map(([, body]) => body as ProduceBody)
+    const pieces = sent.flatMap(({ topicData }) => topicData[0]!.partitionData).filter(({ index }) => index >= 0)
+    const starts = new Set(pieces.map(({ index, expectedEndOffset }) => `${index}: ${expectedEndOffset}`))
+    // Offset 6 is the barrier of the promotion.
+    expect([...starts].sort()).toEqual(['0: 0', '0: 3', '0: 6', '1: 0', '1: 3', '1: 6'])
+    expect((await contents(target, 'orders')).sort()).toEqual((await contents(source, 'orders')).sort())
   })
 
   test('with --since leaves out old records, except those of a compacted topic', async () => {

@@ -1,5 +1,5 @@
 import { forEachBounded, type Offset } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+import type { BrokerConnection, Cluster } from '../../client/index.ts'
 import {
   ClusterUnreachableError,
   connectionFaultText,
@@ -27,7 +27,12 @@ export interface WritableTopic {
   readonly canDeleteRecords: boolean
 }
 
+/** The part of a chunk that is in one request. */
+type Piece = Pick<Chunk, 'topic' | 'partition' | 'fromOffset' | 'batches'>
+
 const maxConcurrentFetches = 32
+/** Of batches, unless one is larger. A broker reuses its buffers up to this size, and allocates larger ones anew. */
+const maxRequestBytes = 1024 * 1024
 
 /** Appends batches to the partitions of a Rookery cluster, at the offsets that they have. */
 export class TargetLog implements BatchSink {
@@ -76,12 +81,7 @@ export class TargetLog implements BatchSink {
         results.set(placeName(chunk), failure(error))
       }
     }
-    const sending = [...byLeader].map(([leaderId, led]) =>
-      this.#produce(leaderId, led, results).catch((error: unknown) => {
-        for (const chunk of led) results.set(placeName(chunk), failure(error))
-      }),
-    )
-    await Promise.all(sending)
+    await Promise.all([...byLeader].map(([leaderId, led]) => this.#appendAt(leaderId, led, results)))
     return chunks.map((chunk) => results.get(placeName(chunk))!)
   }
 
@@ -110,9 +110,21 @@ export class TargetLog implements BatchSink {
     return markers.length === 0 ? rest : Buffer.concat([...markers, rest])
   }
 
-  async #produce(leaderId: number, chunks: readonly Chunk[], results: Map<string, ChunkResult>): Promise<void> {
+  /** Sends all requests at once, so that the leader syncs the first while it receives the others. */
+  async #appendAt(leaderId: number, chunks: readonly Chunk[], results: Map<string, ChunkResult>): Promise<void> {
+    try {
+      const leader = await this.#cluster.broker(leaderId)
+      const responses = await Promise.all(requestsOf(chunks).map((pieces) => this.#produce(leader, pieces)))
+      // A partition's first failure is the cause. The pieces after it only find another end.
+      for (const [name, result] of responses.flat()) if (results.get(name)?.ok !== false) results.set(name, result)
+    } catch (error) {
+      for (const chunk of chunks) results.set(placeName(chunk), failure(error))
+    }
+  }
+
+  async #produce(leader: BrokerConnection, pieces: readonly Piece[]): Promise<(readonly [string, ChunkResult])[]> {
     const { timeoutMs } = this.#cluster
-    const topicData = [...Map.groupBy(chunks, ({ topic }) => topic)].map(([name, own]) => ({
+    const topicData = [...Map.groupBy(pieces, ({ topic }) => topic)].map(([name, own]) => ({
       name,
       partitionData: own.map(({ partition, batches, fromOffset }) => ({
         index: partition,
@@ -121,17 +133,40 @@ export class TargetLog implements BatchSink {
         mirrorSource: this.#topicOf(name)?.writer ?? '',
       })),
     }))
-    const leader = await this.#cluster.broker(leaderId)
     const request = { acks: -1, timeoutMs, topicData }
     const { responses } = await leader.call(apis.Produce, request, { timeoutMs: timeoutMs + 1000 })
-    for (const { name: topic, partitionResponses } of responses) {
-      for (const { index: partition, errorCode, errorMessage } of partitionResponses) {
+    return responses.flatMap(({ name: topic, partitionResponses }) =>
+      partitionResponses.map(({ index: partition, errorCode, errorMessage }) => {
         const name = placeName({ topic, partition })
         const error = errorCode === 0 ? undefined : new RequestRefusedError(`Copy of ${name}`, errorCode, errorMessage)
-        results.set(name, error === undefined ? { ok: true } : failure(error))
-      }
-    }
+        return [name, error === undefined ? { ok: true } : failure(error)] as const
+      }),
+    )
   }
+}
+
+/** Cuts chunks between batches into requests. A partition is in each request at most once. */
+function requestsOf(chunks: readonly Chunk[]): Piece[][] {
+  const requests: Piece[][] = [[]]
+  let usedBytes = 0
+  for (const { topic, partition, batches, fromOffset: firstOffset } of chunks) {
+    const view = new BatchView(batches)
+    let [start, fromOffset, endOffset] = [0, firstOffset, firstOffset]
+    const addPiece = (end: number) =>
+      requests.at(-1)!.push({ topic, partition, fromOffset, batches: batches.subarray(start, end) })
+    for (let at = 0; at < batches.length; at += view.sizeBytes) {
+      const { sizeBytes, lastOffset } = view.moveTo(batches, at)
+      if (usedBytes > 0 && usedBytes + sizeBytes > maxRequestBytes) {
+        if (at > start) addPiece(at)
+        requests.push([])
+        ;[usedBytes, start, fromOffset] = [0, at, endOffset]
+      }
+      usedBytes += sizeBytes
+      endOffset = lastOffset + 1
+    }
+    addPiece(batches.length)
+  }
+  return requests
 }
 
 function failure(error: unknown): ChunkResult {
