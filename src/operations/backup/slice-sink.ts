@@ -48,6 +48,8 @@ interface BufferedChunk {
 
 /** Above this, the fullest partitions are written, however small their slices are. */
 const maxBufferedBytes = 32 * 1024 * 1024
+/** Fetches go on during those writes, until this much more is in memory. */
+const headroomBytes = 16 * 1024 * 1024
 const maxConcurrentWrites = 16
 
 /** Collects batches in memory and writes them as slices. Only `flush` makes them durable. */
@@ -60,6 +62,7 @@ export class SliceSink implements BatchSink {
   readonly #streams = new Map<string, Stream>()
   /** Replaced streams with chunks in memory. They hold the last records before a mistake, which a restore may want most. */
   readonly #retired = new Set<Stream>()
+  #draining: Promise<void> | undefined
 
   /** `onDamaged` is called when a partition begins a new generation, because its last slice cannot be continued. */
   constructor(archive: Archive, onDamaged: (place: Place, reason: string) => void) {
@@ -170,14 +173,22 @@ export class SliceSink implements BatchSink {
       if (stream.bufferedBytes + chunk.batches.length > maxSliceBytes) this.#write(stream).catch(() => undefined)
     }
     const streams = [...this.#streams.values()]
-    let excessBytes = streams.reduce((sum, { bufferedBytes }) => sum + bufferedBytes, 0) - maxBufferedBytes
+    const excessBytes = streams.reduce((sum, { bufferedBytes }) => sum + bufferedBytes, 0) - maxBufferedBytes
     if (excessBytes <= 0) return
-    excessBytes += maxBufferedBytes / 4
+    this.#draining ??= this.#writeFullest(streams, excessBytes + maxBufferedBytes / 4).finally(() => {
+      this.#draining = undefined
+    })
+    if (excessBytes > headroomBytes) await this.#draining
+    else this.#draining.catch(() => undefined)
+  }
+
+  async #writeFullest(streams: Stream[], wantedBytes: number): Promise<void> {
     const fullest: Stream[] = []
+    let bytes = 0
     for (const stream of streams.sort((left, right) => right.bufferedBytes - left.bufferedBytes)) {
-      if (excessBytes <= 0) break
+      if (bytes >= wantedBytes) break
       fullest.push(stream)
-      excessBytes -= stream.bufferedBytes
+      bytes += stream.bufferedBytes
     }
     await forEachBounded(fullest, maxConcurrentWrites, (stream) => this.#write(stream))
   }
