@@ -5,6 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { type SecurityOptions, startBroker } from '../../src/index.ts'
 import { apis, buildBatch, ErrorCode } from '../../src/protocol/index.ts'
 import { until } from '../support/condition.ts'
+import { startWorker, workOff } from '../support/jobs.ts'
 import { connectAs, scramModule } from '../support/logins.ts'
 import { startMirror } from '../support/mirrors.ts'
 import { avroRecord, RegistryClient } from '../support/registry.ts'
@@ -170,4 +171,26 @@ test('a registry serves the copied schemas, and takes new ones only after the pr
   await succeeds('mirror', 'promote', '--force', '--yes', '-b', target.bootstrapServers)
   await ended
   expect(await copied.register('prices-value', avroRecord('c'))).toBe(id + 1)
+})
+
+test('without ClusterAction a share group keeps its open jobs, and the output says that finished ones run again', async () => {
+  const config = { 'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer' }
+  const open = { ...config, 'allow.everyone.if.no.acl.found': true }
+  await using source = await startBroker({ config: open, topics: ['jobs'] })
+  await using target = await startBroker({ config: open })
+  const on = ({ bootstrapServers }: typeof source, line: string) =>
+    rookeryInProcess(...line.split(' '), '-b', bootstrapServers)
+  await source.produce(
+    'jobs',
+    [...'012'].map((value) => ({ value })),
+    inTime,
+  )
+  const worker = await startWorker(source, (value) => value !== '1')
+  await worker.untilOpen(1)
+  await worker.stop()
+  // Any ACL on the cluster ends the access of all others.
+  expect(await on(source, 'acls add --user nobody --cluster --allow describe')).toMatchObject({ code: 0 })
+  const { code, stderr } = await on(target, `mirror copy --from ${source.bootstrapServers}`)
+  expect([code, stderr]).toEqual([0, expect.stringContaining('lacks ClusterAction in the source')])
+  expect(await workOff(target)).toEqual(['1', '2'])
 })

@@ -36,12 +36,16 @@ export class ShareStates {
   /** Null if the user may not. It reads in the stored leader epoch, which fences nobody and changes nothing. */
   read(groupId: string, place: Place): Promise<StoredState | null> {
     return this.#ask(groupId, place, async (coordinator, request, only) => {
-      const summary = only(await coordinator.call(apis.ReadShareGroupStateSummary, request({ leaderEpoch: -1 })))
+      const summarize = async () =>
+        only(await coordinator.call(apis.ReadShareGroupStateSummary, request({ leaderEpoch: -1 })))
+      const summary = await summarize()
       const { leaderEpoch } = summary
       if (leaderEpoch < 0 || summary.startOffset < 0) return { startOffset: summary.startOffset, states: [] }
-      const { startOffset, stateBatches } = only(
-        await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch })),
-      )
+      const response = await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch }))
+      // After a reset Kafka stores epoch 0, but still fences with the earlier one. No leader has used that state yet.
+      if (isFenced(response) && (await summarize()).leaderEpoch === leaderEpoch)
+        return { startOffset: summary.startOffset, states: [] }
+      const { startOffset, stateBatches } = only(response)
       const states = stateBatches
         .filter(({ lastOffset }) => lastOffset >= startOffset)
         .map(({ firstOffset, lastOffset, deliveryState, deliveryCount }) => {
@@ -58,8 +62,13 @@ export class ShareStates {
       .reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
     const written = await this.#ask(groupId, place, async (coordinator, request, only) => {
       // Every leader has this epoch or a later one, so none is fenced.
-      const leaderEpoch = 0
-      const { stateEpoch } = only(await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch })))
+      let leaderEpoch = 0
+      let response = await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch }))
+      if (isFenced(response)) {
+        leaderEpoch = await this.#leaderEpochOf(place)
+        response = await coordinator.call(apis.ReadShareGroupState, request({ leaderEpoch }))
+      }
+      const { stateEpoch } = only(response)
       const state = { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: states }
       return only(await coordinator.call(apis.WriteShareGroupState, request(state)))
     })
@@ -103,6 +112,11 @@ export class ShareStates {
     }
   }
 
+  async #leaderEpochOf({ topic, partition }: Place): Promise<number> {
+    const { topics } = await this.#cluster.refresh([topic])
+    return Math.max(0, topics[0]?.partitions.find((each) => each.partitionIndex === partition)?.leaderEpoch ?? 0)
+  }
+
   async #topicIdOf(topic: string): Promise<Uuid> {
     if (!this.#topicIds.has(topic)) {
       const { errorCode, topicId } = (await this.#cluster.refresh([topic])).topics[0]!
@@ -111,6 +125,12 @@ export class ShareStates {
     }
     return this.#topicIds.get(topic)!
   }
+}
+
+function isFenced(response: {
+  readonly results: readonly { readonly partitions: readonly { readonly errorCode: number }[] }[]
+}): boolean {
+  return response.results[0]?.partitions[0]?.errorCode === ErrorCode.FENCED_LEADER_EPOCH
 }
 
 /** Builds a request for the one partition. */
