@@ -12,7 +12,8 @@ import {
 import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
 import { commitOffsets } from '../../src/operations/mirror/group-offsets.ts'
 import { ownSettingsOf } from '../../src/operations/mirror/group-settings.ts'
-import { Mirror, promote } from '../../src/operations/mirror/index.ts'
+import { copyBack, Mirror, promote } from '../../src/operations/mirror/index.ts'
+import { Clients } from '../smoke/clients.ts'
 import { until } from '../support/condition.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { startWorker, workOff } from '../support/jobs.ts'
@@ -178,4 +179,48 @@ test('a scheduled record is delivered by exactly one cluster, and a copy or a fo
   await target.clock.advance(1000)
   await target.waitForRecords('emails', 2, inTime)
   expect([await values(source, 'emails'), await values(target, 'emails')]).toEqual([['sent'], ['sent', 'pending']])
+})
+
+test('mirror back returns scheduled records with their times, and names the pause before it waits', async () => {
+  const topics = ['emails', { name: 'later', configs: { 'schedule.target': 'emails' } }]
+  await using former = await startBroker({ topics, clock: 'manual' })
+  await using current = await startBroker({ clock: 'manual' })
+  const schedule = (broker: Broker, key: string, delay: string) =>
+    broker.produce('later', { key, value: key, headers: { 'deliver-after': delay } }, inTime)
+  await schedule(former, 'sent', '1h')
+  await on(current, `mirror copy --from ${former.bootstrapServers}`)
+  await on(current, 'configs alter topic later --delete schedule.paused')
+  await schedule(current, 'pending', '3h')
+  await on(former, 'configs alter topic later --set schedule.paused=true')
+  for (const { clock } of [former, current]) await clock.advance(2 * 3_600_000)
+  await current.waitForRecords('emails', 1, inTime)
+
+  const notices: string[] = []
+  const clusters = { current: await clientOf(current), former: await clientOf(former) }
+  const listeners = { onBusy: () => {}, onProgress: () => {}, onNotice: (text: string) => notices.push(text) }
+  expect((await copyBack({ ...clusters, topics: [], ...listeners })).pausedTopics).toEqual(['later'])
+  expect(notices).toContainEqual(expect.stringContaining('run here: rookery configs alter topic later --delete'))
+  await on(former, 'configs alter topic later --delete schedule.paused')
+  await former.clock.advance(3_600_000 + 600_000)
+  await former.waitForRecords('emails', 2, inTime)
+  expect(await values(former, 'emails')).toEqual(['sent', 'pending'])
+})
+
+test('mirror back names a compacted topic whose tombstones may be gone', async () => {
+  const configs = { 'cleanup.policy': 'compact', 'delete.retention.ms': 1 }
+  const topics = [
+    { name: 'prices', configs },
+    { name: 'recent', configs: { 'cleanup.policy': 'compact' } },
+  ]
+  const [former, current] = [await start({ topics }), await start()]
+  await on(current, `mirror copy --from ${former.bootstrapServers}`)
+  await using clients = new Clients(current)
+  const producer = await clients.producer({ transactionalId: 'prices', idempotent: true, maxInFlightRequests: 1 })
+  // An aborted record leaves a hole, as compaction does.
+  const transaction = await producer.transaction()
+  for (const { name } of topics) await transaction.send({ topic: name, messages: [{ key: 'a', value: 'a' }] })
+  await transaction.abort()
+  for (const { name } of topics) await current.produce(name, { key: 'b', value: 'b' }, inTime)
+  const output = await on(current, `mirror back --to ${former.bootstrapServers}`)
+  expect(output.match(/Topic \w+ was promoted more than/g)).toEqual(['Topic prices was promoted more than'])
 })

@@ -166,7 +166,7 @@ export async function back(topics: readonly string[], options: BackOptions): Pro
   const onProgress = (done: number, total: number) => progress.show(() => `${done} of ${total} offsets`, done / total)
   const result = await withOtherCluster(other, (former) =>
     withCluster(options, (current) =>
-      copyBack({ current, former, topics, onBusy: waitingUpTo(options.wait), onProgress }),
+      copyBack({ current, former, topics, onBusy: waitingUpTo(options.wait), onNotice: note, onProgress }),
     ),
   )
   progress.clear()

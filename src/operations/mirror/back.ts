@@ -19,9 +19,9 @@ import { pairTopics, type TopicPair } from './plan.ts'
 import { endOffsets, findActiveGroup, firstDifference, waitUntilQuiet } from './quiet.ts'
 import { fetchRaw, noBytes } from './raw-fetch.ts'
 import { hasSameContent } from './resume-point.ts'
-import { isScheduleTopic, pauseSchedules } from './schedules.ts'
+import { isScheduleTopic, pauseSchedules, resumeCommand } from './schedules.ts'
 import { readShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
-import { type DescribedTopic, describeTopics, selectorOf } from './source-topics.ts'
+import { type DescribedTopic, describeTopics, policiesOf, selectorOf, tombstoneLifeMsOf } from './source-topics.ts'
 import { placesOf } from './target-topics.ts'
 
 export interface BackOptions {
@@ -31,6 +31,7 @@ export interface BackOptions {
   readonly former: Cluster
   readonly topics: readonly string[]
   readonly onBusy: (reason: string) => void
+  readonly onNotice: (text: string) => void
   /** `done` of `total` offsets. */
   readonly onProgress: (done: number, total: number) => void
 }
@@ -55,7 +56,8 @@ const flushBytes = 4 * 1024 * 1024
 const maxConcurrentPartitions = 8
 
 /** Waits until the applications have stopped. A repeated call finds the records that are there, and goes on after them. */
-export async function copyBack({ current, former, topics, onBusy, onProgress }: BackOptions): Promise<WayBack> {
+export async function copyBack(options: BackOptions): Promise<WayBack> {
+  const { current, former, topics, onBusy, onNotice, onProgress } = options
   const isSelected = selectorOf(topics)
   const { pairs: all } = await pairTopics(former, current, isSelected)
   const pairs = all.filter(({ relation }) => relation === 'promoted')
@@ -68,11 +70,14 @@ export async function copyBack({ current, former, topics, onBusy, onProgress }: 
     pairs.map((pair) => pair.source),
     'the cluster of --to',
   )
-  await pauseSchedules(
+  const paused = await pauseSchedules(
     current,
     pairs.map((pair) => pair.target!),
     'this cluster',
   )
+  // An interruption or a conflict leaves them paused.
+  for (const name of paused)
+    onNotice(`This cluster delivers no more records of ${name}. If you stay, run here: ${resumeCommand(name)}`)
   const ends = await waitUntilQuiet(current, places, onBusy)
   const leftOut = new Set([
     'Settings, ACLs, quotas and users that were changed since the promotion are not copied back',
@@ -108,6 +113,10 @@ export async function copyBack({ current, former, topics, onBusy, onProgress }: 
   const left = () => returns.reduce((sum, each) => sum + each.offsetsLeft, 0)
   const total = left()
   await forEachBounded(returns, maxConcurrentPartitions, (each) => each.write(() => onProgress(total - left(), total)))
+  const withHoles = new Set(returns.flatMap(({ place, differsFrom }) => (differsFrom === null ? [] : place.topic)))
+  for (const pair of pairs.filter(({ name }) => withHoles.has(name))) {
+    if (mayLackTombstones(pair, current.platform.clock.now())) onLeftOut(lostTombstonesText(pair))
+  }
   const moved = new Map(returns.flatMap((each) => [...each.movedCommits]))
   for (const { groupId, commits: own } of groups) {
     const isTaken = await commitOffsets(
@@ -160,6 +169,19 @@ function checkPair(pair: TopicPair): void {
     const counts = `${target!.partitionCount} partitions here and ${source.partitionCount} in the cluster of --to`
     throw new MirrorError(`Topic ${name} has ${counts}. Add the missing ones there`)
   }
+}
+
+/** `caughtUpMs` is not later than the promotion. */
+function mayLackTombstones({ target, settings }: TopicPair, nowMs: number): boolean {
+  const { effective } = target!
+  return policiesOf(effective).isCompacted && nowMs - settings!.caughtUpMs > tombstoneLifeMsOf(effective)
+}
+
+function lostTombstonesText({ name, source }: TopicPair): string {
+  const effect = isScheduleTopic(source)
+    ? 'Records that were delivered or cancelled here may be pending in the former cluster. Check them before you resume it'
+    : 'Keys that were deleted here may still have their old values in the former cluster'
+  return `Topic ${name} was promoted more than delete.retention.ms ago, so compaction may have removed tombstones. ${effect}`
 }
 
 interface Range {
