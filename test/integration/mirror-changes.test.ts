@@ -181,6 +181,28 @@ test('a scheduled record is delivered by exactly one cluster, and a copy or a fo
   expect([await values(source, 'emails'), await values(target, 'emails')]).toEqual([['sent'], ['sent', 'pending']])
 })
 
+test('ACLs that a promoted topic needs stay when the source removes them', async () => {
+  const config = {
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  }
+  const [source, target] = [await start({ config, topics: ['orders', 'payments'] }), await start({ config })]
+  const acls = [
+    '--user moved --topic orders --allow read',
+    '--user moved --group billing --allow read',
+    '--user moved --topic payments --allow read',
+    '--user other --group audit --allow read',
+  ]
+  for (const acl of acls) await on(source, `acls add ${acl}`)
+  await on(target, `mirror copy --from ${source.bootstrapServers} --acls orders`)
+  for (const acl of acls) await on(source, `acls remove ${acl} --yes`)
+
+  const running = await startMirror(source, target, { acls: true })
+  await running.stop()
+  expect((await on(target, 'acls list')).match(/orders|payments|billing|audit/g)?.sort()).toEqual(['billing', 'orders'])
+  expect(running.notices.filter((text) => text.includes('It stays here'))).toHaveLength(2)
+})
+
 test('mirror back returns scheduled records with their times, and names the pause before it waits', async () => {
   const topics = ['emails', { name: 'later', configs: { 'schedule.target': 'emails' } }]
   await using former = await startBroker({ topics, clock: 'manual' })

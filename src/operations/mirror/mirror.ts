@@ -268,7 +268,11 @@ export class Mirror {
     for (const kind of kinds) if (this.#options[kind] === true) planned.set(kind, await plans[kind](this.#options))
     return async () => {
       // A source without any of its topics may have lost its ACLs too.
-      const change = { ledger: this.#ledger, removes: this.pairs.some(isFollowing) }
+      const change = {
+        ledger: this.#ledger,
+        removes: this.pairs.some(isFollowing),
+        onNotice: (text: string) => this.#notices.once(text),
+      }
       for (const kind of kinds) {
         await planned.get(kind)?.({ ...change, adds: true })
         if (planned.has(kind) || !change.removes || !this.#ledger.hasOthers({ kind })) continue

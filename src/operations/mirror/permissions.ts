@@ -5,6 +5,8 @@ import type { Cluster } from '../../client/index.ts'
 import { alterQuotas, listQuotas, listUsers } from '../../client/index.ts'
 import { clusterState, readBrokerSettingKeys, readIfAllowed } from './cluster-state.ts'
 import type { Ledger } from './ledger.ts'
+import { describeTopics } from './source-topics.ts'
+import { mirrorSettingsOf } from './target-topics.ts'
 
 interface Clusters {
   readonly source: Cluster
@@ -15,6 +17,7 @@ interface Change {
   readonly ledger: Ledger
   readonly adds: boolean
   readonly removes: boolean
+  readonly onNotice: (text: string) => void
 }
 
 type Acl = Awaited<ReturnType<typeof listAcls>>[number]
@@ -41,8 +44,41 @@ export async function planAcls({ source, target }: Clusters): Promise<(change: C
   return (change) =>
     reconcile('acls', change, here, theirs, {
       put: (acls) => createAcls(target, acls),
-      remove: (acls) => target.retrying(() => deleteAcls(target, acls)),
+      remove: async (acls) => {
+        const isInUse = inUseBy(await promotedTopics({ source, target }), [...here.values()])
+        const unused = acls.filter((acl) => !isInUse(acl))
+        if (unused.length > 0) await target.retrying(() => deleteAcls(target, unused))
+        for (const acl of acls.filter(isInUse))
+          change.onNotice(
+            `The source has removed the ACL ${aclText(acl)}. It stays here, since a promoted topic may need it`,
+          )
+      },
     })
+}
+
+/** The target's topics that came from the source, whether this mirror selects them or not. */
+async function promotedTopics({ source, target }: Clusters): Promise<string[]> {
+  const { clusterId } = await source.retrying(() => source.refresh([]))
+  const { topics } = await describeTopics(target, () => true, 'skip-denied')
+  return topics.flatMap((topic) => {
+    const settings = mirrorSettingsOf(topic)
+    const isOpen = settings?.state === 'promoted' || settings?.state === 'closing'
+    return isOpen && settings.source.startsWith(`${clusterId}/`) ? topic.name : []
+  })
+}
+
+/**
+ * Tidying the source after a move must not lock the moved applications out. They need the ACLs of their topics, and
+ * their users' ACLs on groups, transactional ids and the cluster.
+ */
+function inUseBy(topics: readonly string[], all: readonly Acl[]): (acl: Acl) => boolean {
+  const coversOne = ({ resourceType, patternType, resourceName }: Acl) =>
+    resourceType === 'topic' &&
+    topics.some((name) =>
+      patternType === 'prefixed' ? name.startsWith(resourceName) : ['*', name].includes(resourceName),
+    )
+  const principals = new Set(all.filter(coversOne).map(({ principal }) => principal))
+  return (acl) => (acl.resourceType === 'topic' ? coversOne(acl) : principals.has(acl.principal))
 }
 
 /** Like `planAcls`. */
