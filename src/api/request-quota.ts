@@ -1,4 +1,5 @@
 import { apis, type FetchRequest } from '../protocol/index.ts'
+import { followerSoftwareName } from '../replication/index.ts'
 import type { Quota } from '../security/index.ts'
 import type { Fields } from './access.ts'
 import type { DataContext, ServedApi } from './api.ts'
@@ -17,6 +18,8 @@ function isOfBroker({ api, access }: ServedApi, request: Fields, apiVersion: num
   switch (api.key) {
     case apis.Fetch.key:
       return replicaOf(request as FetchRequest, apiVersion) >= 0
+    case apis.ApiVersions.key:
+      return request.clientSoftwareName === followerSoftwareName
     case apis.ListOffsets.key:
     case apis.OffsetForLeaderEpoch.key:
       return Number(request.replicaId) >= 0

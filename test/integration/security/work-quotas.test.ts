@@ -2,6 +2,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { startBroker, startCluster } from '../../../src/index.ts'
 import type { KafkaClient } from '../../../src/network/index.ts'
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { followerSoftwareName } from '../../../src/replication/index.ts'
 import { quotaEntry } from '../../support/acls.ts'
 import { until } from '../../support/condition.ts'
 import { connect } from '../../support/kafka-connection.ts'
@@ -36,6 +37,9 @@ describe('request_percentage', () => {
     const fetchAs = async (replicaId: number) =>
       (await client.request(apis.Fetch, 12, { replicaId, maxWaitMs: 0, minBytes: 0, topics: [] })).throttleTimeMs
     expect([await fetchAs(9), await fetchAs(9)]).toEqual([0, 0])
+    const software = { clientSoftwareName: followerSoftwareName, clientSoftwareVersion: '1' }
+    const askForPush = async () => (await client.request(apis.ApiVersions, 3, software)).throttleTimeMs
+    expect([await askForPush(), await askForPush()]).toEqual([0, 0])
     expect(await fetchAs(-1)).toBeGreaterThan(0)
   })
 })
