@@ -50,11 +50,15 @@ export class FollowedReplica {
   }
 
   /**
-   * Appends at once, unless `Partition.startsWithin` is true for the records. Returns a promise for that case, and for a
-   * move of the log start. Pass its errors to `onFault`.
+   * Appends at once, unless `Partition.startsWithin` is true for the records. Returns a promise for that case, for a
+   * move of the log start, and if the log is offline. Pass its errors to `onFault`.
    */
   append(records: Buffer | null, highWatermark: Offset, logStartOffset: Offset): Promise<void> | undefined {
     const { partition, leaderEpoch } = this
+    // A failed partition drops records without an error, and the leader would send them again and again.
+    if (partition.hasFailed && records?.length) {
+      return Promise.reject(new StorageError('The log is offline', partitionName(partition.topic, partition.partition)))
+    }
     this.#refusals = 0
     // Replicas that are caught up count too, as in Kafka: the limit covers all listed replicas.
     if (partition.isThrottledAsFollower) this.#options.quota.record(records?.length ?? 0)

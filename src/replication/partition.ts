@@ -506,6 +506,16 @@ export class Partition implements LogListener {
     this.#maybeAdvanceHighWatermark()
   }
 
+  /** A lower min.insync.replicas may commit records. Followers report nothing about an idle partition. */
+  onMinInSyncChanged(): void {
+    this.#maybeAdvanceHighWatermark()
+  }
+
+  /** DeleteRecords does not wait for a fenced broker, even if its fence leaves this partition as it is. */
+  onBrokerFenced(): void {
+    this.#lookAtLowWatermark()
+  }
+
   /** Broker epoch of the fetches that showed the follower to be in sync. */
   brokerEpochOf(replica: BrokerId): BrokerEpoch | undefined {
     return this.#inSync?.brokerEpochOf(replica)

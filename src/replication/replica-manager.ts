@@ -196,14 +196,15 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const isNew = this.#image !== undefined
     this.#image = image
     this.#fetchers.applyBrokers(delta, image)
-    for (const id of delta.changedBrokers)
-      if (image.cluster.broker(id)?.fenced !== false) this.#slowFollowers.forget(id)
+    const fenced = [...delta.changedBrokers].filter((id) => image.cluster.broker(id)?.fenced !== false)
+    for (const id of fenced) this.#slowFollowers.forget(id)
     if (delta.isSnapshot) this.#applySnapshot(image, isNew)
     const deleted = [...delta.deletedTopics.values()]
     for (const topic of deleted) this.#deleteTopic(topic)
     for (const { topic, partitions } of delta.changedTopics.values()) {
       for (const index of partitions) this.#applyPartition(topic, topic.partitions[index]!, image, isNew)
     }
+    if (fenced.length > 0) for (const { partition } of this.#hosted.values()) partition?.onBrokerFenced()
     const { brokers, topics } = delta.changedConfigs
     if (brokers.size > 0) this.#updateConfigs(image.topics.all(), image)
     else if (topics.size > 0) this.#updateConfigs(topicsNamed(topics, image), image)
@@ -431,8 +432,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       for (const { partition } of topic.partitions) {
         const hosted = this.#hosted.get(partitionName(topic.name, partition))
         if (hosted === undefined) continue
+        const { minInSyncReplicas } = hosted.config
         hosted.config = config
         if (hosted.partition !== undefined) this.#setThrottles(hosted.partition, config)
+        if (config.minInSyncReplicas !== minInSyncReplicas) hosted.partition?.onMinInSyncChanged()
       }
     }
     this.#options.logs.updateTopicConfigs(configs)

@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest'
 import type { Uuid } from '../../src/base/index.ts'
+import { StorageError } from '../../src/log/index.ts'
 import { LocalLog } from '../../src/log/local-log.ts'
 import { apis, buildBatch, ErrorCode, type MessageInput, ownApis } from '../../src/protocol/index.ts'
 import { InSyncReplicas } from '../../src/replication/in-sync-replicas.ts'
-import { Partition, ReplicaManager } from '../../src/replication/index.ts'
+import { FollowerWatch, Partition, ReplicaManager } from '../../src/replication/index.ts'
 import { PushReceiver } from '../../src/replication/push/push-receiver.ts'
 import { PushSender } from '../../src/replication/push/push-sender.ts'
 import { together } from './cluster/push-bugs.ts'
@@ -37,7 +38,7 @@ async function produceSteadily(cluster: QuietCluster, count: number, intervalMs:
   return await Promise.all(latencies)
 }
 
-async function ordersOf({ client }: QuietCluster) {
+async function ordersOf({ client }: Pick<QuietCluster, 'client'>) {
   const { topics } = await client.request(apis.Metadata, 12, { topics: [{ name: 'orders' }] })
   return topics[0]!
 }
@@ -237,6 +238,81 @@ test('appends that fill the request memory do not keep out the acknowledgements 
       expect(cluster.simulation.nowMs - startedMs).toBeLessThan(400)
     },
   ))
+
+describe('on an idle partition', () => {
+  const firstOf = <T>(partition: T) => [{ name: 'orders', partitions: [{ partitionIndex: 0, ...partition }] }]
+
+  test('a lower min.insync.replicas commits the records that were held back', () =>
+    withCluster({}, async (cluster) => {
+      const { client } = cluster
+      await cluster.createTopic('orders', 1, [1, 2, 3], { 'min.insync.replicas': '3' })
+      cluster.simulation.host('n3').kill()
+      await untilInSync(cluster, 2)
+      const records = buildBatch({ records: [{ key: null, value: Buffer.from('held'), timestamp: 0 }] })
+      const topicData = [{ name: 'orders', partitionData: [{ index: 0, records }] }]
+      await client.request(apis.Produce, 9, { acks: 1, timeoutMs: 5000, topicData })
+      const consumer = new SessionConsumer(client, { orders: 1 })
+      expect((await consumer.poll(1000)).get('orders-0')?.highWatermark).toBe(0)
+      const configs = [{ name: 'min.insync.replicas', configOperation: 0, value: '2' }]
+      const resources = [{ resourceType: 2, resourceName: 'orders', configs }]
+      await client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
+      await cluster.sleep(1000)
+      expect((await consumer.poll(0)).get('orders-0')?.highWatermark).toBe(1)
+    }))
+
+  test('DeleteRecords stops waiting for a replica outside the ISR when its broker is fenced', () =>
+    withCluster({ settingsOf: () => ['replica.lag.time.max.ms=1000'] }, async (cluster) => {
+      await cluster.createTopic('orders', 1, [1, 2, 3], { 'min.insync.replicas': '1' })
+      await failThirdLog(cluster)
+      await cluster.produce('orders', 0)
+      await untilInSync(cluster, 2)
+      const admin = await cluster.connect()
+      const deleted = admin.request(apis.DeleteRecords, 2, { topics: firstOf({ offset: 1 }), timeoutMs: 30_000 })
+      await cluster.sleep(1000)
+      cluster.simulation.host('n3').kill()
+      expect((await deleted).topics[0]!.partitions[0]).toMatchObject({ errorCode: ErrorCode.NONE, lowWatermark: 1 })
+    }))
+})
+
+/** Produces a record, and takes node 3's log offline, as the failure of another log in its directory does. */
+async function failThirdLog(cluster: QuietCluster): Promise<void> {
+  const logs: LocalLog[] = []
+  using _ = disposable(
+    replacing(LocalLog, 'appendAsFollower', { call: (append, args, log) => logs.push(log) && append(...args) }),
+  )
+  // The delay makes node 3 the last to append.
+  cluster.simulation.network.delay('n1', 'n3', 20)
+  await cluster.produce('orders', 0)
+  logs.at(-1)!.goOffline(new StorageError('The disk failed', '/data'))
+}
+
+test.each([4, 0])('a follower whose log is offline stops asking for its records (window %i)', (window) =>
+  withCluster(
+    { settingsOf: () => [`replica.push.window=${window}`, 'replica.fetch.max.bytes=1000'] },
+    async (cluster) => {
+      await cluster.createTopic('orders', 1, [1, 2, 3], { 'min.insync.replicas': '1' })
+      await failThirdLog(cluster)
+      await Promise.all([1, 2, 3].map(() => cluster.produce('orders', 0, Buffer.alloc(900))))
+      let readCount = 0
+      using _ = disposable(replacing(LocalLog, 'read', { call: (read, args) => ++readCount && read(...args) }))
+      await cluster.sleep(1000)
+      expect(readCount).toBe(0)
+    },
+  ),
+)
+
+test('a follower that the leader refuses still shows that the leader is reachable', () =>
+  withCluster({}, async ({ client, createTopic }) => {
+    await createTopic('orders', 1, [1])
+    const heard: number[] = []
+    using _ = disposable(replacing(FollowerWatch, 'onFetch', { call: (_onFetch, [replica]) => heard.push(replica) }))
+    const { topicId } = await ordersOf({ client })
+    const position = { fetchOffset: 0, lastFetchedEpoch: -1, logStartOffset: 0, maxReadOffset: 0 }
+    const subscriptions = [{ id: 1, topicId, partition: 0, currentLeaderEpoch: 5, ...position }]
+    const { partitions } = await client.request(ownApis.Replicate, 0, requestOf({ subscriptions }))
+    expect(partitions[0]!.errorCode).toBe(ErrorCode.UNKNOWN_LEADER_EPOCH)
+    expect(heard).toEqual([2])
+  }))
 
 describe('with logins between the brokers', () => {
   const login = 'username="broker" password="secret" user_broker="secret"'
