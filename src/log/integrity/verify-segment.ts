@@ -9,6 +9,9 @@ import { checkSegment } from './segment-check.ts'
 /** The checksum of this much holds up the event loop for about a tenth of a millisecond. */
 export const verifyChunkBytes = 128 * 1024
 
+/** A bad block, a file system's own failed checksum, or a lost file. Other errors, such as EACCES, say nothing about the data. */
+const damageCodes: ReadonlySet<string> = new Set(['EIO', 'EBADMSG', 'EUCLEAN', 'ENOENT'])
+
 /** Reads a segment in place of its own handle. */
 export type SegmentReader = (segment: Segment) => Pick<FileHandle, 'read'>
 
@@ -46,6 +49,8 @@ export async function verifySegment(
   } catch (error) {
     if (!isUnchanged() || isOutOfFiles(error)) return undefined
     if (!(error instanceof FileError)) throw error
-    return new DamagedSegmentError(segment.log.path, position, error.systemCode)
+    if (damageCodes.has(error.systemCode)) return new DamagedSegmentError(segment.log.path, position, error.systemCode)
+    environment.logger.warn({ file: segment.log.path, error: error.message }, 'segment not verified')
+    return undefined
   }
 }

@@ -187,6 +187,18 @@ describe('the scrubber', () => {
     expect(await simulation.run(readAll(log, 3))).toHaveLength(9)
   })
 
+  test.for([
+    ['EIO', 1],
+    ['EACCES', 0],
+    ['EROFS', 0],
+  ] as const)('counts a read that fails with %s as %i damaged logs', async ([code, count]) => {
+    await startInSync({})
+    await fill(12)
+    host.disk.failNext({ operation: 'read', path: firstLog, code })
+    await simulation.run(logs.scrub())
+    expect(metrics.gauge('DamagedLogCount').value).toBe(count)
+  })
+
   test('keeps to its rate, and to its interval through a restart', async () => {
     const slow = { 'log.scrub.io.max.bytes.per.second': batchBytes }
     await startInSync(slow)
