@@ -65,6 +65,7 @@ describe('the declared keys', () => {
     ]
     expect(own.toSorted()).toEqual(
       [
+        'client.steering.enable',
         'cluster.id',
         'coordination',
         'zookeeper.connect',
@@ -79,6 +80,9 @@ describe('the declared keys', () => {
         'http.metrics.max.partitions',
         'http.password',
         'http.port',
+        'log.scrub.interval.ms',
+        'log.scrub.io.max.bytes.per.second',
+        'replica.push.window',
         'schema.registry.listeners',
         ...rates,
         ...sinceKafka44,

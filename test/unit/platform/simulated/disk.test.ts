@@ -115,8 +115,7 @@ test('a sync that a crash interrupts promises nothing', async () => {
   expect(left).toEqual(new Set(['', 'x']))
 })
 
-test('after a failed sync nothing more of the file is durable, and the handle fails each later sync', async () => {
-  let lostCount = 0
+test('the bytes of a failed sync never reach the disk, and the handle fails each later sync', async () => {
   for (let seed = 0; seed < 60; seed++) {
     const simulation = createSimulation({ seed })
     const host = simulation.host('a')
@@ -129,9 +128,8 @@ test('after a failed sync nothing more of the file is durable, and the handle fa
     await simulation.run(again.sync())
     host.crash()
     host.restart()
-    if ((await contentOf(simulation)) === '') lostCount++
+    expect(await contentOf(simulation)).toBe('\0')
   }
-  expect(lostCount).toBeGreaterThan(5)
 })
 
 const folders = ['/data/x', '/data/y'] as const
