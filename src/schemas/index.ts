@@ -10,6 +10,9 @@
  * is a result, never a rejection. Nothing opens a URL or a file that a schema names. The parsers and their libraries
  * load with the first task.
  *
+ * The parsers, comparisons and codecs are our own. A registry must store exact forms and bound its work, and the libraries
+ * that were tried do neither.
+ *
  * | bytes of a key or value | meaning                                                        |
  * |-------------------------|----------------------------------------------------------------|
  * | 0                       | 0 if an id follows, 1 if a guid follows                        |
