@@ -10,7 +10,7 @@ import { type FailedJob, type ScheduledJob, scanFailed, scanScheduled, type Topi
 import { fetchShareOffsets } from './share-offsets.ts'
 
 /** The jobs of one share group in one topic. A count that cannot be had is null. */
-interface QueueCounts {
+type QueueCounts = {
   readonly topic: string
   /** Unfinished and not locked. It includes the running jobs if their count is null. */
   readonly waiting: number | null
