@@ -21,7 +21,6 @@ const alertCases: Readonly<Record<string, Readonly<Record<string, readonly [firi
   RookeryLogDirectoryOffline: { kafka_log_logmanager_offlinelogdirectorycount: ['0x28 1 1', '0x30'] },
   RookeryLogDamaged: { rookery_log_damaged: ['0x28 1 1', '0x20 1 0x8'] },
   RookeryRecordsTruncated: { rookery_log_kept_truncations_total: ['0x29 1', '4x30'] },
-  RookeryLogRepaired: { rookery_log_repairs_total: ['0x29 1', '4x30'] },
   RookeryUncleanElection: {
     kafka_controller_controllerstats_uncleanleaderelectionspersec_total: ['0x29 1', '4x20 0x9'],
   },
@@ -31,6 +30,7 @@ const alertCases: Readonly<Record<string, Readonly<Record<string, readonly [firi
   RookeryUnderReplicated: { kafka_server_replicamanager_underreplicatedpartitions: ['0x19 9x10', '9x8 0x21'] },
   RookeryNodeRestarting: { process_start_time_seconds: ['1x27 2 3 4', '1x29 2'] },
   RookeryFrequentElections: { kafka_server_raft_metrics_current_epoch: ['1x24 2+1x5', '1x25 2+1x4'] },
+  RookeryLogRepaired: { rookery_log_repairs_total: ['0x29 1', '4x30'] },
   RookeryDiskLow: {
     rookery_log_directory_free_bytes: ['14x30', '16x30'],
     rookery_log_directory_total_bytes: ['100x30', '100x30'],

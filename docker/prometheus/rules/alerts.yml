@@ -46,12 +46,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} of {{ $labels.env }} moved committed records to cut-records"
 
-      - alert: RookeryLogRepaired
-        expr: increase(rookery_log_repairs_total{app="rookery"}[1h]) > 0
-        labels: { severity: warning }
-        annotations:
-          summary: "{{ $labels.instance }} of {{ $labels.env }} repaired a damaged log, so its disk may be failing"
-
       - alert: RookeryUncleanElection
         expr: sum by (env) (increase(kafka_controller_controllerstats_uncleanleaderelectionspersec_total{app="rookery"}[15m])) > 0
         labels: { severity: critical }
@@ -99,6 +93,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The quorum of {{ $labels.env }} keeps holding elections"
+
+      - alert: RookeryLogRepaired
+        expr: increase(rookery_log_repairs_total{app="rookery"}[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} of {{ $labels.env }} repaired a damaged log, so its disk may be failing"
 
       - alert: RookeryDiskLow
         expr: rookery_log_directory_free_bytes{app="rookery"} / rookery_log_directory_total_bytes{app="rookery"} < 0.15
