@@ -100,6 +100,7 @@ async function startNodes() {
       'metadata.log.max.record.bytes.between.snapshots=2000',
       'leader.imbalance.check.interval.seconds=1',
       'offsets.topic.num.partitions=1',
+      'client.steering.enable=false', // or node 3 would close the client's connection while it is cut off
       'offsets.topic.replication.factor=1',
       `authorizer.class.name=${standardAuthorizer['authorizer.class.name']}`,
       'allow.everyone.if.no.acl.found=true',

@@ -49,7 +49,7 @@ describe.each(Object.keys(steps) as Step[])('a transaction at the step "%s"', { 
 
 describe.each(Object.entries(transactionBugs))('the script for "%s"', { timeout }, (_name, bug) => {
   async function play(): Promise<void> {
-    const stage = await Stage.start({ seed, separateRoles: true })
+    const stage = await Stage.start({ seed, separateRoles: true, settings: bug.settings ?? [] })
     await bug.script(stage)
     await stage.verify()
   }

@@ -16,6 +16,7 @@ interface TransactionBug {
   /** Forces the order of events that exposes the bug, whatever the seed. */
   readonly script: (stage: Stage) => Promise<void>
   readonly property: string
+  readonly settings?: readonly string[]
 }
 
 export const transactionBugs: Readonly<Record<string, TransactionBug>> = {
@@ -29,6 +30,8 @@ export const transactionBugs: Readonly<Record<string, TransactionBug>> = {
         },
       }),
     script: losePrepare,
+    // A leader that pushes would reach its followers over the link that the markers need.
+    settings: ['replica.push.window=0'],
     property: 'torn transaction',
   },
 

@@ -57,8 +57,12 @@ export class Stage {
   }
 
   /** With `separateRoles`, cutting the links between brokers leaves the controllers at work. */
-  static async start(options: Pick<ClusterOptions, 'seed' | 'separateRoles' | 'threads'>): Promise<Stage> {
-    const { world } = await assembleCluster({ ...options, faults: [], settings })
+  static async start(options: Pick<ClusterOptions, 'seed' | 'separateRoles' | 'threads' | 'settings'>): Promise<Stage> {
+    const { world } = await assembleCluster({
+      ...options,
+      faults: [],
+      settings: [...settings, ...(options.settings ?? [])],
+    })
     const stage = new Stage(world)
     for (const server of world.servers) server.start()
     await stage.run(untilWhole(world))
