@@ -30,7 +30,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'min.insync.replicas counts replicas that are only asked for': {
-    firstSeed: 53,
+    firstSeed: 115,
     options: { faults: ['power-loss-of-all', 'power-loss', 'kill-two', 'kill'] },
     install: () => replacing(InSyncReplicas, 'committed', { get: (isr) => isr.maximal }),
   },
@@ -45,7 +45,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a follower acknowledges more than it has': {
-    firstSeed: 1,
+    firstSeed: 2,
     install: () =>
       replacing(InSyncReplicas, 'onFetch', {
         call: (onFetch, [fetch, leaderEndOffset, nowMs]) =>
@@ -89,12 +89,12 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a leader takes what a leader of another epoch was asked for': {
-    firstSeed: 11,
+    firstSeed: 24,
     install: () => replacing(Partition, 'checkReplica', { call: (checkReplica) => checkReplica(-1) }),
   },
 
   'replicas that lack records are elected': {
-    firstSeed: 8,
+    firstSeed: 10,
     options: { faults: ['kill', 'power-loss', 'kill-two', 'isolate'] },
     install: () =>
       replacing(PartitionRules, 'change', {
@@ -114,7 +114,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a voter that was removed still counts': {
-    firstSeed: 1,
+    firstSeed: 4,
     options: { faults: ['revote', 'isolate', 'pause'], settings: ['replica.lag.time.max.ms=300'] },
     install: countingFollowers,
   },
@@ -147,12 +147,12 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a broker keeps what moved to others while it was away': {
-    firstSeed: 19,
+    firstSeed: 74,
     install: () => replacing(ReplicaManager, 'deleteStrays', { call: () => Promise.resolve() }),
   },
 
   'a follower does not delete what its leader deleted': {
-    firstSeed: 2,
+    firstSeed: 3,
     install: () => replacing(Partition, 'followLogStart', { call: () => Promise.resolve() }),
   },
 
@@ -165,7 +165,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'an answer comes before the sync': {
-    firstSeed: 26,
+    firstSeed: 140,
     options: { faults: ['power-loss-of-all'], ...nodeBugs['an answer comes before the sync']! },
   },
 }
