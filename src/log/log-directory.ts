@@ -70,7 +70,7 @@ export interface LogDirectoryEvents {
  *     log-move-checkpoint                   see `MoveNotes`
  *     replica-marks-checkpoint              see `ReplicaMarks`
  *     .rookery-integrity                    see `directoryFiles`
- *     sync-notes-<thread>-<number>          see `SyncNotes`; absent after a clean shutdown
+ *     sync-notes-<thread>.<number>          see `SyncNotes`; absent after a clean shutdown
  *     cut-records/                          see `integrity/cut-records.ts`
  *     <topic>-<partition>/                  a partition
  *     <topic>-<partition>.<id>-future/      a copy, of a partition that moves here from another directory

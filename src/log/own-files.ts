@@ -16,7 +16,7 @@ export interface Remover {
 const partitionFileName =
   /^(?:partition\.metadata|leader-epoch-checkpoint(?:\.tmp)?|\d{20}\.(?:log\.(?:cleaned|swap)|(?:txnindex|snapshot)\.tmp|(?:log|index|timeindex|txnindex|snapshot)(?:\.deleted)?))$/
 const logDirectoryFileName =
-  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|(?:log-move|replica-marks)-checkpoint|\.rookery-integrity|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+-\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
+  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|(?:log-move|replica-marks)-checkpoint|\.rookery-integrity|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+\.\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
 /** See `integrity/cut-records.ts`. */
 export const cutRecordsFolder = 'cut-records'
 /** Foreign entries that a warning names. */
@@ -38,7 +38,7 @@ export function isLogDirectoryFile(name: string): boolean {
 }
 
 export function isSyncNotesFile(name: string): boolean {
-  return /^sync-notes-\d+-\d+$/.test(name)
+  return /^sync-notes-\d+\.\d+$/.test(name)
 }
 
 /** Undefined for a name that no partition's directory has. The metadata log doesn't count as a partition. */

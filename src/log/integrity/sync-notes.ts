@@ -2,7 +2,7 @@
  * Recovery points between two checkpoints. Each is noted right after its sync and is never synced itself, so a power
  * loss may take it. A note that is there is true, and tells damage in synced records from a torn tail.
  *
- * A file `sync-notes-<thread>-<number>` has one slot for each log. Numbers are little-endian.
+ * A file `sync-notes-<thread>.<number>` has one slot for each log. Numbers are little-endian.
  *
  * | slot      | type    |                                  |
  * |-----------|---------|----------------------------------|
@@ -89,7 +89,7 @@ export class SyncNotes {
 
   #open(): FileHandle {
     const { platform, share } = this.#environment
-    const path = join(this.#directory, `sync-notes-${share?.index ?? 0}-${this.#fileCount}`)
+    const path = join(this.#directory, `sync-notes-${share?.index ?? 0}.${this.#fileCount}`)
     this.#paths.add(path)
     return platform.files.openSync(path, 'create')
   }
