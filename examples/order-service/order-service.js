@@ -34,7 +34,10 @@ export async function startOrderService(brokers, reminders) {
       const { invoice, ...records } = resultOf(message)
       await producer.send(records)
       if (invoice === undefined) return
-      await reminders?.schedule(`invoice-${partition}-${message.offset}`, { customer: message.key?.toString(), ...invoice })
+      await reminders?.schedule(`invoice-${partition}-${message.offset}`, {
+        customer: message.key?.toString(),
+        ...invoice,
+      })
     },
   })
   return {
