@@ -201,6 +201,30 @@ describe.each(storages)('reset() in storage %s', (storage) => {
     }
   })
 
+  test("puts a consumer's old position out of range, even if the log has grown past it", async () => {
+    const broker = await started({ storage, topics: ['orders'] })
+    const client = await connected(broker)
+    const produce = async (values: readonly string[]) => {
+      for (const value of values) await produceBatch(client, 'orders', 0, textBatch(value))
+    }
+    const errorAt = async (fetchOffset: number) => {
+      const topics = [{ topic: 'orders', partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1000 }] }]
+      const fetched = await client.request(apis.Fetch, 12, {
+        maxWaitMs: 0,
+        minBytes: 0,
+        topics,
+        forgottenTopicsData: [],
+      })
+      return fetched.responses[0]!.partitions[0]!.errorCode
+    }
+    await produce(['a', 'b'])
+    expect(await errorAt(2)).toBe(ErrorCode.NONE)
+    await broker.reset()
+    await produce(['c', 'd', 'e'])
+    expect(await errorAt(2)).toBe(ErrorCode.OFFSET_OUT_OF_RANGE)
+    expect([await errorAt(0), await errorAt(2)]).toEqual([ErrorCode.NONE, ErrorCode.NONE])
+  })
+
   test('tells those who wait, and starts requests that come meanwhile afterwards', async () => {
     const broker = await started({ storage, topics: ['orders'], config: longPolls })
     const [polling, joining, producing] = [await connected(broker), await connected(broker), await connected(broker)]
