@@ -123,9 +123,11 @@ const magicPosition = 16
 async function contentsOf(files: Files, directory: string): Promise<'own' | 'foreign' | 'none'> {
   const entries = await files.list(directory).catch((error: unknown) => {
     if (!(error instanceof FileError && error.systemCode === 'EACCES')) throw error
+    return null
   })
-  if (entries === undefined) return 'foreign'
-  if (entries.length === 0) return 'none'
+  if (entries === null) return 'foreign'
+  // The directory of a deleted topic may have been renamed since the caller saw it.
+  if (entries === undefined || entries.length === 0) return 'none'
   const names = entries.filter(({ kind, isLink }) => kind === 'file' && isLink !== true).map(({ name }) => name)
   if (names.includes(partitionMetadataFile)) {
     const text = (await headOf(files, join(directory, partitionMetadataFile))).toString('latin1').split('\0')[0]!
