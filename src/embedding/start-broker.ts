@@ -144,7 +144,6 @@ export async function openBroker(
       stop,
       [Symbol.asyncDispose]: stop,
     }
-    if (clock === undefined) Object.defineProperty(broker, 'clock', { value: realTimeClock(platform) })
     if (options.restore !== undefined) {
       await (await import('./restore-backup.ts')).restoreBackup(options.restore, broker, options.logger)
     }
@@ -153,12 +152,6 @@ export async function openBroker(
     await removeFolder()
     throw error
   }
-}
-
-/** The clock of a broker that runs in real time. The types hide it; a caller without them would get a bare TypeError. */
-function realTimeClock({ clock }: Platform): BrokerClock {
-  const message = "broker.clock.advance needs a manual clock: use startBroker({ clock: 'manual' })"
-  return { now: () => clock.now(), advance: () => Promise.reject(new ConfigError([{ key: undefined, message }])) }
 }
 
 function platformOf(inMemory: boolean): Platform {

@@ -1,6 +1,6 @@
 import { Kafka, logLevel } from 'kafkajs'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { type BrokerWithClock, startBroker, type TestHelpers } from '../../../src/index.ts'
+import { startBroker, type TestHelpers } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
 import { avroRecord, RegistryClient } from '../../support/registry.ts'
 
@@ -58,7 +58,7 @@ test('produce writes keys and values with a registered schema, and writes nothin
   ])
 })
 
-test('clock.advance without a manual clock names the option', async () => {
+test('a broker in real time has no clock, so that broker.clock?.advance does nothing', async () => {
   await using broker = await startBroker()
-  await expect((broker as BrokerWithClock).clock.advance(1)).rejects.toThrow("use startBroker({ clock: 'manual' })")
+  expect('clock' in broker).toBe(false)
 })
