@@ -41,6 +41,10 @@ describe('a partition whose log is damaged', () => {
     const failures = findings.filter(({ status }) => status === 'fail')
     expect(failures).toMatchObject([
       { check: 'partitions', message: expect.stringMatching(/1 of 3 partitions .*hurt-1.*KAFKA_STORAGE_ERROR/) },
+      {
+        check: 'disk',
+        message: expect.stringMatching(/^hurt-1 of broker 1 is damaged and offline: .*partition.metadata/),
+      },
     ])
     expect(failures[0]?.advice).toContain('rookery log verify')
     expect(code).toBe(1)
