@@ -81,6 +81,7 @@ const examples = [
   'features upgrade transaction.version',
   'doctor --write',
   'log verify data',
+  'log repair data',
   'mirror run --from old:9092 --from-config old.properties',
   'mirror status --from old:9092',
   'mirror promote --from old:9092',
