@@ -9,7 +9,7 @@ export class ClusterUnreachableError extends RookeryError {
   /** A broker may be back in a moment. */
   readonly retriable: boolean
 
-  constructor(message: string, { retriable, ...options }: ErrorOptions & { readonly retriable: boolean }) {
+  constructor(message: string, { retriable, ...options }: { readonly retriable: boolean; readonly cause?: unknown }) {
     super(message, options)
     this.retriable = retriable
   }
