@@ -91,3 +91,15 @@ export class ClusterIdMismatchError extends RookeryError {
 function quoted(path: string): string {
   return `'${path.replaceAll("'", "'\\''")}'`
 }
+
+/** The store of a tiered topic failed, or an object in it is damaged. The log directory is not affected. */
+export class RemoteStorageError extends RookeryError {
+  override readonly code = 'REMOTE_STORAGE_FAILED'
+  /** A retry would read the same damaged bytes. */
+  readonly isDamage: boolean
+
+  constructor(message: string, { isDamage }: { readonly isDamage: boolean }) {
+    super(message)
+    this.isDamage = isDamage
+  }
+}

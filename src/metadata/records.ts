@@ -59,6 +59,9 @@ export const shareVersion = { feature: 'share.version', latest: 2, deadLetters: 
 /** Level 1 delivers the records of schedule topics. Needs `metadataVersion.schedules`. */
 export const scheduleVersion = { feature: 'schedule.version', latest: 1 } as const
 
+/** Level 1 allows tiered topics (KIP-405). An older release would take the first local segment for the log start. */
+export const tieredStorageVersion = { feature: 'tiered.storage.version', latest: 1 } as const
+
 /** A feature that a node knows, and which of its levels: both ends included. Level 0 is the feature's absence. */
 export interface SupportedFeature {
   readonly name: string

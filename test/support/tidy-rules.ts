@@ -30,6 +30,7 @@ const rows: Readonly<Record<string, number>> = {
   'control-plane': 5,
   controller: 4,
   security: 4,
+  tiered: 4,
   client: 4,
   metadata: 3,
   log: 3,

@@ -1,0 +1,55 @@
+import type { Offset } from '../base/index.ts'
+import type { EpochEntry } from './epoch-cache.ts'
+import type { ReadOptions, ReadResult, TimestampAndOffset } from './types.ts'
+
+/** The records are being downloaded. */
+export interface PendingRead {
+  /** Resolves when another read would return the records or throw. Never rejects. */
+  readonly pending: Promise<void>
+}
+
+/** The uploaded records of one replica, as its log uses them. Failures are never faults of the log directory. */
+export interface RemoteLog {
+  /**
+   * This replica has itself listed slices that fit its leader epochs and cover all offsets from the log start to here;
+   * exclusive. -1 before the first listing. Local segments below it may be deleted.
+   */
+  readonly uploadedEndOffset: Offset
+  /** Does not wait for the store. Throws `RemoteStorageError` if the download has failed, or if no slice has the offset. */
+  read(options: ReadOptions): ReadResult | PendingRead
+  /** Looks at the records from the log start to `endOffset`. Rejects with `RemoteStorageError`. */
+  offsetForTimestamp(timestamp: number, endOffset: Offset): Promise<TimestampAndOffset | undefined>
+  /** Looks at the records from the log start to `endOffset`. Rejects with `RemoteStorageError`. */
+  offsetOfMaxTimestamp(endOffset: Offset): Promise<TimestampAndOffset | undefined>
+}
+
+/** Everything that a log needs to begin at `offset` without the records before it. */
+export interface LogStartState {
+  readonly offset: Offset
+  readonly logStartOffset: Offset
+  /** The epochs that begin below `offset`, oldest first. */
+  readonly epochs: readonly EpochEntry[]
+  /** The producers and open transactions at `offset`, in the format of a `.snapshot` file. */
+  readonly producerSnapshot: Buffer
+}
+
+/** The part of a log that tiered storage uses. `logStartOffset <= localStartOffset <= logEndOffset`. */
+export interface TierableLog {
+  /** The first offset on this disk. It equals the log start unless the log is tiered. */
+  readonly localStartOffset: Offset
+  /** Local retention waits for the upload of the records below this offset. */
+  readonly awaitedUploadOffset: Offset
+  /** The leader epochs from the log start on, oldest first. */
+  leaderEpochs(): readonly EpochEntry[]
+  /** The state at the last segment start that is above `after` and at most `atMost`; undefined without one. */
+  stateAtSegmentStart(after: Offset, atMost: Offset): Promise<LogStartState | undefined>
+  /** Empties the log. It then has the state's log start, epochs and producers, and the next append gets `state.offset`. */
+  startAtState(state: LogStartState): Promise<void>
+  /**
+   * Reads below the local start go to `remote`. The log stores `generation` before it deletes a segment above its log start.
+   * With another generation than the stored one, the log first starts at its local start. Throws `StorageError`.
+   */
+  attachRemote(remote: RemoteLog, generation: number): Promise<void>
+  /** For a topic that is not tiered: the log starts at its local start. Does nothing for a log that was never tiered. */
+  detachRemote(): Promise<void>
+}

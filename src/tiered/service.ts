@@ -1,0 +1,73 @@
+import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
+import type { LogStartState, PartitionLog, RemoteLog, TierableLog } from '../log/index.ts'
+
+/** A topic's settings, with the broker's defaults filled in. */
+export interface TieringPolicy {
+  /** `remote.log.copy.disable`: nothing is uploaded, but slices are still read and expired. */
+  readonly isCopyDisabled: boolean
+  /** For the uploaded and the local records together. -1 is no limit. */
+  readonly retentionMs: number
+  readonly retentionBytes: number
+}
+
+/** A replica on this thread. `replication/` implements it. */
+export interface TieredReplica {
+  readonly log: PartitionLog & TierableLog
+  /** Raised by the controller each time that tiering is switched on. */
+  readonly generation: number
+  /** Only a leader uploads, applies retention and deletes slices. */
+  readonly isLeader: boolean
+  readonly leaderEpoch: LeaderEpoch
+  /** The lowest log start of all replicas that may lead; -1 while one of them is unknown. */
+  readonly lowWatermark: Offset
+  policy(): TieringPolicy
+  /** Moves the log start up, as DeleteRecords does. */
+  expireBefore(offset: Offset): Promise<void>
+}
+
+export interface TieringStatus {
+  /** The bytes of the slices that reach above the log start. */
+  readonly remoteSizeBytes: number
+  /** Committed bytes on a leader that are not uploaded yet; 0 on a follower. */
+  readonly copyLagBytes: number
+  /** The time since which a due upload has not succeeded; undefined if none is overdue. */
+  readonly overdueSinceMs: number | undefined
+  /** The last error of the store, until a call succeeds. It holds no secret. */
+  readonly error: string | undefined
+}
+
+/** The slices of one replica. Methods that return a promise reject with `RemoteStorageError` when the store fails. */
+export interface TieredPartition extends RemoteLog {
+  status(): TieringStatus
+  /** Call it after a change of role, policy or leader epochs, and when the log begins to wait for an upload. */
+  wake(): void
+  /** Lists the slices again. A leader also uploads all records below the last stable offset. */
+  catchUp(): Promise<void>
+  /** The stored states, newest first, whichever history they belong to. The caller confirms a state's epoch with the leader. */
+  states(): AsyncIterable<LogStartState>
+  /** For a leader that may lack uploaded records. Undefined unless the newest epoch in the store ends beyond the log. */
+  recordsBeyondLog(): Promise<UploadedHistory | undefined>
+  /** Nothing uses the log afterwards. */
+  close(): void
+}
+
+export interface UploadedHistory {
+  /** The newest state of that history, or an empty state at its first slice. */
+  readonly state: LogStartState
+  /** Whole batches from `state.offset` to the end of that history, for `appendAsFollower`. */
+  batches(): AsyncIterable<Buffer>
+}
+
+/** Tiered storage on one thread. It calls the store only for open partitions with work, and for the methods below. */
+export interface TieredStorage {
+  open(replica: TieredReplica): TieredPartition
+  /** Allows the deletion of a generation's slices. It retries until it succeeds or `close` is called. */
+  markDeleted(topicId: Uuid, generation: number): void
+  /** Deletes the slices of all marked generations, and then the marks. The active controller's node calls it. */
+  emptyDeleted(): Promise<void>
+  /** Writes, reads and deletes a small object. Rejects with a message that names the store and the failed call. */
+  checkAccess(): Promise<void>
+  /** The ids of all topics with objects in the store. */
+  storedTopicIds(): Promise<readonly string[]>
+  close(): Promise<void>
+}
