@@ -10,6 +10,7 @@ import { allowedText } from './keys/allowed-text.ts'
 import { type BrokerValues, brokerKeyByName, brokerKeys } from './keys/broker-keys.ts'
 import { groupProtocolKeys } from './keys/group-protocol-keys.ts'
 import type { AnyKey } from './keys/keys.ts'
+import { tieringKeys } from './keys/tiering-keys.ts'
 import { brokerSynonymsOf, topicKeys } from './keys/topic-keys.ts'
 import { transactionKeys } from './keys/transaction-keys.ts'
 import { readListenerLimits } from './listener-limits.ts'
@@ -42,6 +43,7 @@ import { type ListenerTls, type NodeTls, resolveNodeTls } from './security/tls-l
 import { checkUnenforced } from './security/unenforced.ts'
 import type { Setting } from './setting.ts'
 import { type ConfigInput, readSources } from './sources.ts'
+import { checkTiering } from './tiering.ts'
 import { type TopicDefaults, topicConfigOf } from './topic-config.ts'
 import { checkContradictions, warningsOf } from './value-checks.ts'
 import {
@@ -167,6 +169,7 @@ export function parseConfig(input: ConfigInput = {}): ParsedConfig {
     const findings = { problems: contradictions, warnings }
     checkQuorum(quorum, contradictions)
     checkContradictions(values, contradictions)
+    checkTiering(values, findings)
     checkUnenforced(values, listeners, given, findings)
     schemaRegistryListeners = resolveSchemaRegistryListeners(values.schemaRegistryListeners, listeners.client, findings)
     const hasHttps = schemaRegistryListeners.some(({ scheme }) => scheme === 'https')
@@ -276,7 +279,7 @@ function withIdleTls(unused: readonly string[], given: ReadonlyMap<string, Setti
 
 /** Earlier releases ignored these keys. Files with invalid values started then, and must go on starting. */
 function dropInvalidNewerSettings(settings: Map<string, Setting>, warnings: string[]): void {
-  for (const key of Object.values<AnyKey>({ ...transactionKeys, ...accessKeys, ...groupProtocolKeys })) {
+  for (const key of Object.values<AnyKey>({ ...transactionKeys, ...accessKeys, ...groupProtocolKeys, ...tieringKeys })) {
     if (key === accessKeys.authorizerClassName) continue
     const setting = settings.get(key.name)
     if (setting === undefined || key.parse(setting.text) !== undefined) continue

@@ -3,6 +3,7 @@ import { shortened } from './config-error.ts'
 import { allowedText } from './keys/allowed-text.ts'
 import { closingWriterOf } from './keys/mirror-keys.ts'
 import { scheduleTargetOf } from './keys/schedule-keys.ts'
+import { tieringGenerationOf } from './keys/tiering-keys.ts'
 import { type TopicValues, topicKeys } from './keys/topic-keys.ts'
 import { nearestOf } from './nearest.ts'
 import { isSchemaStore, schemaStoreKey } from './schema-registry.ts'
@@ -27,6 +28,15 @@ export interface TopicConfig {
   readonly retentionMs: number
   /** Oldest segments are removed while the partition is larger. 0 or more. */
   readonly retentionBytes: number
+  /** Old records are kept in the object store. Such a topic is never compacted, and its segments are at most 128 MiB. */
+  readonly remoteStorageEnable: boolean
+  /** Nothing is uploaded, but uploaded records are still read and expired. */
+  readonly remoteLogCopyDisable: boolean
+  /** The limits for the uploaded segments on disk. 0 or more, and at most `retentionMs` and `retentionBytes`. */
+  readonly localRetentionMs: number
+  readonly localRetentionBytes: number
+  /** Raised each time that tiering is switched on, and kept while it is off. 0 if the topic was never tiered. */
+  readonly tieringGeneration: number
   /** Delay between retiring a file and deleting it. */
   readonly fileDeleteDelayMs: number
   /** The largest batch, as compressed. */
@@ -123,12 +133,6 @@ export function validateTopicOverrides(overrides: ReadonlyMap<string, string | n
 
 function contradictionOf(overrides: ReadonlyMap<string, string | null>): TopicConfigFault | undefined {
   const own = overrides as TopicOverrides // each text was parsed, so none is null
-  if (ownValue(topicKeys.remoteStorageEnable.name, own) === true) {
-    return {
-      key: 'remote.storage.enable',
-      message: 'remote.storage.enable=true: Rookery has no tiered storage; expected false',
-    }
-  }
   const minLag = ownValue(topicKeys.minCompactionLagMs.name, own)
   const maxLag = ownValue(topicKeys.maxCompactionLagMs.name, own)
   if (typeof minLag === 'number' && typeof maxLag === 'number' && minLag > maxLag) {
@@ -186,7 +190,7 @@ export function resolveTopicConfig(overrides: TopicOverrides, defaults: TopicDef
 }
 
 /** `overrides` over `inherited`, both valid texts by topic key. */
-export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<string, string>): TopicConfig {
+export function topicValuesOf(overrides: TopicOverrides, inherited: ReadonlyMap<string, string>): TopicValues {
   const values: Record<string, unknown> = {}
   for (const [property, key] of Object.entries(topicKeys)) {
     const text = overrides.get(key.name) ?? inherited.get(key.name)
@@ -194,19 +198,35 @@ export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<
     assert(parsed !== undefined, `${key.name} is validated before it is used`)
     values[property] = parsed === null ? null : parsed.value
   }
-  const typed = values as TopicValues
+  return values as TopicValues
+}
+
+/** A new replica of a tiered topic copies about one segment, and local retention frees whole ones. */
+const maxTieredSegmentBytes = 128 * 1024 * 1024
+
+/** `overrides` over `inherited`, both valid texts by topic key. */
+export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<string, string>): TopicConfig {
+  const typed = topicValuesOf(overrides, inherited)
+  const isTiered = typed.remoteStorageEnable
+  const maxSegmentBytes = isTiered ? Math.max(maxTieredSegmentBytes, typed.maxMessageBytes) : Number.POSITIVE_INFINITY
   return Object.freeze({
     cleanupPolicy: Object.freeze({
       delete: typed.cleanupPolicy.includes('delete'),
-      compact: typed.cleanupPolicy.includes('compact'),
+      // The broker's default policy can change after the controller has checked the topic.
+      compact: typed.cleanupPolicy.includes('compact') && !isTiered,
     }),
-    segmentBytes: typed.internalSegmentBytes ?? typed.segmentBytes,
+    segmentBytes: Math.min(typed.internalSegmentBytes ?? typed.segmentBytes, maxSegmentBytes),
     segmentMs: typed.segmentMs,
     segmentJitterMs: typed.segmentJitterMs,
     segmentIndexBytes: typed.segmentIndexBytes,
     indexIntervalBytes: typed.indexIntervalBytes,
     retentionMs: unlimitedBelowZero(typed.retentionMs),
     retentionBytes: unlimitedBelowZero(typed.retentionBytes),
+    remoteStorageEnable: isTiered,
+    remoteLogCopyDisable: typed.remoteLogCopyDisable,
+    localRetentionMs: localLimit(typed.localRetentionMs, typed.retentionMs),
+    localRetentionBytes: localLimit(typed.localRetentionBytes, typed.retentionBytes),
+    tieringGeneration: tieringGenerationOf(overrides),
     fileDeleteDelayMs: typed.fileDeleteDelayMs,
     maxMessageBytes: typed.maxMessageBytes,
     minInSyncReplicas: typed.minInsyncReplicas,
@@ -251,6 +271,10 @@ function appendRulesOf(values: TopicValues): AppendRules | undefined {
   const isSchedule = values.scheduleTarget !== ''
   if (!needsCondition && !isSchedule && validatedParts.length === 0) return undefined
   return Object.freeze({ validatedParts, needsCondition, isSchedule })
+}
+
+function localLimit(local: number, total: number): number {
+  return Math.min(unlimitedBelowZero(local), unlimitedBelowZero(total))
 }
 
 function unlimitedBelowZero(limit: number): number {

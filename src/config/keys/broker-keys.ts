@@ -18,6 +18,7 @@ import {
 } from './keys.ts'
 import { schemaRegistryKeys } from './schema-registry-keys.ts'
 import { threadKeys } from './thread-keys.ts'
+import { tieringKeys } from './tiering-keys.ts'
 import { tlsKeys } from './tls-keys.ts'
 import { transactionKeys } from './transaction-keys.ts'
 import { zookeeperKeys } from './zookeeper-keys.ts'
@@ -555,14 +556,15 @@ export const brokerKeys = declareKeys({
     default: -2,
     min: -2,
     dynamic: true,
-    doc: 'Only reported to clients: Rookery has no tiered storage',
+    doc: 'How long tiered topics keep uploaded segments on disk; -2 means as long as the records are kept',
   }),
   logLocalRetentionBytes: long('log.local.retention.bytes', {
     default: -2,
     min: -2,
     dynamic: true,
-    doc: 'Only reported to clients: Rookery has no tiered storage',
+    doc: 'The bytes that a tiered partition keeps on disk; -2 means log.retention.bytes',
   }),
+  ...tieringKeys,
 
   // Groups and their offsets.
   groupMinSessionTimeoutMs: int('group.min.session.timeout.ms', {

@@ -2,6 +2,7 @@ import { boolean, declareKeys, double, enumOf, int, type Key, list, long, maxLon
 import { mirrorTopicKeys } from './mirror-keys.ts'
 import { scheduleTopicKeys } from './schedule-keys.ts'
 import { schemaTopicKeys } from './schema-registry-keys.ts'
+import { tieringTopicKeys } from './tiering-keys.ts'
 
 /** A broker's key that a topic takes its value from when it has none of its own. */
 export interface BrokerSynonym {
@@ -112,8 +113,6 @@ export const topicKeys = declareKeys({
     alone: everyReplica,
     doc: 'Replicas that the leader throttles, each as partition:broker, or *',
   }),
-  localRetentionBytes: long('local.retention.bytes', { default: -2, min: -2, doc: 'Rookery has no tiered storage' }),
-  localRetentionMs: long('local.retention.ms', { default: -2, min: -2, doc: 'Rookery has no tiered storage' }),
   maxCompactionLagMs: long('max.compaction.lag.ms', {
     default: maxLong,
     min: 1,
@@ -156,12 +155,6 @@ export const topicKeys = declareKeys({
     doc: 'A write with acks=all is rejected while fewer replicas than this are in sync',
   }),
   preallocate: boolean('preallocate', { default: false, doc: 'Preallocates the full size of a new segment on disk' }),
-  remoteLogCopyDisable: boolean('remote.log.copy.disable', { default: false, doc: 'Rookery has no tiered storage' }),
-  remoteLogDeleteOnDisable: boolean('remote.log.delete.on.disable', {
-    default: false,
-    doc: 'Rookery has no tiered storage',
-  }),
-  remoteStorageEnable: boolean('remote.storage.enable', { default: false, doc: 'Rookery has no tiered storage' }),
   retentionBytes: long('retention.bytes', {
     default: -1,
     doc: 'The oldest segments are deleted while a partition is larger than this; -1 means no limit',
@@ -191,6 +184,7 @@ export const topicKeys = declareKeys({
     default: false,
     doc: 'Allows an out-of-sync replica to become leader when no in-sync replica is left, which loses records',
   }),
+  ...tieringTopicKeys,
   ...schemaTopicKeys,
   ...mirrorTopicKeys,
   ...scheduleTopicKeys,

@@ -43,9 +43,6 @@ describe('validateTopicOverrides', () => {
     )
     expect(validateTopicOverrides(overrides({ 'cleanup.policy': 'shred' }))?.key).toBe('cleanup.policy')
     expect(validateTopicOverrides(new Map([['retention.ms', null]]))?.message).toContain('cannot be null')
-    expect(validateTopicOverrides(overrides({ 'remote.storage.enable': 'true' }))?.message).toContain(
-      'no tiered storage',
-    )
     expect(
       validateTopicOverrides(overrides({ 'min.compaction.lag.ms': '5', 'max.compaction.lag.ms': '4' }))?.message,
     ).toContain('at most max.compaction.lag.ms')
