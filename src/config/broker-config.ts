@@ -279,7 +279,12 @@ function withIdleTls(unused: readonly string[], given: ReadonlyMap<string, Setti
 
 /** Earlier releases ignored these keys. Files with invalid values started then, and must go on starting. */
 function dropInvalidNewerSettings(settings: Map<string, Setting>, warnings: string[]): void {
-  for (const key of Object.values<AnyKey>({ ...transactionKeys, ...accessKeys, ...groupProtocolKeys, ...tieringKeys })) {
+  for (const key of Object.values<AnyKey>({
+    ...transactionKeys,
+    ...accessKeys,
+    ...groupProtocolKeys,
+    ...tieringKeys,
+  })) {
     if (key === accessKeys.authorizerClassName) continue
     const setting = settings.get(key.name)
     if (setting === undefined || key.parse(setting.text) !== undefined) continue

@@ -97,9 +97,12 @@ export class RemoteStorageError extends RookeryError {
   override readonly code = 'REMOTE_STORAGE_FAILED'
   /** A retry would read the same damaged bytes. */
   readonly isDamage: boolean
+  /** The store did not respond in time. */
+  readonly isTimeout: boolean
 
-  constructor(message: string, { isDamage }: { readonly isDamage: boolean }) {
+  constructor(message: string, { isDamage, isTimeout }: { readonly isDamage: boolean; readonly isTimeout?: boolean }) {
     super(message)
     this.isDamage = isDamage
+    this.isTimeout = isTimeout ?? false
   }
 }

@@ -9,6 +9,8 @@
  * - `partition-loader.ts` loads a folder, and `integrity/` recovers it after a crash. `integrity/` also knows which replicas
  *   may have lost records, and has the scrubber and the repair of damaged logs.
  * - `cleaning/` has retention and compaction. `moving/` takes logs to other directories.
+ * - `tiering/` has the local half of tiered storage: a local start above the log start, local retention, and a start at an
+ *   uploaded state. `remote-log.ts` is its contract with the store's half.
  * - `LogDirectory` and `LogManager` hold the logs of one folder and of the node. `DirectoryClaims` locks the folders.
  * - All logs of a thread share `FlushScheduler`, `HandlePool` and `TailCache`.
  * - With several threads, each has a `LogManager` for its `LogShare`. `SharedDirectory` writes the files that they have in common.
@@ -24,6 +26,7 @@
  * | `<base offset>.txnindex`    | aborted transactions whose markers are in the segment; no file without any  |
  * | `<offset>.snapshot`         | producers and open transactions at that offset                              |
  * | `leader-epoch-checkpoint`   | start offset of each leader epoch                                           |
+ * | `tiering-checkpoint`        | local start and earlier epochs of a tiered log; only once it lacks records  |
  *
  * Invariants:
  * - LEO moves with the append. The batch may then be in memory only; `BufferedFile` hides that from readers.
@@ -42,6 +45,7 @@
  *   before a log acknowledges without a sync. It lasts until the replica is in sync.
  * - A `.txnindex` is durable before any snapshot behind its entries. Entries from the newest snapshot on are rebuilt by replay.
  * - The log start offset is durable before segments below it go, so that a crash in between leaves no hole.
+ * - In a tiered log the same holds for the local start. Its log start never rises because a segment or a file is missing.
  * - Compaction looks only at closed segments that are flushed and below the LSO. Its output is `<base offset>.log.cleaned`
  *   until it is synced, then `.log.swap`; from there on a start puts it in place. Holes it leaves between segments lie below
  *   a durable recovery point, so recovery doesn't take them for lost ends.
@@ -98,7 +102,7 @@ export { cutRecordsFolder } from './own-files.ts'
 export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { snapshotsIn } from './producer-replay.ts'
 export { decodeProducerSnapshot } from './producer-snapshot.ts'
-export type { LogStartState, PendingRead, RemoteLog, TierableLog } from './remote-log.ts'
+export type { LogStartState, PendingRead, RemoteLog } from './remote-log.ts'
 export { AbortedIndex, abortedEntryBytes } from './segments/aborted-index.ts'
 export { type Scan, scanBatches } from './segments/batch-scan.ts'
 export { HandlePool, type PooledFile } from './segments/handle-pool.ts'

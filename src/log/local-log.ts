@@ -17,27 +17,21 @@ import { journalKey } from './journal/format.ts'
 import type { Journal } from './journal/journal.ts'
 import { JournaledLog } from './journal/journaled-log.ts'
 import { LeaderAppends } from './leader-appends.ts'
+import type { LocalLogOptions } from './local-log-options.ts'
 import { LogHealth } from './log-health.ts'
 import { LogReader } from './log-reader.ts'
 import { LogState } from './log-state.ts'
 import { LogWriter } from './log-writer.ts'
 import { Mutex } from './mutex.ts'
-import type { LoadedLog } from './partition-loader.ts'
+import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
+import type { LogStartState } from './remote-log.ts'
 import type { BufferedFile } from './segments/buffered-file.ts'
 import type { Segment } from './segments/segment.ts'
 import { SegmentStore } from './segments/segment-store.ts'
 import type { LogTail } from './tail-cache.ts'
-import type {
-  ActiveProducer,
-  AppendOptions,
-  AppendResult,
-  LogListener,
-  OffsetOutOfRange,
-  PartitionLog,
-  ReadOptions,
-  ReadResult,
-  TimestampAndOffset,
-} from './types.ts'
+import { LogTiering } from './tiering/log-tiering.ts'
+import type { LoadedTiering } from './tiering/tiering-marker.ts'
+import type { ActiveProducer, AppendOptions, AppendResult, LogListener, PartitionLog } from './types.ts'
 
 /**
  * `PartitionLog` over segments in a directory. It decides when files may change. `SegmentStore` holds the files,
@@ -65,6 +59,8 @@ export class LocalLog implements PartitionLog {
   readonly #cleaning = new CleaningTurn()
   readonly #flusher: Flusher
   readonly #health: LogHealth
+  /** Undefined for a log that was never tiered. */
+  usedTiering: LogTiering | undefined
   #config: TopicConfig
   #listener: LogListener | undefined
   #logStartOffset: Offset
@@ -76,18 +72,7 @@ export class LocalLog implements PartitionLog {
   /** End offset of the last compaction, exclusive; -1 if there was none. */
   #cleanedOffset: Offset
 
-  constructor(options: {
-    readonly environment: LogEnvironment
-    readonly host: LogHost
-    readonly journal: Journal
-    readonly topic: string
-    readonly topicId: Uuid
-    readonly partition: number
-    readonly directory: string
-    readonly config: TopicConfig
-    readonly loaded: LoadedLog
-    readonly cleanedOffset: Offset
-  }) {
+  constructor(options: LocalLogOptions) {
     const { loaded } = options
     this.#environment = options.environment
     this.#host = options.host
@@ -143,6 +128,24 @@ export class LocalLog implements PartitionLog {
       write: (view) => this.#writer.appendOne(view),
       writeAll: (batches) => this.#writer.appendChecked(batches, batches.length),
     })
+    this.usedTiering = loaded.tiering && this.#newTiering(loaded.tiering)
+  }
+
+  get tiering(): LogTiering {
+    this.usedTiering ??= this.#newTiering()
+    return this.usedTiering
+  }
+
+  #newTiering(loaded?: LoadedTiering): LogTiering {
+    return new LogTiering({
+      ...{ log: this, environment: this.#environment, store: this.#store, state: this.#logState, reader: this.#reader },
+      loaded,
+      exclusive: (work) => this.#exclusive(work, true),
+      roll: () => this.#rollDurably(),
+      moveLogStart: (offset) => this.#moveLogStart(offset),
+      rewrite: (work) => this.#rewrite(work),
+      startAt: (state) => this.#startAfresh(state.offset, state.logStartOffset, state),
+    })
   }
 
   /** The partition's folder. */
@@ -152,6 +155,10 @@ export class LocalLog implements PartitionLog {
 
   get logStartOffset(): Offset {
     return this.#logStartOffset
+  }
+
+  get localStartOffset(): Offset {
+    return Math.max(this.#logStartOffset, this.usedTiering?.hasHistory ? this.#firstSegmentOffset : 0)
   }
 
   /** The log start offset to write to the checkpoint. */
@@ -290,6 +297,7 @@ export class LocalLog implements PartitionLog {
   // Reading
 
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange> {
+    if (this.usedTiering !== undefined && !options.isLocalOnly) return this.usedTiering.reads.read(options)
     return options.withAborted ? readWithAborted(this.#reader, this.#store, options) : this.#reader.read(options)
   }
 
@@ -298,11 +306,11 @@ export class LocalLog implements PartitionLog {
   }
 
   offsetForTimestamp(timestamp: number, endOffset: Offset): Promise<TimestampAndOffset | undefined> {
-    return this.#reader.findTimestamp(timestamp, endOffset)
+    return (this.usedTiering?.reads ?? this.#reader).findTimestamp(timestamp, endOffset)
   }
 
   offsetOfMaxTimestamp(endOffset: Offset): Promise<TimestampAndOffset | undefined> {
-    return this.#reader.findMaxTimestamp(endOffset)
+    return (this.usedTiering?.reads ?? this.#reader).findMaxTimestamp(endOffset)
   }
 
   // Epochs and producers
@@ -348,17 +356,17 @@ export class LocalLog implements PartitionLog {
     return keptIn
   }
 
-  async truncateTo(offset: Offset, beforeRemoval?: () => Promise<void>): Promise<void> {
-    this.#health.requireOnline()
-    await this.#appendQueue.drained()
-    await this.#exclusiveWithoutCleaning(async () => {
+  truncateTo(offset: Offset, beforeRemoval?: () => Promise<void>): Promise<void> {
+    return this.#rewrite(async () => {
       if (offset >= this.logEndOffset) {
         // An epoch that began here and has no record: the leader of now need not know it.
         this.#logState.endAt(this.logEndOffset)
         return
       }
       await beforeRemoval?.()
-      if (offset < this.#firstSegmentOffset) return await this.#startAfresh(Math.max(offset, 0))
+      // A tiered log goes back to its log start. A start at `offset` would give up the uploaded records below it.
+      const startOffset = Math.max(0, Math.min(offset, this.#logStartOffset))
+      if (offset < this.#firstSegmentOffset) return await this.#startAfresh(startOffset)
       await this.#journaled.fenced(() => this.#truncate(offset))
     })
   }
@@ -378,10 +386,15 @@ export class LocalLog implements PartitionLog {
     if (this.#logStartOffset !== logStartBefore) await this.#host.saveLogStarts()
   }
 
-  async truncateFullyAndStartAt(offset: Offset): Promise<void> {
+  truncateFullyAndStartAt(offset: Offset): Promise<void> {
+    return this.#rewrite(() => this.#startAfresh(offset))
+  }
+
+  /** Runs `work` after the appends that wait, while nothing else uses the files. */
+  async #rewrite(work: () => Promise<void>): Promise<void> {
     this.#health.requireOnline()
     await this.#appendQueue.drained()
-    await this.#exclusiveWithoutCleaning(() => this.#startAfresh(offset))
+    await this.#exclusiveWithoutCleaning(work)
   }
 
   async startWithin(records: Buffer): Promise<void> {
@@ -404,17 +417,19 @@ export class LocalLog implements PartitionLog {
    * At every moment a crash finds the old log, an early end of it, or an empty one at `logStartOffset`: the log start says where it
    * goes on when no segment does, and segments go from the end. The next append gets `offset`, which may be lower for as long as that takes.
    */
-  async #startAfresh(offset: Offset, logStartOffset = offset): Promise<void> {
+  async #startAfresh(offset: Offset, logStartOffset = offset, state?: LogStartState): Promise<void> {
+    const tiering = this.usedTiering
+    if (!this.#store.hasFiles && state !== undefined) await this.#rollDurably()
     if (!this.#store.hasFiles && logStartOffset === 0) return
     await this.#journaled.fenced(async () => {
-      await this.#lowerRecoveryPoint(Math.min(offset, this.#firstSegmentOffset))
+      await this.#lowerRecoveryPoint(Math.min(offset, logStartOffset, this.#firstSegmentOffset))
       this.#beginTruncation()
       this.#logStartOffset = logStartOffset
       await this.#host.saveLogStarts()
-      await this.#store.startAfresh(offset)
+      await this.#store.startAfresh(offset, tiering && (() => tiering.onEmptied(state)))
       this.#endAt(offset)
       this.#logStartOffset = logStartOffset
-      this.#logState.clear()
+      this.#logState.clear(state)
       await this.#finishTruncation()
     })
     await this.#host.saveLogStarts()
@@ -487,17 +502,20 @@ export class LocalLog implements PartitionLog {
     const store = this.#store
     // A cleaning needs the segments, and retention follows it.
     if (!store.hasFiles || !this.isReadable || this.#cleaning.isTaken) return
+    if (this.#config.remoteStorageEnable) return await this.tiering.enforceLocalRetention(nowMs)
     const steps = {
       store,
       files: this.#environment.platform.files,
       stableOffset: () => Math.min(this.#highWatermark, this.flushedOffset),
-      roll: () => {
-        this.#writer.roll(this.logEndOffset)
-        return this.#environment.scheduler.run('log', () => this.#syncEverything())
-      },
+      roll: () => this.#rollDurably(),
       moveLogStart: (offset: Offset) => this.#moveLogStart(offset),
     }
     await this.#cleaning.without(() => this.#exclusive(() => removeExpired(this, steps, nowMs), !this.isOnline))
+  }
+
+  #rollDurably(): Promise<void> {
+    this.#writer.roll(this.logEndOffset)
+    return this.#environment.scheduler.run('log', () => this.#syncEverything())
   }
 
   // Compaction

@@ -27,6 +27,7 @@ import type {
 import { LogMoves, maxMovableNameLength } from './moving/log-moves.ts'
 import { dropNotes, settleLogs, supersede } from './moving/move-settlement.ts'
 import { parsePartitionName } from './own-files.ts'
+import { freeUploaded } from './tiering/free-space.ts'
 import type { PartitionLog } from './types.ts'
 
 /** Limit on the directory requests kept for partitions that don't exist here yet. */
@@ -52,6 +53,7 @@ export class DirectoryLogManager implements LogManager {
   /** Names of partitions that were asked for, and may be in a directory that could not be opened. */
   readonly #missing = new Set<string>()
   #cleanerBackoffMs: number
+  #minFreePercent: number
   /** The topic id last requested, by partition name. Logs of that name with another id belong to deleted topics. */
   readonly #topicIds = new Map<string, Uuid>()
   /**
@@ -85,6 +87,7 @@ export class DirectoryLogManager implements LogManager {
       maxBytesPerSecond: config.values.logScrubIoMaxBytesPerSecond,
     })
     this.#cleanerBackoffMs = config.values.logCleanerBackoffMs
+    this.#minFreePercent = config.values.logLocalMinFreePercent
     const { clock, timers } = environment.platform
     const maxBytesPerSecond = config.values.replicaAlterLogDirsIoMaxBytesPerSecond
     const onIo = (bytes: number) => environment.share?.onIo('moving', bytes)
@@ -239,6 +242,7 @@ export class DirectoryLogManager implements LogManager {
         // Another directory reports its own fault, which doesn't affect this log.
         await this.#discardOthers(name, spec).catch(() => {})
         await this.#integrity.configure(present, spec.config)
+        if (present.usedTiering?.hasHistory && !spec.config.remoteStorageEnable) await present.tiering.detachRemote()
         this.#configured.add(present)
         if (assignedId !== undefined) await dropNotes(name, this.#directories, assignedId)
         await this.#moves.resume(name, present, holder)
@@ -423,6 +427,7 @@ export class DirectoryLogManager implements LogManager {
   updateBrokerConfig(values: ParsedConfig['values']): void {
     this.#environment.producerIdExpirationMs = values.producerIdExpirationMs
     this.#cleanerBackoffMs = values.logCleanerBackoffMs
+    this.#minFreePercent = values.logLocalMinFreePercent
     this.#cleaner.updateSettings(values)
     this.#movePace.maxBytesPerSecond = values.replicaAlterLogDirsIoMaxBytesPerSecond
   }
@@ -522,6 +527,10 @@ export class DirectoryLogManager implements LogManager {
     for (const directory of this.#directories) {
       if (directory.isOnline)
         await directory.files.keepReserve().catch((error: unknown) => directory.failIfAtFault(error))
+      const tiered = [...directory.logs.values()].flatMap(({ usedTiering }) =>
+        usedTiering?.isAttached ? usedTiering : [],
+      )
+      if (tiered.length > 0) await freeUploaded(this.#environment.platform, directory, tiered, this.#minFreePercent)
       if (!directory.canReopen) continue
       await this.#moves.dropCopies(directory)
       if (directory.isFull) await this.#freeSpace(directory)

@@ -22,6 +22,7 @@ const nothingRead: ReadResult = Object.freeze({
 /** The reader's view of its log. */
 interface ReadLog {
   readonly logStartOffset: Offset
+  readonly localStartOffset: Offset
   readonly logEndOffset: Offset
 }
 
@@ -55,12 +56,12 @@ export class LogReader {
     this.#environment = options.environment
   }
 
-  /** As `PartitionLog.read`. */
+  /** As `PartitionLog.read`, with `isLocalOnly`. */
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange> {
     this.#health.requireReadable()
     const { fetchOffset, maxBytes, minOneBatch } = options
-    const { logStartOffset, logEndOffset } = this.#log
-    if (fetchOffset < logStartOffset || fetchOffset > logEndOffset) {
+    const { logStartOffset, localStartOffset, logEndOffset } = this.#log
+    if (fetchOffset < localStartOffset || fetchOffset > logEndOffset) {
       return { outOfRange: true, logStartOffset, logEndOffset }
     }
     const endOffset = Math.min(options.endOffset, logEndOffset)
@@ -87,6 +88,7 @@ export class LogReader {
     await store.renamed
     const { rewrites } = store
     const { fetchOffset, endOffset, maxBytes, minOneBatch } = options
+    if (fetchOffset < this.#log.localStartOffset) return this.read(options)
     let segment = store.segments[store.indexOf(fetchOffset)]
     while (segment !== undefined && segment.baseOffset < endOffset) {
       let found: SegmentRead | undefined
@@ -94,7 +96,7 @@ export class LogReader {
         found = await segment.read(fetchOffset, endOffset, maxBytes, minOneBatch)
       } catch (error) {
         // A truncation, compaction or retention removed the file meanwhile, so read the current log.
-        if (store.rewrites !== rewrites || fetchOffset < this.#log.logStartOffset) return this.read(options)
+        if (store.rewrites !== rewrites || fetchOffset < this.#log.localStartOffset) return this.read(options)
         throw this.#fault(error)
       }
       if (store.rewrites !== rewrites) {
@@ -105,7 +107,7 @@ export class LogReader {
       // Undefined: the segment's last batches, up to the next segment, were compacted away.
       if (found !== undefined) return this.#result(found)
       // Retention may have removed segments meanwhile, which shifts the rest.
-      if (fetchOffset < this.#log.logStartOffset) return this.read(options)
+      if (fetchOffset < this.#log.localStartOffset) return this.read(options)
       segment = store.segments[store.segments.indexOf(segment) + 1]
     }
     return nothingRead

@@ -3,8 +3,9 @@ import type { BatchView } from '../protocol/index.ts'
 import type { LogEnvironment } from './environment.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
 import { replayProducers } from './producer-replay.ts'
-import { encodeProducerSnapshot } from './producer-snapshot.ts'
+import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 import type { ProducerState } from './producer-state.ts'
+import type { LogStartState } from './remote-log.ts'
 import type { Segment } from './segments/segment.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
 
@@ -45,9 +46,11 @@ export class LogState {
     this.epochs.truncateFromEnd(endOffset)
   }
 
-  clear(): void {
-    this.epochs.clear()
-    this.#producers.clear()
+  /** The log was emptied. The snapshot of `state` must be sound. */
+  clear(state?: LogStartState): void {
+    this.epochs.load(state?.epochs ?? [])
+    this.#producers.load(state === undefined ? [] : decodeProducerSnapshot(state.producerSnapshot)!)
+    if (state !== undefined) this.startAt(state.logStartOffset)
   }
 
   /** Replays the producers of a log that was truncated. */

@@ -14,6 +14,13 @@ import { ProducerState } from './producer-state.ts'
 import type { TimeIndexEntry } from './segments/indexes.ts'
 import { largestTimestampOf, Segment, segmentFileName } from './segments/segment.ts'
 import { finishReplacements } from './segments/segment-replacement.ts'
+import {
+  type LoadedTiering,
+  loadedTiering,
+  loadMarker,
+  removeMarker,
+  tieringMarkerFile,
+} from './tiering/tiering-marker.ts'
 
 /** The contents of a partition's folder after loading and recovery. */
 export interface LoadedLog {
@@ -26,6 +33,8 @@ export interface LoadedLog {
   readonly snapshotOffset: Offset
   /** -1: the last checkpoint said nothing about this partition. */
   readonly highWatermark: Offset
+  /** Set if the log may start below its first segment. */
+  readonly tiering?: LoadedTiering | undefined
 }
 
 /**
@@ -63,13 +72,18 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   const storedEpochs = await readSoundEpochs(options)
   epochs.load(storedEpochs)
   const { names, wasCompacting } = await removeLeftovers(options)
-  let segments = await findSegments(options, names, wasCompacting ? undefined : epochs)
+  const marker = names.includes(tieringMarkerFile) ? await loadMarker(options) : undefined
+  const sound = marker === 'damaged' ? undefined : marker
+  const localOptions = { ...options, logStartOffset: Math.max(options.logStartOffset, sound?.localStartOffset ?? -1) }
+  let segments = await findSegments(localOptions, names, wasCompacting ? undefined : epochs)
   opened.push(...segments)
+  let tiering = segments[0] && loadedTiering(marker, options.logStartOffset, storedEpochs, segments[0].baseOffset)
   if (segments.length === 0 && recoveryPoint > Math.max(0, options.logStartOffset)) {
     const message = `Log ${directory} has no segment, although everything below offset ${recoveryPoint} had been synced`
     throw new DamagedLogError(message, directory, undefined)
   }
   if (segments.length === 0) await options.doubt('files-missing', 0)
+  if (segments.length === 0 && marker !== undefined) await removeMarker(environment, directory)
   if (segments.length === 0 && options.logStartOffset <= 0) {
     const producers = { producers: new ProducerState(), snapshotOffset: -1 }
     return { segments, logStartOffset: 0, highWatermark: options.highWatermark, epochs: [], ...producers }
@@ -80,11 +94,15 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   if (Math.max(options.highWatermark, snapshotsIn(names).at(-1) ?? -1) > foundEnd) {
     await options.doubt('files-missing', foundEnd)
   }
-  const logStartOffset = Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0)
+  const logStartOffset = tiering?.logStartOffset ?? Math.max(options.logStartOffset, segments[0]?.baseOffset ?? 0)
+  // Epochs that were rebuilt from the batches begin at the first segment.
+  if (sound !== undefined && epochs.epochAt(logStartOffset) < 0) epochs.load([...sound.epochs, ...epochs.entries])
   if (logStartOffset > (segments.at(-1)?.endOffset ?? 0)) {
     // A crash lost the end of the log, including deleted records below the log start.
     await options.doubt('cut', foundEnd)
     for (const segment of segments.reverse()) await segment.remove()
+    if (tiering !== undefined) await removeMarker(environment, directory)
+    tiering = undefined
     segments = [Segment.empty(environment, directory, logStartOffset, environment.platform.clock.now())]
     segments[0]!.log.createSync()
   }
@@ -119,7 +137,7 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
     })
   }
   const { highWatermark } = options
-  return { segments, logStartOffset, highWatermark, epochs: epochs.entries, producers, snapshotOffset }
+  return { segments, logStartOffset, highWatermark, epochs: epochs.entries, producers, snapshotOffset, tiering }
 }
 
 /** Empty if the file is damaged: the batches have all epochs. */

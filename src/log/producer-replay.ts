@@ -5,7 +5,7 @@ import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snaps
 import { ProducerState } from './producer-state.ts'
 import type { Segment } from './segments/segment.ts'
 
-const maxSnapshotBytes = 1024 * 1024 * 1024
+export const maxSnapshotBytes = 1024 * 1024 * 1024
 
 interface ReplayedLog {
   readonly files: Files

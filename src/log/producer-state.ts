@@ -167,10 +167,6 @@ export class ProducerState {
     }
   }
 
-  clear(): void {
-    this.load([])
-  }
-
   /** Takes the result of `entries`, or a snapshot of Kafka, which has the last batch of each producer only. */
   load(entries: readonly ProducerEntry[]): void {
     this.#producers.clear()

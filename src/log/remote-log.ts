@@ -1,6 +1,6 @@
 import type { Offset } from '../base/index.ts'
 import type { EpochEntry } from './epoch-cache.ts'
-import type { ReadOptions, ReadResult, TimestampAndOffset } from './types.ts'
+import type { ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
 
 /** The records are being downloaded. */
 export interface PendingRead {
@@ -15,6 +15,8 @@ export interface RemoteLog {
    * exclusive. -1 before the first listing. Local segments below it may be deleted.
    */
   readonly uploadedEndOffset: Offset
+  /** Called after a change of role, policy or leader epochs, and every few seconds while the log waits for an upload. */
+  wake(): void
   /** Does not wait for the store. Throws `RemoteStorageError` if the download has failed, or if no slice has the offset. */
   read(options: ReadOptions): ReadResult | PendingRead
   /** Looks at the records from the log start to `endOffset`. Rejects with `RemoteStorageError`. */
@@ -33,17 +35,28 @@ export interface LogStartState {
   readonly producerSnapshot: Buffer
 }
 
-/** The part of a log that tiered storage uses. `logStartOffset <= localStartOffset <= logEndOffset`. */
+/** The part of a log that tiered storage uses. */
 export interface TierableLog {
-  /** The first offset on this disk. It equals the log start unless the log is tiered. */
-  readonly localStartOffset: Offset
   /** Local retention waits for the upload of the records below this offset. */
   readonly awaitedUploadOffset: Offset
+  /** The disk is nearly full, and uploads of this log would free space. */
+  readonly waitsForSpace: boolean
+  /** Reads below the local start, as `RemoteLog.read` does. */
+  readRemote(options: ReadOptions): ReadResult | PendingRead
+  /** Rolls the log, and removes all uploaded segments at once. Throws `StorageError`. */
+  removeUploaded(): Promise<void>
+  /** The local bytes from `offset` to the log end, exact to an index interval. Throws `StorageError`. */
+  bytesFrom(offset: Offset): Promise<number>
+  /**
+   * The end of the segments that `retention.*` would delete if they were the whole log; the local start if there are none.
+   * Throws `StorageError`.
+   */
+  expiredOffset(nowMs: number): Promise<Offset>
   /** The leader epochs from the log start on, oldest first. */
   leaderEpochs(): readonly EpochEntry[]
   /** The state at the last segment start that is above `after` and at most `atMost`; undefined without one. */
   stateAtSegmentStart(after: Offset, atMost: Offset): Promise<LogStartState | undefined>
-  /** Empties the log. It then has the state's log start, epochs and producers, and the next append gets `state.offset`. */
+  /** Empties the log. It then has the state's log start, epochs and producers, and the next append gets `state.offset`. Does nothing unless attached. */
   startAtState(state: LogStartState): Promise<void>
   /**
    * Reads below the local start go to `remote`. The log stores `generation` before it deletes a segment above its log start.

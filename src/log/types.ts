@@ -1,4 +1,8 @@
 import type { LeaderEpoch, Offset, ProducerEpoch, ProducerId, Uuid } from '../base/index.ts'
+import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
+import type { TierableLog } from './remote-log.ts'
+
+export type { AbortedTransaction, OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
 
 /** Source of an append: a client through the leader, a coordinator on this broker, or the leader's log on a follower. */
 export type AppendOrigin = 'client' | 'coordinator' | 'replication'
@@ -72,48 +76,6 @@ export interface Refused {
 
 export type AppendResult = Appended | Refused
 
-export interface ReadOptions {
-  /** First offset wanted; the batch that holds it comes whole, from its base offset. */
-  readonly fetchOffset: Offset
-  /** Batches at or above this offset are not returned (high watermark or last stable offset); exclusive. */
-  readonly endOffset: Offset
-  readonly maxBytes: number
-  /** Return the first batch whole even when it is larger than `maxBytes`. */
-  readonly minOneBatch: boolean
-  /** Fill in `ReadResult.abortedTransactions`. `endOffset` must not be above the last stable offset. */
-  readonly withAborted?: boolean
-}
-
-export interface AbortedTransaction {
-  readonly producerId: ProducerId
-  readonly firstOffset: Offset
-  /** Offset of the marker. */
-  readonly lastOffset: Offset
-  /** Every transaction that began below this offset had ended once the marker was appended. */
-  readonly lastStableOffset: Offset
-}
-
-/** Whole stored batches. The chunks are views of memory that is used again: call `release` once they are written or copied. */
-export interface ReadResult {
-  readonly chunks: readonly Buffer[]
-  readonly sizeBytes: number
-  /** The aborted transactions that overlap the chunks, in the order in which a reader meets them. Left out if there are none. */
-  readonly abortedTransactions?: readonly AbortedTransaction[]
-  release(): void
-}
-
-export type OffsetOutOfRange = {
-  readonly outOfRange: true
-  readonly logStartOffset: Offset
-  readonly logEndOffset: Offset
-}
-
-export interface TimestampAndOffset {
-  readonly timestamp: number
-  readonly offset: Offset
-  readonly leaderEpoch: LeaderEpoch
-}
-
 /** Events of a partition's log. They are delivered synchronously to its owner. */
 export interface LogListener {
   /** The flushed offset or the stored offset has moved. Everything below `flushedOffset` (exclusive) is on disk. */
@@ -158,6 +120,8 @@ export interface PartitionLog {
   readonly partition: number
   /** First offset that can be read; inclusive. */
   readonly logStartOffset: Offset
+  /** First offset on this disk; inclusive. It is above the log start only in a tiered log. */
+  readonly localStartOffset: Offset
   /** LEO: the next offset to be written; exclusive. */
   readonly logEndOffset: Offset
   /** First offset that is not known to be on disk; exclusive. */
@@ -177,6 +141,8 @@ export interface PartitionLog {
   readonly isOnline: boolean
   /** True if the log is online, or only its disk is full. */
   readonly isReadable: boolean
+  /** Use it only for a topic that is or was tiered. */
+  readonly tiering: TierableLog
   /** At most one listener: the partition that owns the log. */
   setListener(listener: LogListener | undefined): void
 
@@ -197,6 +163,7 @@ export interface PartitionLog {
   /** Resolves when `storedOffset` covers the appends so far, or those of them below `endOffset`. It starts no sync of its own. Throws `StorageError`. */
   whenStored(endOffset?: Offset): Promise<void>
 
+  /** Below the local start it waits for the download, and fails with `RemoteStorageError` after a few seconds. */
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange>
   /**
    * Checks every batch of the segment that holds `offset`. Damage has the same effects as if a read had found it. Reads

@@ -1,5 +1,5 @@
 import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset } from '../base/index.ts'
-import type { OffsetOutOfRange, ReadResult } from '../log/index.ts'
+import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import { nextTurn, type Platform } from '../platform/index.ts'
 import type { WatchedPartition } from './delayed-fetch.ts'
@@ -72,6 +72,8 @@ export class FetchAttempt implements FetchAnswer {
   throttledMs = 0
   /** There is an error, so waiting is of no use. */
   mustAnswer: boolean = false
+  /** Downloads from tiered storage. Their partitions have no records in this pass, and the end of one ends the wait. */
+  downloads: Promise<void>[] | undefined
   readonly #sources: ReadSources
   readonly #request: FetchRequest
   readonly #reader: FetchReader
@@ -141,7 +143,7 @@ export class FetchAttempt implements FetchAnswer {
     const { follower } = this.#request
     asked.idleRead = undefined
     partition.traffic?.countFetch()
-    const mismatch = this.#refusalOf(partition, asked) ?? checkPosition(partition, asked)
+    const mismatch = this.#refusalOf(partition, asked) ?? checkPosition(partition, asked, follower)
     if (mismatch !== undefined) {
       this.mustAnswer = true
       this.partitions[index] =
@@ -213,14 +215,11 @@ export class FetchAttempt implements FetchAnswer {
     let read: Read = emptyRead
     try {
       if (maxBytes > 0 || minOneBatch) {
+        const { fetchOffset } = asked
         const withAborted = this.#reader.limit === 'stable'
-        const result = partition.log.read({
-          fetchOffset: asked.fetchOffset,
-          endOffset,
-          maxBytes,
-          minOneBatch,
-          withAborted,
-        })
+        const options = { fetchOffset, endOffset, maxBytes, minOneBatch, withAborted, isLocalOnly: true }
+        const { log } = partition
+        const result = fetchOffset < log.localStartOffset ? this.#readRemote(partition, options) : log.read(options)
         if (result instanceof Promise) {
           this.#leftBytes -= maxBytes
           this.#minOneBatch = false // it goes to the disk because there is something to read
@@ -238,8 +237,25 @@ export class FetchAttempt implements FetchAnswer {
     this.#minOneBatch = false
   }
 
+  #readRemote({ log }: Partition, options: ReadOptions): ReadResult {
+    const read = log.tiering.readRemote(options)
+    return 'pending' in read ? this.#readAfter(read.pending) : read
+  }
+
+  #readAfter(download: Promise<void>): ReadResult {
+    this.downloads ??= []
+    this.downloads.push(download)
+    return emptyRead
+  }
+
   async #settleLater(index: number, partition: Partition, read: Promise<ReadResult | OffsetOutOfRange>): Promise<void> {
-    this.#settle(index, partition, await read.then(readOutcome, (error: unknown) => partition.refusalOf(error)))
+    const { fetchOffset } = this.#request.partitions[index]!
+    const outcomeOf = (done: ReadResult | OffsetOutOfRange) =>
+      // Local retention may have removed the segment meanwhile. The next pass finds the records.
+      'outOfRange' in done && isOnlyUploaded(partition, fetchOffset)
+        ? this.#readAfter(Promise.resolve())
+        : readOutcome(done)
+    this.#settle(index, partition, await read.then(outcomeOf, (error: unknown) => partition.refusalOf(error)))
   }
 
   #settle(index: number, partition: Partition, read: Read): void {
@@ -300,9 +316,11 @@ export function checkFollower(
 
 /** Undefined if the reader's position is in this log. Otherwise a refusal, or the point at which the two logs diverge. */
 export function checkPosition(
-  { log, wasEmptied }: Partition,
+  partition: Partition,
   { fetchOffset, lastFetchedEpoch = -1 }: Pick<FetchPartition, 'fetchOffset' | 'lastFetchedEpoch'>,
+  follower: FetchRequest['follower'],
 ): ReplicaRefused | FetchedPartition['divergingEpoch'] {
+  const { log, wasEmptied } = partition
   // Out of range for an emptied log: all clients handle that, while some take a diverging epoch for an empty answer.
   if (lastFetchedEpoch >= 0 && !(wasEmptied && fetchOffset > log.logEndOffset)) {
     const { leaderEpoch: epoch, endOffset } = log.endOffsetForEpoch(lastFetchedEpoch as LeaderEpoch)
@@ -310,7 +328,26 @@ export function checkPosition(
     if (epoch < 0) return outOfRange
     if (epoch < lastFetchedEpoch || endOffset < fetchOffset) return { epoch, endOffset }
   }
-  return fetchOffset < log.logStartOffset || fetchOffset > log.logEndOffset ? outOfRange : undefined
+  if (fetchOffset < log.logStartOffset || fetchOffset > log.logEndOffset) return outOfRange
+  return follower !== undefined && fetchOffset < log.localStartOffset
+    ? sendToStore(partition, follower, fetchOffset)
+    : undefined
+}
+
+/** True for an offset of the log that is no longer on this disk. */
+export function isOnlyUploaded({ log }: Partition, offset: Offset): boolean {
+  return offset >= log.logStartOffset && offset < log.localStartOffset
+}
+
+/** The follower empties its log and starts at a state, which this leader may have yet to upload. */
+export function sendToStore(
+  partition: Partition,
+  follower: NonNullable<FetchRequest['follower']>,
+  fetchOffset: Offset,
+): ReplicaRefused {
+  partition.deletionWatch?.onFetch({ ...follower, fetchOffset, logStartOffset: fetchOffset }, partition.highWatermark)
+  partition.tiered?.remote.wake()
+  return { ok: false, reason: 'offset-moved-to-tiered-storage' }
 }
 
 /** A divergence at offset 0, which makes a follower copy the log again, if it would miss a deletion otherwise. */

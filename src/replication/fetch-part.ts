@@ -40,7 +40,10 @@ export class LocalFetchPart implements FetchPart {
   wait(missingBytes: number, maxWaitMs: number, onEnd: () => void): void {
     this.close()
     const { timers } = this.#sources.platform
-    this.#wait = new DelayedFetch(timers, this.#attempt!.watched, missingBytes, maxWaitMs, onEnd)
+    const { watched, downloads } = this.#attempt!
+    const wait = new DelayedFetch(timers, watched, missingBytes, maxWaitMs, onEnd)
+    this.#wait = wait
+    if (downloads !== undefined) void Promise.race(downloads).then(() => wait.end())
   }
 
   close(): void {

@@ -1,15 +1,19 @@
-import { type LeaderEpoch, type Offset, partitionName, type Uuid } from '../base/index.ts'
+import { type LeaderEpoch, messageOf, type Offset, partitionName, type Uuid } from '../base/index.ts'
 import { StorageError } from '../log/index.ts'
-import { CorruptBatchError } from '../protocol/index.ts'
+import { CorruptBatchError, ErrorCode } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import type { LeaderOptions } from './leader-connection.ts'
 import type { Partition } from './partition.ts'
+import { startAtUploadedState } from './tiering/state-start.ts'
 import { divergenceOf, outOfRangeOf, type Truncation } from './truncation.ts'
-
-type FollowingOptions = Pick<LeaderOptions, 'platform' | 'logger' | 'leaderId' | 'settings' | 'quota'>
 
 /** The first wait after a leader refused a partition; doubled up to a quarter of `replica.fetch.backoff.ms`. */
 const firstRefusedMs = 5
+/** The wait after a start from tiered storage has failed; doubled, because each attempt lists the store. */
+const firstStoreRetryMs = 100
+const maxStoreRetryMs = 10_000
+/** A leader needs a moment to upload a state, so the first failures are usual. */
+const quietStoreFailures = 4
 
 /** A replica that follows one leader in one leader epoch. It applies the leader's responses, whether fetched or pushed. */
 export class FollowedReplica {
@@ -22,17 +26,20 @@ export class FollowedReplica {
   isCaughtUp: boolean
   /** The log is offline and has reported that. A reopened log gets another `Partition`. */
   isOffline: boolean = false
-  readonly #options: FollowingOptions
+  readonly #options: LeaderOptions
   /** How often in a row the leader refused it. */
   #refusals = 0
+  /** Starts from tiered storage that failed in a row; undefined before the first attempt. */
+  #storeFailures: number | undefined
 
   /** A replica in the ISR is not throttled even at first, because producers wait for it. */
-  constructor(options: FollowingOptions, topicId: Uuid, partition: Partition, epoch: LeaderEpoch, isInSync: boolean) {
+  constructor(options: LeaderOptions, topicId: Uuid, partition: Partition, epoch: LeaderEpoch, isInSync: boolean) {
     this.#options = options
     this.topicId = topicId
     this.partition = partition
     this.leaderEpoch = epoch
     this.isCaughtUp = isInSync
+    partition.tiered?.cancelStart()
   }
 
   get isStored(): boolean {
@@ -90,6 +97,38 @@ export class FollowedReplica {
     return this.#cut(outOfRangeOf(log, startOffset, endOffset), (logger) =>
       logger.warn(fields, 'fetch offset is out of range at the leader, resetting the log'),
     )
+  }
+
+  /** True if this replica is new, and should look for an uploaded state before it copies the leader's whole log (KIP-1023). */
+  prefersStore(highWatermark: Offset): boolean {
+    const { tiered, log } = this.partition
+    if (tiered === undefined || this.isCaughtUp || this.#storeFailures !== undefined) return false
+    return log.logEndOffset === log.logStartOffset && log.logEndOffset < highWatermark && tiered.startsAtLastState
+  }
+
+  /**
+   * Starts the log at an uploaded state, if one fits. The replica is delayed meanwhile. `isRequired`: the leader no longer has
+   * the next records. Pass its errors to `onFault`.
+   */
+  async startFromStore(logStartOffset: Offset, isRequired: boolean): Promise<void> {
+    const { partition, leaderEpoch } = this
+    const { tiered } = partition
+    // This broker's metadata is behind the leader's, or ahead of it.
+    if (tiered === undefined) return this.onRefused(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
+    this.delayedUntilMs = Number.POSITIVE_INFINITY
+    const start = { partition, tiered, leaderEpoch, logStartOffset, isRequired }
+    const problem = await startAtUploadedState(this.#options, start).then(
+      (hasStarted) => (hasStarted ? undefined : "The store has no state that fits the leader's log"),
+      (error: unknown) => {
+        if (error instanceof StorageError) throw error
+        return messageOf(error)
+      },
+    )
+    const failures = problem === undefined || !isRequired ? 0 : (this.#storeFailures ?? 0) + 1
+    this.#storeFailures = failures
+    const delayMs = failures === 0 ? 0 : Math.min(firstStoreRetryMs * 2 ** (failures - 1), maxStoreRetryMs)
+    this.delayedUntilMs = this.#options.platform.clock.monotonic() + delayMs
+    if (failures === quietStoreFailures) this.#logger.warn({ error: problem }, 'replica waits for tiered storage')
   }
 
   /** Leadership is moving, or one side's metadata lags, usually briefly. New metadata settles it. */

@@ -17,6 +17,8 @@
  * `truncation.ts` fits a follower's log to its leader's. `ReplicaRepairs` repairs damaged replicas, and reports logs to the
  * controller for an election.
  *
+ * `tiering/` links the replicas of tiered topics to `tiered/`, and starts followers and unclean leaders from the store.
+ *
  * `spread/` joins the replica managers of several threads into one `ReplicaService`.
  *
  * Invariants:
@@ -33,6 +35,8 @@
  *   the sent one, and records are appended only if they were read from the follower's log end.
  * - A follower never drops committed records silently. A member of ISR or ELR keeps them, and any other saves them in a file.
  * - A damaged log is cut only while another replica leads, and this one is outside ISR and ELR.
+ * - A fetch never waits for tiered storage in a read: the partition has no records, and its download ends the long poll. A
+ *   follower is never served from the store.
  * - A leader's answer counts only while the follower is in the leader epoch of its request.
  * - A long poll checks its partitions at most once in a turn; it leaves no timer and no watcher behind.
  * - The usual path of a request makes no promise, closure or string for a partition: a request may have thousands.

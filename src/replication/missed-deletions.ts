@@ -18,8 +18,8 @@ interface Copy {
  * follower that has the older records and skips the deletion would keep a deleted key, or give a transaction the
  * outcome of the next one. Such a follower has to copy the log again.
  *
- * A follower is safe if its log ends above every removed deletion, or if it copies the log from the start. Compaction
- * keeps the deletions that a copy has yet to reach, so that the copy ends however long it takes. It waits for no other
+ * A follower is safe if its log ends above every removed deletion, or if it copies the log from the start or from an
+ * uploaded state. Compaction keeps the deletions that a copy has yet to reach, so that the copy ends however long it takes. It waits for no other
  * replica.
  */
 export class MissedDeletions implements DeletionWatch {

@@ -2,10 +2,8 @@ import { assert, type BrokerEpoch, type BrokerId, type LeaderEpoch, messageOf, t
 import {
   type AppendResult,
   type Confirmation,
-  DamagedSegmentError,
   type LogListener,
   type PartitionLog,
-  StorageError,
   startsWithin,
 } from '../log/index.ts'
 import type { PartitionImage } from '../metadata/index.ts'
@@ -13,6 +11,8 @@ import type { Platform } from '../platform/index.ts'
 import { isTransactionalBatch } from '../protocol/index.ts'
 import { appendOptionsOf, type LogSettings } from './append-options.ts'
 import { type FollowerFetch, InSyncReplicas, type IsrAnswer, type WantedIsr } from './in-sync-replicas.ts'
+import { logRefusalOf } from './log-refusal.ts'
+import { LowWatermarkWaiters } from './low-watermark-waiters.ts'
 import { MissedDeletions } from './missed-deletions.ts'
 import { type OffsetWaiter, OffsetWaiters, type WaitOutcome } from './offset-waiters.ts'
 import { PartitionChanges } from './partition-changes.ts'
@@ -21,6 +21,7 @@ import { type PartitionWatcher, PartitionWatchers } from './partition-watchers.t
 import type { TopicTraffic } from './probe.ts'
 import { ReadableBytes, type ReadLimit } from './readable-bytes.ts'
 import type { AppendOutcome, AppendSettings, DeleteRecordsOutcome, ReplicaRefusal, ReplicaRefused } from './service.ts'
+import type { PartitionTiering } from './tiering/partition-tiering.ts'
 import type { TransactionMembership } from './transaction-membership.ts'
 import { TransactionalAppends } from './transactional-appends.ts'
 import { type Truncation, truncate } from './truncation.ts'
@@ -81,6 +82,8 @@ export class Partition implements LogListener {
   isThrottledAsFollower: boolean = false
   /** Undefined unless this replica leads. */
   deletionWatch: MissedDeletions | undefined
+  /** Undefined unless the topic is tiered. */
+  tiered: PartitionTiering | undefined
   /** See `truncateToLeader`. Ends with the leader epoch. */
   isAhead: boolean = false
   isTruncating: boolean = false
@@ -121,8 +124,7 @@ export class Partition implements LogListener {
   readonly #commitWaiters = new OffsetWaiters()
   readonly #flushWaiters = new OffsetWaiters()
   readonly #watchers = new PartitionWatchers()
-  /** Answers that wait for the low watermark (DeleteRecords). */
-  readonly #lowWatermarkWaiters = new Set<() => void>()
+  readonly #lowWatermarkWaiters = new LowWatermarkWaiters()
 
   constructor(options: PartitionOptions) {
     this.topic = options.topic
@@ -140,10 +142,8 @@ export class Partition implements LogListener {
     this.#onHeld = options.onHeld
     this.#onFault = options.onFault
     this.#onAhead = options.onAhead ?? (() => false)
-    this.#highWatermark = Math.min(
-      Math.max(options.log.highWatermark, options.log.logStartOffset),
-      options.log.logEndOffset,
-    )
+    const { highWatermark, localStartOffset, logEndOffset } = options.log
+    this.#highWatermark = Math.min(Math.max(highWatermark, localStartOffset), logEndOffset)
     options.log.setListener(this)
     options.log.setHighWatermark(this.#highWatermark)
   }
@@ -235,6 +235,7 @@ export class Partition implements LogListener {
     this.#isEligible = image.isr.includes(this.#localId) || image.elr.includes(this.#localId)
     if (image.leader === this.#localId) this.#becomeLeader(image)
     else this.#becomeFollower(image)
+    this.tiered?.remote.wake()
   }
 
   #becomeLeader(image: PartitionImage): void {
@@ -242,7 +243,7 @@ export class Partition implements LogListener {
       this.#inSync.applyImage(image)
       if (this.#inSync.recover()) this.requestIsr(this.#inSync)
       this.#maybeAdvanceHighWatermark()
-      this.#lookAtLowWatermark()
+      this.#lowWatermarkWaiters.lookAgain()
       return
     }
     assert(image.leaderEpoch > this.#leaderEpoch, 'a leader epoch never goes back')
@@ -274,6 +275,7 @@ export class Partition implements LogListener {
     this.#inSync = undefined
     this.#endEpoch()
     this.log.setListener(undefined)
+    this.tiered?.close()
   }
 
   /**
@@ -290,6 +292,7 @@ export class Partition implements LogListener {
   checkReplica(currentLeaderEpoch: LeaderEpoch | -1): ReplicaRefused | undefined {
     if (this.#isRemoved) return { ok: false, reason: 'unknown-topic-or-partition' }
     if (this.isOffline) return this.#storageRefusal
+    if (this.tiered?.isRestoring) return { ok: false, reason: 'not-leader-or-follower' }
     if (currentLeaderEpoch !== -1 && currentLeaderEpoch !== this.#leaderEpoch) {
       const reason: ReplicaRefusal =
         currentLeaderEpoch < this.#leaderEpoch ? 'fenced-leader-epoch' : 'unknown-leader-epoch'
@@ -342,6 +345,9 @@ export class Partition implements LogListener {
     const refused = this.#checkWriter(settings.leaderEpoch ?? -1)
     if (refused !== undefined) return refused
     if (settings.requiredAcks === -1 && !this.hasEnoughInSync) return { ok: false, reason: 'not-enough-replicas' }
+    if (settings.mirrorSource !== undefined && this.tiered !== undefined && this.log.tiering.waitsForSpace) {
+      return { ok: false, reason: 'not-enough-replicas', message: 'The disk is nearly full until records are uploaded' }
+    }
     try {
       const result = this.#append(records, settings, confirmation)
       return result instanceof Promise ? this.#outcomeLater(result) : this.#outcomeOf(result)
@@ -361,13 +367,11 @@ export class Partition implements LogListener {
     return result.ok ? result : { ...result, logStartOffset: this.log.logStartOffset }
   }
 
-  /** Maps an exception of the log to a client's error. A bug must not pass as a disk fault. */
+  /** Maps an exception of the log to a client's error, and reports a bug. */
   refusalOf(error: unknown): ReplicaRefused {
-    // Clients retry a storage error silently.
-    if (error instanceof DamagedSegmentError) return { ok: false, reason: 'corrupt-message', message: error.message }
-    if (error instanceof StorageError) return { ok: false, reason: 'storage-error', message: error.message }
-    this.#onFault(error)
-    return { ok: false, reason: 'unknown-server-error' }
+    const refused = logRefusalOf(error)
+    if (refused === undefined) this.#onFault(error)
+    return refused ?? { ok: false, reason: 'unknown-server-error' }
   }
 
   /**
@@ -389,26 +393,10 @@ export class Partition implements LogListener {
     } catch (error) {
       return this.refusalOf(error)
     }
-    return await this.#waitLowWatermark(offset, isAlive, overdue)
-  }
-
-  #waitLowWatermark(
-    offset: Offset,
-    isAlive: (replica: BrokerId) => boolean,
-    overdue: AbortSignal | undefined,
-  ): Promise<DeleteRecordsOutcome> {
-    return new Promise((resolve) => {
-      const look = (): void => {
-        const refused = this.#checkWriter(-1)
-        const lowWatermark = this.#inSync?.lowWatermark(this.log.logStartOffset, isAlive) ?? -1
-        if (refused === undefined && lowWatermark < offset) return
-        this.#lowWatermarkWaiters.delete(look)
-        resolve(refused ?? { ok: true, lowWatermark })
-      }
-      if (overdue?.aborted !== true) this.#lowWatermarkWaiters.add(look)
-      overdue?.addEventListener('abort', () => this.#lowWatermarkWaiters.delete(look), { once: true })
-      look()
-    })
+    return await this.#lowWatermarkWaiters.wait(() => {
+      const lowWatermark = this.#inSync?.lowWatermark(this.log.logStartOffset, isAlive) ?? -1
+      return this.#checkWriter(-1) ?? (lowWatermark < offset ? undefined : { ok: true, lowWatermark })
+    }, overdue)
   }
 
   /**
@@ -489,7 +477,7 @@ export class Partition implements LogListener {
     this.deletionWatch?.onFetch(fetch, this.#highWatermark)
     if (inSync.expand(fetch.replica, this.#highWatermark, this.#mayJoinIsr)) this.requestIsr(inSync)
     this.#maybeAdvanceHighWatermark()
-    this.#lookAtLowWatermark()
+    this.#lowWatermarkWaiters.lookAgain()
   }
 
   /** Takes followers that lag out of the ISR; called now and then. */
@@ -513,7 +501,7 @@ export class Partition implements LogListener {
 
   /** DeleteRecords does not wait for a fenced broker, even if its fence leaves this partition as it is. */
   onBrokerFenced(): void {
-    this.#lookAtLowWatermark()
+    this.#lowWatermarkWaiters.lookAgain()
   }
 
   /** Broker epoch of the fetches that showed the follower to be in sync. */
@@ -536,11 +524,6 @@ export class Partition implements LogListener {
     this.#onIsrWanted(this, wanted)
   }
 
-  #lookAtLowWatermark(): void {
-    if (this.#lowWatermarkWaiters.size === 0) return
-    for (const look of [...this.#lowWatermarkWaiters]) look()
-  }
-
   // ---- as a follower ----
 
   /**
@@ -548,7 +531,7 @@ export class Partition implements LogListener {
    * this replica follows another epoch by now. Throws `StorageError` and `CorruptBatchError`.
    */
   appendFetched(leaderEpoch: LeaderEpoch, records: Buffer | null, highWatermark: Offset): boolean {
-    if (!this.#follows(leaderEpoch)) return false
+    if (!this.follows(leaderEpoch)) return false
     if (records !== null && records.length > 0) {
       this.log.appendAsFollower(records)
       this.traffic?.countReplicated(records.length)
@@ -567,8 +550,8 @@ export class Partition implements LogListener {
 
   /** As `appendFetched`, when `startsWithin` is true for the records. */
   async appendFirst(leaderEpoch: LeaderEpoch, records: Buffer, highWatermark: Offset): Promise<void> {
-    if (!this.#follows(leaderEpoch)) return
-    await this.#truncate(() => this.log.startWithin(records))
+    if (!this.follows(leaderEpoch)) return
+    await this.rewriteLog(() => this.log.startWithin(records))
     this.traffic?.countReplicated(records.length)
     this.#noteAppended(this.log.logEndOffset, records.length)
     this.appendFetched(leaderEpoch, null, highWatermark)
@@ -576,7 +559,7 @@ export class Partition implements LogListener {
 
   /** The leader deleted the records below `logStartOffset`. */
   async followLogStart(leaderEpoch: LeaderEpoch, logStartOffset: Offset): Promise<void> {
-    if (!this.#follows(leaderEpoch) || logStartOffset <= this.log.logStartOffset) return
+    if (!this.follows(leaderEpoch) || logStartOffset <= this.log.logStartOffset) return
     await this.log.deleteRecordsBefore(Math.min(logStartOffset, this.#highWatermark), this.#highWatermark)
   }
 
@@ -585,25 +568,27 @@ export class Partition implements LogListener {
    * ISR or ELR keeps committed records, and is `isAhead` instead: only a leader that has lost them would ask that.
    */
   async truncateToLeader(leaderEpoch: LeaderEpoch, truncation: Truncation): Promise<void> {
-    if (!this.#follows(leaderEpoch)) return
+    if (!this.follows(leaderEpoch)) return
     this.isAhead = this.#isEligible && truncation.divergesAt < this.#highWatermark
     this.isAhead &&= this.#onAhead()
-    if (!this.isAhead) await this.#truncate(() => truncate(this.log, truncation))
+    if (!this.isAhead) await this.rewriteLog(() => truncate(this.log, truncation))
   }
 
-  async #truncate(work: () => Promise<void>): Promise<void> {
+  /** Runs `work`, which truncates or empties the log. A follower fetches nothing meanwhile. */
+  async rewriteLog(work: () => Promise<void>): Promise<void> {
     this.isTruncating = true
     await work().finally(() => {
       this.isTruncating = false
     })
     this.changes.tell()
-    const { logStartOffset, logEndOffset } = this.log
-    this.#highWatermark = Math.max(Math.min(this.#highWatermark, logEndOffset), logStartOffset)
+    this.tiered?.remote.wake()
+    const { localStartOffset, logEndOffset } = this.log
+    this.#highWatermark = Math.max(Math.min(this.#highWatermark, logEndOffset), localStartOffset)
     this.log.setHighWatermark(this.#highWatermark)
     this.#readable.reset(this.#highWatermark, this.lastStableOffset)
   }
 
-  #follows(leaderEpoch: LeaderEpoch): boolean {
+  follows(leaderEpoch: LeaderEpoch): boolean {
     return (
       this.#inSync === undefined && this.#leaderEpoch === leaderEpoch && this.#failure === undefined && !this.#isRemoved
     )
@@ -690,6 +675,6 @@ export class Partition implements LogListener {
     this.#watchers.wake('stable')
     this.#watchers.wake('committed')
     this.#watchers.wake('appended')
-    this.#lookAtLowWatermark()
+    this.#lowWatermarkWaiters.lookAgain()
   }
 }

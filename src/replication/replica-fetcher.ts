@@ -229,13 +229,23 @@ export class ReplicaFetcher {
     const { errorCode, divergingEpoch, records, highWatermark, logStartOffset } = answer
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#startAnew(followed)
     try {
-      if (errorCode !== ErrorCode.NONE) followed.onRefused(errorCode)
+      if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) this.#startFromStore(followed, logStartOffset, true)
+      else if (errorCode !== ErrorCode.NONE) followed.onRefused(errorCode)
       else if (divergingEpoch.epoch >= 0) return followed.onDiverged(divergingEpoch)
+      else if (followed.prefersStore(highWatermark)) this.#startFromStore(followed, logStartOffset, false)
       else return followed.append(records, highWatermark, logStartOffset)
     } catch (error) {
       this.#onPartitionFault(followed, error)
     }
     return undefined
+  }
+
+  /** The other partitions do not wait for the store. */
+  #startFromStore(followed: Followed, logStartOffset: number, isRequired: boolean): void {
+    followed.startFromStore(logStartOffset, isRequired).then(
+      () => this.#wake?.(),
+      (error: unknown) => this.#onPartitionFault(followed, error),
+    )
   }
 
   async #startAnew(followed: Followed): Promise<void> {

@@ -52,8 +52,11 @@ import type {
   PartitionRef,
   PushStream,
   ReplicaService,
+  TierOutcome,
 } from './service.ts'
 import { SlowFollowers } from './slow-followers.ts'
+import { deleteLog, deleteStrayLogs } from './stray-logs.ts'
+import { TieredReplicas, type TieringOptions, tierReplica } from './tiering/tiered-replicas.ts'
 import type { TransactionMembership } from './transaction-membership.ts'
 
 /** The logs of this broker, as the replica manager needs them; `log/` implements it. */
@@ -71,6 +74,7 @@ export interface ReplicaLogs {
     readonly directoryId: Uuid
   }): Promise<PartitionLog>
   delete(topic: string, partition: number): Promise<void>
+  isInDoubt?(topic: string, partition: number): boolean
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>): void
   /** Every partition with any files on this broker's disks. */
   partitions(): Iterable<TopicPartition>
@@ -83,7 +87,7 @@ export interface LeadershipListener {
   onTopicsDeleted(topics: readonly TopicImage[]): void
 }
 
-export interface ReplicaManagerOptions {
+export interface ReplicaManagerOptions extends TieringOptions {
   readonly platform: Platform
   readonly logger: Logger
   readonly localId: BrokerId
@@ -146,6 +150,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly #slowFollowers: SlowFollowers
   readonly #reads: ReplicaReads
   readonly #background: BackgroundWork
+  readonly #tiered: TieredReplicas
   #image: MetadataImage | undefined
   #lagTimer: Timer | undefined
   #isStopped = false
@@ -169,6 +174,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     )
     this.#reads = new ReplicaReads({ platform, quotas, find: (ref) => this.#find(ref), image: () => this.#image })
     this.#background = new BackgroundWork(platform.clock, platform.timers)
+    this.#tiered = new TieredReplicas({ ...options, image: () => this.#image })
   }
 
   /**
@@ -181,6 +187,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     this.#slowFollowers.stop()
     this.#isrChanges.stop()
     this.#fetchers.stop()
+    for (const { partition } of this.#hosted.values()) partition?.tiered?.close()
   }
 
   onLeadership(listener: LeadershipListener): void {
@@ -312,17 +319,25 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       },
       onFault: (error) => this.#options.logger.error({ partition: name, error }, 'request failed in a partition'),
     })
-    this.#setThrottles(hosted.partition, hosted.config)
+    this.#configure(hosted.partition, hosted)
     this.#changeRole(hosted.partition, hosted.image)
   }
 
-  #setThrottles(partition: Partition, { leaderThrottledReplicas, followerThrottledReplicas }: TopicConfig): void {
+  #configure(partition: Partition, hosted: Hosted): void {
+    const { leaderThrottledReplicas, followerThrottledReplicas } = hosted.config
     const { localId } = this.#options
     partition.isThrottledAsLeader = isThrottledReplica(leaderThrottledReplicas, partition.partition, localId)
     partition.isThrottledAsFollower = isThrottledReplica(followerThrottledReplicas, partition.partition, localId)
+    if (this.#isStopped) return
+    this.#tiered.configure(partition, hosted, () => {
+      if (this.hosted(hosted.topic, partition.partition)?.partition !== partition || this.#isStopped) return
+      this.#changeRole(partition, hosted.image)
+      this.#options.onReplicaChange?.(hosted)
+    })
   }
 
-  #changeRole(partition: Partition, image: PartitionImage): void {
+  #changeRole(partition: Partition, latest: PartitionImage): void {
+    const image = partition.tiered?.roleOf(latest) ?? latest
     const wasLeader = partition.isLeader
     const previousEpoch = partition.leaderEpoch
     partition.applyImage(image)
@@ -413,7 +428,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     // A topic of the same name that was made meanwhile replaces the log itself.
     if (this.#hosted.has(name)) return
     const separator = name.lastIndexOf('-')
-    await this.#deleteLog(name.slice(0, separator), Number(name.slice(separator + 1)))
+    await deleteLog(this.#options, name.slice(0, separator), Number(name.slice(separator + 1)))
   }
 
   /** Stops serving the partition and answers its waiting requests. */
@@ -434,7 +449,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
         if (hosted === undefined) continue
         const { minInSyncReplicas } = hosted.config
         hosted.config = config
-        if (hosted.partition !== undefined) this.#setThrottles(hosted.partition, config)
+        if (hosted.partition !== undefined) this.#configure(hosted.partition, hosted)
         if (config.minInSyncReplicas !== minInSyncReplicas) hosted.partition?.onMinInSyncChanged()
       }
     }
@@ -500,32 +515,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
    */
   async deleteStrays(): Promise<void> {
     if (this.#image === undefined) return
-    for (const { topic, partition } of [...this.#options.logs.partitions()]) {
-      // A partition that returns from now on gets its log after the deletion, because the two run in order.
-      if (this.#hosted.has(partitionName(topic, partition))) continue
-      const { logs, logger } = this.#options
-      const topicId = logs.get(topic, partition)?.topicId
-      const owner = topicId && this.#image.topics.byId(topicId)
-      // No topic was renamed or lost partitions, so somebody copied a partition's directory under this name.
-      if (owner && (owner.name !== topic || partition >= owner.partitions.length)) {
-        logger.warn(
-          { directory: partitionName(topic, partition), topic: owner.name },
-          'directory is not deleted: it looks like a manual copy of a partition directory',
-        )
-        continue
-      }
-      logger.info({ topic, partition }, 'deleting stray log: partition is not assigned to this broker')
-      await this.#deleteLog(topic, partition)
-    }
-  }
-
-  async #deleteLog(topic: string, partition: number): Promise<void> {
-    try {
-      await this.#options.logs.delete(topic, partition)
-    } catch (error) {
-      const name = partitionName(topic, partition)
-      this.#options.logger.warn({ partition: name, error: messageOf(error) }, 'partition log cannot be deleted')
-    }
+    const isHosted = (name: string) => this.#hosted.has(name)
+    await deleteStrayLogs(this.#options, () => this.#image!, isHosted)
   }
 
   /** Resolves when every partition of the image that this broker holds is open, or has failed to open. */
@@ -665,6 +656,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (!(partition instanceof Partition)) return partition
     const refused = partition.checkLeader(currentLeaderEpoch)
     return refused ?? { ok: true, ...partition.log.endOffsetForEpoch(leaderEpoch) }
+  }
+
+  tier(ref: PartitionRef): Promise<TierOutcome> {
+    return tierReplica(this.#find(ref))
   }
 
   async activeProducers(ref: PartitionRef): Promise<ActiveProducersOutcome> {

@@ -1,9 +1,11 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
+import { RemoteStorageError } from '../log/index.ts'
 import { type ReadSources, readLimitOf } from './fetch-attempt.ts'
 import { type FetchPart, LocalFetchPart } from './fetch-part.ts'
 import { longPoll } from './long-poll.ts'
 import { Partition } from './partition.ts'
 import type { FetchAnswer, FetchRequest, ListOffsetOutcome, ListOffsetRequest, ReplicaRefused } from './service.ts'
+import { within } from './tiering/within.ts'
 
 /** Serves fetches and offset lookups from the replicas on this broker. */
 export class ReplicaReads {
@@ -34,24 +36,54 @@ export class ReplicaReads {
           if (mayBeTooLow) return offsetNotAvailable
           return { ok: true, offset: endOffset, timestampMs: -1, leaderEpoch: partition.leaderEpoch }
         case 'earliest':
-          return {
-            ok: true,
-            offset: log.logStartOffset,
-            timestampMs: -1,
-            leaderEpoch: log.epochForOffset(log.logStartOffset),
-          }
-        case 'max-timestamp':
+          return offsetOf(partition, log.logStartOffset)
+        case 'earliest-local':
+          return offsetOf(partition, log.localStartOffset)
+        case 'latest-tiered':
+        case 'earliest-pending':
+          return uploadOffsetOf(partition, request.target)
+        case 'max-timestamp': {
           if (mayBeTooLow) return offsetNotAvailable
-          return foundOffset(await log.offsetOfMaxTimestamp(endOffset))
+          const found = await this.#inTime(partition, request, log.offsetOfMaxTimestamp(endOffset))
+          return found === 'overdue' ? timedOut : foundOffset(found)
+        }
         default: {
-          const found = await log.offsetForTimestamp(request.target.timestampMs, endOffset)
+          const found = await this.#inTime(
+            partition,
+            request,
+            log.offsetForTimestamp(request.target.timestampMs, endOffset),
+          )
+          if (found === 'overdue') return timedOut
           return found === undefined && mayBeTooLow ? offsetNotAvailable : foundOffset(found)
         }
       }
     } catch (error) {
-      return partition.refusalOf(error)
+      return error instanceof RemoteStorageError && error.isTimeout ? timedOut : partition.refusalOf(error)
     }
   }
+
+  #inTime<T>({ tiered }: Partition, { timeoutMs }: ListOffsetRequest, search: Promise<T>): Promise<T | 'overdue'> {
+    if (tiered === undefined || timeoutMs === undefined) return search
+    return within(this.#options.platform.timers, timeoutMs, search)
+  }
+}
+
+const timedOut = { ok: false, reason: 'request-timed-out' } as const
+
+function offsetOf({ log }: Partition, offset: Offset): ListOffsetOutcome {
+  return { ok: true, offset, timestampMs: -1, leaderEpoch: log.epochForOffset(offset) }
+}
+
+/** As in Kafka, a leader that has not listed the store yet finds nothing, unless its whole log is local. */
+function uploadOffsetOf(partition: Partition, target: 'latest-tiered' | 'earliest-pending'): ListOffsetOutcome {
+  const { tiered, log } = partition
+  if (tiered === undefined) return foundOffset(undefined)
+  const { uploadedEndOffset } = tiered.remote
+  if (uploadedEndOffset > log.logStartOffset) {
+    return offsetOf(partition, target === 'latest-tiered' ? uploadedEndOffset - 1 : uploadedEndOffset)
+  }
+  const isAllPending = target === 'earliest-pending' && log.localStartOffset === log.logStartOffset
+  return isAllPending ? offsetOf(partition, log.logStartOffset) : foundOffset(undefined)
 }
 
 const offsetNotAvailable: ReplicaRefused = { ok: false, reason: 'offset-not-available' }

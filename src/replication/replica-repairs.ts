@@ -161,6 +161,8 @@ export class ReplicaRepairs {
       return partition === undefined || partition.isTruncating ? 'wait' : logReport(partition.log, 'sound')
     }
     if (partition === undefined || partition.hasFailed) return undefined
+    // The doubt must outlast a crash while the log is restored.
+    if (partition.tiered?.isRestoring) return 'wait'
     if (partition.isAhead) return logReport(partition.log, 'ahead')
     if (!hasLeader || !isInSync || !logs.isInDoubt(topic, index)) return undefined
     return this.#start(watched, 'replica cannot be marked as intact', () => logs.clearDoubt(topic, index))

@@ -1,4 +1,5 @@
 import type { PartitionLog } from '../log/index.ts'
+import type { TieringStatus } from '../tiered/index.ts'
 import type { Partition } from './partition.ts'
 import type { TrafficCounts } from './probe.ts'
 
@@ -25,7 +26,9 @@ export interface HostedFacts {
   /** Undefined unless the log is open. */
   readonly partition:
     | (Pick<Partition, 'hasFailed' | 'followerLag' | 'isEndKnown' | 'highWatermark'> & {
-        readonly log: Pick<PartitionLog, 'sizeBytes' | 'logStartOffset' | 'logEndOffset'>
+        readonly log: Pick<PartitionLog, 'sizeBytes' | 'logStartOffset' | 'localStartOffset' | 'logEndOffset'>
+        /** Undefined unless the topic is tiered. */
+        readonly tiered?: { status(): TieringStatus } | undefined
       })
     | undefined
 }

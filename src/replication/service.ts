@@ -37,6 +37,11 @@ export interface ReplicaService {
   ): Promise<EndOffsetOutcome>
   /** The local replica's producers, in any role. Does not wait for the leader. */
   activeProducers(partition: PartitionRef): Promise<ActiveProducersOutcome>
+  /**
+   * Rolls a tiered replica and removes all its uploaded segments. A leader uploads its records below the last stable offset
+   * first, and a follower lists the store. Never rejects.
+   */
+  tier(partition: PartitionRef): Promise<TierOutcome>
 }
 
 /** A partition by topic name. The API resolves a topic id first, through the image. */
@@ -59,6 +64,8 @@ export type ReplicaRefusal =
   | 'unknown-server-error'
   | 'offset-out-of-range'
   | 'offset-not-available'
+  /** Only for a follower: the offset is below the leader's local start. */
+  | 'offset-moved-to-tiered-storage'
   | 'unsupported-version'
 
 export interface ReplicaRefused {
@@ -236,13 +243,23 @@ export interface ListOffsetRequest extends PartitionRef {
   readonly currentLeaderEpoch: LeaderEpoch | -1
   readonly isolation: 'read-uncommitted' | 'read-committed'
   /** A timestamp, or a special position. */
-  readonly target: 'latest' | 'earliest' | 'max-timestamp' | { readonly timestampMs: number }
+  readonly target: SpecialOffset | { readonly timestampMs: number }
+  /** The longest wait for tiered storage, which also has a limit of its own. */
+  readonly timeoutMs?: number | undefined
 }
+
+/** 'latest-tiered' is the last uploaded offset, and 'earliest-pending' the next one to upload. */
+type SpecialOffset = 'latest' | 'earliest' | 'max-timestamp' | 'earliest-local' | 'latest-tiered' | 'earliest-pending'
 
 /** offset -1, timestamp -1, epoch -1: nothing found, which is no error. */
 export type ListOffsetOutcome =
   | { readonly ok: true; readonly offset: Offset; readonly timestampMs: number; readonly leaderEpoch: LeaderEpoch }
   | ReplicaRefused
+  | { readonly ok: false; readonly reason: 'request-timed-out' }
+
+export type TierOutcome =
+  | { readonly ok: true; readonly localStartOffset: Offset; readonly logEndOffset: Offset }
+  | { readonly ok: false; readonly reason: ReplicaRefusal | 'not-tiered'; readonly message?: string }
 
 /** Epoch -1, offset -1: the epoch is newer than all that are known. The end offset is exclusive. */
 export type EndOffsetOutcome =

@@ -1,5 +1,5 @@
 import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
-import type { LogStartState, PartitionLog, RemoteLog, TierableLog } from '../log/index.ts'
+import type { LogStartState, PartitionLog, RemoteLog } from '../log/index.ts'
 
 /** A topic's settings, with the broker's defaults filled in. */
 export interface TieringPolicy {
@@ -12,7 +12,7 @@ export interface TieringPolicy {
 
 /** A replica on this thread. `replication/` implements it. */
 export interface TieredReplica {
-  readonly log: PartitionLog & TierableLog
+  readonly log: PartitionLog
   /** Raised by the controller each time that tiering is switched on. */
   readonly generation: number
   /** Only a leader uploads, applies retention and deletes slices. */
@@ -39,8 +39,6 @@ export interface TieringStatus {
 /** The slices of one replica. Methods that return a promise reject with `RemoteStorageError` when the store fails. */
 export interface TieredPartition extends RemoteLog {
   status(): TieringStatus
-  /** Call it after a change of role, policy or leader epochs, and when the log begins to wait for an upload. */
-  wake(): void
   /** Lists the slices again. A leader also uploads all records below the last stable offset. */
   catchUp(): Promise<void>
   /** The stored states, newest first, whichever history they belong to. The caller confirms a state's epoch with the leader. */

@@ -26,6 +26,14 @@ export class FakeLog implements PartitionLog {
     this.topic = topic
   }
 
+  get localStartOffset(): Offset {
+    return this.logStartOffset
+  }
+
+  get tiering(): never {
+    throw new Error('A fake log is not tiered')
+  }
+
   get lastStableOffset(): Offset {
     return this.highWatermark
   }

@@ -17,8 +17,8 @@ import { inTurns } from '../in-turns.ts'
  *   2  isolation level     4  leader epochs     6  flexible     10  timeout
  *
  * Times below zero stand for places in the log; each is known from one version on (`places`), and before it gets
- * UNSUPPORTED_VERSION for its partition. A partition that is asked for twice gets INVALID_REQUEST each time. Nothing found for a time is no error: offset, timestamp and epoch are -1. There is
- * no tiered storage: its places are as in a broker where it is switched off.
+ * UNSUPPORTED_VERSION for its partition. A partition that is asked for twice gets INVALID_REQUEST each time. Nothing found for a time is no error: offset, timestamp and epoch are -1.
+ * A look-up by time in tiered storage gets REQUEST_TIMED_OUT after the request's timeout or `remote.list.offsets.request.timeout.ms`.
  *
  * A new leader responds with OFFSET_NOT_AVAILABLE (LEADER_NOT_AVAILABLE before version 5) where its result may be lower than
  * the previous leader's. That lasts until its high watermark reaches the start of its epoch (KIP-207).
@@ -73,23 +73,22 @@ function byTopic(topics: ListOffsetsRequest['topics']): Map<string, AskedPartiti
 
 interface Place {
   readonly sinceVersion: number
-  /** 'none': there never is such an offset here; the partition is looked for all the same. */
-  readonly target: Extract<ListOffsetRequest['target'], string> | 'none'
+  readonly target: Extract<ListOffsetRequest['target'], string>
 }
 
 const places: ReadonlyMap<bigint, Place> = new Map([
   [-1n, { sinceVersion: 1, target: 'latest' }],
   [-2n, { sinceVersion: 1, target: 'earliest' }],
   [-3n, { sinceVersion: 7, target: 'max-timestamp' }],
-  [-4n, { sinceVersion: 8, target: 'earliest' }], // earliest on the local disk
-  [-5n, { sinceVersion: 9, target: 'none' }], // latest in tiered storage
-  [-6n, { sinceVersion: 11, target: 'none' }], // earliest that is not in tiered storage yet
+  [-4n, { sinceVersion: 8, target: 'earliest-local' }],
+  [-5n, { sinceVersion: 9, target: 'latest-tiered' }],
+  [-6n, { sinceVersion: 11, target: 'earliest-pending' }],
 ])
 
 async function listOffset(
   topic: string,
   asked: ListOffsetsRequest['topics'][number]['partitions'][number],
-  { isolationLevel, replicaId }: Pick<ListOffsetsRequest, 'isolationLevel' | 'replicaId'>,
+  { isolationLevel, replicaId, timeoutMs }: ListOffsetsRequest,
   context: RequestContext,
 ): Promise<PartitionAnswer> {
   const { partitionIndex, timestamp, currentLeaderEpoch } = asked
@@ -103,15 +102,14 @@ async function listOffset(
     currentLeaderEpoch: currentLeaderEpoch as LeaderEpoch | -1,
     isolation: isolationLevel === 1 ? 'read-committed' : 'read-uncommitted',
     ...(replicaId >= 0 ? { byFollower: true } : {}),
-    target:
-      place === undefined ? { timestampMs: Number(timestamp) } : place.target === 'none' ? 'latest' : place.target,
+    target: place?.target ?? { timestampMs: Number(timestamp) },
+    timeoutMs: timeoutMs > 0 ? timeoutMs : undefined,
   })
   if (!outcome.ok) {
     const errorCode = errorCodeOf(outcome.reason)
     const isTooNew = errorCode === ErrorCode.OFFSET_NOT_AVAILABLE && context.apiVersion < 5
     return nothingFound(partitionIndex, isTooNew ? ErrorCode.LEADER_NOT_AVAILABLE : errorCode)
   }
-  if (place?.target === 'none') return nothingFound(partitionIndex, ErrorCode.NONE)
   return {
     partitionIndex,
     errorCode: ErrorCode.NONE,

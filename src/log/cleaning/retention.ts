@@ -61,7 +61,12 @@ export async function removeExpired(log: RetainedLog, steps: RetentionSteps, now
 }
 
 /** Counts the oldest segments that may be deleted: too old, above the size limit, or below the log start. */
-async function countExpired(log: RetainedLog, stableOffset: Offset, nowMs: number, files: Files): Promise<number> {
+export async function countExpired(
+  log: RetainedLog,
+  stableOffset: Offset,
+  nowMs: number,
+  files: Files,
+): Promise<number> {
   const { cleanupPolicy, retentionMs, retentionBytes } = log.config
   const { segments } = log
   const active = segments.at(-1)
@@ -83,7 +88,7 @@ async function countExpired(log: RetainedLog, stableOffset: Offset, nowMs: numbe
 }
 
 /** Best estimate of the time at which the newest record was written. */
-async function writtenMs(segment: Segment, files: Files): Promise<number> {
+export async function writtenMs(segment: Segment, files: Files): Promise<number> {
   const { timestamp } = await segment.largestTimestamp()
   if (timestamp >= 0) return timestamp
   return (await files.stat(segment.log.path))?.modifiedMs ?? segment.createdMs

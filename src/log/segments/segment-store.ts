@@ -226,7 +226,7 @@ export class SegmentStore {
       await segment.log.sync()
       await segment.storeIndexes()
       await segment.storeAborted()
-      await this.#storeSnapshot(snapshotOffset, snapshot)
+      await this.storeSnapshot(snapshotOffset, snapshot)
       this.#environment.indexCache.touch(segment)
     }
     // Nothing else may name the new segment for some seconds, so its loss would leave a log that looks whole.
@@ -255,7 +255,7 @@ export class SegmentStore {
     if (this.#snapshotOffset === endOffset) return
     for (const { segment } of this.#rolled) await segment.storeAborted()
     await this.active.storeAborted()
-    await this.#storeSnapshot(endOffset, snapshot())
+    await this.storeSnapshot(endOffset, snapshot())
     this.#changedNames++
   }
 
@@ -270,7 +270,7 @@ export class SegmentStore {
     const { active } = this
     await active.storeIndexes()
     await active.storeAborted()
-    await this.#storeSnapshot(endOffset, snapshot)
+    await this.storeSnapshot(endOffset, snapshot)
     await files.syncDirectory(this.directory)
     const needed = new Set([endOffset, ...this.#segments.map(({ baseOffset }) => baseOffset)])
     for (const offset of snapshotsIn(((await files.list(this.directory)) ?? []).map(({ name }) => name))) {
@@ -278,7 +278,8 @@ export class SegmentStore {
     }
   }
 
-  async #storeSnapshot(offset: Offset, content: Buffer): Promise<void> {
+  /** The next sync of the directory makes its name durable. */
+  async storeSnapshot(offset: Offset, content: Buffer): Promise<void> {
     const file = this.#environment.handles.file(join(this.directory, snapshotName(offset)))
     try {
       await file.write([content], 0)
@@ -324,12 +325,13 @@ export class SegmentStore {
     this.#sizeBytes -= await cut.truncateTo(end)
   }
 
-  /** Removes every segment, from the last on, and begins anew at `offset`. */
-  async startAfresh(offset: Offset): Promise<void> {
+  /** Removes every segment, from the last on, and begins anew at `offset`. `whileEmpty` runs in between. */
+  async startAfresh(offset: Offset, whileEmpty?: () => Promise<void>): Promise<void> {
     await this.#prepareRemoval(this.#segments[0]?.baseOffset ?? -1)
     while (this.#segments.length > 0) await this.#removeLast()
     this.#rolled = []
     await this.removeSnapshotsAbove(-1)
+    if (whileEmpty !== undefined) await whileEmpty()
     if (!this.#hasFiles) {
       this.#createFiles(offset)
       return

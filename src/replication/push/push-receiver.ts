@@ -276,11 +276,15 @@ export class PushReceiver {
     const { replica } = subscribed
     const { errorCode, divergingEpoch, offset, records, highWatermark, logStartOffset } = pushed
     if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) this.#restart(subscribed, replica.reset(logStartOffset, offset))
-    else if (errorCode !== ErrorCode.NONE) {
+    else if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
+      this.#restart(subscribed, replica.startFromStore(logStartOffset, true))
+    } else if (errorCode !== ErrorCode.NONE) {
       replica.onRefused(errorCode)
       this.#restart(subscribed)
     } else if (divergingEpoch.epoch >= 0) this.#restart(subscribed, replica.onDiverged(divergingEpoch))
     else if (!replica.continuesAt(offset)) this.#restart(subscribed)
+    else if (replica.prefersStore(highWatermark))
+      this.#restart(subscribed, replica.startFromStore(logStartOffset, false))
     else if (replica.partition.startsWithin(records)) {
       // The append outlasts the response's memory.
       this.#restart(subscribed, replica.append(Buffer.from(records), highWatermark, logStartOffset))

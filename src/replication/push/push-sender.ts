@@ -2,7 +2,7 @@ import type { BrokerEpoch, BrokerId, LeaderEpoch } from '../../base/index.ts'
 import type { OffsetOutOfRange, ReadResult } from '../../log/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import type { ReplicateRequest } from '../../protocol/index.ts'
-import { checkFollower, checkPosition, type ReadSources } from '../fetch-attempt.ts'
+import { checkFollower, checkPosition, isOnlyUploaded, type ReadSources, sendToStore } from '../fetch-attempt.ts'
 import { type Found, Partition } from '../partition.ts'
 import type { ChangeKind } from '../partition-changes.ts'
 import { noteServed } from '../refetches.ts'
@@ -169,7 +169,7 @@ export class PushSender implements PushStream, Subscriber {
     found.traffic?.countFetch()
     const epoch = Math.max(0, asked.currentLeaderEpoch) as LeaderEpoch
     const position = { fetchOffset: asked.fetchOffset, lastFetchedEpoch: asked.lastFetchedEpoch as LeaderEpoch }
-    const mismatch = this.#refusalOf(found, epoch) ?? checkPosition(found, position)
+    const mismatch = this.#refusalOf(found, epoch) ?? checkPosition(found, position, this.follower)
     if (mismatch !== undefined) {
       this.#tellEnded(id, 'reason' in mismatch ? mismatch.reason : mismatch, found)
       return
@@ -352,7 +352,7 @@ export class PushSender implements PushStream, Subscriber {
     subscription.isReading = true
     let read: ReturnType<typeof log.read>
     try {
-      read = log.read({ fetchOffset, endOffset: log.logEndOffset, maxBytes, minOneBatch: true })
+      read = log.read({ fetchOffset, endOffset: log.logEndOffset, maxBytes, minOneBatch: true, isLocalOnly: true })
     } catch (error) {
       this.#end(subscription, partition.refusalOf(error).reason)
       return
@@ -375,11 +375,15 @@ export class PushSender implements PushStream, Subscriber {
   }
 
   #onRead(subscription: Subscription, read: ReadResult | OffsetOutOfRange): void {
+    const { partition, sentOffset, leaderEpoch } = subscription
     if ('outOfRange' in read) {
-      if (this.#check(subscription)) this.#end(subscription, 'offset-out-of-range')
+      if (!this.#check(subscription)) return
+      const moved = isOnlyUploaded(partition, sentOffset)
+        ? sendToStore(partition, this.follower, sentOffset)
+        : undefined
+      this.#end(subscription, moved?.reason ?? 'offset-out-of-range')
       return
     }
-    const { partition, sentOffset, leaderEpoch } = subscription
     const { replica } = this.follower
     if (!this.#check(subscription)) read.release()
     else if (read.sizeBytes === 0) {

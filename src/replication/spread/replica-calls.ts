@@ -11,7 +11,7 @@ import { type PushCalls, pushCalls } from './sent-push.ts'
 export interface ReplicaCalls
   extends Pick<
       ReplicaService,
-      'appendMarker' | 'listOffset' | 'deleteRecords' | 'endOffsetForEpoch' | 'activeProducers'
+      'appendMarker' | 'listOffset' | 'deleteRecords' | 'endOffsetForEpoch' | 'activeProducers' | 'tier'
     >,
     WatchCalls,
     PushCalls {
@@ -49,6 +49,7 @@ export function replicaCalls(replicas: ReplicaManager, arena: SharedArena, their
     deleteRecords: (request) => replicas.deleteRecords(request),
     endOffsetForEpoch: (...input) => replicas.endOffsetForEpoch(...input),
     activeProducers: (partition) => replicas.activeProducers(partition),
+    tier: (partition) => replicas.tier(partition),
     async readFetch(id, limitBytes, sent) {
       if (sent !== undefined)
         parts.set(id, { part: replicas.openFetchPart(receivedFetch(sent, watches)), piece: undefined })

@@ -1,4 +1,5 @@
 import { nextTurn, type Timers } from '../../platform/index.ts'
+import type { TieringStatus } from '../../tiered/index.ts'
 import type { TrafficCounts } from '../probe.ts'
 import type { ReplicaManager } from '../replica-manager.ts'
 import type { HostedFacts, ReplicaView } from '../replica-view.ts'
@@ -15,6 +16,8 @@ export interface SentSurvey {
   /** The topic of each replica, and for each the values of `replicaFields`. */
   readonly replicaTopics: readonly string[]
   readonly replicas: Float64Array
+  /** By the position of each tiered replica. */
+  readonly tiering: ReadonlyMap<number, TieringStatus>
 }
 
 const noTraffic: TrafficCounts = {
@@ -41,6 +44,7 @@ const replicaFields = {
   sizeBytes: 7,
   logStartOffset: 8,
   logEndOffset: 9,
+  localStartOffset: 10,
 } as const
 const replicaWidth = Object.keys(replicaFields).length
 
@@ -51,6 +55,7 @@ const rowsPerTurn = 1000
 export async function surveyReplicas(manager: ReplicaManager, timers: Timers): Promise<SentSurvey> {
   const hosted = manager.allHosted()
   const replicas = new Float64Array(hosted.length * replicaWidth)
+  const tiering = new Map<number, TieringStatus>()
   for (const [i, { image, config, failure, partition }] of hosted.entries()) {
     if (i % rowsPerTurn === rowsPerTurn - 1) await nextTurn(timers)
     const at = i * replicaWidth
@@ -65,6 +70,8 @@ export async function surveyReplicas(manager: ReplicaManager, timers: Timers): P
     replicas[at + replicaFields.sizeBytes] = partition.log.sizeBytes
     replicas[at + replicaFields.logStartOffset] = partition.log.logStartOffset
     replicas[at + replicaFields.logEndOffset] = partition.log.logEndOffset
+    replicas[at + replicaFields.localStartOffset] = partition.log.localStartOffset
+    if (partition.tiered !== undefined) tiering.set(i, partition.tiered.status())
   }
   const { probe } = manager
   const trafficTopics: string[] = []
@@ -83,6 +90,7 @@ export async function surveyReplicas(manager: ReplicaManager, timers: Timers): P
     traffic: Float64Array.from(traffic),
     replicaTopics: hosted.map(({ topic }) => topic),
     replicas,
+    tiering,
   }
 }
 
@@ -117,6 +125,7 @@ export class Survey {
     const config = { minInSyncReplicas: get('minInSyncReplicas') }
     const hasFailed = get('hasFailed') === 1
     if (get('isOpen') === 0) return { config, failure: hasFailed || undefined, partition: undefined }
+    const status = this.sent.tiering.get(row)
     return {
       config,
       failure: undefined,
@@ -125,7 +134,13 @@ export class Survey {
         isEndKnown: get('isEndKnown') === 1,
         followerLag: get('followerLag'),
         highWatermark: get('highWatermark'),
-        log: { sizeBytes: get('sizeBytes'), logStartOffset: get('logStartOffset'), logEndOffset: get('logEndOffset') },
+        log: {
+          sizeBytes: get('sizeBytes'),
+          logStartOffset: get('logStartOffset'),
+          localStartOffset: get('localStartOffset'),
+          logEndOffset: get('logEndOffset'),
+        },
+        tiered: status && { status: () => status },
       },
     }
   }

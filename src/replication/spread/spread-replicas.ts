@@ -21,6 +21,7 @@ import type {
   PartitionRef,
   PushStream,
   ReplicaService,
+  TierOutcome,
   TopicBatches,
 } from '../service.ts'
 import type { PartitionThreads } from './partition-threads.ts'
@@ -172,6 +173,10 @@ export class SpreadReplicas implements ReplicaService {
 
   activeProducers(ref: PartitionRef): Promise<ActiveProducersOutcome> {
     return this.#otherFor(ref)?.call('activeProducers', ref) ?? this.#own.activeProducers(ref)
+  }
+
+  tier(ref: PartitionRef): Promise<TierOutcome> {
+    return this.#otherFor(ref)?.call('tier', ref) ?? this.#own.tier(ref)
   }
 
   /** Undefined for a partition of this thread. */

@@ -392,6 +392,10 @@ class FakeReplicas implements ReplicaService {
     return await Promise.resolve(unknownPartition)
   }
 
+  tier(): never {
+    throw new Error('No request tiers a replica')
+  }
+
   openPush(): never {
     throw new Error('The harness does not serve Replicate')
   }

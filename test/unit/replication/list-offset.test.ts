@@ -58,6 +58,13 @@ async function setUp() {
   return { elect, confirm, list, timeOf }
 }
 
+test('an untiered partition starts on disk, and has no offsets in tiered storage', async () => {
+  const { list } = await setUp()
+  expect(await list('earliest-local')).toMatchObject({ ok: true, offset: 0, leaderEpoch: 0 })
+  const nothing = { ok: true, offset: -1, timestampMs: -1, leaderEpoch: -1 }
+  expect([await list('latest-tiered'), await list('earliest-pending')]).toEqual([nothing, nothing])
+})
+
 describe('a new leader whose high watermark is below the start of its epoch', () => {
   async function newLeader() {
     const replica = await setUp()

@@ -32,7 +32,9 @@ test.each([
   [-1n, 1, 'latest'],
   [-2n, 1, 'earliest'],
   [-3n, 7, 'max-timestamp'],
-  [-4n, 8, 'earliest'],
+  [-4n, 8, 'earliest-local'],
+  [-5n, 9, 'latest-tiered'],
+  [-6n, 11, 'earliest-pending'],
 ])('time %i stands for a place from version %i on: %s', async (timestamp, since, target) => {
   const { ask, replicas } = harness()
   await ask(apis.ListOffsets, since, body(timestamp))
@@ -42,18 +44,7 @@ test.each([
   expect(before.topics[0]!.partitions[0]).toMatchObject({ errorCode: 35, offset: -1 })
 })
 
-test.each([
-  [-5n, 9],
-  [-6n, 11],
-])('time %i is a place in tiered storage: from version %i on nothing is found', async (timestamp, since) => {
-  const { ask } = harness()
-  const { topics } = await ask(apis.ListOffsets, since, body(timestamp))
-  expect(topics[0]!.partitions[0]).toMatchObject({ errorCode: 0, offset: -1, timestamp: -1n, leaderEpoch: -1 })
-  const before = await ask(apis.ListOffsets, since - 1, body(timestamp))
-  expect(before.topics[0]!.partitions[0]!.errorCode).toBe(35)
-})
-
-test('a place that is never found is refused all the same where its partition is not led here', async () => {
+test('a place in tiered storage is refused where its partition is not led here', async () => {
   const { ask, replicas } = harness()
   replicas.listOutcome = () => ({ ok: false, reason: 'unknown-topic-or-partition' })
   const { topics } = await ask(apis.ListOffsets, 9, body(-5n))

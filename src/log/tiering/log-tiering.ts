@@ -1,0 +1,279 @@
+import { join } from 'node:path'
+import { assert, type Offset } from '../../base/index.ts'
+import type { TopicConfig } from '../../config/index.ts'
+import { CorruptBatchError } from '../../protocol/index.ts'
+import { writeEpochs } from '../checkpoint-files.ts'
+import { countExpired } from '../cleaning/retention.ts'
+import type { LogEnvironment } from '../environment.ts'
+import type { EpochEntry } from '../epoch-cache.ts'
+import type { LogState } from '../log-state.ts'
+import { maxSnapshotBytes, snapshotName } from '../producer-replay.ts'
+import { decodeProducerSnapshot } from '../producer-snapshot.ts'
+import type { LogStartState, PendingRead, RemoteLog, TierableLog } from '../remote-log.ts'
+import type { Segment } from '../segments/segment.ts'
+import type { SegmentStore } from '../segments/segment-store.ts'
+import type { ReadOptions, ReadResult } from '../types.ts'
+import { TieredReads, type TieredReadsParts } from './tiered-reads.ts'
+import { type LoadedTiering, removeMarker, writeMarker } from './tiering-marker.ts'
+
+/** The parts of a `LocalLog` that its tiering uses. */
+interface LogTieringParts extends TieredReadsParts {
+  readonly log: TieredReadsParts['log'] & {
+    readonly config: TopicConfig
+    readonly highWatermark: Offset
+    readonly isOnline: boolean
+    readonly isReadable: boolean
+    flush(): Promise<void>
+  }
+  readonly environment: LogEnvironment
+  readonly store: SegmentStore
+  readonly state: LogState
+  readonly loaded: LoadedTiering | undefined
+  /** Runs `work` under the log's mutex, also on a full disk. A failure takes the directory offline. */
+  exclusive<T>(work: () => Promise<T>): Promise<T>
+  /** Begins a new segment, durably. Only within `exclusive`. */
+  roll(): Promise<void>
+  /** Only within `exclusive`. */
+  moveLogStart(offset: Offset): Promise<void>
+  /** As `exclusive`, for a log that is online, and after the appends that wait. */
+  rewrite(work: () => Promise<void>): Promise<void>
+  /** Empties the log, and calls `LogTiering.onEmptied`. Only within `rewrite`. */
+  startAt(state: LogStartState): Promise<void>
+}
+
+/**
+ * The tiering of one log: its marker, local retention, and the link to its uploaded records. A log gets one when it is first
+ * used or loaded as tiered. Total retention is left to the leader's uploader, which sees both parts.
+ */
+export class LogTiering implements TierableLog {
+  readonly reads: TieredReads
+  /** The disk is nearly full. `freeUploaded` sets it. */
+  isSpaceCritical = false
+  readonly #parts: LogTieringParts
+  #remote: RemoteLog | undefined
+  /** The generation that holds the records below the local start; undefined if none does, or if the marker is lost. */
+  #generation: number | undefined
+  #hasMarker: boolean
+  /** Counts the calls of `attachRemote` and `detachRemote`. The last one wins. */
+  #changeCount = 0
+  #awaitedUploadOffset: Offset = -1
+  /** Segments that begin below it are removed for lack of space. */
+  #spaceOffset: Offset = -1
+
+  constructor(parts: LogTieringParts) {
+    const { loaded } = parts
+    this.#parts = parts
+    this.#generation = loaded?.generation
+    this.#hasMarker = loaded !== undefined
+    this.reads = new TieredReads(parts, parts.environment.platform.timers, () => this.#remote)
+  }
+
+  get awaitedUploadOffset(): Offset {
+    return this.#awaitedUploadOffset
+  }
+
+  get waitsForSpace(): boolean {
+    return this.isSpaceCritical && this.uploadedEndOffset < this.#awaitedUploadOffset
+  }
+
+  /** Settings change before the remote log does, so an earlier generation must not count. */
+  get uploadedEndOffset(): Offset {
+    const { remoteStorageEnable, tieringGeneration } = this.#parts.log.config
+    return remoteStorageEnable && tieringGeneration === this.#generation ? (this.#remote?.uploadedEndOffset ?? -1) : -1
+  }
+
+  get isAttached(): boolean {
+    return this.#remote !== undefined
+  }
+
+  /** True if the log may start below its first segment. */
+  get hasHistory(): boolean {
+    return this.#hasMarker
+  }
+
+  get segments(): readonly Segment[] {
+    return this.#parts.store.segments
+  }
+
+  leaderEpochs(): readonly EpochEntry[] {
+    return this.#parts.state.epochs.entries
+  }
+
+  readRemote(options: ReadOptions): ReadResult | PendingRead {
+    return this.reads.readRemote(options)
+  }
+
+  async attachRemote(remote: RemoteLog, generation: number): Promise<void> {
+    const changeCount = ++this.#changeCount
+    const { log, exclusive } = this.#parts
+    this.#remote = undefined
+    await exclusive(async () => {
+      if (generation !== (this.#generation ?? generation)) await this.#forgetHistory()
+      const isMarkerLost = this.#hasMarker && this.#generation === undefined
+      this.#generation = generation
+      if (isMarkerLost && log.isOnline) await this.#writeMarker(log.logStartOffset, log.localStartOffset)
+    })
+    if (changeCount === this.#changeCount) this.#remote = remote
+  }
+
+  async detachRemote(): Promise<void> {
+    this.#changeCount++
+    this.#remote = undefined
+    await this.#parts.exclusive(() => this.#forgetHistory())
+  }
+
+  async #forgetHistory(): Promise<void> {
+    const { log, environment, store, moveLogStart } = this.#parts
+    await moveLogStart(log.localStartOffset)
+    if (this.#hasMarker) await removeMarker(environment, store.directory)
+    this.#hasMarker = false
+    this.#generation = undefined
+    this.#awaitedUploadOffset = this.#spaceOffset = -1
+  }
+
+  async #writeMarker(logStartOffset: Offset, localStartOffset: Offset, allEpochs = this.leaderEpochs()): Promise<void> {
+    const { environment, store } = this.#parts
+    const generation = this.#generation
+    assert(generation !== undefined, 'only an attached log starts below its segments')
+    const epochs = allEpochs.filter(({ startOffset }) => startOffset < localStartOffset)
+    const marker = { generation, logStartOffset, localStartOffset, epochs }
+    this.#hasMarker = true
+    await writeMarker(environment.platform.files, store.directory, marker)
+  }
+
+  // Local retention
+
+  removeUploaded(): Promise<void> {
+    return this.enforceLocalRetention(this.#parts.environment.platform.clock.now(), this.#parts.log.logEndOffset)
+  }
+
+  /**
+   * Removes the segments that are below the log start, or that are uploaded and have expired or begin below `spaceOffset`.
+   * The others of those wait for their upload. `spaceOffset` holds until it is given again.
+   */
+  async enforceLocalRetention(nowMs: number, spaceOffset?: Offset): Promise<void> {
+    const { log, store, exclusive } = this.#parts
+    this.#spaceOffset = spaceOffset ?? this.#spaceOffset
+    if (!store.hasFiles || !log.isReadable) return
+    await exclusive(async () => this.#removeFirst(await this.#countUnwanted(nowMs)))
+    if (Math.max(this.uploadedEndOffset, log.localStartOffset) < this.#awaitedUploadOffset) this.#remote?.wake()
+  }
+
+  /** True if `enforceLocalRetention` has left segments for later. */
+  get hasSegmentsDue(): boolean {
+    return this.#awaitedUploadOffset > this.#parts.log.localStartOffset
+  }
+
+  async #countUnwanted(nowMs: number): Promise<number> {
+    const { config } = this.#parts.log
+    const expiredCount = await this.#countExpired(nowMs, {
+      ...config,
+      cleanupPolicy: { delete: true, compact: false },
+      retentionMs: config.localRetentionMs,
+      retentionBytes: config.localRetentionBytes,
+    })
+    const isWanted = ({ baseOffset, sizeBytes }: Segment) => baseOffset < this.#spaceOffset && sizeBytes > 0
+    return Math.max(expiredCount, this.segments.findLastIndex(isWanted) + 1)
+  }
+
+  #countExpired(nowMs: number, config: TopicConfig): Promise<number> {
+    const { log, store, environment } = this.#parts
+    const { logStartOffset, logEndOffset, highWatermark, isOnline } = log
+    const { segments, sizeBytes } = store
+    const retained = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline }
+    return countExpired(retained, Math.max(highWatermark, logStartOffset), nowMs, environment.platform.files)
+  }
+
+  async #removeFirst(unwantedCount: number): Promise<void> {
+    const { log, store, roll } = this.#parts
+    if (unwantedCount === store.segments.length && log.isOnline) await roll()
+    const { segments } = store
+    this.#awaitedUploadOffset = unwantedCount === 0 ? -1 : (segments[unwantedCount] ?? store.active).baseOffset
+    const safeOffset = Math.max(log.logStartOffset, Math.min(this.uploadedEndOffset, log.highWatermark))
+    // The snapshot of the segment that becomes the first must be stored.
+    let count = Math.min(unwantedCount, store.closed.length)
+    while (count > 0 && segments[count]!.baseOffset > safeOffset) count--
+    if (count === 0) return
+    const { baseOffset } = segments[count]!
+    if (baseOffset > log.logStartOffset) await this.#writeMarker(log.logStartOffset, baseOffset)
+    await store.removeFirst(count, segments[0]!.baseOffset < this.#spaceOffset ? 0 : log.config.fileDeleteDelayMs)
+  }
+
+  // For the uploader
+
+  expiredOffset(nowMs: number): Promise<Offset> {
+    const { log, exclusive } = this.#parts
+    return exclusive(async () => {
+      const endOffsets = this.segments.map(({ endOffset }) => endOffset)
+      const count = await this.#countExpired(nowMs, log.config)
+      return Math.max(log.localStartOffset, endOffsets[count - 1] ?? 0)
+    })
+  }
+
+  async bytesFrom(offset: Offset): Promise<number> {
+    const { log, store, exclusive } = this.#parts
+    if (offset >= log.logEndOffset || !store.hasFiles) return 0
+    return await exclusive(async () => {
+      const index = store.indexOf(offset)
+      const segment = store.segments[index]!
+      const position = offset <= segment.baseOffset ? 0 : (await segment.loadIndexes()).offsets.lookup(offset)
+      store.touchIndexes(segment)
+      return store.segments.slice(index).reduce((sum, { sizeBytes }) => sum + sizeBytes, -position)
+    })
+  }
+
+  // States
+
+  async stateAtSegmentStart(after: Offset, atMost: Offset): Promise<LogStartState | undefined> {
+    const { log, store, environment, exclusive } = this.#parts
+    const starts = () =>
+      store.segments
+        .map(({ baseOffset }) => baseOffset)
+        .filter((offset) => offset > Math.max(after, log.logStartOffset) && offset <= atMost)
+    if (starts().length === 0) return undefined
+    // The sync after a roll stores the snapshot.
+    if (log.isOnline && store.closed.length < store.segments.length - 1) await log.flush()
+    return await exclusive(async () => {
+      for (const offset of starts().reverse()) {
+        const path = join(store.directory, snapshotName(offset))
+        const producerSnapshot = await environment.platform.files.readFile(path, maxSnapshotBytes)
+        if (producerSnapshot === undefined || decodeProducerSnapshot(producerSnapshot) === undefined) continue
+        const epochs = this.leaderEpochs().filter(({ startOffset }) => startOffset < offset)
+        return { offset, logStartOffset: log.logStartOffset, epochs, producerSnapshot }
+      }
+      return undefined
+    })
+  }
+
+  async startAtState(state: LogStartState): Promise<void> {
+    assert(state.logStartOffset <= state.offset, 'a state lies within its log')
+    if (decodeProducerSnapshot(state.producerSnapshot) === undefined) {
+      throw new CorruptBatchError(`The producer snapshot of the state at offset ${state.offset} is damaged`)
+    }
+    const remote = this.#remote
+    await this.#parts.rewrite(async () => {
+      // The state belongs to the generation that was attached at the call.
+      if (remote !== undefined && remote === this.#remote) await this.#parts.startAt(state)
+    })
+  }
+
+  /**
+   * The log has removed all its segments, and creates the first new one next. The old segments must be gone durably before
+   * the marker changes, and the files of `state` must be durable before the new segment can be.
+   */
+  async onEmptied(state: LogStartState | undefined): Promise<void> {
+    const { environment, store } = this.#parts
+    const { files } = environment.platform
+    this.#awaitedUploadOffset = this.#spaceOffset = -1
+    if (state === undefined && !this.#hasMarker) return
+    await files.syncDirectory(store.directory)
+    if (state === undefined) {
+      await removeMarker(environment, store.directory)
+      this.#hasMarker = false
+      return
+    }
+    await store.storeSnapshot(state.offset, state.producerSnapshot)
+    await writeEpochs(files, store.directory, state.epochs)
+    await this.#writeMarker(state.logStartOffset, state.offset, state.epochs)
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * `tiering-checkpoint`, in the directory of a partition whose first records are only in the store. Logs load before the
+ * metadata, so without it the first segment would be taken for the log start.
+ *
+ * It is a checkpoint of version 1. The first entry is `<generation> <log start> <local start>`, and the others are the leader
+ * epochs that begin below the local start. The marker and `leader-epoch-checkpoint` can each replace the other.
+ */
+import { join } from 'node:path'
+import type { LeaderEpoch, Offset } from '../../base/index.ts'
+import type { Files } from '../../platform/index.ts'
+import { damagedLine, readLines, writeLines } from '../checkpoint-files.ts'
+import type { EpochEntry } from '../epoch-cache.ts'
+import { ForeignFormatError, StorageError } from '../errors.ts'
+import type { LoadOptions } from '../load-options.ts'
+import { type Remover, removeOwnFile } from '../own-files.ts'
+
+export const tieringMarkerFile = 'tiering-checkpoint'
+const version = 1
+
+export interface TieringMarker {
+  readonly generation: number
+  /** As of the write. It counts only if the directory's checkpoint has no log start. */
+  readonly logStartOffset: Offset
+  /** Durable before the segments below it are removed, so a start removes those that a crash has left. */
+  readonly localStartOffset: Offset
+  readonly epochs: readonly EpochEntry[]
+}
+
+/** The part of a loaded log that lies below its first segment. */
+export interface LoadedTiering {
+  /** Undefined if the marker is lost. */
+  readonly generation: number | undefined
+  readonly logStartOffset: Offset
+}
+
+export function writeMarker(files: Files, directory: string, marker: TieringMarker): Promise<void> {
+  const head = `${marker.generation} ${marker.logStartOffset} ${marker.localStartOffset}`
+  const epochs = marker.epochs.map(({ epoch, startOffset }) => `${epoch} ${startOffset}`)
+  return writeLines(files, directory, tieringMarkerFile, [head, ...epochs], version)
+}
+
+/** Durable when it resolves. */
+export async function removeMarker(environment: Remover, directory: string): Promise<void> {
+  await removeOwnFile(environment, join(directory, tieringMarkerFile))
+  await environment.platform.files.syncDirectory(directory)
+}
+
+/** Throws `ForeignFormatError` for a newer format. */
+export async function loadMarker({ environment, directory }: LoadOptions): Promise<TieringMarker | 'damaged'> {
+  const path = join(directory, tieringMarkerFile)
+  const numbersOf = (line: string, count: number): number[] => {
+    const numbers = line.split(' ').map(Number)
+    if (numbers.length !== count || !numbers.every(Number.isSafeInteger)) throw damagedLine(path, line)
+    return numbers
+  }
+  try {
+    const [head = '', ...lines] = await readLines(environment.platform.files, path, version)
+    const [generation, logStartOffset, localStartOffset] = numbersOf(head, 3) as [number, Offset, Offset]
+    const epochs = lines.map((line) => {
+      const [epoch, startOffset] = numbersOf(line, 2) as [LeaderEpoch, Offset]
+      return { epoch, startOffset }
+    })
+    return { generation, logStartOffset, localStartOffset, epochs }
+  } catch (error) {
+    if (!(error instanceof StorageError) || error instanceof ForeignFormatError) throw error
+    environment.logger.warn({ directory, error: error.message }, 'tiering checkpoint is damaged')
+    return 'damaged'
+  }
+}
+
+/**
+ * Undefined for a log that starts in its segments. Without a marker, stored epochs below the first segment keep the log start
+ * until the topic's settings are known. A log start that was raised on a guess would delete the uploaded records.
+ */
+export function loadedTiering(
+  marker: TieringMarker | 'damaged' | undefined,
+  storedLogStart: Offset | -1,
+  storedEpochs: readonly EpochEntry[],
+  firstSegmentOffset: Offset,
+): LoadedTiering | undefined {
+  if (typeof marker === 'object') {
+    const logStartOffset = storedLogStart < 0 ? marker.logStartOffset : storedLogStart
+    return { generation: marker.generation, logStartOffset }
+  }
+  const epochsStart = storedEpochs[0]?.startOffset
+  const logStartOffset = storedLogStart < 0 ? (epochsStart ?? 0) : storedLogStart
+  const reachesBelow = epochsStart !== undefined && Math.max(logStartOffset, epochsStart) < firstSegmentOffset
+  return marker === 'damaged' || reachesBelow ? { generation: undefined, logStartOffset } : undefined
+}

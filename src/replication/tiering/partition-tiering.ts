@@ -1,0 +1,35 @@
+import type { LeaderEpoch, Offset } from '../../base/index.ts'
+import type { PartitionImage } from '../../metadata/index.ts'
+import type { TieredPartition, TieringStatus } from '../../tiered/index.ts'
+
+/** A follower's view of its leader, for a start at an uploaded state. */
+export interface StateLeader {
+  readonly leaderEpoch: LeaderEpoch
+  /** -1 if the leader did not say. */
+  readonly logStartOffset: Offset
+  /** True if the leader's record before `endOffset` is of `epoch`. Rejects if the leader does not say. */
+  hasRecordOf(epoch: LeaderEpoch, endOffset: Offset): Promise<boolean>
+}
+
+/** The tiering of one open replica, in one generation. `ReplicaTiering` implements it. */
+export interface PartitionTiering {
+  readonly generation: number
+  readonly remote: TieredPartition
+  /** The log is being replaced from the store, or a leader is checking whether it must be. Nothing is served meanwhile. */
+  readonly isRestoring: boolean
+  /** `follower.fetch.last.tiered.offset.enable`. */
+  readonly startsAtLastState: boolean
+  status(): TieringStatus
+  /** The role to take for `image`. A leader that must first look at the store is given none until it has. */
+  roleOf(image: PartitionImage): PartitionImage
+  /**
+   * Starts a follower's log at the newest state that its leader confirms. Resolves with false if there is none above the
+   * log end. Rejects if the store, the leader or the disk fails.
+   */
+  startAtState(leader: StateLeader): Promise<boolean>
+  /** A search of `startAtState` that is under way leaves the log as it is. */
+  cancelStart(): void
+  close(): void
+  /** Resolves when the log is not being emptied. Never rejects. */
+  whenIdle(): Promise<void>
+}

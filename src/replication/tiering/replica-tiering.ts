@@ -1,0 +1,254 @@
+import { type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../../base/index.ts'
+import type { TopicConfig } from '../../config/index.ts'
+import { type LogStartState, type PartitionLog, StorageError } from '../../log/index.ts'
+import { noLeader, type PartitionImage } from '../../metadata/index.ts'
+import { pauseUnlessAborted, type Timers } from '../../platform/index.ts'
+import type { Logger } from '../../telemetry/index.ts'
+import type {
+  TieredPartition,
+  TieredReplica,
+  TieredStorage,
+  TieringPolicy,
+  TieringStatus,
+  UploadedHistory,
+} from '../../tiered/index.ts'
+import type { Partition } from '../partition.ts'
+import type { PartitionTiering, StateLeader } from './partition-tiering.ts'
+import { within } from './within.ts'
+
+export interface ReplicaTieringOptions {
+  readonly partition: Partition
+  readonly storage: TieredStorage
+  readonly localId: BrokerId
+  readonly timers: Timers
+  readonly logger: Logger
+  /** The topic's settings now. */
+  config(): TopicConfig
+  startsAtLastState(): boolean
+  isAlive(replica: BrokerId): boolean
+  /** See `LogManager.isInDoubt`. */
+  isInDoubt(): boolean
+  /** The replica may lead now. Apply its metadata again. */
+  onRestored(): void
+}
+
+/** A leader that has probably lost nothing waits this long for the store. */
+const maxDoubtWaitMs = 3000
+const firstRetryMs = 100
+const maxRetryMs = 5000
+
+/**
+ * Links a replica to its uploaded records, and replaces its log from them in two cases:
+ *
+ *   follower   its log ends below the leader's local start, or is empty: it starts at the newest state that the leader confirms
+ *   leader     it was elected uncleanly or may have lost records: it takes what the store has beyond its log, and leads afterwards
+ */
+export class ReplicaTiering implements PartitionTiering, TieredReplica {
+  readonly generation: number
+  readonly log: PartitionLog
+  readonly remote: TieredPartition
+  readonly #options: ReplicaTieringOptions
+  readonly #partition: Partition
+  /** Never rejects: a log that fails reports that itself. */
+  readonly #attached: Promise<void>
+  #isAttached = false
+  #isClosed = false
+  /** Stands for the follower's search that may still change the log. */
+  #search: object | undefined
+  /** Settles when the log has started at a state. */
+  #starting: Promise<void> | undefined
+  #takeover: AbortController | undefined
+  #isTakeoverDone = false
+
+  constructor(options: ReplicaTieringOptions) {
+    this.#options = options
+    this.#partition = options.partition
+    this.log = options.partition.log
+    this.generation = options.config().tieringGeneration
+    this.remote = options.storage.open(this)
+    this.#attached = this.log.tiering.attachRemote(this.remote, this.generation).then(
+      () => {
+        this.#isAttached = true
+        if (!this.#isClosed) this.remote.wake()
+      },
+      () => {},
+    )
+  }
+
+  /** A leader with a full disk goes on uploading, because that frees space. */
+  get isLeader(): boolean {
+    return this.#isAttached && this.#partition.checkLeader(-1) === undefined
+  }
+
+  get leaderEpoch(): LeaderEpoch {
+    return this.#partition.leaderEpoch
+  }
+
+  get lowWatermark(): Offset {
+    return this.#partition.inSync?.lowWatermark(this.log.logStartOffset, this.#options.isAlive) ?? -1
+  }
+
+  get isRestoring(): boolean {
+    return this.#takeover !== undefined || this.#starting !== undefined
+  }
+
+  get startsAtLastState(): boolean {
+    return this.#options.startsAtLastState()
+  }
+
+  policy(): TieringPolicy {
+    const { remoteLogCopyDisable: isCopyDisabled, cleanupPolicy, retentionMs, retentionBytes } = this.#options.config()
+    const limitOf = (value: number) => (cleanupPolicy.delete && Number.isFinite(value) ? value : -1)
+    return { isCopyDisabled, retentionMs: limitOf(retentionMs), retentionBytes: limitOf(retentionBytes) }
+  }
+
+  async expireBefore(offset: Offset): Promise<void> {
+    if (this.isLeader) await this.log.discardBelow(Math.min(offset, this.#partition.highWatermark))
+  }
+
+  status(): TieringStatus {
+    return this.remote.status()
+  }
+
+  close(): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.cancelStart()
+    this.#endTakeover()
+    this.remote.close()
+  }
+
+  async whenIdle(): Promise<void> {
+    await this.#starting
+  }
+
+  // As a follower
+
+  async startAtState(leader: StateLeader): Promise<boolean> {
+    const search = {}
+    this.#search = search
+    const { log } = this
+    const { logEndOffset } = log
+    const isWanted = () =>
+      this.#search === search &&
+      this.#partition.follows(leader.leaderEpoch) &&
+      !this.#partition.isTruncating &&
+      log.logEndOffset === logEndOffset
+    await this.#attached
+    if (!this.#isAttached || this.#isClosed) return false
+    for await (const state of this.remote.states()) {
+      if (!isWanted() || state.offset <= Math.max(logEndOffset, leader.logStartOffset)) break
+      const lastEpoch = state.epochs.at(-1)?.epoch
+      if (lastEpoch === undefined || !(await leader.hasRecordOf(lastEpoch, state.offset))) continue
+      if (!isWanted()) break
+      const logStartOffset = Math.max(state.logStartOffset, leader.logStartOffset, log.logStartOffset)
+      this.#options.logger.info({ offset: state.offset, own: logEndOffset }, 'starting the log from tiered storage')
+      await this.#start({ ...state, logStartOffset })
+      return true
+    }
+    return false
+  }
+
+  cancelStart(): void {
+    this.#search = undefined
+  }
+
+  /** Committed records from `divergesAt` on are saved in a file first. */
+  async #start(state: LogStartState, divergesAt = Number.POSITIVE_INFINITY): Promise<void> {
+    const { log } = this
+    const started = this.#partition.rewriteLog(async () => {
+      if (divergesAt < log.highWatermark) await log.truncateKeeping(divergesAt)
+      await log.tiering.startAtState(state)
+    })
+    this.#starting = started.catch(() => {})
+    await started.finally(() => {
+      this.#starting = undefined
+    })
+  }
+
+  // As a new leader
+
+  roleOf(image: PartitionImage): PartitionImage {
+    const { localId } = this.#options
+    const { leaderId, leaderEpoch } = this.#partition
+    const staysLeader = leaderId === localId && image.leaderEpoch <= leaderEpoch + 1
+    if (image.leader !== localId) this.#endTakeover()
+    else if (!staysLeader && !this.#isTakeoverDone && !this.#isClosed) this.#maybeBeginTakeover(image)
+    this.#isTakeoverDone = false
+    if (this.#takeover === undefined) return image
+    // The leader epoch begins where the restored log ends.
+    return { ...image, leader: noLeader, leaderEpoch: (image.leaderEpoch - 1) as LeaderEpoch }
+  }
+
+  #maybeBeginTakeover({ leaderRecoveryState }: PartitionImage): void {
+    this.cancelStart()
+    if (this.#takeover !== undefined || this.#partition.wasEmptied) return
+    const isInDoubt = this.#options.isInDoubt()
+    const isLost = isInDoubt && this.log.logEndOffset === this.log.logStartOffset
+    const isRequired = leaderRecoveryState === 'recovering' || isLost || this.#starting !== undefined
+    if (!isRequired && !isInDoubt) return
+    this.#takeover = new AbortController()
+    void this.#takeOver(isRequired, this.#takeover.signal)
+  }
+
+  #endTakeover(): void {
+    this.#takeover?.abort()
+    this.#takeover = undefined
+  }
+
+  async #takeOver(isRequired: boolean, signal: AbortSignal): Promise<void> {
+    const { timers, logger } = this.#options
+    await this.#attached
+    for (let failures = 0; !signal.aborted; failures++) {
+      try {
+        await this.#starting
+        const found = this.remote.recordsBeyondLog()
+        const history = await (isRequired ? found : within(timers, maxDoubtWaitMs, found))
+        if (history === 'overdue') throw new Error(`No response within ${maxDoubtWaitMs} ms`)
+        if (history === undefined || signal.aborted) break
+        isRequired = true
+        await this.#restore(history, signal)
+        break
+      } catch (error) {
+        // A log that has failed is opened again, and begins anew.
+        if (signal.aborted || (error instanceof StorageError && !this.log.isOnline)) break
+        const message = isRequired
+          ? 'partition has no leader until tiered storage responds'
+          : 'leading without a check of tiered storage'
+        if (failures === 0) logger.warn({ error: messageOf(error) }, message)
+        if (!isRequired) break
+        await pauseUnlessAborted(timers, Math.min(firstRetryMs * 2 ** failures, maxRetryMs), signal)
+      }
+    }
+    if (signal.aborted) return
+    this.#takeover = undefined
+    this.#isTakeoverDone = true
+    this.#options.onRestored()
+  }
+
+  async #restore(history: UploadedHistory, signal: AbortSignal): Promise<void> {
+    const { state } = history
+    const { log } = this
+    const partition = this.#partition
+    const { logStartOffset, logEndOffset: own } = log
+    await this.#start(state, divergenceFrom(log, state))
+    for await (const records of history.batches()) {
+      if (signal.aborted) return
+      partition.appendFetched(partition.leaderEpoch, records, 0)
+      // Only committed records are uploaded.
+      partition.appendFetched(partition.leaderEpoch, null, log.logEndOffset)
+      await log.flush()
+    }
+    if (signal.aborted) return
+    await log.discardBelow(logStartOffset)
+    this.#options.logger.warn({ own, logEndOffset: log.logEndOffset }, 'log restored from tiered storage')
+  }
+}
+
+/** The first offset at which the log may differ from the history of `state`; infinite if there is none. */
+function divergenceFrom(log: PartitionLog, state: LogStartState): Offset {
+  const from = Math.max(log.logStartOffset, state.logStartOffset)
+  const starts = [...state.epochs, ...log.tiering.leaderEpochs()].map(({ startOffset }) => Math.max(from, startOffset))
+  const epochAt = (offset: Offset) => state.epochs.findLast(({ startOffset }) => startOffset <= offset)?.epoch
+  return Math.min(...starts.filter((offset) => log.epochForOffset(offset) !== epochAt(offset)))
+}

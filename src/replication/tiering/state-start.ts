@@ -1,0 +1,47 @@
+import type { LeaderEpoch, Offset } from '../../base/index.ts'
+import type { KafkaClient } from '../../network/index.ts'
+import { apis, ErrorCode, errorName } from '../../protocol/index.ts'
+import { connectToLeader, type LeaderOptions } from '../leader-connection.ts'
+import type { Partition } from '../partition.ts'
+import type { PartitionTiering } from './partition-tiering.ts'
+import { within } from './within.ts'
+
+/** A follower that can copy the whole log from its leader waits this long for a state. */
+const maxOptionalWaitMs = 3000
+
+interface StateStart {
+  readonly partition: Partition
+  readonly tiered: PartitionTiering
+  readonly leaderEpoch: LeaderEpoch
+  /** The leader's; -1 if it is unknown. */
+  readonly logStartOffset: Offset
+  /** The leader no longer has the records at the follower's log end. */
+  readonly isRequired: boolean
+}
+
+/**
+ * Runs `PartitionTiering.startAtState`. It asks the leader over a connection of its own, because the requests on the
+ * replication's connection wait for records.
+ */
+export async function startAtUploadedState(options: LeaderOptions, start: StateStart): Promise<boolean> {
+  const { partition, tiered, leaderEpoch, logStartOffset } = start
+  let client: KafkaClient | undefined
+  const hasRecordOf = async (epoch: LeaderEpoch, endOffset: Offset): Promise<boolean> => {
+    client ??= await connectToLeader(options)
+    const asked = { partition: partition.partition, currentLeaderEpoch: leaderEpoch, leaderEpoch: epoch }
+    const { topics } = await client.request(apis.OffsetForLeaderEpoch, 4, {
+      replicaId: options.localId,
+      topics: [{ topic: partition.topic, partitions: [asked] }],
+    })
+    const found = topics[0]!.partitions[0]!
+    if (found.errorCode !== ErrorCode.NONE) throw new Error(`The leader responded with ${errorName(found.errorCode)}`)
+    return found.leaderEpoch === epoch && found.endOffset >= endOffset
+  }
+  const started = tiered.startAtState({ leaderEpoch, logStartOffset, hasRecordOf }).finally(() => client?.close())
+  if (start.isRequired) return await started
+  const outcome = await within(options.platform.timers, maxOptionalWaitMs, started)
+  if (outcome !== 'overdue') return outcome
+  if (tiered.isRestoring) return await started
+  tiered.cancelStart()
+  return false
+}

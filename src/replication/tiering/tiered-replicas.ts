@@ -1,0 +1,80 @@
+import { type BrokerId, partitionName } from '../../base/index.ts'
+import type { BrokerValues, TopicConfig } from '../../config/index.ts'
+import type { MetadataImage } from '../../metadata/index.ts'
+import type { Platform } from '../../platform/index.ts'
+import type { Logger } from '../../telemetry/index.ts'
+import type { TieredStorage } from '../../tiered/index.ts'
+import { type Found, Partition } from '../partition.ts'
+import type { TierOutcome } from '../service.ts'
+import { ReplicaTiering } from './replica-tiering.ts'
+
+export interface TieringOptions {
+  /** Without it, the logs of tiered topics keep all their segments, and reads below their local start fail. */
+  readonly tieredStorage?: TieredStorage | undefined
+  /** The broker's settings now. */
+  readonly brokerValues?: (() => Pick<BrokerValues, 'followerFetchLastTieredOffsetEnable'>) | undefined
+}
+
+interface TieredReplicasOptions extends TieringOptions {
+  readonly platform: Platform
+  readonly logger: Logger
+  readonly localId: BrokerId
+  readonly logs: { isInDoubt?(topic: string, partition: number): boolean }
+  image(): MetadataImage | undefined
+}
+
+/** Opens and closes `Partition.tiered` as the settings of its topic change. */
+export class TieredReplicas {
+  readonly #options: TieredReplicasOptions
+
+  constructor(options: TieredReplicasOptions) {
+    this.#options = options
+  }
+
+  /** `applyRole` applies the replica's metadata again. It is never called for a new partition before this returns. */
+  configure(partition: Partition, hosted: { readonly config: TopicConfig }, applyRole: () => void): void {
+    const { tieredStorage: storage, platform, logger, localId, logs, brokerValues, image } = this.#options
+    const { remoteStorageEnable, tieringGeneration } = hosted.config
+    const { tiered: before, topic, log } = partition
+    if (remoteStorageEnable && before?.generation === tieringGeneration) {
+      before.remote.wake()
+      return
+    }
+    before?.close()
+    partition.tiered = undefined
+    if (remoteStorageEnable && storage !== undefined) {
+      partition.tiered = new ReplicaTiering({
+        ...{ partition, storage, localId, timers: platform.timers },
+        logger: logger.child({ partition: partitionName(topic, partition.partition) }),
+        config: () => hosted.config,
+        startsAtLastState: () => brokerValues?.().followerFetchLastTieredOffsetEnable ?? true,
+        isAlive: (replica) => image()?.cluster.broker(replica)?.fenced === false,
+        isInDoubt: () => logs.isInDoubt?.(topic, partition.partition) ?? false,
+        onRestored: applyRole,
+      })
+    } else if (!remoteStorageEnable && (before !== undefined || log.localStartOffset > log.logStartOffset)) {
+      // A log that fails reports that itself.
+      log.tiering.detachRemote().catch(() => {})
+    }
+    // A new leader may have been waiting for the store. Its log may still be starting at a state.
+    if (before !== undefined) void before.whenIdle().then(applyRole)
+  }
+}
+
+/** See `ReplicaService.tier`. */
+export async function tierReplica(found: Found): Promise<TierOutcome> {
+  const partition = await found
+  if (!(partition instanceof Partition)) return partition
+  const { tiered, log } = partition
+  const refused = partition.checkReplica(-1)
+  if (refused !== undefined) return refused
+  if (tiered === undefined) return { ok: false, reason: 'not-tiered' }
+  try {
+    await log.tiering.removeUploaded()
+    await tiered.remote.catchUp()
+    await log.tiering.removeUploaded()
+  } catch (error) {
+    return partition.refusalOf(error)
+  }
+  return { ok: true, localStartOffset: log.localStartOffset, logEndOffset: log.logEndOffset }
+}
