@@ -65,7 +65,8 @@ export async function compareBuilds(
   if (worse.length > 0) process.exitCode = 1
 }
 
-function oldBuildOf({ against, directory }: AgainstOptions): { readonly checkout: string; readonly commit: string } {
+/** Unpacks `against` if it is a commit. */
+export function oldBuildOf({ against, directory }: Pick<AgainstOptions, 'against' | 'directory'>): { readonly checkout: string; readonly commit: string } {
   if (['bench/broker.ts', 'node_modules'].every((path) => existsSync(join(against, path)))) {
     return { checkout: resolve(against), commit: commitOf(against) }
   }

@@ -10,7 +10,7 @@ import {
   type MessageType,
 } from '../src/protocol/index.ts'
 import { freePorts } from '../test/support/free-ports.ts'
-import type { BrokerMessage, BrokerSettings, Usage } from './broker.ts'
+import type { BrokerMessage, Usage } from './broker.ts'
 import { cpuSeconds, statusBytes } from './machine.ts'
 import { clientListeners, forkBroker, type StartBroker, type TlsListener } from './processes.ts'
 
@@ -134,10 +134,6 @@ export interface RookeryClusterOptions {
   readonly overrides?: Readonly<Record<string, string | number>>
   /** Where each node leaves a CPU profile when it ends in order. */
   readonly profileDirectory?: string | undefined
-  /** See `BrokerSettings`. */
-  readonly inline?: boolean
-  /** More for each node. */
-  readonly settings?: (id: number, directory: string) => Partial<BrokerSettings>
 }
 
 /** `id` is the node that tells. */
@@ -179,13 +175,11 @@ class RookeryProcesses implements RookeryCluster {
   }
 
   async start(id: number): Promise<void> {
-    const { overrides, settings, profileDirectory, inline = false } = this.#options
+    const { overrides, profileDirectory } = this.#options
     const node = forkBroker(
       {
         overrides: { ...this.#layout.settings(id, this.logDirectory(id)), ...overrides },
-        inline,
         logFile: join(this.#directory, `node-${id}.log`),
-        ...settings?.(id, this.#directory),
       },
       profileDirectory === undefined ? [] : ['--cpu-prof', '--cpu-prof-dir', profileDirectory],
       this.#options.checkout,

@@ -17,6 +17,34 @@ export function meterCompany(): () => number | undefined {
   return () => (Math.max(0, ticks() - ticksBefore) * tickMs) / ((performance.now() - startMs) * cpus().length)
 }
 
+/** Other programs kept using the processor. */
+export class CompanyError extends Error {
+  override readonly name = 'CompanyError'
+}
+
+const maxAttempts = 3
+
+/**
+ * Adds the share of other programs to the figures of `run`. With `needsQuiet` it repeats a run that had company, and
+ * throws `CompanyError` if that goes on.
+ */
+export async function withoutCompany(
+  run: () => Promise<Readonly<Record<string, number>>>,
+  needsQuiet: boolean,
+  afterEach?: () => Promise<void>,
+): Promise<Record<string, number>> {
+  for (let attempt = 1; ; attempt++) {
+    const company = meterCompany()
+    const figures = await run()
+    const share = company()
+    await afterEach?.()
+    if (share === undefined) return figures
+    if (!needsQuiet || !hadCompany(share)) return { ...figures, '% CPU of other programs': share * 100 }
+    if (attempt === maxAttempts) throw new CompanyError(companyText(share))
+    console.log(`  repeating a run: ${companyText(share)}`)
+  }
+}
+
 export function hadCompany(share: number | undefined): boolean {
   return share !== undefined && share > maxShare
 }

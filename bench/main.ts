@@ -29,7 +29,7 @@ async function runAndSave(options: BenchOptions): Promise<void> {
   const company = meterCompany()
   await run(options, results)
   const storesItself =
-    options.compare || (['throughput', 'tls', 'cores'].includes(options.name) && options.against === undefined)
+    options.compare || options.name === 'applications' || (['throughput', 'tls', 'cores'].includes(options.name) && options.against === undefined)
   if (options.save === undefined || storesItself) return
   const share = company()
   if (hadCompany(share)) {
@@ -56,7 +56,7 @@ function storedArguments(): string[] {
 }
 
 async function run(options: BenchOptions, results: Results): Promise<void> {
-  const { name, runs, against, full: isFull, rows, inline, profile: profileDirectory } = options
+  const { name, runs, against, full: isFull, rows, profile: profileDirectory } = options
   const seconds = (standard: number) => options.seconds ?? standard
   const file = options.save === undefined ? undefined : resultsFile(options.save)
   const parent = resolve(options.dir ?? tmpdir())
@@ -73,6 +73,10 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
     brokers: [startRookery(profileDirectory), ...(await peers(options, results, kafkaSettings))],
   })
   try {
+    if (name === 'applications') {
+      const { applications } = await import('./applications.ts')
+      return await applications(options, directory, file, storedArguments())
+    }
     if (against !== undefined) {
       // Hundreds of processes start from TypeScript sources. They inherit this cache.
       process.env.NODE_COMPILE_CACHE = join(directory, 'compile-cache')
@@ -147,20 +151,11 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
         const { compaction } = await import('./compaction.ts')
         return await compaction({ directory, isFull })
       }
-      case 'starvation': {
-        const { starvation } = await import('./starvation.ts')
-        return await starvation({
-          directory,
-          seconds: seconds(10),
-          profileDirectory,
-          inline,
-        })
-      }
       case 'failover': {
         if (options.compare) return await (await import('./compare/compare.ts')).compare(options, directory)
         const { failover } = await import('./failover.ts')
-        const start = startRookeryCluster({ profileDirectory, inline })
-        const about = `Rookery: default settings${inline ? ', Raft on the event loops' : ''}`
+        const start = startRookeryCluster({ profileDirectory })
+        const about = 'Rookery: default settings'
         const own = { name: 'Rookery', kind: 'rookery', start, about } as const
         const clusters = [...(options.peersOnly ? [] : [own]), ...(await peerClusters(options))]
         return await failover({ directory, runs, peerRuns: options.peerRuns, rows, results, clusters })

@@ -2,6 +2,7 @@ import { parseArgs } from 'node:util'
 import { minStoredRuns } from './results.ts'
 
 export const help = `npm run bench                              one workload, two numbers
+npm run bench -- applications [options]    Java's producers and a group, on one and three nodes: latency, cores, work for each record
 npm run bench -- throughput [options]      records per second under six loads; with --full, also readers, latency and real clients
 npm run bench -- throughput --rate         only its latency row
 npm run bench -- cores [options]           one broker with 1, 2, 4 and 8 data threads: rate, processor time, memory
@@ -18,7 +19,6 @@ npm run bench -- strangers [options]       the same beside 2,000 connections tha
 npm run bench -- metrics [options]         a scrape of /metrics with 10,000 partitions and groups
 npm run bench -- registry [options]        the schema registry: start, load of 100,000 versions, look-ups
 npm run bench -- console [options]         the web console with 10,000 partitions and groups
-npm run bench -- starvation [options]      Raft beside a data plane that does all it can, on three nodes
 npm run bench -- failover [options]        one of three nodes dies, hangs or is stopped: how long clients wait
 npm run bench -- failover --compare        Raft against ZooKeeper, in Rookery and in Kafka (docs/reference/benchmarks.md)
 npm run bench -- partitions [options]      thousands of replicated partitions on three nodes
@@ -30,26 +30,26 @@ npm run bench -- compaction [options]      a log is compacted: how fast, and how
 
   --full             every row (throughput); 3 GB of load (start); four times the records (compaction)
   --rows TEXT        only rows with TEXT in their names (scale: 'partitions' or 'connections'; partitions: '1000' or '10000';
-                     throughput, cores, start, failover, copy: several texts with | between them, in any letter case)
+                     applications, throughput, cores, start, failover, copy: several texts with | between them, in any letter case)
   --columns TEXT     only these of defaults, neither and both, with | between them (throughput)
-  --threads N        Rookery's data.threads (throughput, tls); a list such as 1,2,4, to which 1 is added (cores)
+  --threads N        Rookery's data.threads (applications, throughput, tls); a list such as 1,2,4, to which 1 is added (cores)
   --load-processes N processes that generate the load (cores); one for every three cores when left out
-  --runs N           of each row (throughput, transactions: 1 when left out; cores: 3; start: 5; failover: 20), or pairs with --against (20)
+  --runs N           of each row (throughput, transactions: 1 when left out; applications, cores: 3; start: 5; failover: 20), or pairs with --against (20)
   --save NAME        store the figures in bench/results/NAME.json; needs 5 runs or more (most benchmarks)
                      and a machine that nothing else uses
-  --resume           skip the cells that the file of --save has already (throughput)
-  --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (throughput, failover)
+  --resume           skip the cells that the file of --save has already (applications, throughput)
+  --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (throughput, failover);
+                     measure that build too (applications)
   --peer-runs N      of each event with peers, whose runs take longer (failover); 3 when left out, 5 with --save
   --gigabytes N      the data to copy (copy); 1 when left out
   --seconds N        measured seconds for each row
-  --warm-up N        the longest warm-up for a row, in seconds (throughput, cores: 120); the least for Kafka, of which
+  --warm-up N        the longest warm-up for a row, in seconds (throughput, cores: 120; applications: 60); the least for Kafka, of which
                      Rookery gets a quarter (transactions, queues, groups: 40)
-  --peer kafka       Apache Kafka beside Rookery, from scripts/kafka-jars.sh or --kafka-jars DIR (throughput, cores, transactions, queues, groups, tls, failover);
+  --peer kafka       Apache Kafka beside Rookery, from scripts/kafka-jars.sh or --kafka-jars DIR (applications, throughput, cores, transactions, queues, groups, tls, failover);
                      failover: with its own timeouts, and with Rookery's
-  --peers-only       the peer without Rookery (failover)
+  --peers-only       the peer without this checkout (applications, failover)
   --quick            one SIGKILL of the controller for each system (failover --compare)
   --systems TEXT     only systems with TEXT in their names, such as 'rookery' or 'kafka-kraft' (failover --compare)
-  --inline           Raft on the nodes' event loops, as before it had a thread (starvation, failover)
   --profile DIR      leave CPU profiles of the brokers in DIR
   --dir DIR          data goes to a directory in DIR while a benchmark runs; in the system's temporary directory when left out
 
@@ -75,6 +75,7 @@ const optionsOf = {
     'warm-up',
     'threads',
   ],
+  applications: ['rows', 'runs', 'seconds', 'warm-up', 'save', 'resume', 'against', 'peer', 'peers-only', 'kafka-jars', 'threads', 'profile'],
   cores: ['threads', 'load-processes', 'rows', 'runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   transactions: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   queues: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
@@ -89,8 +90,7 @@ const optionsOf = {
   metrics: ['runs', 'save'],
   registry: ['runs', 'save'],
   console: ['runs', 'save', 'seconds'],
-  starvation: ['seconds', 'profile', 'inline'],
-  failover: ['save', 'against', 'rows', 'runs', 'peer-runs', 'peer', 'kafka-jars', 'peers-only', 'inline', 'profile'],
+  failover: ['save', 'against', 'rows', 'runs', 'peer-runs', 'peer', 'kafka-jars', 'peers-only', 'profile'],
   partitions: ['seconds', 'rows', 'profile'],
   schedules: ['seconds', 'profile'],
   drain: ['runs', 'save', 'seconds'],
@@ -127,7 +127,6 @@ export interface BenchOptions {
   readonly peer: 'kafka' | undefined
   readonly kafkaJars: string | undefined
   readonly peersOnly: boolean
-  readonly inline: boolean
   readonly profile: string | undefined
   readonly dir: string | undefined
 }
@@ -169,8 +168,8 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
   for (const needsPeer of ['peers-only', 'peer-runs', 'kafka-jars'] as const) {
     if (peer === undefined && values[needsPeer] !== undefined) throw new UsageError(`--${needsPeer} needs --peer kafka`)
   }
-  for (const other of ['peer', 'full', 'inline', 'profile', 'resume', 'warm-up', 'threads'] as const) {
-    if (against !== undefined && values[other] !== undefined)
+  for (const other of ['peer', 'full', 'profile', 'resume', 'warm-up', 'threads'] as const) {
+    if (against !== undefined && name !== 'applications' && values[other] !== undefined)
       throw new UsageError(`--against can't be used with --${other}`)
   }
   for (const other of ['against', 'full', 'rows'] as const) {
@@ -200,6 +199,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
           start: values.full === true ? 11 : 5,
         }
       : {}
+  fewerRuns.applications = 3
   if (compare) fewerRuns.failover = quick ? 1 : minStoredRuns
   return {
     name,
@@ -223,7 +223,6 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
     peer,
     kafkaJars: values['kafka-jars'],
     peersOnly: values['peers-only'] ?? false,
-    inline: values.inline ?? false,
     profile: values.profile,
     dir: values.dir,
   }
@@ -272,7 +271,6 @@ function parse(args: readonly string[]) {
         runs: { type: 'string' },
         'peer-runs': { type: 'string' },
         'peers-only': { type: 'boolean' },
-        inline: { type: 'boolean' },
         profile: { type: 'string' },
         dir: { type: 'string' },
         help: { type: 'boolean' },

@@ -99,7 +99,7 @@ async function startFork(
 
 /** A broker's process. `serving` has its port; it ends with this process. */
 export function forkBroker(settings: BrokerSettings, execArgv: string[], checkout = ownCheckout) {
-  const threads = poolThreadsFor(Number(settings.overrides['data.threads'] ?? 1)) + (settings.members?.length ?? 0)
+  const threads = poolThreadsFor(Number(settings.overrides['data.threads'] ?? 1))
   const child = forkOf(join(checkout, 'bench/broker.ts'), execArgv, { UV_THREADPOOL_SIZE: String(threads) })
   killedAtExit.add(child)
   const ended = new Promise<void>((resolve) => {

@@ -74,7 +74,6 @@ export function plan(options: BenchOptions, stored: readonly Cell[]): Choice[] {
   const wantedColumns = options.columns ?? (options.peer === undefined ? 'defaults|neither' : undefined)
   return chooseCells(options.rows, wantedColumns)
     .filter(({ row }) => options.rows !== undefined || row.isMain || options.full)
-    .filter(({ row }) => options.rows !== undefined || row.needs !== 'perf tool' || options.peer !== undefined)
     .map(({ row, columns: chosen }) => ({
       row,
       columns: chosen.filter((column) => !done.some((cell) => cell.row === row.name && cell.column === column)),

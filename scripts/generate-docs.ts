@@ -6,6 +6,8 @@
 import { readFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { readApplicationCells } from '../bench/applications/cells.ts'
+import { applicationTables } from '../bench/applications/tables.ts'
 import { filesOf, summaryIn } from '../bench/compare/outputs.ts'
 import { tablesOf } from '../bench/compare/report.ts'
 import { readCoresRows } from '../bench/cores/stored-rows.ts'
@@ -20,11 +22,14 @@ import { acceptedDifferences } from '../test/oracle/accepted-differences.ts'
 
 const comparisonFolder = join(import.meta.dirname, '../bench/results/failover-comparison')
 const comparison = summaryIn(comparisonFolder)
-const throughput = throughputTables(readCells(join(import.meta.dirname, '../bench/results/throughput.json')))
+const speed = {
+  ...applicationTables(readApplicationCells(join(import.meta.dirname, '../bench/results/applications.json'))),
+  ...throughputTables(readCells(join(import.meta.dirname, '../bench/results/throughput.json'))),
+}
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
-  'README.md': { ...throughputParts('ratios'), ...comparisonTables('headline') },
-  'docs/internals/benchmarks.md': comparisonTables('requests', 'totals'),
+  'README.md': { ...speedTables('applications-short', 'ratios'), ...comparisonTables('headline') },
+  'docs/internals/benchmarks.md': { ...speedTables('counts'), ...comparisonTables('requests', 'totals') },
   'docs/internals/protocol-differences.md': { differences },
   'docs/reference/api.md': {
     'broker-options': members('Option', 'broker-types.ts', 'BrokerOptions'),
@@ -37,7 +42,7 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
     'node-members': members('Member', 'cluster-types.ts', 'ClusterNode'),
   },
   'docs/reference/benchmarks.md': {
-    ...throughputParts('rates', 'loads', 'origin'),
+    ...speedTables('applications', 'rates', 'loads', 'origin'),
     cores,
     ...comparisonTables('machine', 'producers', 'consumers'),
   },
@@ -71,8 +76,8 @@ function comparisonTables(...names: (keyof ReturnType<typeof tablesOf>)[]): Reco
   return Object.fromEntries(names.map((name) => [name, () => `${tablesOf(comparison)[name]}\n`]))
 }
 
-function throughputParts(...names: (keyof typeof throughput)[]): Record<string, () => string> {
-  return Object.fromEntries(names.map((name) => [name, () => `${throughput[name]}\n`]))
+function speedTables(...names: (keyof typeof speed)[]): Record<string, () => string> {
+  return Object.fromEntries(names.map((name) => [name, () => `${speed[name]}\n`]))
 }
 
 function cores(): string {

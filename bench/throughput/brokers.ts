@@ -6,7 +6,6 @@ import { freePorts } from '../../test/support/free-ports.ts'
 import { asBroker, startRookeryCluster } from '../cluster.ts'
 import type { LoadJob } from '../load.ts'
 import { startKafkaCluster } from '../peers/kafka-cluster.ts'
-import { type PerfTool, startPerfTool } from '../peers/perf-tool.ts'
 import { type BrokerUnderTest, type StartBroker, startRookery } from '../processes.ts'
 import type { BrokerName } from './cells.ts'
 
@@ -29,7 +28,7 @@ export interface Broker extends BrokerUnderTest {
 }
 
 /** Both brokers get these. They remove the files of a deleted topic at once, and start a group without delay. */
-const settings = {
+export const sharedSettings = {
   'log.initial.task.delay.ms': '100',
   'log.segment.delete.delay.ms': '100',
   'group.initial.rebalance.delay.ms': '0',
@@ -42,7 +41,6 @@ const ciphers = 'TLS_AES_256_GCM_SHA384'
 export class Brokers implements AsyncDisposable {
   readonly #options: BrokersOptions
   readonly #running = new Map<string, { readonly broker: Broker; readonly directory: string }>()
-  #perfTool: PerfTool | undefined
 
   constructor(options: BrokersOptions) {
     this.#options = options
@@ -66,11 +64,6 @@ export class Brokers implements AsyncDisposable {
     return broker
   }
 
-  perfTool(): PerfTool {
-    this.#perfTool ??= startPerfTool(this.#options.kafkaJars(), this.#options.directory)
-    return this.#perfTool
-  }
-
   /** Stops the brokers whose node count is not in `nodeCounts`. */
   async keepOnly(nodeCounts: readonly number[]): Promise<void> {
     for (const [key, { broker, directory }] of this.#running) {
@@ -82,14 +75,13 @@ export class Brokers implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#perfTool?.[Symbol.dispose]()
     await this.keepOnly([])
   }
 
   #starter(name: BrokerName, nodeCount: number): StartBroker {
     const { checkout, profileDirectory, kafkaJars, dataThreads } = this.#options
-    if (name === 'Kafka') return asBroker(startKafkaCluster(kafkaJars(), nodeCount, settings))
-    const overrides = { ...settings, ...(dataThreads !== undefined && { 'data.threads': String(dataThreads) }) }
+    if (name === 'Kafka') return asBroker(startKafkaCluster(kafkaJars(), nodeCount, sharedSettings))
+    const overrides = { ...sharedSettings, ...(dataThreads !== undefined && { 'data.threads': String(dataThreads) }) }
     if (nodeCount === 1) return startRookery(profileDirectory, checkout, overrides)
     return asBroker(startRookeryCluster({ ...(checkout && { checkout }), profileDirectory, overrides }))
   }

@@ -1,4 +1,4 @@
-import { companyText, hadCompany, meterCompany } from '../company.ts'
+import { CompanyError, withoutCompany } from '../company.ts'
 import type { BenchOptions } from '../options.ts'
 import { compilerSeconds, favourCompiler } from '../peers/jit-compiler.ts'
 import { inTurn } from '../side-by-side.ts'
@@ -18,13 +18,8 @@ interface MeasureOptions {
   readonly needsQuiet: boolean
 }
 
-/** Other programs kept using the processor. */
-class CompanyError extends Error {
-  override readonly name = 'CompanyError'
-}
-
-const maxAttempts = 3
 const defaultWarmUpSeconds = 120
+const maxWindowSeconds = 2
 
 /** Measures one row. A row that is to be stored needs a quiet machine: without one, this sets the exit code and returns undefined. */
 export async function measureRow(
@@ -83,10 +78,9 @@ interface WarmUp {
 
 async function warmUp(row: Row, side: Side, { maxWarmUpSeconds }: MeasureOptions, rate?: number): Promise<WarmUp> {
   const pids = side.broker.nodes.map(({ pid }) => pid)
-  if (row.needs === 'perf tool') pids.push(side.brokers.perfTool().pid)
   const compilerTime = () => pids.reduce((sum, pid) => sum + compilerSeconds(pid), 0)
   // V8 compiles within a second or two.
-  const windowSeconds = side.name === 'Kafka' ? row.runSeconds : row.runSeconds / 2
+  const windowSeconds = Math.min(row.runSeconds, maxWindowSeconds) / (side.name === 'Kafka' ? 1 : 2)
   const windows: (Window & { readonly rate: number })[] = []
   const startMs = performance.now()
   const elapsedSeconds = () => (performance.now() - startMs) / 1000
@@ -108,17 +102,9 @@ async function warmUp(row: Row, side: Side, { maxWarmUpSeconds }: MeasureOptions
   return { seconds, isWarm: isWarm(windows), rate: percentile(lastRates, 50) }
 }
 
-async function runOnce(row: Row, side: Side, options: MeasureOptions, rate: number | undefined): Promise<Figures> {
-  for (let attempt = 1; ; attempt++) {
-    const company = meterCompany()
-    const figures = await row.workload(side, options.runSeconds, rate)
-    const share = company()
-    await side.settle()
-    if (share === undefined) return figures
-    if (!options.needsQuiet || !hadCompany(share)) return { ...figures, '% CPU of other programs': share * 100 }
-    if (attempt === maxAttempts) throw new CompanyError(companyText(share))
-    print(side, `repeating a run: ${companyText(share)}`)
-  }
+function runOnce(row: Row, side: Side, options: MeasureOptions, rate: number | undefined): Promise<Figures> {
+  const run = () => row.workload(side, options.runSeconds, rate)
+  return withoutCompany(run, options.needsQuiet, () => side.settle())
 }
 
 function print({ name, mode, brokers: { dataThreads } }: Side, text: string): void {

@@ -5,7 +5,6 @@ import {
   committing,
   fetching,
   kafkajs,
-  perfTool,
   producing,
   producingWithCatchUp,
   producingWithGroup,
@@ -24,7 +23,7 @@ export interface Row {
   readonly shown: readonly [string, ...string[]]
   /** The figure that falls during a warm-up. */
   readonly cost: string
-  readonly needs?: 'tls' | 'perf tool'
+  readonly needs?: 'tls'
   /** All sides get half of the greatest rate of the slowest side. */
   readonly isAtHalfRate?: boolean
 }
@@ -36,7 +35,8 @@ export const large = { ...pipelined, recordBytes: 1024, batchBytes: 128 * 1024 }
 export const single = { acks: -1, connections: 1, inFlight: 1, recordBytes: 100, batchBytes: 1 }
 
 const other = { isMain: false, nodeCount: 1, runSeconds: 1, shown: ['records/s'], cost: 'CPU s/GB' } as const
-const main = { ...other, isMain: true, runSeconds: 2 }
+/** In a short run, a broker that does not sync only fills the page cache. */
+const main = { ...other, isMain: true, runSeconds: 20 }
 
 /** The most important rows come first, so that an interrupted run has stored them. */
 export const rows: readonly Row[] = [
@@ -66,7 +66,6 @@ export const rows: readonly Row[] = [
   { ...other, name: 'one 100 B record at a time', workload: producing(1, single) },
   { ...other, name: 'keyed, a group following', workload: producingWithGroup(100, keyed) },
   { ...other, name: 'offset commits', shown: ['commits/s'], cost: 'CPU us/commit', workload: committing(32, 8) },
-  { ...other, name: "keyed, Kafka's perf tool", needs: 'perf tool', workload: perfTool(100) },
   { ...other, name: 'keyed, kafkajs', workload: kafkajs(100) },
   {
     ...other,

@@ -4,6 +4,11 @@ import { type Row, rows } from './rows.ts'
 
 const readmeRows = ['keyed, 100 partitions', 'keyed, 1,000 partitions', '1 KiB in 128 KiB batches']
 
+const footnotes = [
+  '† A broker was still warming up at the time limit.',
+  '‡ Short runs, in which a broker without syncs only fills the page cache.',
+]
+
 /** The Markdown that `npm run docs` puts into the manual. */
 export function throughputTables(cells: readonly Cell[]) {
   const [main, others] = [rows.filter(({ isMain }) => isMain), rows.filter(({ isMain }) => !isMain)]
@@ -30,7 +35,9 @@ export function cellText(cell: Cell, name: string): string {
 
 function ratioText(cell: Cell, name: string): string {
   const isCold = Object.values(cell.brokers).some(({ isWarm }) => !isWarm)
-  return figure(median(cell, 'Rookery', name) / median(cell, 'Kafka', name)) + (isCold ? ' †' : '')
+  const isShort = cell.runSeconds < (rows.find((row) => row.name === cell.row)?.runSeconds ?? 0)
+  const marks = `${isCold ? ' †' : ''}${isShort ? ' ‡' : ''}`
+  return figure(median(cell, 'Rookery', name) / median(cell, 'Kafka', name)) + marks
 }
 
 function median(cell: Cell, broker: BrokerName, name: string): number {
@@ -51,7 +58,7 @@ function table(shownRows: readonly Row[], all: readonly Cell[], linesOf: (row: R
   })
   const lines = [['Load', ...columns], ['---', ...columns.map(() => '--:')], ...body]
   const text = lines.map((line) => `| ${line.join(' | ')} |`).join('\n')
-  return text.includes('†') ? `${text}\n\n† A broker was still warming up at the time limit.` : text
+  return [text, ...footnotes.filter((note) => text.includes(note[0]!))].join('\n\n')
 }
 
 function originText(cells: readonly Cell[]): string {

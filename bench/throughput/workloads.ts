@@ -92,19 +92,6 @@ export const scheduled: Workload = async (side, seconds, rate = Number.POSITIVE_
   }))
 }
 
-/** Kafka's Java producer, with 1 KiB records and random keys. */
-export function perfTool(partitions: number): Workload {
-  return async (side, seconds) => {
-    const topic = await side.topic(partitions)
-    const counts = countsOf(side.lastRate, seconds)
-    const job = { port: side.broker.port, topic: topic.target.topic, ...counts }
-    return await runClient(side, topic, 1024, async () => ({
-      sent: counts.leadInRecords + counts.records,
-      figures: { 'records/s': await side.brokers.perfTool().run(job) },
-    }))
-  }
-}
-
 /** One kafkajs producer, with five calls of `send` at a time. Each call has 100 keyed records of 1 KiB. */
 export function kafkajs(partitions: number): Workload {
   const value = Buffer.alloc(1024, 'a')

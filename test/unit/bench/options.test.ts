@@ -28,9 +28,14 @@ describe('parseOptions()', () => {
     expect(parseOptions(['failover', '--compare', '--systems', 'kafka'])).toMatchObject({ runs: 5, systems: 'kafka' })
     expect(parseOptions(['failover', '--compare', '--quick'])).toMatchObject({ runs: 1, quick: true })
     expect(() => parseOptions(['failover', '--quick'])).toThrow('--quick needs --compare')
-    expect(() => parseOptions(['failover', '--compare', '--inline'])).toThrow("nothing to 'bench failover --compare'")
+    expect(() => parseOptions(['failover', '--compare', '--full'])).toThrow("nothing to 'bench failover --compare'")
     // A quick comparison empties its folder.
     expect(() => parseOptions(['failover', '--compare', '--quick', '--save', 'a'])).toThrow("can't be used with --save")
+  })
+
+  test('applications measures an old build and a peer in one run', () => {
+    const options = parseOptions(['applications', '--against', 'old', '--peer', 'kafka', '--save', 'a'])
+    expect(options).toMatchObject({ against: 'old', peer: 'kafka', runs: 5 })
   })
 
   test('asks for help wherever --help is', () => {

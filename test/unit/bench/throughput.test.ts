@@ -20,7 +20,7 @@ function cell(row: string, column: ColumnName, own: number[], peer: number[], is
     figures: { 'records/s': values, 'peak MB': [300] },
   })
   const origin = { command: 'npm run bench', commit: 'abc1234', date: '2026-01-02T03:04:05Z', machine: 'a box' }
-  return { row, column, ...origin, runSeconds: 2, brokers: { Rookery: runs(own, true), Kafka: runs(peer, isPeerWarm) } }
+  return { row, column, ...origin, runSeconds: 20, brokers: { Rookery: runs(own, true), Kafka: runs(peer, isPeerWarm) } }
 }
 
 describe('the warm-up of the throughput benchmark', () => {
@@ -47,8 +47,8 @@ describe('the measurements that the throughput benchmark plans', () => {
     expect(cells.slice(0, 3)).toEqual([`${keyed}: defaults`, `${keyed}: neither syncs`, `${keyed}: both sync`])
   })
 
-  test('need no Java unless Rookery is compared with another broker', () => {
-    expect(cellsOf(['--full']).join()).not.toMatch(/perf tool|both sync/)
+  test('leave out the column in which both sync unless Rookery is compared with another broker', () => {
+    expect(cellsOf(['--full']).join()).not.toMatch(/both sync/)
   })
 
   test.each([
@@ -108,6 +108,11 @@ describe('stored results of the throughput benchmark', () => {
     ])
     expect(rates).toContain('| **1.50** (30.0 k / 20.0 k) |')
     expect(loads).toBe('No run is stored.')
+  })
+
+  test("have a mark if their runs were shorter than the row's", () => {
+    const { ratios } = throughputTables([{ ...cell(keyed, 'defaults', [3], [2]), runSeconds: 2 }])
+    expect(ratios).toMatch(/\| 1\.50 ‡ \|\n\n‡ Short runs/)
   })
 })
 
