@@ -76,15 +76,17 @@ async function serve({ overrides, logFile }: BrokerSettings): Promise<void> {
     onAssembled: (parts) => reportPublished(parts.coordination),
   })
   const delays = monitorEventLoopDelay({ resolution: loopDelayResolutionMs })
-  delays.enable()
   let cpuBefore = { user: 0, system: 0 }
   const begin = (): void => {
     delays.reset()
+    delays.enable()
     cpuBefore = process.cpuUsage()
     report({ type: 'began' })
   }
   const end = (): void => {
     const { user, system } = process.cpuUsage(cpuBefore)
+    // Its timer costs an idle node more than all else does.
+    delays.disable()
     const usage = {
       cpuSeconds: (user + system) / 1e6,
       loopDelayP99Ms: Math.max(0, delays.percentile(99) / 1e6 - loopDelayResolutionMs),

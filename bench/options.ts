@@ -29,7 +29,7 @@ npm run bench -- micro [options]           parts of the hot path by themselves
 npm run bench -- compaction [options]      a log is compacted: how fast, and how long the event loop is held
 
   --full             every row (throughput); 3 GB of load (start); four times the records (compaction)
-  --rows TEXT        only rows with TEXT in their names (scale: 'partitions' or 'connections'; partitions: '1000' or '10000';
+  --rows TEXT        only rows with TEXT in their names (scale: 'partitions' or 'connections'; partitions: '1000', '10000' or '30000';
                      applications, throughput, cores, start, failover, copy: several texts with | between them, in any letter case)
   --columns TEXT     only these of defaults, neither and both, with | between them (throughput)
   --threads N        Rookery's data.threads (applications, throughput, tls); a list such as 1,2,4, to which 1 is added (cores)
