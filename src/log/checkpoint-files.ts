@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { isUuid, type LeaderEpoch, type Offset, type Uuid, zeroUuid } from '../base/index.ts'
-import { type Files, replaceFile } from '../platform/index.ts'
+import { type Files, nextTurn, replaceFile, type Timers } from '../platform/index.ts'
 import { crc32c } from '../protocol/index.ts'
 import type { EpochEntry } from './epoch-cache.ts'
 import { refuseNewer, StorageError } from './errors.ts'
@@ -79,10 +79,28 @@ export async function readOffsets(files: Files, directory: string, name: string)
 
 /** The lines that `readOffsets` reads. */
 export function offsetLines(values: ReadonlyMap<string, Offset>): string[] {
-  return [...values].map(([partition, value]) => {
-    const dash = partition.lastIndexOf('-')
-    return `${partition.slice(0, dash)} ${partition.slice(dash + 1)} ${value}`
-  })
+  return [...values].map(([name, value]) => lineOf(name, value))
+}
+
+const linesPerTurn = 1000
+
+/** One line for each partition, in several turns of the event loop if there are many. `values` must not change meanwhile. */
+export async function linesInTurns<Value>(
+  timers: Timers,
+  values: ReadonlyMap<string, Value>,
+  textOf: (value: Value) => string = String,
+): Promise<string[]> {
+  const lines: string[] = []
+  for (const [name, value] of values) {
+    lines.push(lineOf(name, textOf(value)))
+    if (lines.length % linesPerTurn === 0) await nextTurn(timers)
+  }
+  return lines
+}
+
+function lineOf(name: string, value: Offset | string): string {
+  const dash = name.lastIndexOf('-')
+  return `${name.slice(0, dash)} ${name.slice(dash + 1)} ${value}`
 }
 
 /** Epochs of one partition, as `epoch startOffset` lines. */

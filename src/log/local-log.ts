@@ -498,7 +498,7 @@ export class LocalLog implements PartitionLog {
   }
 
   /** Drops segments at the start that are too old, too much, or below the log start. Also on a full disk. */
-  async enforceRetention(nowMs: number): Promise<void> {
+  async enforceRetention(nowMs: number, onMovingStart?: () => void): Promise<void> {
     const store = this.#store
     // A cleaning needs the segments, and retention follows it.
     if (!store.hasFiles || !this.isReadable || this.#cleaning.isTaken) return
@@ -509,6 +509,7 @@ export class LocalLog implements PartitionLog {
       stableOffset: () => Math.min(this.#highWatermark, this.flushedOffset),
       roll: () => this.#rollDurably(),
       moveLogStart: (offset: Offset) => this.#moveLogStart(offset),
+      onMovingStart,
     }
     await this.#cleaning.without(() => this.#exclusive(() => removeExpired(this, steps, nowMs), !this.isOnline))
   }

@@ -13,8 +13,8 @@ import type { Logger } from '../telemetry/index.ts'
 import {
   cleanerFile,
   highWatermarkFile,
+  linesInTurns,
   logStartFile,
-  offsetLines,
   readOffsets,
   readPartitionMetadata,
   recoveryPointFile,
@@ -129,7 +129,7 @@ export class LogDirectory implements LogHost {
     this.#logger = options.environment.logger.child({ directory: options.path })
     this.files = options.environment.share?.filesOf(this.path) ?? directoryFiles(options.environment, this.path)
     this.syncNotes = new SyncNotes(options.environment, this.path)
-    this.marks = new ReplicaMarks(this.files, (write) =>
+    this.marks = new ReplicaMarks(this.files, options.environment.platform.timers, (write) =>
       this.#isLoading ? write() : this.#write(write, this.path, this.isFull),
     )
     this.#recoveryPoints = this.#checkpoint(recoveryPointFile, (log) => log.recoveryPoint, this.syncNotes)
@@ -562,14 +562,14 @@ export class LogDirectory implements LogHost {
 
   /** Writes one offset for each partition that is on disk. -1 is left out. */
   #checkpoint(file: string, offsetOf: (offsets: StoredOffsets) => Offset, notes?: SyncNotes): Coalesced {
-    const write = () => {
+    const write = async () => {
       const offsets = new Map<string, Offset>()
-      for (const log of [...this.logs.values(), this.arriving]) {
-        if (log?.hasFiles && offsetOf(log) >= 0) offsets.set(partitionName(log.topic, log.partition), offsetOf(log))
-      }
-      for (const [name, fault] of this.faults)
-        if (offsetOf(fault.offsets) >= 0) offsets.set(name, offsetOf(fault.offsets))
-      return this.files.saveLines({ name: file, version: 0, isRemovedIfEmpty: false }, offsetLines(offsets))
+      const add = (name: string, each: StoredOffsets) => offsetOf(each) >= 0 && offsets.set(name, offsetOf(each))
+      for (const [name, log] of this.logs) if (log.hasFiles) add(name, log)
+      if (this.arriving?.hasFiles) add(partitionName(this.arriving.topic, this.arriving.partition), this.arriving)
+      for (const [name, fault] of this.faults) add(name, fault.offsets)
+      const lines = await linesInTurns(this.#environment.platform.timers, offsets)
+      await this.files.saveLines({ name: file, version: 0, isRemovedIfEmpty: false }, lines)
     }
     const save = notes === undefined ? write : () => notes.replaceBy(write)
     return new Coalesced(() => this.#write(save, join(this.path, file), this.isFull))

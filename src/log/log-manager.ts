@@ -4,7 +4,7 @@ import type { Timer, Timers } from '../platform/index.ts'
 import { schemaRefusalOf } from './append-rules.ts'
 import { CleanerPace } from './cleaning/cleaner-pace.ts'
 import { LogCleaner } from './cleaning/log-cleaner.ts'
-import { enforceRetention } from './cleaning/retention.ts'
+import { enforceRetention, enforceRetentionOfAll } from './cleaning/retention.ts'
 import type { Claims, NewIdentity } from './directory-claims.ts'
 import type { LogEnvironment, ScheduleCheck } from './environment.ts'
 import { type DamagedSegmentError, StorageError, storageErrorOf } from './errors.ts'
@@ -441,12 +441,8 @@ export class DirectoryLogManager implements LogManager {
     pace.count(bytes)
   }
 
-  async enforceRetention(): Promise<void> {
-    for (const log of this.#configuredLogs()) if (log.isOnline) await this.#expire(log)
-  }
-
-  #expire(log: LocalLog): Promise<void> {
-    return enforceRetention(log, this.#environment.platform.clock.now())
+  enforceRetention(): Promise<void> {
+    return enforceRetentionOfAll(this.#configuredLogs(), this.#environment.platform)
   }
 
   scrub(): Promise<void> {
@@ -548,7 +544,7 @@ export class DirectoryLogManager implements LogManager {
     await directory.removeNow()
     this.#listener?.onStillFull?.()
     for (const log of [...directory.logs.values()]) {
-      if (this.#configured.has(log)) await this.#expire(log)
+      if (this.#configured.has(log)) await enforceRetention(log, this.#environment.platform.clock.now())
       // The roll of the next log needs space for its indexes.
       await directory.removeNow()
     }

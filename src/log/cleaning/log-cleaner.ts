@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/index.ts'
 import type { ParsedConfig } from '../../config/index.ts'
-import { FileError } from '../../platform/index.ts'
+import { FileError, nextTurn } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { LocalLog } from '../local-log.ts'
@@ -21,6 +21,8 @@ export type CleanerSettings = Pick<
   | 'logCleanerIoBufferLoadFactor'
   | 'logCleanerIoMaxBytesPerSecond'
 >
+
+const plansPerTurn = 200
 
 /**
  * Cleans the logs of a node whose `cleanup.policy` has `compact`, one at a time, the dirtiest first.
@@ -79,29 +81,36 @@ export class LogCleaner {
     if (!logCleanerEnable || logCleanerThreads === 0) return
     // Each log is tried once per run, because something like a truncation may abort every attempt.
     const tried = new Set<LocalLog>()
-    while (!this.#isStopped) {
-      const log = await this.#dirtiest(tried)
-      if (log === undefined) return
-      const endOffset = await this.#clean(log)
-      if (endOffset === undefined) tried.add(log)
+    // Planning visits every log, so one plan serves all that are due.
+    for (let due = await this.#due(tried); due.length > 0; due = await this.#due(tried)) {
+      for (const log of due) {
+        if (this.#isStopped) return
+        if (!this.#mayClean(log) || (await this.#clean(log)) === undefined) tried.add(log)
+      }
     }
   }
 
-  async #dirtiest(tried: ReadonlySet<LocalLog>): Promise<LocalLog | undefined> {
-    const nowMs = this.#environment.platform.clock.now()
-    let dirtiest: LocalLog | undefined
-    let largestRatio = -1
+  #mayClean(log: LocalLog): boolean {
+    return log.config.cleanupPolicy.compact && !this.#uncleanable.has(log)
+  }
+
+  /** The logs that are due, the dirtiest first. */
+  async #due(tried: ReadonlySet<LocalLog>): Promise<LocalLog[]> {
+    if (this.#isStopped) return []
+    const { clock, timers } = this.#environment.platform
+    const nowMs = clock.now()
+    const due: { readonly log: LocalLog; readonly dirtyRatio: number }[] = []
     let maxRatio = 0
+    let plannedCount = 0
     for (const log of this.#logs()) {
-      if (!log.config.cleanupPolicy.compact || this.#uncleanable.has(log) || tried.has(log)) continue
+      if (!this.#mayClean(log) || tried.has(log)) continue
+      if (++plannedCount % plansPerTurn === 0) await nextTurn(timers)
       const plan = await this.#guarded(log, (view) => planCleaning(view, nowMs))
       maxRatio = Math.max(maxRatio, plan?.dirtyRatio ?? 0)
-      if (plan?.isDue !== true || plan.dirtyRatio <= largestRatio) continue
-      dirtiest = log
-      largestRatio = plan.dirtyRatio
+      if (plan?.isDue === true) due.push({ log, dirtyRatio: plan.dirtyRatio })
     }
     this.#environment.probe.maxDirtyPercent.value = Math.round(maxRatio * 100)
-    return dirtiest
+    return due.sort((a, b) => b.dirtyRatio - a.dirtyRatio).map(({ log }) => log)
   }
 
   /** Returns the end offset of the cleaning; undefined if it did not finish. */

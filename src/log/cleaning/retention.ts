@@ -1,6 +1,7 @@
-import { assert, type Offset } from '../../base/index.ts'
+import { assert, deferred, forEachBounded, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
-import type { Files } from '../../platform/index.ts'
+import { type Files, nextTurn, type Time } from '../../platform/index.ts'
+import { Mutex } from '../mutex.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 
@@ -24,15 +25,42 @@ interface RetentionSteps {
   /** Begins a new segment, durably. */
   roll(): Promise<void>
   moveLogStart(offset: Offset): Promise<void>
+  readonly onMovingStart?: (() => void) | undefined
+}
+
+interface ExpiringLog {
+  readonly isOnline: boolean
+  /** Calls `onMovingStart` when only the checkpoint of the log start and the removal of files are left. */
+  enforceRetention(nowMs: number, onMovingStart?: () => void): Promise<void>
+}
+
+/** One log in this many may wait for the checkpoint. So a pass writes that about twice as often, whatever its size. */
+const logsPerWaitingLog = 32
+const logsPerTurn = 200
+
+/**
+ * Runs retention on the logs that are online. One log at a time reads indexes and rolls. The next begins while it waits
+ * for the checkpoint of the log starts, so that many logs share one write of that file.
+ */
+export async function enforceRetentionOfAll(logs: readonly ExpiringLog[], { clock, timers }: Time): Promise<void> {
+  const turns = new Mutex()
+  await forEachBounded(logs.entries(), Math.ceil(logs.length / logsPerWaitingLog), async ([index, log]) => {
+    let done: Promise<void> | undefined
+    await turns.run(async () => {
+      if ((index + 1) % logsPerTurn === 0) await nextTurn(timers)
+      if (!log.isOnline) return
+      const moving = deferred<void>()
+      done = enforceRetention(log, clock.now(), moving.resolve)
+      await Promise.race([moving.promise, done])
+    })
+    await done
+  })
 }
 
 /** Runs retention on one log of many. A log that is deleted meanwhile, or has reported a fault, ends no pass. */
-export async function enforceRetention(
-  log: { readonly isOnline: boolean; enforceRetention(nowMs: number): Promise<void> },
-  nowMs: number,
-): Promise<void> {
+export async function enforceRetention(log: ExpiringLog, nowMs: number, onMovingStart?: () => void): Promise<void> {
   try {
-    await log.enforceRetention(nowMs)
+    await log.enforceRetention(nowMs, onMovingStart)
   } catch (error) {
     if (log.isOnline) throw error
   }
@@ -56,6 +84,7 @@ export async function removeExpired(log: RetainedLog, steps: RetentionSteps, now
   if (count === 0) return
   const next = store.segments[count]
   assert(next !== undefined, 'a segment stays')
+  steps.onMovingStart?.()
   await steps.moveLogStart(next.baseOffset)
   await store.removeFirst(count, log.config.fileDeleteDelayMs)
 }

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import type { Offset, Uuid } from '../../base/index.ts'
-import type { Files } from '../../platform/index.ts'
-import { readLines } from '../checkpoint-files.ts'
+import type { Files, Timers } from '../../platform/index.ts'
+import { linesInTurns, readLines } from '../checkpoint-files.ts'
 import { Coalesced } from '../coalesced.ts'
 import type { DirectoryFiles } from '../log-share.ts'
 
@@ -32,11 +32,10 @@ export class ReplicaMarks {
   #savedChanges = 0
 
   /** `guard` runs each write, and takes the directory offline if it fails. */
-  constructor(files: Pick<DirectoryFiles, 'saveLines'>, guard: (write: () => Promise<void>) => Promise<void>) {
+  constructor(files: Pick<DirectoryFiles, 'saveLines'>, timers: Timers, guard: (write: () => Promise<void>) => Promise<void>) {
     const write = async () => {
       const changes = this.#changes
-      const lines = [...this.#marks].map(([name, marks]) => `${name.replace(/-(\d+)$/, ' $1')} ${textOf(marks)}`)
-      await files.saveLines(marksFile, lines)
+      await files.saveLines(marksFile, await linesInTurns(timers, new Map(this.#marks), textOf))
       this.#savedChanges = changes
     }
     this.#saves = new Coalesced(() => guard(write))

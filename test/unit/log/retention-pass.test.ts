@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
+import { linesInTurns, logStartFile, readOffsets } from '../../../src/log/checkpoint-files.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
-import { appended, batchOf, type Keys, openLog, openLogs, readAll, recordsOf } from './support.ts'
+import { appended, batchOf, directory, type Keys, openLog, openLogs, readAll, recordsOf, replaceFiles } from './support.ts'
 
 async function filledLogs(count: number, keys: Keys) {
   const simulation = createSimulation({ seed: 3 })
@@ -25,6 +26,45 @@ test('a retention pass goes on when a partition is deleted during it', async () 
   await simulation.runFor(0.05)
   await simulation.run(Promise.all([manager.enforceRetention(), manager.delete('orders', 0), synced]))
   expect(logs[1]!.logStartOffset).toBe(10)
+})
+
+test('a retention pass over many logs stores their starts in few writes, each before its log start moves', async () => {
+  const simulation = createSimulation({ seed: 3 })
+  const { platform } = simulation.host('a')
+  let stored = new Map<string, number>()
+  let writeCount = 0
+  const files = replaceFiles(platform.files, {
+    async rename(from, to) {
+      await platform.files.rename(from, to)
+      if (!to.endsWith(logStartFile)) return
+      writeCount++
+      stored = await readOffsets(platform.files, directory, logStartFile)
+    },
+  })
+  const manager = await simulation.run(openLogs({ ...platform, files }))
+  const storedAtMove: (number | undefined)[] = []
+  const fill = async (partition: number) => {
+    const log = await openLog(manager, { 'internal.segment.bytes': 100 }, partition)
+    for (const timestamp of [1000, platform.clock.now()]) appended(log, batchOf(1, 'v', { timestamp }))
+    await log.flush()
+    log.setHighWatermark(log.logEndOffset)
+    const onLogStartMoved = () => storedAtMove.push(stored.get(`orders-${partition}`))
+    log.setListener({ onFlushed() {}, onFailed() {}, onLogStartMoved })
+  }
+  await simulation.run(Promise.all(Array.from({ length: 320 }, (_, partition) => fill(partition))))
+  await simulation.run(manager.enforceRetention())
+  expect(storedAtMove).toEqual(new Array(320).fill(1))
+  expect(writeCount).toBeLessThanOrEqual(70)
+})
+
+test('the lines of a large checkpoint are made in several turns', async () => {
+  const simulation = createSimulation({ seed: 3 })
+  const { timers } = simulation.host('a').platform
+  const offsets = new Map(Array.from({ length: 2500 }, (_, partition) => [`my-orders-${partition}`, 7]))
+  let formattedCount = 0
+  const lines = linesInTurns(timers, offsets, (offset) => `${offset + formattedCount++}`)
+  expect(formattedCount).toBe(1000)
+  expect((await simulation.run(lines)).slice(-2)).toEqual(['my-orders 2498 2505', 'my-orders 2499 2506'])
 })
 
 test.each(['delete', 'compact'])(
