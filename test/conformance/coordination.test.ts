@@ -1,6 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { chrooted } from '../../src/control-plane/zookeeper/chroot.ts'
 import type { ZooKeeperSession } from '../../src/control-plane/zookeeper/client/session.ts'
 import { openZooKeeperSession } from '../../src/control-plane/zookeeper/client/zookeeper-client.ts'
@@ -16,7 +16,9 @@ import { freePorts } from '../support/free-ports.ts'
 import { propertiesOf, untilServing } from '../support/kafka-broker.ts'
 import { describeWithPeer } from '../support/peers.ts'
 import { startProgram } from '../support/programs.ts'
+import { releasedCheckout } from '../support/released.ts'
 import { rookery } from '../support/rookery-process.ts'
+import { Scraped } from '../support/scraped.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { type Ensemble, startEnsemble } from '../support/zookeeper/real-ensemble.ts'
 import { plainMetadata, znodeMetadata } from '../support/zookeeper/znode-metadata.ts'
@@ -124,6 +126,34 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     cluster.node(2).program.kill('SIGUSR2')
     await cluster.untilInSync(['orders'])
   })
+
+  test('a cluster of 01d13cab is upgraded node by node under load, and then replicates by push', async () => {
+    await using cluster = await ClusterProcesses.start({
+      checkout: await releasedCheckout('01d13cab'),
+      config: {
+        ...modeAt('/upgrade'),
+        'min.insync.replicas': 2,
+        'offsets.topic.num.partitions': 1,
+        'group.initial.rebalance.delay.ms': 0,
+      },
+    })
+    const topics = [{ name: 'orders', numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] }]
+    await cluster.with(1, (client) => client.request(apis.CreateTopics, 5, { topics, timeoutMs: 30_000 }))
+    const addresses = cluster.ids.map((id) => cluster.address(id))
+    const workload = await ClusterWorkload.start({ addresses, topic: 'orders', partitionCount: 3, groupId: 'billing' })
+    onTestFinished(() => workload.stop())
+    const httpPorts = await freePorts(3)
+    for (const id of cluster.ids) {
+      await cluster.untilInSync(['orders', '__consumer_offsets'])
+      await cluster.upgrade(id, { 'http.host': '127.0.0.1', 'http.port': httpPorts[id - 1]! })
+      await workload.untilAllProgress()
+    }
+    await cluster.untilInSync(['orders', '__consumer_offsets'])
+    await workload.stop()
+    await workload.verify()
+    const scraped = await Scraped.from(...httpPorts.map((port) => `127.0.0.1:${port}`))
+    expect(scraped.sum('kafka_network_requestmetrics_requestspersec_total', { request: 'Replicate' })).toBeGreaterThan(0)
+  }, 300_000)
 
   describe('under load, no acknowledged record is lost', () => {
     const root = '/faults'
