@@ -66,7 +66,10 @@ export async function compareBuilds(
 }
 
 /** Unpacks `against` if it is a commit. */
-export function oldBuildOf({ against, directory }: Pick<AgainstOptions, 'against' | 'directory'>): { readonly checkout: string; readonly commit: string } {
+export function oldBuildOf({ against, directory }: Pick<AgainstOptions, 'against' | 'directory'>): {
+  readonly checkout: string
+  readonly commit: string
+} {
   if (['bench/broker.ts', 'node_modules'].every((path) => existsSync(join(against, path)))) {
     return { checkout: resolve(against), commit: commitOf(against) }
   }

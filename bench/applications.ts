@@ -46,7 +46,8 @@ export async function applications(
   const { jars } = findKafka(options.kafkaJars)
   using load = new SteadyLoad(jars, directory)
   for (const side of sidesOf(options, directory)) {
-    const isDone = (row: Row) => options.resume && stored.some((cell) => cell.row === row.name && cell.side === side.name)
+    const isDone = (row: Row) =>
+      options.resume && stored.some((cell) => cell.row === row.name && cell.side === side.name)
     const chosen = inOrderOfRunning(rows.filter((row) => names.includes(row.name) && !isDone(row)))
     for (const [nodeCount, ofCluster] of Map.groupBy(chosen, (row) => row.nodeCount)) {
       const data = await mkdtemp(join(directory, 'cluster-'))
@@ -113,7 +114,8 @@ class Measurement {
   /** Undefined, with the exit code 1, if a row that is to be stored had no quiet machine. */
   async run() {
     const { partitions, idlePartitions } = this.#row
-    for (let i = 0; i < idlePartitions; i += idlePartitionsPerTopic) await this.#create(`idle-${i}`, idlePartitionsPerTopic)
+    for (let i = 0; i < idlePartitions; i += idlePartitionsPerTopic)
+      await this.#create(`idle-${i}`, idlePartitionsPerTopic)
     await this.#create(this.#topic, partitions)
     await this.#load.start(this.#cluster.ports.map((port) => `127.0.0.1:${port}`).join(','), this.#topic, this.#row)
     const runs = await this.#measure().catch((error: unknown) => {
@@ -192,7 +194,13 @@ class Measurement {
 
   async #create(topic: string, partitions: number): Promise<void> {
     const { ports } = this.#cluster
-    await createTopic(ports[0]!, topic, partitions, ports.length > 1 ? { 'min.insync.replicas': '2' } : {}, ports.length)
+    await createTopic(
+      ports[0]!,
+      topic,
+      partitions,
+      ports.length > 1 ? { 'min.insync.replicas': '2' } : {},
+      ports.length,
+    )
   }
 
   /** Also syncs the file system, so that the next row does not pay for this one's writeback. */

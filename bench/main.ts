@@ -29,7 +29,9 @@ async function runAndSave(options: BenchOptions): Promise<void> {
   const company = meterCompany()
   await run(options, results)
   const storesItself =
-    options.compare || options.name === 'applications' || (['throughput', 'tls', 'cores'].includes(options.name) && options.against === undefined)
+    options.compare ||
+    options.name === 'applications' ||
+    (['throughput', 'tls', 'cores'].includes(options.name) && options.against === undefined)
   if (options.save === undefined || storesItself) return
   const share = company()
   if (hadCompany(share)) {

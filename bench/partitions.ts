@@ -127,7 +127,11 @@ class Steps {
       const write = async ([leader, indexes]: [number, number[]]) => {
         if (leader < 0 || this.#downIds.has(leader)) return
         const topicData = [{ name, partitionData: indexes.map((index) => ({ index, records })) }]
-        const { responses } = await this.#client.request(leader, apis.Produce, 8, { acks: -1, timeoutMs: 25_000, topicData })
+        const { responses } = await this.#client.request(leader, apis.Produce, 8, {
+          acks: -1,
+          timeoutMs: 25_000,
+          topicData,
+        })
         for (const { index, errorCode } of responses[0]!.partitionResponses) if (errorCode === 0) written.add(index)
       }
       await Promise.all([...Map.groupBy(rest, (index) => seen[index]!.leader)].map(write))
@@ -183,7 +187,8 @@ class Steps {
 
   /** Without the event loop's delay, because measuring that keeps a node busy. */
   async #idle(what: string): Promise<void> {
-    const ofNodes = (read: (pid: number) => Promise<number>) => Promise.all(nodeIds.map((id) => read(this.#cluster.pid(id))))
+    const ofNodes = (read: (pid: number) => Promise<number>) =>
+      Promise.all(nodeIds.map((id) => read(this.#cluster.pid(id))))
     await sleep(this.#seconds * 1000)
     const before = await ofNodes(cpuSeconds)
     await sleep(this.#seconds * 1000)

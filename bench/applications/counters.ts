@@ -18,7 +18,13 @@ export interface Counts {
 
 type Call = (...args: unknown[]) => unknown
 
-const noCounts = (): Counts => ({ commits: 0, segmentWrites: 0, segmentSyncs: 0, allocatedBytes: 0, fullCollections: 0 })
+const noCounts = (): Counts => ({
+  commits: 0,
+  segmentWrites: 0,
+  segmentSyncs: 0,
+  allocatedBytes: 0,
+  fullCollections: 0,
+})
 let counts = noCounts()
 
 if (isMainThread) {

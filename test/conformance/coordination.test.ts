@@ -152,7 +152,9 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     await workload.stop()
     await workload.verify()
     const scraped = await Scraped.from(...httpPorts.map((port) => `127.0.0.1:${port}`))
-    expect(scraped.sum('kafka_network_requestmetrics_requestspersec_total', { request: 'Replicate' })).toBeGreaterThan(0)
+    expect(scraped.sum('kafka_network_requestmetrics_requestspersec_total', { request: 'Replicate' })).toBeGreaterThan(
+      0,
+    )
   }, 300_000)
 
   describe('under load, no acknowledged record is lost', () => {

@@ -32,7 +32,11 @@ export class ReplicaMarks {
   #savedChanges = 0
 
   /** `guard` runs each write, and takes the directory offline if it fails. */
-  constructor(files: Pick<DirectoryFiles, 'saveLines'>, timers: Timers, guard: (write: () => Promise<void>) => Promise<void>) {
+  constructor(
+    files: Pick<DirectoryFiles, 'saveLines'>,
+    timers: Timers,
+    guard: (write: () => Promise<void>) => Promise<void>,
+  ) {
     const write = async () => {
       const changes = this.#changes
       await files.saveLines(marksFile, await linesInTurns(timers, new Map(this.#marks), textOf))

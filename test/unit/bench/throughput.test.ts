@@ -20,7 +20,13 @@ function cell(row: string, column: ColumnName, own: number[], peer: number[], is
     figures: { 'records/s': values, 'peak MB': [300] },
   })
   const origin = { command: 'npm run bench', commit: 'abc1234', date: '2026-01-02T03:04:05Z', machine: 'a box' }
-  return { row, column, ...origin, runSeconds: 20, brokers: { Rookery: runs(own, true), Kafka: runs(peer, isPeerWarm) } }
+  return {
+    row,
+    column,
+    ...origin,
+    runSeconds: 20,
+    brokers: { Rookery: runs(own, true), Kafka: runs(peer, isPeerWarm) },
+  }
 }
 
 describe('the warm-up of the throughput benchmark', () => {

@@ -1,7 +1,17 @@
 import { expect, test } from 'vitest'
 import { linesInTurns, logStartFile, readOffsets } from '../../../src/log/checkpoint-files.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
-import { appended, batchOf, directory, type Keys, openLog, openLogs, readAll, recordsOf, replaceFiles } from './support.ts'
+import {
+  appended,
+  batchOf,
+  directory,
+  type Keys,
+  openLog,
+  openLogs,
+  readAll,
+  recordsOf,
+  replaceFiles,
+} from './support.ts'
 
 async function filledLogs(count: number, keys: Keys) {
   const simulation = createSimulation({ seed: 3 })
