@@ -118,6 +118,8 @@ export interface LocalControlPlaneOptions {
   readonly scheduleSync: (work: () => Promise<void>) => Promise<void>
   /** See `LocalQuorumOptions`. */
   readonly isBrokerApart?: boolean
+  /** Tells the peers to be patient: this node would have a control thread if its settings named them. */
+  readonly sharesEventLoop?: boolean
   /** See `LocalQuorum`. */
   readonly commits?: CommitListener
 }
@@ -146,13 +148,13 @@ export class LocalControlPlane implements ControlPlane {
   }
 
   async identify(): Promise<StartingIdentity | undefined> {
-    const { config, platform, logger, incarnationId } = this.#options
+    const { config, platform, logger } = this.#options
     if (config.isAlone) return undefined
     const cluster = () => this.#clusterView()
     this.#peerServices = await openPeerServices({ ...this.#options, metrics: this.#metrics, cluster })
     const { services } = this.#peerServices
     const messages = countingRaftMessages(services.messages, this.#metrics)
-    const peers = new NodePeers(config, platform, logger, { ...services, messages }, incarnationId)
+    const peers = new NodePeers(config, platform, logger, { ...services, messages }, this.#options)
     this.#peers = peers
     await peers.listen()
     if (this.#isStopping) peers.giveUp()

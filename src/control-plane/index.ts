@@ -81,6 +81,7 @@ export { type CoordinationOptions, createCoordination } from './quorum-coordinat
 export { LocalQuorum, type LocalQuorumOptions, type RemoteControllers } from './raft/local-quorum.ts'
 export { memoryRaftStorage, type RaftStorageRequest, raftStorageOnDisk } from './raft/raft-storage.ts'
 export { type CopyReport, StoredCopy } from './raft/stored-copy.ts'
+export { RecentMaximum } from './recent-maximum.ts'
 export { ControlThread } from './thread/control-thread.ts'
 export { errorCodec, receivedError, type SentError, sentError } from './thread/sent-error.ts'
 export { PostedLogger, type SentLogLine, writeSentLine } from './thread/sent-logs.ts'

@@ -59,7 +59,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     askForIsrs: askForIsrs(coordination),
     reportReplicas: (reports) => coordination.reportReplicas(reports),
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
-    onFollowerFetch: (replica) => followers.onFetch(replica),
+    onFollowerFetch: (...input) => followers.onFetch(...input),
     scheduleCall: (request) => coordinators.scheduleCall(request),
     onSlowFollower: (replica, isSlow) => {
       if (!followers.onSlow(replica, isSlow)) return

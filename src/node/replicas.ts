@@ -23,8 +23,8 @@ export interface ReplicaPorts {
   readonly membership: TransactionMembership
   /** A replica's log was opened in this directory, or has moved there. */
   readonly onPlaced: (topicId: Uuid, partition: number, directoryId: Uuid) => void
-  /** A follower's fetch has arrived. */
-  readonly onFollowerFetch: (replica: BrokerId) => void
+  /** A follower's fetch has arrived, and may be held for `maxWaitMs`. */
+  readonly onFollowerFetch: (replica: BrokerId, maxWaitMs: number) => void
   /** A slow follower was removed from ISRs of this thread, or may return to them. */
   readonly onSlowFollower: (replica: BrokerId, isSlow: boolean) => void
   readonly scheduleCall: ScheduleCall

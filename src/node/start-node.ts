@@ -142,7 +142,8 @@ class Node implements RunningNode {
       state: () => this.#state,
     }
     this.#scheduler = new FlushScheduler({ maxConcurrent: this.#maxConcurrentSyncs, clock: options.platform.clock })
-    this.#followers = new FollowerWatch(options.config.nodeId, options.platform.timers)
+    const { nodeId, values } = options.config
+    this.#followers = new FollowerWatch(nodeId, options.platform.timers, values.replicaFetchWaitMaxMs)
     this.#ended.promise.catch(() => undefined) // the fault is logged even if nobody listens
   }
 
@@ -458,6 +459,7 @@ class Node implements RunningNode {
             incarnationId,
             openRaftStorage,
             loadPeerServices,
+            sharesEventLoop: threads !== undefined,
             ...(onRaft === undefined ? {} : { onRaft }),
             scheduleSync: (work) => this.#scheduler.run('raft', work),
           })

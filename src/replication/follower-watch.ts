@@ -10,6 +10,8 @@ interface Follower {
 }
 
 const tickMs = 250
+/** The ids come from requests. */
+const maxLongerWaits = 1000
 
 /**
  * Tracks whether the in-sync followers of this broker still fetch from it. There is one for the whole broker, on its first
@@ -21,13 +23,18 @@ export class FollowerWatch {
   readonly #localId: BrokerId
   readonly #timers: Timers
   readonly #followers = new Map<BrokerId, Follower>()
+  readonly #ownWaitMs: number
+  /** By follower: the time by which its long poll exceeds this broker's, as it does while that setting is being changed. */
+  readonly #longerWaits = new Map<BrokerId, number>()
   /** By follower: the threads on which it is slow. */
   readonly #slowCounts = new Map<BrokerId, number>()
   /** Undefined while there is no in-sync follower. */
   #timer: Timer | undefined
   #isStopped = false
 
-  constructor(localId: BrokerId, timers: Timers) {
+  /** `ownWaitMs` is this broker's `replica.fetch.wait.max.ms`, which the limits of all callers include. */
+  constructor(localId: BrokerId, timers: Timers, ownWaitMs: number) {
+    this.#ownWaitMs = ownWaitMs
     this.#localId = localId
     this.#timers = timers
   }
@@ -37,9 +44,11 @@ export class FollowerWatch {
     return this.#followers.size
   }
 
-  /** The in-sync followers that have sent no fetch for `limitMs`, give or take a tick. */
+  /** The in-sync followers that have sent no fetch for `limitMs`, give or take a tick. A longer poll gets longer. */
   silentFor(limitMs: number): BrokerId[] {
-    return [...this.#followers].flatMap(([brokerId, { silentMs }]) => (silentMs >= limitMs ? brokerId : []))
+    return [...this.#followers].flatMap(([brokerId, { silentMs }]) => 
+      silentMs >= limitMs + (this.#longerWaits.get(brokerId) ?? 0) ? brokerId : [],
+    )
   }
 
   /** True if this broker has in-sync followers, and none has sent a fetch for `limitMs`. */
@@ -60,7 +69,9 @@ export class FollowerWatch {
     return count === (isSlow ? 1 : 0)
   }
 
-  onFetch(replica: BrokerId): void {
+  onFetch(replica: BrokerId, maxWaitMs: number): void {
+    if (maxWaitMs <= this.#ownWaitMs) this.#longerWaits.delete(replica)
+    else if (this.#longerWaits.size < maxLongerWaits) this.#longerWaits.set(replica, maxWaitMs - this.#ownWaitMs)
     const follower = this.#followers.get(replica)
     if (follower !== undefined) follower.silentMs = 0
   }

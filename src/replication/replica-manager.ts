@@ -106,7 +106,7 @@ export interface ReplicaManagerOptions extends TieringOptions {
   /** Without it, transactional batches of clients are refused. */
   readonly membership?: TransactionMembership
   /** Called when a follower's fetch arrives. */
-  readonly onFollowerFetch?: (replica: BrokerId) => void
+  readonly onFollowerFetch?: (replica: BrokerId, maxWaitMs: number) => void
   /** Called when a slow follower is removed from ISRs, and when it may return. */
   readonly onSlowFollower?: (replica: BrokerId, isSlow: boolean) => void
   /** See `ReplicaRepairs.onChange`. */
@@ -617,8 +617,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   }
 
   /** A fetch that lacks a follower's permission has no partitions. */
-  #noteFetch({ follower, partitions }: FetchRequest): void {
-    if (follower !== undefined && partitions.length > 0) this.#options.onFollowerFetch?.(follower.replica)
+  #noteFetch({ follower, partitions, maxWaitMs }: FetchRequest): void {
+    if (follower !== undefined && partitions.length > 0) this.#options.onFollowerFetch?.(follower.replica, maxWaitMs)
   }
 
   listOffset(request: ListOffsetRequest): Promise<ListOffsetOutcome> {

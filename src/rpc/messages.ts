@@ -13,6 +13,7 @@ export interface PeerMessage {
 export interface Probe {
   readonly isWatching?: boolean
   readonly missedNodeIds?: readonly number[]
+  readonly sharesEventLoop?: boolean
 }
 
 export interface Hello {

@@ -47,6 +47,11 @@ type PeersConfig = Pick<
   'values' | 'nodeId' | 'roles' | 'metadataLogDir' | 'quorumVoters' | 'quorumBootstrapServers' | 'controllerListeners'
 >
 
+interface NodeRun {
+  readonly incarnationId: Uuid
+  readonly sharesEventLoop?: boolean
+}
+
 /** A node's connection to its peers: its CONTROLLER listener, its streams and its self-description. */
 export class NodePeers {
   readonly transport: PeerTransport
@@ -75,7 +80,8 @@ export class NodePeers {
   /** Callbacks for the broker watch, set by `watchBrokers`. */
   #brokers: Omit<BrokerWatchOptions, 'platform'> | undefined
 
-  constructor(config: PeersConfig, platform: Platform, logger: Logger, services: PeerServices, incarnationId: Uuid) {
+  constructor(config: PeersConfig, platform: Platform, logger: Logger, services: PeerServices, run: NodeRun) {
+    const { incarnationId, sharesEventLoop = false } = run
     this.#config = config
     this.#platform = platform
     this.#logger = logger.child({ part: 'peers' })
@@ -94,6 +100,7 @@ export class NodePeers {
         platform,
         sessionTimeoutMs: config.values.brokerSessionTimeoutMs,
         electionTimeoutMs: config.values.controllerQuorumFetchTimeoutMs,
+        sharesEventLoop,
         ping: (nodeId) => this.transport.ping(nodeId as NodeId),
       })
     }

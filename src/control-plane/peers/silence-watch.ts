@@ -8,6 +8,8 @@ interface SilenceWatchOptions {
   readonly sessionTimeoutMs: number
   /** `controller.quorum.fetch.timeout.ms`. */
   readonly electionTimeoutMs: number
+  /** True if this node answers pings on its broker's event loop. */
+  readonly sharesEventLoop?: boolean
   /** Sends a ping with `probe`, if this node has an open link to the peer. */
   readonly ping: (nodeId: number) => void
 }
@@ -30,6 +32,8 @@ interface Peer {
   readonly knownSinceMs: number
   /** False for a peer that neither pings often nor can be pinged: a broker of an older release without a vote. */
   isWatched: boolean
+  /** Its silence may only mean that its broker is busy. */
+  sharesEventLoop: boolean
   heardAtMs: number
   acceptedAtMs: number
   /** Time of the first ping since it was last heard. */
@@ -85,7 +89,8 @@ export class SilenceWatch {
 
   /** The content of this node's pings and pongs. */
   get probe(): Probe {
-    return { isWatching: true, missedNodeIds: [...this.#peers].flatMap(([id, { isMissed }]) => (isMissed ? id : [])) }
+    const missedNodeIds = [...this.#peers].flatMap(([id, { isMissed }]) => (isMissed ? id : []))
+    return { isWatching: true, missedNodeIds, ...(this.#options.sharesEventLoop && { sharesEventLoop: true }) }
   }
 
   start(listener: SilenceListener): void {
@@ -110,6 +115,7 @@ export class SilenceWatch {
     peer.pingedAtMs = undefined
     if (on === 'accepted') peer.acceptedAtMs = nowMs
     if (probe === undefined) return
+    peer.sharesEventLoop ||= probe.sharesEventLoop === true
     const before = peer.misses
     peer.misses = probe.missedNodeIds ?? []
     if (peer.misses.some((id) => !before.includes(id))) this.#listener?.onWitness()
@@ -142,6 +148,7 @@ export class SilenceWatch {
       incarnationId,
       knownSinceMs: nowMs,
       isWatched: false,
+      sharesEventLoop: false,
       heardAtMs: nowMs,
       acceptedAtMs: nowMs,
       pingedAtMs: undefined,
@@ -181,9 +188,9 @@ export class SilenceWatch {
     for (const nodeId of missed) this.#listener?.onMissed(nodeId)
   }
 
-  #limitMs({ knownSinceMs, heardAtMs, delays }: Peer, nowMs: number): number {
+  #limitMs({ knownSinceMs, heardAtMs, delays, sharesEventLoop }: Peer, nowMs: number): number {
     const maxMs = Math.max(this.#floorMs, this.#options.sessionTimeoutMs)
-    if (heardAtMs - knownSinceMs < observeMs) return maxMs
+    if (sharesEventLoop || heardAtMs - knownSinceMs < observeMs) return maxMs
     const delayMs = Math.max(delays.at(nowMs), this.#stalls.at(nowMs))
     return Math.min(maxMs, Math.max(this.#floorMs, delayFactor * delayMs))
   }

@@ -66,6 +66,7 @@ export class ClientFailover {
     })
     this.#cutOff = new CutOff({
       brokerId,
+      clock,
       timers,
       coordination,
       followers,

@@ -1,11 +1,12 @@
 import type { ClientAccess } from '../../api/index.ts'
 import type { BrokerId } from '../../base/index.ts'
-import type { Coordination } from '../../control-plane/index.ts'
-import type { Timer, Timers } from '../../platform/index.ts'
+import { type Coordination, RecentMaximum } from '../../control-plane/index.ts'
+import type { Clock, Timer, Timers } from '../../platform/index.ts'
 import type { FollowerWatch } from '../../replication/index.ts'
 
 interface CutOffOptions {
   readonly brokerId: BrokerId
+  readonly clock: Clock
   readonly timers: Timers
   readonly coordination: Pick<Coordination, 'standing' | 'image'>
   readonly followers: Pick<FollowerWatch, 'inSyncCount' | 'silentFor'>
@@ -23,6 +24,12 @@ const minUnconfirmedMs = 1500
 /** A follower has stopped when its next fetch is this late. */
 const fetchDelayMs = 1000
 const closedMs = 10_000
+/** A heartbeat takes several turns of the event loop, and each of them may be as late as the worst. */
+const turnsPerHeartbeat = 8
+const latenessMemoryMs = 10_000
+/** The limit is at least this many times the longest recent wait for a confirmation that came. */
+const waitFactor = 2
+const waitMemoryMs = 60_000
 
 /**
  * Decides whether this broker is cut off: the cluster has probably replaced it as a leader, and its metadata can't show that.
@@ -32,9 +39,12 @@ const closedMs = 10_000
  *
  * Time is counted in timer ticks, so a pause of this event loop counts as one tick. A pause of another data thread doesn't
  * count either: it holds up the heartbeats and the followers' fetches, and so looks like a cut.
+ * A late event loop and slow heartbeats raise the limit, up to two sessions, so that a busy cluster keeps its clients.
  */
 export class CutOff {
   readonly #options: CutOffOptions
+  readonly #lateness = new RecentMaximum()
+  readonly #waits = new RecentMaximum()
   #access: ClientAccess = 'open'
   #confirmedAtMs: number | undefined
   #unconfirmedMs = 0
@@ -62,7 +72,10 @@ export class CutOff {
 
   #scheduleTick(): void {
     if (this.#isStopped) return
-    this.#timer = this.#options.timers.set(tickMs, () => {
+    const { clock, timers } = this.#options
+    const dueMs = clock.monotonic() + tickMs
+    this.#timer = timers.set(tickMs, () => {
+      this.#lateness.add(clock.monotonic() - dueMs, clock.monotonic() + latenessMemoryMs)
       this.#scheduleTick()
       this.#tick()
     })
@@ -70,7 +83,7 @@ export class CutOff {
 
   #tick(): void {
     const { confirmedAtMs, steppedBackFor, waitsForThreads } = this.#options.coordination.standing
-    if (confirmedAtMs !== this.#confirmedAtMs) this.#unconfirmedMs = tickMs
+    if (confirmedAtMs !== this.#confirmedAtMs) this.#onConfirmed()
     else if (!waitsForThreads) this.#unconfirmedMs += tickMs
     this.#confirmedAtMs = confirmedAtMs
     if (confirmedAtMs === undefined) return
@@ -83,9 +96,24 @@ export class CutOff {
     this.#options.onChange(access)
   }
 
-  get #limitMs(): number {
+  /** A wait that outlasted a session was a failure, and says nothing about the load. */
+  #onConfirmed(): void {
+    const { clock, sessionTimeoutMs } = this.#options
+    const isLoad = this.#confirmedAtMs !== undefined && this.#unconfirmedMs <= sessionTimeoutMs
+    if (isLoad) this.#waits.add(this.#unconfirmedMs, clock.monotonic() + waitMemoryMs)
+    this.#unconfirmedMs = tickMs
+  }
+
+  get #minLimitMs(): number {
     const { heartbeatIntervalMs, sessionTimeoutMs } = this.#options
     return Math.max(minUnconfirmedMs, 3 * heartbeatIntervalMs, sessionTimeoutMs / 2)
+  }
+
+  get #limitMs(): number {
+    const { clock, sessionTimeoutMs } = this.#options
+    const nowMs = clock.monotonic()
+    const busyMs = Math.max(turnsPerHeartbeat * this.#lateness.at(nowMs), waitFactor * this.#waits.at(nowMs))
+    return Math.max(this.#minLimitMs, Math.min(busyMs, 2 * sessionTimeoutMs))
   }
 
   get #silentCount(): number {
@@ -104,6 +132,6 @@ export class CutOff {
   #isBack(): boolean {
     const { brokerId, coordination, followers } = this.#options
     if (followers.inSyncCount > 0 && this.#silentCount === 0) return true
-    return this.#unconfirmedMs < this.#limitMs && coordination.image.cluster.broker(brokerId)?.fenced === false
+    return this.#unconfirmedMs < this.#minLimitMs && coordination.image.cluster.broker(brokerId)?.fenced === false
   }
 }

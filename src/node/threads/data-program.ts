@@ -251,7 +251,7 @@ class DataThread {
       reportReplicas: (reports) => first.call('reportReplicas', reports),
       membership: { confirm: (request) => first.call('confirmMembership', request) },
       onPlaced: (...input) => first.tell('onPlaced', ...input),
-      onFollowerFetch: (replica) => this.#reportFetch(replica),
+      onFollowerFetch: (...input) => this.#reportFetch(...input),
       onSlowFollower: (...input) => first.tell('onSlowFollower', ...input),
       thread: loop,
     })
@@ -313,13 +313,13 @@ class DataThread {
     this.#inline.onAssembled?.({ index, replicas: replicas.manager, logs })
   }
 
-  #reportFetch(replica: BrokerId): void {
+  #reportFetch(replica: BrokerId, maxWaitMs: number): void {
     // The id comes from the request, so only a registered one may take room.
     if (this.#image.cluster.broker(replica) === undefined) return
     const nowMs = this.#member.platform.clock.monotonic()
     if (nowMs - (this.#fetchReportedMs.get(replica) ?? Number.NEGATIVE_INFINITY) < fetchReportMs) return
     this.#fetchReportedMs.set(replica, nowMs)
-    this.#first.tell('onFollowerFetch', replica)
+    this.#first.tell('onFollowerFetch', replica, maxWaitMs)
   }
 
   #applyStep(step: Step): void {

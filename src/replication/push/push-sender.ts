@@ -12,7 +12,7 @@ import { type Subscriber, Subscription } from './subscription.ts'
 
 interface PushSenderOptions extends ReadSources {
   /** Called for each request, also without subscriptions: it shows that the follower reaches this broker. */
-  readonly onFollowerFetch?: ((replica: BrokerId) => void) | undefined
+  readonly onFollowerFetch?: ((replica: BrokerId, maxWaitMs: number) => void) | undefined
   /** Consumers may read from followers, so a new high watermark does not wait for the next records. */
   readonly hasFollowerReads?: boolean | undefined
 }
@@ -97,7 +97,7 @@ export class PushSender implements PushStream, Subscriber {
     if (this.#waiting.length === 0) this.#silentSinceMs = this.lastRequestMs
     const response = new Promise<PushResponse>((resolve) => this.#waiting.push(resolve))
     this.#apply(request)
-    this.#options.onFollowerFetch?.(this.follower.replica)
+    this.#options.onFollowerFetch?.(this.follower.replica, this.#limits.maxWaitMs)
     if (this.#silenceTimer === undefined) this.#watchSilence(this.#limits.maxWaitMs)
     if (this.#hasWork) this.#planTurn()
     return response

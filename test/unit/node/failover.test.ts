@@ -27,6 +27,7 @@ describe('CutOff', () => {
   function setUp() {
     const time = new ManualTime()
     const world = {
+      stoodStillMs: 0,
       isConfirmed: true,
       waitsForThreads: false,
       steppedBackFor: undefined as Standing['steppedBackFor'],
@@ -44,6 +45,7 @@ describe('CutOff', () => {
     const changes: string[] = []
     const cutOff = new CutOff({
       brokerId: self,
+      clock: { ...time.clock, monotonic: () => time.monotonic() + world.stoodStillMs },
       timers: time,
       coordination: world,
       followers: world,
@@ -90,6 +92,21 @@ describe('CutOff', () => {
     expect(changesIn(2500, { isConfirmed: false, silent: [2, 3], waitsForThreads: true })).toEqual([])
     expect(changesIn(1000, { waitsForThreads: false })).toEqual([])
     expect(changesIn(250)).toEqual(['closed'])
+  })
+
+  test.each([
+    ['a slow heartbeat', 1000, { isConfirmed: false }, 2500],
+    ['a late event loop', 250, { stoodStillMs: 500 }, 4000],
+    ['a long pause', 250, { stoodStillMs: 20_000 }, 6000],
+  ])('waits longer after %s, and later forgets it', (_, ms, load, limitMs) => {
+    const closesAfter = (calmMs: number, expectedMs: number) => {
+      const { changesIn } = setUp()
+      changesIn(ms, load)
+      changesIn(calmMs, { isConfirmed: true })
+      return [changesIn(expectedMs - 500, { isConfirmed: false, silent: [2, 3] }), changesIn(250)]
+    }
+    expect(closesAfter(250, limitMs)).toEqual([[], ['closed']])
+    expect(closesAfter(60_250, 1500)).toEqual([[], ['closed']])
   })
 
   test('closes while the broker has stepped back', () => {

@@ -21,7 +21,7 @@ const config = parseConfig({
 
 function peersOn(platform: Platform): NodePeers {
   const services = { network: createSocketRpc(platform), messages }
-  return new NodePeers(config, platform, silentLogger, services, 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid)
+  return new NodePeers(config, platform, silentLogger, services, { incarnationId: 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid })
 }
 
 test('a node tells nothing of itself before it knows what its folders hold', async () => {

@@ -43,6 +43,13 @@ test('a peer has the session timeout while it is new, and 600 ms afterwards', as
   expect(await limitOf(3)).toBe(600)
 })
 
+test('a peer without a control thread keeps the session timeout', async () => {
+  const { simulation, hear, limitOf } = setUp()
+  hear(2, { sharesEventLoop: true })
+  await simulation.runFor(60_050)
+  expect([await limitOf(2), await limitOf(3)]).toEqual([3000, 600])
+})
+
 test('a delay raises the limit of that peer fourfold, for ten minutes', async () => {
   const limitsAfter = async (ms: number) => {
     const { simulation, silence, limitOf } = setUp()
