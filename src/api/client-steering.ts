@@ -19,12 +19,24 @@ export type ClientAccess = 'open' | 'closed' | 'read-only'
 export type SteeringOrder =
   /** Another broker was fenced. The connections that are open now may have stale metadata. */
   | { readonly kind: 'fence' }
-  /** Those connections get a notice. `bootstraps` is from `BootstrapHistory`. */
-  | { readonly kind: 'notice'; readonly bootstraps: ReadonlyMap<string, number> }
+  /** Those connections get a notice. */
+  | ({ readonly kind: 'notice' } & Notice)
+  /** These Java producers know the brokers by now, so their bootstrap connections are closed. */
+  | { readonly kind: 'bootstrapped'; readonly clients: ReadonlySet<string> }
   | { readonly kind: 'access'; readonly access: ClientAccess }
 
-/** A Java client has opened a connection. That later carries records ('used'), or closes without any. */
-export type BootstrapEvent = 'opened' | 'used' | 'closed'
+interface Notice {
+  /** From `BootstrapHistory`. */
+  readonly bootstraps: ReadonlyMap<string, number>
+  /** The topics in which a fenced broker led a partition, if its address no longer accepts connections. */
+  readonly orphanedTopics: ReadonlySet<string>
+}
+
+/**
+ * A Java client has opened a connection. That later carries a request that no bootstrap connection would ('used'), or closes
+ * without any. 'producing' is the first Produce on a connection, if `JavaProducer` can steer that producer.
+ */
+export type BootstrapEvent = 'opened' | 'used' | 'closed' | 'producing'
 
 export interface ClientSteeringOptions {
   readonly brokerId: BrokerId
@@ -40,6 +52,12 @@ const noticeLifetimeMs = 60_000
 const maxRefusingMs = 2000
 /** Characters of a client id that are kept. */
 const maxClientIdLength = 200
+/** A connection that is younger may be about to carry records. */
+const minBootstrapAgeMs = 500
+/** A Java producer sends these to any broker, and so to a bootstrap server. */
+const bootstrapApiKeys: ReadonlySet<number> = new Set(
+  [apis.ApiVersions, apis.Metadata, apis.InitProducerId, apis.FindCoordinator].map(({ key }) => key),
+)
 const brokerClientId = /^broker-\d+(-fetcher)?$/
 /** They get metadata from a broker that is cut off: an operator needs it to find the cause. */
 const toolClientIds: ReadonlySet<string> = new Set(['rookery-cli', 'rookery-console'])
@@ -76,7 +94,9 @@ export class ClientSteering {
 
   apply(order: SteeringOrder): void {
     if (order.kind === 'fence') for (const client of this.#clients) client.onFence()
-    else if (order.kind === 'notice') for (const client of this.#clients) client.onNotice(order.bootstraps)
+    else if (order.kind === 'notice') for (const client of this.#clients) client.onNotice(order)
+    else if (order.kind === 'bootstrapped')
+      for (const client of [...this.#clients]) client.onBootstrapped(order.clients)
     else {
       const wasOpen = this.#access === 'open'
       this.#access = order.access
@@ -95,7 +115,7 @@ export class SteeredClient {
   /** From the first request. */
   #clientId: string | undefined
   #isBroker: boolean = false
-  #use: 'unknown' | 'maybe-bootstrap' | 'records' = 'unknown'
+  #use: 'unknown' | 'maybe-bootstrap' | 'other' | 'records' = 'unknown'
   #javaProducer: JavaProducer | undefined
   /** The next Produce is the first of a Java client. */
   #inspectsProduce: boolean = false
@@ -142,15 +162,20 @@ export class SteeredClient {
     this.#mayBeStale = !this.#isBroker
   }
 
-  onNotice(bootstraps: ReadonlyMap<string, number>): void {
+  onNotice({ bootstraps, orphanedTopics }: Notice): void {
     if (!this.#mayBeStale) return
     this.#mayBeStale = false
     const hasBootstrappedHere = (bootstraps.get(this.#name) ?? 0) > this.#openedAtMs
     this.#noticeUntilMs =
       this.#javaProducer === undefined
         ? this.#nowMs + noticeLifetimeMs
-        : this.#javaProducer.onNotice(hasBootstrappedHere, this.#nowMs)
+        : this.#javaProducer.onNotice(hasBootstrappedHere, orphanedTopics, this.#nowMs)
     this.#endWaits()
+  }
+
+  onBootstrapped(clients: ReadonlySet<string>): void {
+    if (this.#use !== 'maybe-bootstrap' || !clients.has(this.#name)) return
+    if (this.#steering.options.clock.now() - this.#openedAtMs >= minBootstrapAgeMs) this.#session.connection.destroy()
   }
 
   /** Requests that wait for followers or coordinators end with the connection, and the client sends them elsewhere. */
@@ -173,7 +198,12 @@ export class SteeredClient {
       this.#isBroker = brokerClientId.test(this.#clientId)
     }
     const { access } = this.#steering
-    switch (frame.readInt16BE(0)) {
+    const apiKey = frame.readInt16BE(0)
+    if (this.#use === 'maybe-bootstrap' && !bootstrapApiKeys.has(apiKey)) {
+      this.#use = 'other'
+      this.#steering.options.onBootstrap(this.#name, 'used')
+    }
+    switch (apiKey) {
       case apis.Produce.key:
         this.#inspectsProduce = this.#session.isJava && this.#javaProducer === undefined
         return this.#noteRecords()
@@ -199,6 +229,7 @@ export class SteeredClient {
       this.#inspectsProduce = false
       this.#javaProducer = new JavaProducer(request as ProduceRequest, context.apiVersion)
       this.#noticeUntilMs = undefined
+      if (this.#javaProducer.mayRebootstrap) this.#steering.options.onBootstrap(this.#name, 'producing')
     }
     const verdict = this.#judge(request as ProduceRequest)
     if (verdict === 'append') return handle()
@@ -266,7 +297,6 @@ export class SteeredClient {
   }
 
   #noteRecords(): undefined {
-    if (this.#use === 'maybe-bootstrap') this.#steering.options.onBootstrap(this.#name, 'used')
     this.#use = 'records'
   }
 

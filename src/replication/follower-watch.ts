@@ -46,7 +46,7 @@ export class FollowerWatch {
 
   /** The in-sync followers that have sent no fetch for `limitMs`, give or take a tick. A longer poll gets longer. */
   silentFor(limitMs: number): BrokerId[] {
-    return [...this.#followers].flatMap(([brokerId, { silentMs }]) => 
+    return [...this.#followers].flatMap(([brokerId, { silentMs }]) =>
       silentMs >= limitMs + (this.#longerWaits.get(brokerId) ?? 0) ? brokerId : [],
     )
   }

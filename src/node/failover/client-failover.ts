@@ -51,17 +51,17 @@ export class ClientFailover {
     this.steering = values.clientSteeringEnable
       ? new ClientSteering({ brokerId, clock, image, onBootstrap: this.onBootstrap })
       : undefined
-    this.#bootstraps = new BootstrapHistory(clock)
+    this.#bootstraps = new BootstrapHistory(platform, (clients) => order({ kind: 'bootstrapped', clients }))
     this.#notices = new FenceNotices({
       brokerId,
       listenerName: config.interBrokerListenerName,
       platform,
       image,
       onFence: () => order({ kind: 'fence' }),
-      onNotice: (fencedIds) => {
+      onNotice: (fencedIds, orphanedTopics) => {
         noticeCount.value++
         logger.info({ fencedIds }, 'making clients refresh their metadata')
-        order({ kind: 'notice', bootstraps: this.#bootstraps.snapshot() })
+        order({ kind: 'notice', bootstraps: this.#bootstraps.snapshot(), orphanedTopics })
       },
     })
     this.#cutOff = new CutOff({
@@ -94,6 +94,7 @@ export class ClientFailover {
   readonly onBootstrap = (client: string, event: BootstrapEvent): void => this.#bootstraps.record(client, event)
 
   stop(): void {
+    this.#bootstraps.stop()
     this.#notices.stop()
     this.#cutOff.stop()
   }

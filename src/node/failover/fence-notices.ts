@@ -10,7 +10,8 @@ interface FenceNoticesOptions {
   readonly image: () => MetadataImage
   /** Called in the turn of the fence. */
   readonly onFence: () => void
-  readonly onNotice: (fencedIds: readonly BrokerId[]) => void
+  /** `orphanedTopics` had a leader among those brokers, and its address no longer accepts connections. */
+  readonly onNotice: (fencedIds: readonly BrokerId[], orphanedTopics: ReadonlySet<string>) => void
 }
 
 const minNoticeIntervalMs = 10_000
@@ -20,8 +21,8 @@ const probeTimeoutMs = 100
 /** Decides when clients get a notice: after a leader was fenced, unless its clients can tell by themselves. */
 export class FenceNotices {
   readonly #options: FenceNoticesOptions
-  /** Fenced brokers whose notice waits for the end of the interval. */
-  readonly #pending = new Set<BrokerId>()
+  /** Fenced brokers whose notice waits for the end of the interval, with their orphaned topics. */
+  readonly #pending = new Map<BrokerId, readonly string[]>()
   /** Set during the interval after a notice. */
   #timer: Timer | undefined
   #isStopped = false
@@ -38,9 +39,13 @@ export class FenceNotices {
       // A broker that shuts down or has restarted closes its connections.
       if (before.inControlledShutdown || after.inControlledShutdown || before.brokerEpoch !== after.brokerEpoch)
         continue
-      if (base.topics.ledBy(brokerId).length === 0) continue
+      const led = base.topics.ledBy(brokerId)
+      if (led.length === 0) continue
       this.#options.onFence()
-      void this.#noticeUnlessCrashed(after)
+      void this.#noticeUnlessCrashed(
+        after,
+        led.map(({ topic }) => topic.name),
+      )
     }
   }
 
@@ -49,17 +54,19 @@ export class FenceNotices {
     this.#timer?.cancel()
   }
 
-  async #noticeUnlessCrashed(broker: BrokerImage): Promise<void> {
-    if ((await this.#refusesConnections(broker)) || this.#isStopped) return
-    this.#pending.add(broker.brokerId)
+  async #noticeUnlessCrashed(broker: BrokerImage, topics: readonly string[]): Promise<void> {
+    const outcome = await this.#probe(broker)
+    if (outcome === 'refused' || this.#isStopped) return
+    // The kernel of a hung process accepts connections. A producer that bootstrapped there would wait 30 s for metadata.
+    this.#pending.set(broker.brokerId, outcome === 'accepted' ? [] : topics)
     if (this.#timer === undefined) this.#notice()
   }
 
-  /** If so, its process has ended, and its kernel has reset the connections of its clients. */
-  async #refusesConnections({ endpoints }: BrokerImage): Promise<boolean> {
+  /** After a refusal, its process has ended, and its kernel has reset the connections of its clients. */
+  async #probe({ endpoints }: BrokerImage): Promise<'accepted' | 'refused' | 'silent'> {
     const { listenerName, platform } = this.#options
     const endpoint = endpoints.find(({ name }) => name === listenerName)
-    if (endpoint === undefined) return false
+    if (endpoint === undefined) return 'silent'
     try {
       const socket = await platform.network.connect({
         host: endpoint.host,
@@ -68,19 +75,20 @@ export class FenceNotices {
       })
       socket.start({ onData() {}, onClose() {} })
       socket.destroy()
-      return false
+      return 'accepted'
     } catch (error) {
-      return error instanceof NetworkError && error.systemCode === 'ECONNREFUSED'
+      return error instanceof NetworkError && error.systemCode === 'ECONNREFUSED' ? 'refused' : 'silent'
     }
   }
 
   #notice(): void {
     const { image, platform, onNotice } = this.#options
-    const fencedIds = [...this.#pending].filter((brokerId) => image().cluster.broker(brokerId)?.fenced !== false)
+    const fencedIds = [...this.#pending.keys()].filter((brokerId) => image().cluster.broker(brokerId)?.fenced !== false)
+    const orphanedTopics = new Set(fencedIds.flatMap((brokerId) => this.#pending.get(brokerId)!))
     this.#pending.clear()
     this.#timer = undefined
     if (fencedIds.length === 0) return
     this.#timer = platform.timers.set(minNoticeIntervalMs, () => this.#notice())
-    onNotice(fencedIds)
+    onNotice(fencedIds, orphanedTopics)
   }
 }

@@ -18,6 +18,7 @@ import { brokerImage, harness, topicId } from './harness.ts'
 
 const { NONE, NOT_LEADER_OR_FOLLOWER, REBOOTSTRAP_REQUIRED, FETCH_SESSION_TOPIC_ID_ERROR } = ErrorCode
 const java = 'apache-kafka-java'
+const ordersMetadata = { topics: [{ name: 'orders' }], allowAutoTopicCreation: false }
 
 function plain(...values: string[]): Buffer {
   return buildBatch({ records: values.map((value) => ({ timestamp: 1000, key: null, value: Buffer.from(value) })) })
@@ -31,8 +32,10 @@ function numbered(baseSequence: number, producerEpoch = 0): Buffer {
 function setUp() {
   const { services, coordination, replicas, time } = harness()
   coordination.addTopic('orders')
-  const history = new BootstrapHistory(time.clock)
-  const steering = new ClientSteering({
+  const history = new BootstrapHistory(time, (clients) =>
+    steering.apply({ kind: 'bootstrapped', clients }),
+  )
+  const steering: ClientSteering = new ClientSteering({
     brokerId: services.brokerId,
     clock: time.clock,
     image: () => coordination.image,
@@ -86,14 +89,14 @@ function setUp() {
       produceResponse,
       close: () => conversation.close?.(),
       produce: async (...input: Parameters<typeof produceResponse>) => (await produceResponse(...input))?.errorCode,
-      metadata: async () => (await ask(apis.Metadata, 13, { topics: [], allowAutoTopicCreation: false }))?.errorCode,
+      metadata: async () => (await ask(apis.Metadata, 13, ordersMetadata))?.errorCode,
       fetch: (changes: Partial<MessageInput<typeof apis.Fetch.request>> = {}, version = 16) =>
         ask(apis.Fetch, version, { maxWaitMs: 500, minBytes: 1, topics, forgottenTopicsData: [], ...changes }),
     }
   }
-  const notify = () => {
+  const notify = (orphanedTopics = ['orders']) => {
     steering.apply({ kind: 'fence' })
-    steering.apply({ kind: 'notice', bootstraps: history.snapshot() })
+    steering.apply({ kind: 'notice', bootstraps: history.snapshot(), orphanedTopics: new Set(orphanedTopics) })
   }
   return { steering, coordination, replicas, time, connect, notify }
 }
@@ -152,7 +155,7 @@ describe('a notice', () => {
     steering.apply({ kind: 'fence' })
     await informed.metadata()
     const later = await connect('librdkafka')
-    steering.apply({ kind: 'notice', bootstraps: new Map() })
+    steering.apply({ kind: 'notice', bootstraps: new Map(), orphanedTopics: new Set() })
     await unacknowledged.produce(plain('a'), { acks: 0 })
     for (const client of [other, inProcess, informed, later]) await client.produce(plain('a'))
     expect(replicas.appends).toHaveLength(5)
@@ -187,20 +190,47 @@ describe('a notice', () => {
     expect(full!.responses[0]!.partitions[0]!.errorCode).toBe(NOT_LEADER_OR_FOLLOWER)
   })
 
-  test.each(['open', 'closed'])(
-    "sends Java's producer back to a bootstrap server (connection: %s), once",
-    async (is) => {
-      const { connect, notify, time } = setUp()
-      const [bootstrap, producer] = [await connect(java), await connect(java)]
-      await producer.produce(numbered(0))
-      time.advance(1)
-      if (is === 'closed') bootstrap.close()
-      notify()
-      expect(await producer.produce(numbered(1))).toBe(NOT_LEADER_OR_FOLLOWER)
-      expect([await producer.metadata(), await producer.metadata()]).toEqual([REBOOTSTRAP_REQUIRED, NONE])
-      expect(await producer.produce(numbered(1))).toBe(NONE)
-    },
-  )
+  /** A producer whose bootstrap connection the broker has closed. */
+  async function bootstrapped({ connect, time }: ReturnType<typeof setUp>) {
+    const [bootstrap, producer] = [await connect(java), await connect(java)]
+    await producer.produce(numbered(0))
+    time.advance(1000)
+    bootstrap.close()
+    return producer
+  }
+
+  test("sends Java's producer back to a bootstrap server, once", async () => {
+    const world = setUp()
+    const producer = await bootstrapped(world)
+    world.notify()
+    expect(await producer.produce(numbered(1))).toBe(NOT_LEADER_OR_FOLLOWER)
+    expect([await producer.metadata(), await producer.metadata()]).toEqual([REBOOTSTRAP_REQUIRED, NONE])
+    expect(await producer.produce(numbered(1))).toBe(NONE)
+  })
+
+  test("does not send Java's producer back if none of its topics has lost a leader", async () => {
+    const world = setUp()
+    const producer = await bootstrapped(world)
+    world.notify(['payments'])
+    const response = await producer.ask(apis.Metadata, 13, ordersMetadata)
+    expect([response!.errorCode, response!.brokers.length]).toEqual([NONE, 1])
+  })
+
+  test("needs the bootstrap connection of Java's producer closed, and closes no other", async () => {
+    const { connect, time, notify } = setUp()
+    const [bootstrap, producer, member] = [await connect(java), await connect(java), await connect(java)]
+    const stranger = await connect(java, { clientId: 'other' })
+    await bootstrap.metadata()
+    await member.ask(apis.ListGroups, 0, {})
+    await producer.produce(numbered(0))
+    time.advance(999)
+    notify()
+    expect([await producer.produce(numbered(1)), bootstrap.state.isClosed]).toEqual([NONE, false])
+    const newcomer = await connect(java)
+    time.advance(1)
+    const all = [bootstrap, producer, member, stranger, newcomer]
+    expect(all.map(({ state }) => state.isClosed)).toEqual([true, false, false, false, false])
+  })
 
   test("makes Java's producer ask elsewhere for 2 s if it did not bootstrap here, and refuses nothing", async () => {
     const { connect, notify, time } = setUp()
@@ -209,7 +239,7 @@ describe('a notice', () => {
     const producer = await connect(java)
     await producer.produce(numbered(0))
     notify()
-    const metadata = () => producer.ask(apis.Metadata, 13, { topics: [], allowAutoTopicCreation: false })
+    const metadata = () => producer.ask(apis.Metadata, 13, ordersMetadata)
     expect(await producer.produce(numbered(1))).toBe(NONE)
     expect(await metadata()).toMatchObject({ errorCode: NONE, brokers: [] })
     time.advance(2000)
@@ -217,14 +247,17 @@ describe('a notice', () => {
   })
 
   test("leaves Java's producer alone if it has no idempotence, or a short timeout", async () => {
-    const { connect, notify } = setUp()
-    await connect(java)
+    const { connect, notify, time } = setUp()
+    const bootstrap = await connect(java)
     const [unnumbered, tuned] = [await connect(java), await connect(java)]
     const produce = async () => [
       await unnumbered.produce(plain('a')),
       await tuned.produce(numbered(0), { timeoutMs: 2000 }),
     ]
     await produce()
+    time.advance(5000)
+    expect(bootstrap.state.isClosed).toBe(false)
+    bootstrap.close()
     notify()
     expect([...(await produce()), await unnumbered.metadata(), await tuned.metadata()]).toEqual([
       NONE,

@@ -19,7 +19,10 @@ function imageWith(changes: Record<number, Partial<BrokerImage>> = {}, leaders =
   return {
     ...image,
     cluster: { ...image.cluster, size: 3, broker: (id) => brokers[id - 1], brokers: () => brokers },
-    topics: { ...image.topics, ledBy: (id) => (leaders.includes(id) ? [{} as never] : []) },
+    topics: {
+      ...image.topics,
+      ledBy: (id) => (leaders.includes(id) ? [{ topic: { name: `led-by-${id}` } } as never] : []),
+    },
   }
 }
 
@@ -45,7 +48,7 @@ describe('CutOff', () => {
     const changes: string[] = []
     const cutOff = new CutOff({
       brokerId: self,
-      clock: { ...time.clock, monotonic: () => time.monotonic() + world.stoodStillMs },
+      clock: { now: () => time.now(), monotonic: () => time.monotonic() + world.stoodStillMs },
       timers: time,
       coordination: world,
       followers: world,
@@ -120,15 +123,22 @@ describe('FenceNotices', () => {
   function setUp(systemCode = 'ETIMEDOUT') {
     const time = new ManualTime()
     const notices: (readonly BrokerId[])[] = []
+    const orphanedTopics: string[] = []
     let image = imageWith()
-    const connect = () => Promise.reject(Object.assign(Object.create(NetworkError.prototype), { systemCode }))
+    const connect = async () => {
+      if (systemCode === 'accepted') return { start() {}, destroy() {} }
+      throw Object.assign(Object.create(NetworkError.prototype), { systemCode })
+    }
     const fences = new FenceNotices({
       brokerId: self,
       listenerName: 'PLAINTEXT',
       platform: { timers: time, network: { connect } as unknown as Network },
       image: () => image,
       onFence: () => undefined,
-      onNotice: (fencedIds) => notices.push(fencedIds),
+      onNotice: (fencedIds, topics) => {
+        notices.push(fencedIds)
+        orphanedTopics.push(...topics)
+      },
     })
     const change = async (next: MetadataImage) => {
       const delta = deltaOn(image, { changedBrokers: new Set([1, 2, 3] as BrokerId[]) })
@@ -136,7 +146,7 @@ describe('FenceNotices', () => {
       fences.applyDelta(delta, next)
       await turn()
     }
-    return { time, notices, change }
+    return { time, notices, orphanedTopics, change }
   }
   const fenced = { fenced: true }
 
@@ -148,6 +158,15 @@ describe('FenceNotices', () => {
     expect(notices).toEqual([[2]])
     time.advance(1)
     expect(notices).toEqual([[2], [3]])
+  })
+
+  test.each([
+    ['ETIMEDOUT', ['led-by-2']],
+    ['accepted', []],
+  ])('names the topics of a dead machine, but not of a hung process (connection: %s)', async (outcome, topics) => {
+    const { notices, orphanedTopics, change } = setUp(outcome)
+    await change(imageWith({ 2: fenced }))
+    expect([notices, orphanedTopics]).toEqual([[[2]], topics])
   })
 
   test('gives none for a crash, a shutdown, a restart, a broker that led nothing, or itself', async () => {
