@@ -50,6 +50,7 @@ npm run bench -- compaction [options]      a log is compacted: how fast, and how
   --peers-only       the peer without this checkout (applications, failover)
   --quick            one SIGKILL of the controller for each system (failover --compare)
   --systems TEXT     only systems with TEXT in their names, such as 'rookery' or 'kafka-kraft' (failover --compare)
+  --lanes N          all systems at the same time, with N clusters each; for rows that mostly wait (failover --compare)
   --profile DIR      leave CPU profiles of the brokers in DIR
   --dir DIR          data goes to a directory in DIR while a benchmark runs; in the system's temporary directory when left out
 
@@ -112,7 +113,9 @@ const optionsOf = {
   compaction: ['full'],
 } as const satisfies Readonly<Record<string, readonly string[]>>
 
-const compareOptions = ['compare', 'quick', 'systems', 'rows', 'runs', 'save']
+/** A run with applications takes over a minute, and mostly shows a timeout. */
+const minComparedRuns = 3
+const compareOptions = ['compare', 'quick', 'systems', 'lanes', 'rows', 'runs', 'save']
 
 export type BenchmarkName = keyof typeof optionsOf
 
@@ -137,6 +140,7 @@ export interface BenchOptions {
   readonly compare: boolean
   readonly quick: boolean
   readonly systems: string | undefined
+  readonly lanes: number | undefined
   readonly peer: 'kafka' | undefined
   readonly kafkaJars: string | undefined
   readonly peersOnly: boolean
@@ -161,7 +165,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
   if (rest.length > 0) throw new UsageError(`One benchmark at a time: ${positionals.join(' ')}`)
   const compare = name === 'failover' && values.compare === true
   const { quick = false, systems } = values
-  for (const needsCompare of ['quick', 'systems'] as const) {
+  for (const needsCompare of ['quick', 'systems', 'lanes'] as const) {
     if (name === 'failover' && !compare && values[needsCompare] !== undefined)
       throw new UsageError(`--${needsCompare} needs --compare`)
   }
@@ -191,7 +195,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
   if (values.resume === true && save === undefined) throw new UsageError('--resume needs --save')
   if (save !== undefined && !/^[\w-]+$/.test(save))
     throw new UsageError(`--save ${save}: expected letters, digits, _ and -`)
-  const least = save === undefined ? 1 : minStoredRuns
+  const least = save === undefined ? 1 : compare ? minComparedRuns : minStoredRuns
   const fewerRuns: Partial<Record<BenchmarkName, number>> =
     against === undefined
       ? {
@@ -219,6 +223,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
     compare,
     quick,
     systems,
+    lanes: counts('lanes', values.lanes, 16, false)?.[0],
     save,
     against,
     full: values.full ?? false,
@@ -277,6 +282,7 @@ function parse(args: readonly string[]) {
         compare: { type: 'boolean' },
         quick: { type: 'boolean' },
         systems: { type: 'string' },
+        lanes: { type: 'string' },
         peer: { type: 'string' },
         'kafka-jars': { type: 'string' },
         save: { type: 'string' },

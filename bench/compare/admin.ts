@@ -86,6 +86,13 @@ export class Admin extends NodesClient {
     await until(isArranged, `the leaders of ${topic} to be in place`, settleTimeoutMs, 150)
   }
 
+  /** Has the offsets topic created. */
+  async untilCoordinated(): Promise<void> {
+    const isFound = async () =>
+      (await this.request(1, apis.FindCoordinator, 1, { key: 'any' })).errorCode === ErrorCode.NONE
+    await until(isFound, 'a group coordinator', settleTimeoutMs, 200)
+  }
+
   async newProducerId(): Promise<number> {
     let producerId = -1
     const isGiven = async () => {

@@ -1,9 +1,11 @@
 /**
- * Real clients at their defaults. Each is a program in applications/ with a topic of its own, which it writes and reads.
- * Its arguments are the servers, the topic, the partition count and the pause between writes in milliseconds. It prints
+ * Real clients at their defaults. Each is a program in applications/ that writes to a topic of its own, and reads the probe's.
+ * So a producer that is stuck does not hold up its consumer. The arguments are the servers, the topic to write, the topic
+ * to read, the group, the partition count and the pause between writes in milliseconds. A program prints
  * `write PARTITION` for an acknowledgement, `read PARTITION OFFSET` for a record, and `error TEXT` for an error that it got.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
 import { createInterface } from 'node:readline'
 import { nodeIds } from '../cluster.ts'
 import { killedAtExit } from '../processes.ts'
@@ -12,7 +14,8 @@ import type { ApplicationId } from './plan.ts'
 import { longest, Pulse } from './pulse.ts'
 import type { ApplicationObservation } from './run-store.ts'
 
-const pauseMs = 100
+/** Shorter pauses would saturate two cores, if four clusters run on them. */
+const pauseMs = 500
 const stallMs = 1500
 
 export function topicOf(id: ApplicationId): string {
@@ -62,11 +65,14 @@ export interface Application {
   readonly tally: ApplicationTally
 }
 
-/** Its topic must exist, with one partition for each node. */
-export function startApplication(id: ApplicationId): Application {
-  const [program, ...args] = applicationCommand(id, topicOf(id), nodeIds.length, pauseMs)
+/** Both topics must exist, with one partition for each node. `directory` is that of `compileApplications`. */
+export function startApplication(id: ApplicationId, probeTopic: string, directory: string): Application {
+  // A member that was killed in the last run would hold up its group.
+  const given = [topicOf(id), probeTopic, randomUUID(), String(nodeIds.length), String(pauseMs)]
+  const [program, ...args] = applicationCommand(id, directory, given)
   const child = spawn(program!, args, { stdio: ['ignore', 'pipe', 'ignore'] })
   killedAtExit.add(child)
+  child.once('exit', () => killedAtExit.delete(child))
   const tally = new ApplicationTally(id)
   createInterface({ input: child.stdout }).on('line', (line) => tally.take(line, Date.now()))
   return { child, tally }

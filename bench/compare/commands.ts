@@ -1,4 +1,5 @@
-import { mkdirSync, realpathSync, writeFileSync } from 'node:fs'
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, readdirSync, realpathSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { nodeIds } from '../cluster.ts'
 import { brokerArguments, clusterId, formatArguments } from '../peers/kafka.ts'
@@ -136,14 +137,24 @@ export function librdkafkaFolder(): string {
   return join(realpathSync(join(ownCheckout, 'node_modules')), '.cache/apps/confluent-kafka')
 }
 
-export function applicationCommand(id: ApplicationId, topic: string, partitions: number, pauseMs: number): string[] {
-  const source = (name: string) => join(import.meta.dirname, 'applications', name)
+const source = (name: string) => join(import.meta.dirname, 'applications', name)
+
+function applicationClassPath(directory: string): string {
+  const jars = readdirSync(jarsOf(newestKafka)).filter((name) => /^(kafka-clients|slf4j-api)-\d/.test(name))
+  return [directory, ...jars.map((name) => join(jarsOf(newestKafka), name))].join(':')
+}
+
+export function compileApplications(directory: string): void {
+  execFileSync('javac', ['-cp', applicationClassPath(directory), '-d', directory, source('Application.java')])
+}
+
+export function applicationCommand(id: ApplicationId, directory: string, args: readonly string[]): string[] {
   const programs = {
-    java: [...java, '-Xmx256m', '-cp', join(jarsOf(newestKafka), '*'), source('Application.java')],
+    java: [...java, '-Xmx256m', '-cp', applicationClassPath(directory), 'Application'],
     librdkafka: ['env', `PYTHONPATH=${librdkafkaFolder()}`, 'python3', source('librdkafka.py')],
     kafkajs: [process.execPath, source('kafkajs.ts')],
   }
-  return [...programs[id], bootstrapServers, topic, String(partitions), String(pauseMs)]
+  return [...programs[id], bootstrapServers, ...args]
 }
 
 /** Kafka logs warnings, and the steps that log-marks.ts looks for. */

@@ -4,10 +4,10 @@ import { existsSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { machineText } from '../machine.ts'
 import { type BenchOptions, chosenRows, UsageError } from '../options.ts'
-import { jarsOf, librdkafkaFolder } from './commands.ts'
+import { compileApplications, jarsOf, librdkafkaFolder } from './commands.ts'
 import type { Job } from './measure.ts'
 import { filesOf, summaryIn } from './outputs.ts'
-import { newestKafka, type Scenario, type System, scenarios, systems, zooKeeperKafka } from './plan.ts'
+import { lanesOf, newestKafka, type Scenario, type System, scenarios, systems, zooKeeperKafka } from './plan.ts'
 import { reportOf } from './report.ts'
 
 /**
@@ -26,9 +26,14 @@ export async function compare(options: BenchOptions, directory: string): Promise
   const machine = [machineText(), ...checkJava(chosenSystems, chosenScenarios)].join(', ')
   checkNamespaces()
   if (isQuick) rmSync(resultsFolder, { recursive: true, force: true })
-  for (const system of chosenSystems) {
-    await measure({ system, scenarios: chosenScenarios, runs, isQuick, machine, resultsFolder, directory })
-  }
+  if (chosenScenarios.some(({ setup }) => setup === 'applications')) compileApplications(directory)
+  const jobs = chosenSystems.flatMap((system) =>
+    lanesOf(chosenScenarios, runs, options.lanes ?? 1).map(
+      (tasks): Job => ({ system, tasks, runs, isQuick, machine, resultsFolder, directory }),
+    ),
+  )
+  if (options.lanes === undefined) for (const job of jobs) await measure(job)
+  else await Promise.all(jobs.map(measure))
   const summary = summaryIn(resultsFolder)
   for (const [file, text] of Object.entries(filesOf(summary))) writeFileSync(join(resultsFolder, file), text)
   console.log(`\n${reportOf(summary)}\nStored in bench/results/${name}: report.md, summary.json, phases.svg`)

@@ -11,10 +11,11 @@ import { seconds } from './report.ts'
 import { isDisturbed, needsAttempt, type Observation, RunStore } from './run-store.ts'
 import { Testbed } from './testbed.ts'
 
-/** The program that does one system's missing runs. compare.ts starts it in a new network namespace, with this as its argument. */
+/** The program that does the missing runs of one lane. compare.ts starts it in a new network namespace, with this as its argument. */
 export interface Job {
   readonly system: System
-  readonly scenarios: readonly Scenario[]
+  /** In order. `run` counts from 1 to `runs`. */
+  readonly tasks: readonly { readonly scenario: Scenario; readonly run: number }[]
   readonly runs: number
   readonly isQuick: boolean
   readonly machine: string
@@ -28,37 +29,34 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () =>
 await measure(JSON.parse(process.argv[2]!) as Job)
 process.exit()
 
-async function measure({ system, scenarios, runs, isQuick, machine, resultsFolder, directory }: Job): Promise<void> {
+async function measure({ system, tasks, runs, isQuick, machine, resultsFolder, directory }: Job): Promise<void> {
   const store = new RunStore(resultsFolder)
   const network = await Network.create()
   const commit = commitOf(import.meta.dirname)
   let testbed: Testbed | undefined
-  for (const scenario of scenarios) {
-    for (let run = 1; run <= runs; run++) {
-      const say = (text: string) => console.error(`${system.id} ${scenario.id} ${run}/${runs}: ${text}`)
-      const attempts = () => store.read(system.id).filter((each) => each.scenario === scenario.id && each.run === run)
-      while (needsAttempt(attempts())) {
-        const head = { system: system.id, scenario: scenario.id, run, date: new Date().toISOString(), commit, machine }
-        const logs = join(resultsFolder, 'logs', `${system.id}-${scenario.id}-${run}-${attempts().length + 1}`)
-        try {
-          // Applications and brokers remember a failure, so each of their runs has new ones.
-          if (testbed?.setup !== scenario.setup || scenario.setup === 'applications') {
-            say('starting a cluster')
-            await testbed?.discard()
-            testbed = new Testbed(system, scenario.setup, network, directory)
-            await testbed.start(isQuick)
-          }
-          const observation = await testbed.run(scenario, say)
-          store.add({ ...head, observation })
-          say(summaryOf(observation))
-          keepLogs(testbed, logs)
-        } catch (error) {
-          store.add({ ...head, failure: reasonOf(error) })
-          say(`FAILED: ${reasonOf(error)}; the logs are in ${logs}`)
-          if (testbed !== undefined) keepLogs(testbed, logs)
+  for (const { scenario, run } of tasks) {
+    const say = (text: string) => console.error(`${system.id} ${scenario.id} ${run}/${runs}: ${text}`)
+    const attempts = () => store.read(system.id).filter((each) => each.scenario === scenario.id && each.run === run)
+    while (needsAttempt(attempts())) {
+      const head = { system: system.id, scenario: scenario.id, run, date: new Date().toISOString(), commit, machine }
+      const logs = join(resultsFolder, 'logs', `${system.id}-${scenario.id}-${run}-${attempts().length + 1}`)
+      try {
+        if (testbed?.setup !== scenario.setup) {
+          say('starting a cluster')
           await testbed?.discard()
-          testbed = undefined
+          testbed = new Testbed(system, scenario.setup, network, directory)
+          await testbed.start(isQuick)
         }
+        const observation = await testbed.run(scenario, say)
+        store.add({ ...head, observation })
+        say(summaryOf(observation))
+        keepLogs(testbed, logs)
+      } catch (error) {
+        store.add({ ...head, failure: reasonOf(error) })
+        say(`FAILED: ${reasonOf(error)}; the logs are in ${logs}`)
+        if (testbed !== undefined) keepLogs(testbed, logs)
+        await testbed?.discard()
+        testbed = undefined
       }
     }
   }

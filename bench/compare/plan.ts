@@ -45,7 +45,7 @@ export const setups = {
   equal: { name: 'Equal timeouts, 10 partitions', partitions: 10, idlePartitions: 0 },
   many: { name: 'Default timeouts, 1,000 partitions', partitions: 10, idlePartitions: 990 },
   groups: { name: 'Consumer groups, default timeouts, 100 partitions', partitions: 100, idlePartitions: 0 },
-  applications: { name: 'Applications, default timeouts', partitions: 10, idlePartitions: 0 },
+  applications: { name: 'Applications, default timeouts', partitions: 3, idlePartitions: 0 },
 } as const
 
 /** The clients that run beside the probe in the setup `applications`. */
@@ -65,7 +65,7 @@ export const groupSizes: readonly number[] = [10, 100]
 /** A run ends this long after the fault, even if service is not back. */
 export const capMs = 60_000
 /** The same for applications. librdkafka's own timeout is 60 s. */
-export const applicationCapMs = 75_000
+export const applicationCapMs = 65_000
 
 export type Fault = 'SIGKILL' | 'SIGSTOP' | 'SIGTERM' | 'gone' | 'cut' | 'isolate' | 'stall' | 'leave'
 
@@ -120,6 +120,16 @@ export const scenarios: readonly Scenario[] = [
   { id: 'app-isolate', name: 'Isolated node', setup: 'applications', fault: 'isolate', victim: 'leader' },
   { id: 'app-stall', name: 'Stalled disk', setup: 'applications', fault: 'stall', victim: 'leader' },
 ]
+
+/** Deals the runs of one system to at most `count` clusters. Each does a setup's first runs first, so that an early end leaves no scenario out. */
+export function lanesOf(chosen: readonly Scenario[], runs: number, count: number) {
+  const tasks = chosen.flatMap((scenario) => Array.from({ length: runs }, (_, i) => ({ scenario, run: i + 1 })))
+  return [...Map.groupBy(tasks, (_, i) => i % count).values()].map((lane) =>
+    [...Map.groupBy(lane, ({ scenario }) => scenario.setup).values()].flatMap((own) =>
+      own.toSorted((a, b) => a.run - b.run),
+    ),
+  )
+}
 
 export function hitsController({ victim }: Scenario): boolean {
   return victim === 'controller' || victim === 'both'

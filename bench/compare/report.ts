@@ -43,6 +43,7 @@ export function tablesOf(summary: Summary) {
   const bySetup = ({ setup }: Scenario) => setups[setup].name
   const producing = measured.filter(({ setup }) => setup !== 'groups' && setup !== 'applications')
   const consuming = measured.filter(({ setup }) => setup === 'groups')
+  const applied = measured.filter(({ setup }) => setup === 'applications')
   return {
     machine: `Measured on ${summary.dates.join(' and ')} with ${summary.machines.join('; ')}.`,
     headline: table(
@@ -80,17 +81,24 @@ export function tablesOf(summary: Summary) {
     ),
     applications: sections(
       ({ name }) => name,
-      measured.filter(({ setup }) => setup === 'applications'),
+      applied,
       (scenario) => [
-        row('The probe writes', scenario, ({ waitMs }) => spread(waitMs, applicationSeconds)),
+        row('The probe', scenario, ({ waitMs }) => spread(waitMs, applicationSeconds)),
         ...applicationIds.flatMap((id, i) => [
           row(`${applications[id]} writes`, scenario, (cell) =>
             spread(cell.applications?.[i]?.writeMs, applicationSeconds),
           ),
           row('… reads', scenario, (cell) => spread(cell.applications?.[i]?.readMs, applicationSeconds)),
-          row('… errors', scenario, (cell) => spread(cell.applications?.[i]?.errors, whole)),
         ]),
       ],
+    ),
+    errors: sections(
+      ({ name }) => name,
+      applied,
+      (scenario) =>
+        applicationIds.map((id, i) =>
+          row(applications[id], scenario, (cell) => spread(cell.applications?.[i]?.errors, whole)),
+        ),
     ),
     phases: phasesTable(cells, producing),
     requests: sections(bySetup, producing, (scenario) => [
@@ -143,6 +151,7 @@ export function reportOf(summary: Summary): string {
   const parts = [
     ['Longest time without an acknowledgement: seconds, median (worst)', tables.producers],
     ['Applications at their defaults: seconds without progress, median (worst)', tables.applications],
+    ['Errors that reached the applications: median (worst)', tables.errors],
     ['Consumers: median (worst)', tables.consumers],
     ['Phases of the median run: milliseconds', tables.phases],
     ['Failed Produce requests: median (worst)', tables.requests],

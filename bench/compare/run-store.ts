@@ -90,7 +90,7 @@ export function countedRuns(attempts: readonly Attempt[]): Observation[] {
   return [...byRun.values()]
 }
 
-/** A folder with one line of JSON per attempt. Each system has its own file, so that two can run side by side. */
+/** A folder with one line of JSON per attempt. Each system has its own file. */
 export class RunStore {
   readonly #folder: string
 
@@ -106,7 +106,9 @@ export class RunStore {
   add(attempt: Attempt): void {
     const path = this.#path(attempt.system)
     mkdirSync(this.#folder, { recursive: true })
-    if (existsSync(path)) truncateSync(path, this.#wholeLines(attempt.system).length)
+    // Another lane may append at any time, so only a torn line is cut off.
+    const bytes = existsSync(path) ? readFileSync(path) : Buffer.alloc(0)
+    if (bytes.length > 0 && bytes.at(-1) !== 10) truncateSync(path, bytes.lastIndexOf('\n') + 1)
     appendFileSync(path, `${JSON.stringify(attempt)}\n`)
   }
 

@@ -33,8 +33,18 @@ const steadyMs = 1000
 /** After a cut, leaders may move more than once. A consumer may hear of a rebalance only with its next heartbeat. */
 const longSteadyMs = 4000
 const consumerHeartbeatMs = 3000
-/** Applications get a cluster that is at least this old, so that its start has no effect on the run. */
-const minAgeMs = 20_000
+/** Applications run for this long before a fault, so that their start has no effect on the run. */
+const applicationAgeMs = 2000
+/** A stalled disk may show only at the next periodic sync. */
+const minStallMs = 10_000
+/** A broker that has just started gets more patience from Rookery's detection of silence. */
+const restartedMs = 2500
+
+/** The probe is slower where consumers read its records. */
+const paces: Partial<Record<Setup, { readonly pauseMs: number; readonly lookMs: number }>> = {
+  groups: { pauseMs: 250, lookMs: 100 },
+  applications: { pauseMs: 250, lookMs: 100 },
+}
 
 interface Roles {
   readonly victim: number
@@ -47,6 +57,7 @@ export class Testbed {
   readonly servers: Servers
   readonly #system: System
   readonly #network: Network
+  readonly #directory: string
   readonly #admin: Admin
   readonly #topics = [topic]
   readonly #idleLayout: readonly (readonly number[])[]
@@ -58,6 +69,7 @@ export class Testbed {
     this.servers = new Servers(system, setup, network, directory)
     this.#system = system
     this.#network = network
+    this.#directory = directory
     this.#admin = new Admin(system)
     this.#idleLayout = layout(setups[setup].idlePartitions, nodeIds)
   }
@@ -67,7 +79,6 @@ export class Testbed {
     const { partitions } = setups[this.setup]
     await this.servers.start()
     await admin.untilWhole([])
-    const startedMs = Date.now()
     if (this.#system.sessionsOnly) await admin.disableEligibleLeaders()
     await admin.createTopic(topic, layout(partitions, nodeIds), topicConfigs)
     if (!isQuick) await this.servers.archiveClasses(() => admin.untilWhole(this.#topics))
@@ -80,21 +91,25 @@ export class Testbed {
     } else if (this.setup === 'applications') {
       for (const id of applicationIds)
         await admin.createTopic(topicOf(id), layout(nodeIds.length, nodeIds), topicConfigs)
-      this.#applications = applicationIds.map(startApplication)
+      await admin.untilCoordinated()
       this.#topics.push(offsetsTopic, ...applicationIds.map(topicOf))
     }
     await admin.untilWhole(this.#topics)
     using producer = await this.#newProducer()
     await until(() => this.#isSteady(producer, steadyMs, false), 'steady service', 120_000)
-    await sleep(Math.max(warmUpMs, this.setup === 'applications' ? startedMs + minAgeMs - Date.now() : 0))
+    await sleep(warmUpMs)
   }
 
   async run(scenario: Scenario, say: (text: string) => void): Promise<Observation> {
     const roles = await this.#arrange(scenario)
     const sweepId = await this.#admin.newProducerId()
     using producer = await this.#newProducer()
+    // Clients remember a failure, so each run has new ones.
+    if (this.setup === 'applications')
+      this.#applications = applicationIds.map((id) => startApplication(id, topic, this.#directory))
     say(`measuring (victim ${roles.victim}, controller ${roles.controller})`)
-    await until(() => this.#isSteady(producer, steadyMs, false), 'steady service before the fault')
+    const forMs = this.setup === 'applications' ? applicationAgeMs : steadyMs
+    await until(() => this.#isSteady(producer, forMs, false), 'steady service before the fault')
     // Without this, the fault would always come at the same time after a heartbeat or a tick.
     const heartbeatMs = this.setup === 'equal' ? equalTimeouts.heartbeatMs : this.#system.heartbeatMs
     await sleep(Math.random() * (scenario.fault === 'leave' ? consumerHeartbeatMs : heartbeatMs))
@@ -184,9 +199,11 @@ export class Testbed {
     }
     if (fault === 'SIGTERM') await waitFor(() => !servers.isRunning(victim))
     const forMs = fault === 'cut' || this.#clients.length > 0 ? longSteadyMs : steadyMs
-    await sleep(forMs)
+    await sleep(fault === 'stall' ? minStallMs : forMs)
     const isSteady = await waitFor(() => this.#isSteady(producer, forMs, fault === 'leave'))
     const nowMs = Date.now()
+    const ended = this.#applications.findIndex(({ child }) => child.exitCode !== null || child.signalCode !== null)
+    if (ended >= 0) throw new Error(`The application ${applicationIds[ended]} has ended`)
     // An application that is still stuck has its own figure.
     const recovered = isSteady || (this.setup === 'applications' && producer.pulse.isSteady(nowMs - forMs, nowMs))
     return {
@@ -227,16 +244,22 @@ export class Testbed {
     this.#admin.close()
     for (const { child } of this.#applications) child.kill('SIGKILL')
     if (fault === 'leave') this.#groups!.tell('join')
-    else if (fault === 'SIGSTOP') this.servers.brokers.get(victim)!.kill('SIGCONT')
-    else if (fault === 'stall') this.servers.setStalled(victim, false)
-    else if (fault === 'gone' || fault === 'cut' || fault === 'isolate') {
+    else if (fault === 'cut') {
       await this.#network.heal()
       await until(() => !this.#network.isRetransmitting(), 'TCP to recover', 120_000, 250)
-    } else {
-      await until(() => !this.servers.isRunning(victim), `node ${victim} to end`)
-      this.servers.launch(victim)
-    }
+    } else await this.#restart(victim, fault)
     await this.#admin.untilWhole(this.#topics)
+    if (this.setup !== 'applications' && (fault === 'gone' || fault === 'SIGSTOP')) await sleep(restartedMs)
+  }
+
+  /** Rookery would remember the silence or the stall of a process that resumed, and treat it differently in the next run. */
+  async #restart(victim: number, fault: Fault): Promise<void> {
+    const { servers } = this
+    if (fault === 'stall') servers.setStalled(victim, false)
+    if (fault !== 'SIGTERM') servers.brokers.get(victim)!.kill(fault === 'stall' ? 'SIGTERM' : 'SIGKILL')
+    await until(() => !servers.isRunning(victim), `node ${victim} to end`)
+    if (fault === 'gone' || fault === 'isolate') await this.#network.heal()
+    servers.launch(victim)
   }
 
   /** Writes one record to each idle partition that prefers one of `leaders`. */
@@ -248,7 +271,7 @@ export class Testbed {
 
   async #newProducer(): Promise<Producer> {
     const partitions = Array.from({ length: setups[this.setup].partitions }, (_, index) => index)
-    const pace = this.setup === 'groups' ? { pauseMs: 250, lookMs: 100 } : { pauseMs: 25, lookMs: 25 }
+    const pace = paces[this.setup] ?? { pauseMs: 25, lookMs: 25 }
     return new Producer({ topic, partitions, producerId: await this.#admin.newProducerId(), ...pace })
   }
 

@@ -8,22 +8,22 @@ import org.apache.kafka.common.serialization.*;
 public class Application {
   public static void main(String[] args) throws Exception {
     String servers = args[0], topic = args[1];
-    Thread reader = new Thread(() -> read(servers, topic));
+    Thread reader = new Thread(() -> read(servers, args[2], args[3]));
     reader.setDaemon(true);
     reader.start();
     Map<String, Object> settings = Map.of("bootstrap.servers", servers);
     var producer = new KafkaProducer<>(settings, new ByteArraySerializer(), new ByteArraySerializer());
     while (true) {
-      for (int partition = 0; partition < Integer.parseInt(args[2]); partition++) {
+      for (int partition = 0; partition < Integer.parseInt(args[4]); partition++) {
         producer.send(new ProducerRecord<>(topic, partition, null, new byte[100]), (written, error) ->
           System.out.println(error == null ? "write " + written.partition() : "error " + error));
       }
-      Thread.sleep(Long.parseLong(args[3]));
+      Thread.sleep(Long.parseLong(args[5]));
     }
   }
 
-  static void read(String servers, String topic) {
-    Map<String, Object> settings = Map.of("bootstrap.servers", servers, "group.id", topic);
+  static void read(String servers, String topic, String group) {
+    Map<String, Object> settings = Map.of("bootstrap.servers", servers, "group.id", group);
     var consumer = new KafkaConsumer<>(settings, new ByteArrayDeserializer(), new ByteArrayDeserializer());
     consumer.subscribe(List.of(topic));
     while (true) {

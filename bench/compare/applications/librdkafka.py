@@ -6,7 +6,7 @@ import time
 
 from confluent_kafka import Consumer, Producer
 
-servers, topic, partitions, pause_ms = sys.argv[1:]
+servers, topic, read_topic, group, partitions, pause_ms = sys.argv[1:]
 common = {"bootstrap.servers": servers, "log_level": 0}
 
 
@@ -15,8 +15,8 @@ def say(line):
 
 
 def read():
-    consumer = Consumer({**common, "group.id": topic})
-    consumer.subscribe([topic])
+    consumer = Consumer({**common, "group.id": group})
+    consumer.subscribe([read_topic])
     while True:
         record = consumer.poll(1)
         if record is not None:

@@ -32,9 +32,7 @@ function numbered(baseSequence: number, producerEpoch = 0): Buffer {
 function setUp() {
   const { services, coordination, replicas, time } = harness()
   coordination.addTopic('orders')
-  const history = new BootstrapHistory(time, (clients) =>
-    steering.apply({ kind: 'bootstrapped', clients }),
-  )
+  const history = new BootstrapHistory(time, (clients) => steering.apply({ kind: 'bootstrapped', clients }))
   const steering: ClientSteering = new ClientSteering({
     brokerId: services.brokerId,
     clock: time.clock,

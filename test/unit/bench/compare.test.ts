@@ -7,7 +7,7 @@ import { audit } from '../../../bench/compare/audit.ts'
 import { chartOf } from '../../../bench/compare/chart.ts'
 import { GroupTally } from '../../../bench/compare/groups.ts'
 import { marksIn } from '../../../bench/compare/log-marks.ts'
-import { scenarios } from '../../../bench/compare/plan.ts'
+import { lanesOf, scenarios } from '../../../bench/compare/plan.ts'
 import { Pulse } from '../../../bench/compare/pulse.ts'
 import { reportOf, tablesOf } from '../../../bench/compare/report.ts'
 import {
@@ -124,6 +124,14 @@ describe('resuming', () => {
   test('a record lost in a disturbed run counts all the same', () => {
     expect(summarize([attempt(1, 100, { load: busy, lost: 1 }), attempt(1, 100)]).cells[0]?.lost).toBe(1)
   })
+})
+
+test('lanes share the runs evenly, and each does its first runs first', () => {
+  const lanes = lanesOf([scenario('app-kill'), scenario('app-gone')], 3, 2)
+  expect(lanes.map((lane) => lane.map(({ scenario, run }) => `${scenario.id} ${run}`))).toEqual([
+    ['app-kill 1', 'app-gone 2', 'app-kill 3'],
+    ['app-gone 1', 'app-kill 2', 'app-gone 3'],
+  ])
 })
 
 describe('phases', () => {

@@ -69,7 +69,11 @@ test('a broker without in-sync followers is never unreachable, and runs no timer
 
 test("a pause of the leader's event loop does not count as silence", () => {
   const time = new ManualTime()
-  const watch = new FollowerWatch(self, { set: (_ms, run) => time.set(10_000, run), defer: (run) => time.defer(run) }, 500)
+  const watch = new FollowerWatch(
+    self,
+    { set: (_ms, run) => time.set(10_000, run), defer: (run) => time.defer(run) },
+    500,
+  )
   const topic = { name: 'orders', topicId: topicId(0), partitions: [partitionImage(0, { isr: [self, second] })] }
   const changedTopics = new Map([[topic.topicId, { topic, partitions: new Set([0]) }]])
   watch.applyDelta(deltaOn(imageOfTopics([]), { changedTopics }))
