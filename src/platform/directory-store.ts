@@ -1,7 +1,7 @@
 import { dirname, join } from 'node:path'
 import { messageOf } from '../base/index.ts'
 import { FileError, isDiskFull } from './errors.ts'
-import { type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'
+import { type ListOptions, type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'
 import type { Files, Random } from './ports.ts'
 
 /** A network file system recovers from these. */
@@ -24,7 +24,7 @@ export class DirectoryStore implements ObjectStore {
 
   put(key: string, chunks: readonly Uint8Array[]): Promise<void> {
     const path = join(this.url, key)
-    // Two backups may write the same object at once.
+    // Two writers may write the same object at once.
     const temporary = `${path}.${this.#random.int(2 ** 32).toString(16)}.tmp`
     return this.#attempt(async () => {
       try {
@@ -62,17 +62,17 @@ export class DirectoryStore implements ObjectStore {
     })
   }
 
-  list(prefix: string): Promise<readonly StoredObject[]> {
+  list(prefix: string, { after = '' }: ListOptions = {}): Promise<readonly StoredObject[]> {
     return this.#attempt(async () => {
       const found: StoredObject[] = []
-      await this.#collect(prefix, found)
+      await this.#collect(prefix, after, found)
       return found.sort((left, right) => (left.key < right.key ? -1 : 1))
     })
   }
 
-  listTop(): Promise<readonly string[]> {
+  listTop(prefix = ''): Promise<readonly string[]> {
     return this.#attempt(async () => {
-      const entries = (await this.#files.list(this.url)) ?? []
+      const entries = (await this.#files.list(join(this.url, prefix))) ?? []
       return entries.filter(({ kind }) => kind === 'directory').map(({ name }) => name)
     })
   }
@@ -83,7 +83,7 @@ export class DirectoryStore implements ObjectStore {
 
   close(): void {}
 
-  async #collect(prefix: string, found: StoredObject[]): Promise<void> {
+  async #collect(prefix: string, after: string, found: StoredObject[]): Promise<void> {
     const entries = (await this.#files.list(join(this.url, prefix))) ?? []
     await Promise.all(
       entries.map(async ({ name, kind, isLink }) => {
@@ -91,16 +91,17 @@ export class DirectoryStore implements ObjectStore {
         if (isLink === true || name.endsWith('.tmp')) return
         // Keys are made of ids and numbers. Any other directory, such as lost+found or .snapshot, may be unreadable.
         if (kind === 'directory')
-          return /^[\w-]+$/.test(name) ? await this.#collectUnlessForeign(key, found) : undefined
+          return /^[\w-]+$/.test(name) ? await this.#collectUnlessForeign(key, after, found) : undefined
+        if (key <= after) return
         const stat = await this.#files.stat(join(this.url, key))
         if (stat !== undefined) found.push({ key, sizeBytes: stat.sizeBytes, modifiedMs: stat.modifiedMs })
       }),
     )
   }
 
-  async #collectUnlessForeign(directory: string, found: StoredObject[]): Promise<void> {
+  async #collectUnlessForeign(directory: string, after: string, found: StoredObject[]): Promise<void> {
     try {
-      await this.#collect(`${directory}/`, found)
+      await this.#collect(`${directory}/`, after, found)
     } catch (error) {
       const mayBeOurs = /\/(?:cluster|[\w-]{22}(?:\/\d+){0,2})$/.test(directory)
       if (mayBeOurs || !(error instanceof FileError && error.systemCode === 'EACCES')) throw error
@@ -128,7 +129,7 @@ export class DirectoryStore implements ObjectStore {
       return await work()
     } catch (error) {
       const retriable = isDiskFull(error) || (error instanceof FileError && passingCodes.includes(error.systemCode))
-      throw new ObjectStoreError(`Backup directory ${this.url}: ${messageOf(error)}`, { retriable })
+      throw new ObjectStoreError(`Directory ${this.url}: ${messageOf(error)}`, { retriable })
     }
   }
 }

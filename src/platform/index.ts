@@ -10,7 +10,7 @@
  *   tls-failures.ts explanations of failed handshakes
  *   disk-room.ts    whether a disk that was full has room again
  *   replace-file.ts a small file as a whole, over the port
- *   object-store.ts the port for backups; directory-store.ts and real/s3-store.ts implement it
+ *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
  *   waiting.ts      pauses and turns of the event loop, over the port
  *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`

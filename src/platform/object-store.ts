@@ -8,20 +8,31 @@ export interface StoredObject {
   readonly modifiedMs: number
 }
 
-/** A bucket or a directory. Every call is limited in time, and throws `ObjectStoreError`. */
+export interface ListOptions {
+  /** Only keys that sort after this one. */
+  readonly after?: string | undefined
+  /** The store may stop once it has this many objects. A shorter result is complete. */
+  readonly limit?: number
+}
+
+/** A bucket or a directory. Calls throw `ObjectStoreError`. A bucket's call ends when `signal` is aborted, or after two minutes without one. */
 export interface ObjectStore {
   /** For messages. It holds no secret. */
   readonly url: string
   /** Durable when it resolves. Nobody ever sees a part of an object. */
-  put(key: string, chunks: readonly Uint8Array[]): Promise<void>
+  put(key: string, chunks: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
   /** The object, or the bytes from `range.start` to `range.end`, exclusive. Undefined if there is none. The caller owns the memory. */
-  get(key: string, range?: { readonly start: number; readonly end: number }): Promise<Buffer | undefined>
+  get(
+    key: string,
+    range?: { readonly start: number; readonly end: number },
+    signal?: AbortSignal,
+  ): Promise<Buffer | undefined>
   /** All objects below `prefix`, which is empty or ends with a slash, sorted by key. */
-  list(prefix: string): Promise<readonly StoredObject[]>
-  /** The first parts of the keys that have a slash, sorted. */
-  listTop(): Promise<readonly string[]>
+  list(prefix: string, options?: ListOptions, signal?: AbortSignal): Promise<readonly StoredObject[]>
+  /** The directories directly below `prefix`, sorted. One of them may be empty. */
+  listTop(prefix?: string, signal?: AbortSignal): Promise<readonly string[]>
   /** A missing object is no error. */
-  delete(key: string): Promise<void>
+  delete(key: string, signal?: AbortSignal): Promise<void>
   close(): void
 }
 

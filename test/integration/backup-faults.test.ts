@@ -1,9 +1,11 @@
+import { createHash } from 'node:crypto'
 /** A backup never deletes on a guess, names what it leaves out, and outlasts a damaged object or a failed request. */
 import { globSync } from 'node:fs'
 import { cp, mkdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { deleteTopics, describeTopic } from '../../src/client/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
@@ -401,6 +403,29 @@ describe('a failing store', () => {
     token = '<NextContinuationToken>same</NextContinuationToken>'
     await expect(store.listTop()).rejects.toThrow('gives no new token')
     await expect(store.get('key')).rejects.toMatchObject({ retriable: true })
+  })
+
+  test('a bucket gets the whole object again after an error, and its messages show no credential', async () => {
+    const bodies: string[] = []
+    const server = createServer(async (request, response) => {
+      const body = await text(request)
+      const digest = createHash('sha256').update(body).digest('hex')
+      if (request.method === 'PUT') bodies.push(request.headers['x-amz-content-sha256'] === digest ? body : 'unsigned')
+      const status = request.method === 'PUT' ? (bodies.length === 1 ? 500 : 200) : 400
+      const message = `${request.headers.authorization} of the-access-key-id`
+      response
+        .writeHead(status)
+        .end(status === 200 ? '' : `<Error><Code>Odd</Code><Message>${message}</Message></Error>`)
+    })
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    onTestFinished(() => server.close().closeAllConnections())
+    const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const credentials = { accessKeyId: 'the-access-key-id', secretAccessKey: 'test' }
+    const store = await openObjectStore(platform, 's3://bucket', { endpoint, region: 'us-east-1', credentials })
+    onTestFinished(() => store.close())
+    await store.put('key', [Buffer.from('hel'), Buffer.from('lo')])
+    expect(bodies).toEqual(['hello', 'hello'])
+    await expect(store.get('key')).rejects.toThrow(/Credential=\[hidden], .*Signature=\[hidden] of \[hidden]$/)
   })
 })
 

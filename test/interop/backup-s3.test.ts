@@ -1,3 +1,4 @@
+import { randomBytes } from 'node:crypto'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { startBroker } from '../../src/index.ts'
 import { createRealPlatform, openObjectStore } from '../../src/platform/index.ts'
@@ -29,6 +30,15 @@ describeWithPeer('seaweedfs', 'a backup in a bucket of SeaweedFS', (weed) => {
     expect(await store.listTop()).toEqual(['a', 'c'])
     expect(await store.list('a/')).toMatchObject([{ key: 'a/b/one', sizeBytes: 5 }])
     expect(String(await store.get('a/b/one', { start: 1, end: 4 }))).toBe('ell')
+    expect([await store.listTop('a/'), await store.list('', { after: 'a/b/one' })]).toMatchObject([
+      ['b'],
+      [{ key: 'c/two' }],
+    ])
+    const large = [randomBytes(3_000_000), randomBytes(5)]
+    await store.put('a/b/one', large)
+    expect((await store.get('a/b/one'))!.equals(Buffer.concat(large))).toBe(true)
+    await store.put('c/two', [])
+    expect(await store.list('c/')).toMatchObject([{ sizeBytes: 0 }])
     await store.delete('a/b/one')
     expect(await store.get('a/b/one')).toBeUndefined()
     store.close()

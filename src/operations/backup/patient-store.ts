@@ -46,8 +46,8 @@ export function patientStore(store: ObjectStore, timers: Pick<Timers, 'set'>): P
     },
     put: (key, chunks) => retried(() => store.put(key, chunks)),
     get: (key, range) => retried(() => store.get(key, range)),
-    list: (prefix) => retried(() => store.list(prefix), listTimeoutMs),
-    listTop: () => retried(() => store.listTop(), listTimeoutMs),
+    list: (prefix, options) => retried(() => store.list(prefix, options), listTimeoutMs),
+    listTop: (prefix) => retried(() => store.listTop(prefix), listTimeoutMs),
     delete: (key) => retried(() => store.delete(key)),
     close: () => {
       isClosed = true

@@ -20,9 +20,7 @@ export async function openObjectStore(
   }
   const isFileUrl = location.startsWith('file://')
   if (location.trim() === '' || (!isFileUrl && /^[a-z][\w+.-]+:\//i.test(location))) {
-    throw new UsageError(
-      `Backup location '${location.replace(/\/\/.*@/, '//')}': expected a directory or s3://bucket/prefix`,
-    )
+    throw new UsageError(`Location '${location.replace(/\/\/.*@/, '//')}': expected a directory or s3://bucket/prefix`)
   }
   if (s3.endpoint !== undefined || s3.region !== undefined) {
     throw new UsageError(

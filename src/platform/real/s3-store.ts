@@ -1,8 +1,10 @@
 import { createHash } from 'node:crypto'
+import { Readable } from 'node:stream'
 import type * as sdk from '@aws-sdk/client-s3'
 import { messageOf, UsageError, unlessAborted } from '../../base/index.ts'
 import { systemCodeOf } from '../errors.ts'
-import { type ObjectStore, ObjectStoreError, type StoredObject } from '../object-store.ts'
+import { type ListOptions, type ObjectStore, ObjectStoreError, type StoredObject } from '../object-store.ts'
+import { nativeTimers } from './native-timers.ts'
 
 export interface S3Location {
   readonly bucket: string
@@ -19,6 +21,13 @@ export interface S3Location {
 const timeoutMs = 120_000
 /** For a connection that carries nothing. */
 const idleTimeoutMs = 30_000
+/** Hashed in about a millisecond. */
+const pieceBytes = 256 * 1024
+
+interface OutgoingRequest {
+  readonly headers: Record<string, string>
+  body: unknown
+}
 
 /** Throws `UsageError` if the SDK is not installed. */
 export async function openS3Store(location: S3Location): Promise<ObjectStore> {
@@ -59,17 +68,53 @@ class S3Store implements ObjectStore {
     })
   }
 
-  async put(key: string, chunks: readonly Uint8Array[]): Promise<void> {
-    const Body = Buffer.concat(chunks)
-    const ContentMD5 = createHash('md5').update(Body).digest('base64')
-    const command = new this.#sdk.PutObjectCommand({ ...this.#named(key), Body, ContentMD5 })
-    await this.#attempt('write to', (options) => this.#client.send(command, options))
+  /** Hashes and sends the chunks in pieces. The SDK would take a whole body in one turn of the event loop. */
+  async put(key: string, chunks: readonly Uint8Array[], signal?: AbortSignal): Promise<void> {
+    const pieces = chunks.flatMap(piecesOf)
+    const [md5, sha256] = [createHash('md5'), createHash('sha256')]
+    let sizeBytes = 0
+    for (const piece of pieces) {
+      md5.update(piece)
+      sha256.update(piece)
+      const piecesBefore = Math.floor(sizeBytes / pieceBytes)
+      sizeBytes += piece.length
+      if (Math.floor(sizeBytes / pieceBytes) > piecesBefore)
+        await new Promise((resolve) => nativeTimers.setImmediate(resolve))
+    }
+    const command = new this.#sdk.PutObjectCommand({
+      ...this.#named(key),
+      Body: Buffer.alloc(0),
+      ContentLength: sizeBytes,
+      ContentMD5: md5.digest('base64'),
+    })
+    const digest = sha256.digest('hex')
+    command.middlewareStack.add(
+      (next) => (args) => {
+        // The signer takes this header instead of hashing the body.
+        ;(args.request as OutgoingRequest).headers['x-amz-content-sha256'] = digest
+        return next(args)
+      },
+      { step: 'build' },
+    )
+    // This step runs for each attempt, on a signed copy of the request. So the SDK's retries get a new stream.
+    command.middlewareStack.add(
+      (next) => (args) => {
+        ;(args.request as OutgoingRequest).body = Readable.from(pieces, { objectMode: false })
+        return next(args)
+      },
+      { step: 'deserialize' },
+    )
+    await this.#attempt('write to', signal, (options) => this.#client.send(command, options))
   }
 
-  get(key: string, range?: { readonly start: number; readonly end: number }): Promise<Buffer | undefined> {
+  get(
+    key: string,
+    range?: { readonly start: number; readonly end: number },
+    signal?: AbortSignal,
+  ): Promise<Buffer | undefined> {
     const Range = range && `bytes=${range.start}-${range.end - 1}`
     const command = new this.#sdk.GetObjectCommand({ ...this.#named(key), Range })
-    return this.#attempt('read', async (options) => {
+    return this.#attempt('read', signal, async (options) => {
       try {
         const { Body, ContentLength } = await this.#client.send(command, options)
         const bytes = await unlessAborted(Body!.transformToByteArray(), options.abortSignal)
@@ -82,8 +127,8 @@ class S3Store implements ObjectStore {
     })
   }
 
-  async list(prefix: string): Promise<readonly StoredObject[]> {
-    const objects = (await this.#pages(prefix, undefined)).flatMap(({ Contents = [] }) => Contents)
+  async list(prefix: string, options: ListOptions = {}, signal?: AbortSignal): Promise<readonly StoredObject[]> {
+    const objects = (await this.#pages(prefix, undefined, options, signal)).flatMap(({ Contents = [] }) => Contents)
     return objects
       .map(({ Key, Size = 0, LastModified }) => ({
         key: Key!.slice(this.#location.prefix.length),
@@ -93,24 +138,31 @@ class S3Store implements ObjectStore {
       .sort((left, right) => (left.key < right.key ? -1 : 1))
   }
 
-  async listTop(): Promise<readonly string[]> {
-    const prefixes = (await this.#pages('', '/')).flatMap(({ CommonPrefixes = [] }) => CommonPrefixes)
-    return prefixes.map(({ Prefix }) => Prefix!.slice(this.#location.prefix.length, -1)).sort()
+  async listTop(prefix = '', signal?: AbortSignal): Promise<readonly string[]> {
+    const prefixes = (await this.#pages(prefix, '/', {}, signal)).flatMap(({ CommonPrefixes = [] }) => CommonPrefixes)
+    return prefixes.map(({ Prefix }) => Prefix!.slice(this.#location.prefix.length + prefix.length, -1)).sort()
   }
 
-  async delete(key: string): Promise<void> {
+  async delete(key: string, signal?: AbortSignal): Promise<void> {
     const command = new this.#sdk.DeleteObjectCommand(this.#named(key))
-    await this.#attempt('delete from', (options) => this.#client.send(command, options))
+    await this.#attempt('delete from', signal, (options) => this.#client.send(command, options))
   }
 
   close(): void {
     this.#client.destroy()
   }
 
-  async #pages(prefix: string, Delimiter: string | undefined): Promise<sdk.ListObjectsV2CommandOutput[]> {
+  async #pages(
+    prefix: string,
+    Delimiter: string | undefined,
+    { after, limit = Number.POSITIVE_INFINITY }: ListOptions,
+    signal: AbortSignal | undefined,
+  ): Promise<sdk.ListObjectsV2CommandOutput[]> {
     const { Bucket, Key: Prefix } = this.#named(prefix)
     const pages: sdk.ListObjectsV2CommandOutput[] = []
     const tokens = new Set<string | undefined>()
+    const StartAfter = after === undefined ? undefined : this.#named(after).Key
+    let count = 0
     do {
       const ContinuationToken = pages.at(-1)?.NextContinuationToken || undefined
       if (tokens.has(ContinuationToken)) {
@@ -118,9 +170,10 @@ class S3Store implements ObjectStore {
         throw new ObjectStoreError(`Cannot list ${this.url}: ${reason}`, { retriable: false })
       }
       tokens.add(ContinuationToken)
-      const command = new this.#sdk.ListObjectsV2Command({ Bucket, Prefix, Delimiter, ContinuationToken })
-      pages.push(await this.#attempt('list', (options) => this.#client.send(command, options)))
-    } while (pages.at(-1)!.IsTruncated === true)
+      const command = new this.#sdk.ListObjectsV2Command({ Bucket, Prefix, Delimiter, StartAfter, ContinuationToken })
+      pages.push(await this.#attempt('list', signal, (options) => this.#client.send(command, options)))
+      count += pages.at(-1)!.Contents?.length ?? 0
+    } while (pages.at(-1)!.IsTruncated === true && count < limit)
     return pages
   }
 
@@ -128,9 +181,13 @@ class S3Store implements ObjectStore {
     return { Bucket: this.#location.bucket, Key: `${this.#location.prefix}${key}` }
   }
 
-  async #attempt<T>(verb: string, work: (options: { abortSignal: AbortSignal }) => Promise<T>): Promise<T> {
+  async #attempt<T>(
+    verb: string,
+    signal: AbortSignal | undefined,
+    work: (options: { abortSignal: AbortSignal }) => Promise<T>,
+  ): Promise<T> {
     try {
-      return await work({ abortSignal: AbortSignal.timeout(timeoutMs) })
+      return await work({ abortSignal: signal ?? AbortSignal.timeout(timeoutMs) })
     } catch (error) {
       const { name = '', $metadata } = error as Partial<sdk.S3ServiceException>
       const status = $metadata?.httpStatusCode ?? 0
@@ -139,15 +196,31 @@ class S3Store implements ObjectStore {
       const where = endpoint === undefined ? this.url : `${this.url} at ${endpoint}`
       const reason = explanations[name] ?? (messageOf(error) || systemCodeOf(error))
       const retriable = !isRefused || name === 'RequestTimeout' || name === 'ExpiredToken'
-      throw new ObjectStoreError(`Cannot ${verb} ${where}: ${reason}`, { retriable })
+      throw new ObjectStoreError(this.#withoutCredentials(`Cannot ${verb} ${where}: ${reason}`), { retriable })
     }
   }
+
+  /** A store may quote the Authorization header, and an endpoint from the environment may have a password. */
+  #withoutCredentials(message: string): string {
+    const { AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN } = process.env
+    const { accessKeyId, secretAccessKey } = this.#location.credentials ?? {}
+    // A shorter one, such as "test", may also be the bucket's name.
+    return [AWS_SESSION_TOKEN, AWS_SECRET_ACCESS_KEY, secretAccessKey, AWS_ACCESS_KEY_ID, accessKeyId]
+      .reduce<string>((text, secret = '') => (secret.length < 12 ? text : text.replaceAll(secret, '[hidden]')), message)
+      .replace(/(https?:\/\/)\S*@/g, '$1')
+      .replace(/\b(Credential|Signature)=[^\s,]+/g, '$1=[hidden]')
+  }
+}
+
+function piecesOf(chunk: Uint8Array): Uint8Array[] {
+  const count = Math.ceil(chunk.length / pieceBytes)
+  return Array.from({ length: count }, (_, index) => chunk.subarray(index * pieceBytes, (index + 1) * pieceBytes))
 }
 
 const checkKeys = 'Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'
 const explanations: Readonly<Record<string, string>> = {
   NoSuchBucket: 'The bucket does not exist. Create it first',
-  AccessDenied: 'Access is denied. A backup needs ListBucket, GetObject, PutObject and DeleteObject',
+  AccessDenied: 'Access is denied. Allow ListBucket, GetObject, PutObject and DeleteObject',
   InvalidAccessKeyId: `The store does not know the access key. ${checkKeys}`,
   SignatureDoesNotMatch: `The secret key is wrong. ${checkKeys}`,
   CredentialsProviderError: `No credentials were found. ${checkKeys}`,

@@ -30,8 +30,12 @@ export function faultyStore(objects: Objects, platform: Platform, isFaulty: () =
       call(() =>
         objects.has(key) ? Buffer.from(objects.get(key)!.content.subarray(range?.start, range?.end)) : undefined,
       ),
-    list: (prefix) => call(() => keys().flatMap((key) => (key.startsWith(prefix) ? describe(key) : []))),
-    listTop: () => call(() => [...new Set(keys().map((key) => key.split('/')[0]!))]),
+    list: (prefix, { after = '' } = {}) =>
+      call(() => keys().flatMap((key) => (key.startsWith(prefix) && key > after ? describe(key) : []))),
+    listTop: (prefix = '') =>
+      call(() => [
+        ...new Set(keys().flatMap((key) => (key.startsWith(prefix) ? key.slice(prefix.length).split('/')[0]! : []))),
+      ]),
     delete: (key) => call(() => void objects.delete(key)),
     close: () => undefined,
   }
