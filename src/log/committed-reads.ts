@@ -34,7 +34,10 @@ function withAborted(read: Read, store: SegmentStore, fetchOffset: Offset): Read
  * first offsets. kafkajs takes at most one entry off the list for each record, so any other order shows it aborted records.
  * `aborted` is in marker order, which for one producer is also the order of the first offsets.
  */
-function inReadingOrder(aborted: readonly AbortedTransaction[], chunks: readonly Buffer[]): AbortedTransaction[] {
+export function inReadingOrder(
+  aborted: readonly AbortedTransaction[],
+  chunks: readonly Buffer[],
+): AbortedTransaction[] {
   const byProducer = Map.groupBy(aborted, ({ producerId }): number => producerId)
   const ordered: AbortedTransaction[] = []
   for (const chunk of chunks) {

@@ -74,6 +74,7 @@ export {
   readPartitionMetadata,
   recoveryPointFile,
 } from './checkpoint-files.ts'
+export { inReadingOrder } from './committed-reads.ts'
 export { DirectoryClaims, type DirectoryLabels } from './directory-claims.ts'
 export type { RecordValidator } from './environment.ts'
 export type { EpochEntry } from './epoch-cache.ts'
@@ -101,15 +102,16 @@ export {
 export { cutRecordsFolder } from './own-files.ts'
 export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { snapshotsIn } from './producer-replay.ts'
-export { decodeProducerSnapshot } from './producer-snapshot.ts'
+export { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 export type { LogStartState, PendingRead, RemoteLog } from './remote-log.ts'
 export { AbortedIndex, abortedEntryBytes } from './segments/aborted-index.ts'
 export { type Scan, scanBatches } from './segments/batch-scan.ts'
 export { HandlePool, type PooledFile } from './segments/handle-pool.ts'
 export { offsetEntryBytes, timeEntryBytes } from './segments/indexes.ts'
 export { ReadBuffers } from './segments/read-buffers.ts'
-export { segmentFileName } from './segments/segment.ts'
+export { largestTimestampOf, segmentFileName } from './segments/segment.ts'
 export { SharedDirectory } from './shared-directory.ts'
+export { findInBatch } from './timestamp-search.ts'
 export type {
   AbortedTransaction,
   ActiveProducer,
@@ -126,4 +128,5 @@ export type {
   ReadOptions,
   ReadResult,
   Refused,
+  TimestampAndOffset,
 } from './types.ts'

@@ -104,10 +104,6 @@ async function nextBatch(
   return found
 }
 
-/**
- * The first record of a batch with at least `timestamp`, or the batch's first if it can't be unpacked. The leader epoch
- * comes from the batch, because the log forgets the epochs of deleted records.
- */
 async function findRecord(
   log: SearchedLog,
   segment: Segment,
@@ -116,18 +112,31 @@ async function findRecord(
 ): Promise<TimestampAndOffset | undefined> {
   const bytes = Buffer.allocUnsafeSlow(place.sizeBytes)
   await segment.log.read(bytes, place.position)
+  return await findInBatch(bytes, timestamp, log.logStartOffset, log.offload)
+}
+
+/**
+ * The first record of a batch with at least `timestamp`, or the batch's first if it can't be unpacked. The leader epoch
+ * comes from the batch, because the log forgets the epochs of deleted records.
+ */
+export async function findInBatch(
+  bytes: Buffer,
+  timestamp: number,
+  logStartOffset: Offset,
+  offload: Offload,
+): Promise<TimestampAndOffset | undefined> {
   const view = new BatchView(bytes)
   const leaderEpoch = view.leaderEpoch as LeaderEpoch
   try {
-    const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, log.offload)
+    const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, offload)
     for (const record of readRecords(view, recordBytes)) {
-      if (record.timestamp >= timestamp && record.offset >= log.logStartOffset) {
+      if (record.timestamp >= timestamp && record.offset >= logStartOffset) {
         return { timestamp: record.timestamp, offset: record.offset, leaderEpoch }
       }
     }
     return undefined
   } catch (error) {
     if (!(error instanceof CorruptBatchError || error instanceof BatchTooLargeError)) throw error
-    return { timestamp: view.maxTimestamp, offset: Math.max(view.baseOffset, log.logStartOffset), leaderEpoch }
+    return { timestamp: view.maxTimestamp, offset: Math.max(view.baseOffset, logStartOffset), leaderEpoch }
   }
 }

@@ -1,8 +1,21 @@
 /**
  * tiered: the old records of a partition in an object store (KIP-405). `service.ts` is the contract.
  *
+ *     tiered/<cluster id>/<topic id>/<partition>/<generation>/
+ *         <first offset>-<end offset>-<leader epoch>-<max timestamp>.slice    batches (slice-file.ts)
+ *         <offset>-<leader epoch>.state                                       producers and epochs there (state-file.ts)
+ *         <offset>.start                                                      slices below it were deleted on purpose
+ *     tiered/<cluster id>/deleted/<topic id>-<generation>                     deletion-marks.ts
+ *
+ * A listing is the only index. In reading order:
+ * - `createTieredStorage` makes the parts that a thread's partitions share. `TimedStore` limits each call in time.
+ * - `UploadedPartition` is one replica. Its `Catalog` holds the listed objects, and decides which slices count.
+ * - A leader's `Uploader` writes slices and states, and its `Expiry` applies retention and deletes.
+ * - `SliceReader` and `time-search.ts` read through `DownloadCache`. `uploaded-history.ts` serves a leader that lacks records.
+ * - `slices/` has the names and the footer that backups use too.
+ *
  * Invariants:
- * - Only records below the last stable offset are uploaded, and an object never changes. Two leaders write overlapping slices,
+ * - Only records below the last stable offset are uploaded, and a slice never changes. Two leaders write overlapping slices,
  *   and need no fence.
  * - A slice has one leader epoch. For a replica it counts up to the end of that epoch in the replica's own history, and not at
  *   all if the history lacks the epoch. It begins where the slice before it ended, also across gaps.
@@ -13,10 +26,14 @@
  *   is a retriable error. It is never "out of range", a skipped gap or a fault of the log directory.
  */
 export type {
+  TieredLog,
   TieredPartition,
+  TieredProbe,
   TieredReplica,
+  TieredSettings,
   TieredStorage,
   TieringPolicy,
   TieringStatus,
   UploadedHistory,
 } from './service.ts'
+export { createTieredStorage } from './tiered-storage.ts'

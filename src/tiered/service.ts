@@ -1,6 +1,42 @@
 import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 import type { LogStartState, PartitionLog, RemoteLog } from '../log/index.ts'
 
+/** The broker's settings for one thread. They are read at each use, except for the sizes. */
+export interface TieredSettings {
+  /** The longest pause between two looks at a partition, and the interval of retention. */
+  readonly taskIntervalMs: number
+  /** A committed record waits this long for its slice to fill. */
+  readonly copyIntervalMs: number
+  /** Infinity is no limit. */
+  readonly copyMaxBytesPerSecond: number
+  readonly fetchMaxBytesPerSecond: number
+  readonly listOffsetsTimeoutMs: number
+  /** For tests. The defaults are 16, 1 and 32 MiB. */
+  readonly sliceBytes?: number
+  readonly blockBytes?: number
+  readonly cacheBytes?: number
+}
+
+/** Called for each upload, download and deletion of a topic's objects. */
+export interface TieredProbe {
+  onCopy(topic: string, sizeBytes: number): void
+  onCopyError(topic: string): void
+  onFetch(topic: string, sizeBytes: number): void
+  onFetchError(topic: string): void
+  onDelete(topic: string): void
+  onDeleteError(topic: string): void
+}
+
+/** The part of a `PartitionLog` that is used here. */
+export interface TieredLog
+  extends Pick<PartitionLog, 'topic' | 'topicId' | 'partition' | 'isReadable' | 'read' | 'epochForOffset'>,
+    Pick<PartitionLog, 'logStartOffset' | 'localStartOffset' | 'lastStableOffset' | 'highWatermark' | 'logEndOffset'> {
+  readonly tiering: Pick<
+    PartitionLog['tiering'],
+    'awaitedUploadOffset' | 'leaderEpochs' | 'stateAtSegmentStart' | 'bytesFrom' | 'expiredOffset'
+  >
+}
+
 /** A topic's settings, with the broker's defaults filled in. */
 export interface TieringPolicy {
   /** `remote.log.copy.disable`: nothing is uploaded, but slices are still read and expired. */
@@ -12,7 +48,7 @@ export interface TieringPolicy {
 
 /** A replica on this thread. `replication/` implements it. */
 export interface TieredReplica {
-  readonly log: PartitionLog
+  readonly log: TieredLog
   /** Raised by the controller each time that tiering is switched on. */
   readonly generation: number
   /** Only a leader uploads, applies retention and deletes slices. */
@@ -41,7 +77,7 @@ export interface TieredPartition extends RemoteLog {
   status(): TieringStatus
   /** Lists the slices again. A leader also uploads all records below the last stable offset. */
   catchUp(): Promise<void>
-  /** The stored states, newest first, whichever history they belong to. The caller confirms a state's epoch with the leader. */
+  /** The states of all histories, the highest offset first. The caller confirms a state's epoch with the leader. */
   states(): AsyncIterable<LogStartState>
   /** For a leader that may lack uploaded records. Undefined unless the newest epoch in the store ends beyond the log. */
   recordsBeyondLog(): Promise<UploadedHistory | undefined>
@@ -59,9 +95,9 @@ export interface UploadedHistory {
 /** Tiered storage on one thread. It calls the store only for open partitions with work, and for the methods below. */
 export interface TieredStorage {
   open(replica: TieredReplica): TieredPartition
-  /** Allows the deletion of a generation's slices. It retries until it succeeds or `close` is called. */
+  /** Allows the deletion of a generation and of those before it. It retries until it succeeds or `close` is called. */
   markDeleted(topicId: Uuid, generation: number): void
-  /** Deletes the slices of all marked generations, and then the marks. The active controller's node calls it. */
+  /** Deletes the objects of all marked generations, and ten minutes later the marks. The active controller's node calls it. */
   emptyDeleted(): Promise<void>
   /** Writes, reads and deletes a small object. Rejects with a message that names the store and the failed call. */
   checkAccess(): Promise<void>

@@ -1,5 +1,5 @@
+import { freeBuffer } from '../../base/index.ts'
 import { type ObjectStore, ObjectStoreError } from '../../platform/index.ts'
-import { freeBuffer } from '../mirror/free-buffer.ts'
 import {
   ArchiveError,
   batchesOfSlice,

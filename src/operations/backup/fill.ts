@@ -1,9 +1,8 @@
 /** Writes the slices of a backup to the partitions of the target. */
-import { forEachBounded, type Offset } from '../../base/index.ts'
+import { forEachBounded, freeBuffer, type Offset } from '../../base/index.ts'
 import { type Cluster, type Place, placeName } from '../../client/index.ts'
 import { BatchView } from '../../protocol/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
-import { freeBuffer } from '../mirror/free-buffer.ts'
 import { endOffsets } from '../mirror/quiet.ts'
 import { noBytes } from '../mirror/raw-fetch.ts'
 import type { TargetLog } from '../mirror/target-log.ts'

@@ -1,9 +1,8 @@
-import { forEachBounded, messageOf, type Offset, ownCopy } from '../../base/index.ts'
+import { forEachBounded, freeBuffer, messageOf, type Offset, ownCopy } from '../../base/index.ts'
 import { type Place, placeName } from '../../client/index.ts'
 import { ObjectStoreError } from '../../platform/index.ts'
 import { BatchView, checkBatch } from '../../protocol/index.ts'
 import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../mirror/batch-sink.ts'
-import { freeBuffer } from '../mirror/free-buffer.ts'
 import type { Archive } from './archive.ts'
 import {
   ArchiveError,

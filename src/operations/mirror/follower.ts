@@ -1,4 +1,4 @@
-import { type Offset, RookeryError } from '../../base/index.ts'
+import { freeBuffer, type Offset, RookeryError } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText, type Place, placeName, RequestRefusedError } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
@@ -6,7 +6,6 @@ import { ErrorCode } from '../../protocol/index.ts'
 import type { BatchSink, Chunk } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { type Cursor, FollowedPartition } from './followed-partition.ts'
-import { freeBuffer } from './free-buffer.ts'
 import { fetchRaw, type RawPartition } from './raw-fetch.ts'
 import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.ts'
 

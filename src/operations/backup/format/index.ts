@@ -15,6 +15,7 @@
  * - A snapshot includes those before it. A topic leaves only through `deletedTopics`.
  * - Only objects with such names, under the source's cluster id, are ever deleted.
  */
+export { footerBytes, maxSliceBytes, sliceKey } from '../../../tiered/slices/index.ts'
 export { ArchiveError, DamagedObjectError } from './errors.ts'
 export { expiredSlices } from './expiry.ts'
 export { mergeSnapshots } from './merge.ts'
@@ -27,12 +28,11 @@ export {
   type Slice,
   type SnapshotName,
   selectionIdOf,
-  sliceKey,
   slicesFrom,
   snapshotKey,
   snapshotNameOf,
 } from './names.ts'
-export { batchesOfSlice, footerBytes, footerOf, lastBatchRangeOf, maxSliceBytes } from './slice-file.ts'
+export { batchesOfSlice, footerOf, lastBatchRangeOf } from './slice-file.ts'
 export {
   clusterParts,
   decodeSnapshot,

@@ -1,21 +1,8 @@
 import type { Offset } from '../../../base/index.ts'
 import type { StoredObject } from '../../../platform/index.ts'
 import { crc32c } from '../../../protocol/index.ts'
+import { type SliceName, sliceNameOf } from '../../../tiered/slices/index.ts'
 import type { PartitionRange } from './snapshot.ts'
-
-export interface SliceName {
-  readonly topicId: string
-  readonly partition: number
-  readonly generation: number
-  /** The end of the slice before it. The first batch may begin later. */
-  readonly firstOffset: Offset
-  /** Exclusive. */
-  readonly endOffset: Offset
-  /** Of the last batch; -1 without one. */
-  readonly leaderEpoch: number
-  /** -1 without one. */
-  readonly maxTimestamp: number
-}
 
 export type Slice = SliceName & StoredObject
 
@@ -35,19 +22,8 @@ export interface Inventory {
   of(topicId: string, partition: number): readonly Slice[]
 }
 
-const padded = (offset: Offset): string => String(offset).padStart(20, '0')
-/** A minus sign would look like a separator. */
-const signless = (value: number): string => (value < 0 ? 'none' : String(value))
-const signed = (text: string): number => (text === 'none' ? -1 : Number(text))
-const slicePattern = /^([\w-]{22})\/(\d{1,10})\/(\d{1,10})\/(\d{20})-(\d{20})-(\d{1,10}|none)-(\d{1,20}|none)\.slice$/
 const snapshotPattern = /^cluster\/(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d\.\d{3})Z(?:-([\da-f]{8}))?\.json$/
 const endOfTimeMs = Date.parse('9999-12-31T23:59:59.999Z')
-
-export function sliceKey(clusterId: string, name: SliceName): string {
-  const { topicId, partition, generation, firstOffset, endOffset, leaderEpoch, maxTimestamp } = name
-  const file = [padded(firstOffset), padded(endOffset), signless(leaderEpoch), signless(maxTimestamp)].join('-')
-  return `${clusterId}/${topicId}/${partition}/${generation}/${file}.slice`
-}
 
 /** Without colons, which Windows doesn't allow in names. */
 export function snapshotKey(clusterId: string, timeMs: number, selectionId: string): string {
@@ -84,11 +60,8 @@ export function inventoryOf(clusterId: string, objects: readonly StoredObject[])
     const name = object.key.slice(clusterId.length + 1)
     const snapshot = snapshotNameOf(clusterId, object.key)
     if (snapshot !== undefined) snapshots.push({ ...object, ...snapshot })
-    const [, topicId, ...numbers] = slicePattern.exec(name) ?? []
-    if (topicId === undefined) continue
-    const [partition = 0, generation = 0, firstOffset = 0, endOffset = 0, leaderEpoch = 0, maxTimestamp = 0] =
-      numbers.map(signed)
-    slices.push({ ...object, topicId, partition, generation, firstOffset, endOffset, leaderEpoch, maxTimestamp })
+    const slice = sliceNameOf(name)
+    if (slice !== undefined) slices.push({ ...object, ...slice })
   }
   const byPartition = Map.groupBy(slices, ({ topicId, partition }) => `${topicId}/${partition}`)
   return { snapshots, slices, of: (topicId, partition) => byPartition.get(`${topicId}/${partition}`) ?? [] }

@@ -1,0 +1,90 @@
+import { forEachBounded, isUuid } from '../base/index.ts'
+import type { ObjectStore } from '../platform/index.ts'
+import type { Logger } from '../telemetry/index.ts'
+import { DeletionMarks } from './deletion-marks.ts'
+import { DownloadCache } from './download-cache.ts'
+import type { TieredEnvironment } from './environment.ts'
+import { storeError } from './errors.ts'
+import { rootOf } from './keys.ts'
+import { Slots, Throttle } from './limits.ts'
+import type { TieredPartition, TieredProbe, TieredSettings, TieredStorage } from './service.ts'
+import { maxSliceBytes } from './slices/index.ts'
+import { TimedStore } from './timed-store.ts'
+import { UploadedPartition } from './uploaded-partition.ts'
+
+const mebibyte = 1024 * 1024
+
+export interface TieredStorageOptions {
+  readonly platform: TieredEnvironment['platform']
+  /** `close` closes it. */
+  readonly store: ObjectStore
+  readonly clusterId: string
+  readonly settings: TieredSettings
+  readonly probe: TieredProbe
+  readonly logger: Logger
+}
+
+/** Creates the tiered storage of one thread. */
+export function createTieredStorage(options: TieredStorageOptions): TieredStorage {
+  const { platform, settings, probe, logger } = options
+  const { sliceBytes = maxSliceBytes, blockBytes = mebibyte, cacheBytes = 32 * mebibyte } = settings
+  const environment: TieredEnvironment = {
+    ...{ platform, settings, probe, logger, sliceBytes, blockBytes },
+    store: new TimedStore(options.store, platform.timers),
+    root: rootOf(options.clusterId),
+    tables: new DownloadCache(platform, cacheBytes / 8),
+    blocks: new DownloadCache(platform, cacheBytes - cacheBytes / 8),
+    uploads: new Slots(2),
+    chores: new Slots(8),
+    copyThrottle: new Throttle(platform, () => settings.copyMaxBytesPerSecond),
+    fetchThrottle: new Throttle(platform, () => settings.fetchMaxBytesPerSecond),
+  }
+  const closing = new AbortController()
+  const marks = new DeletionMarks(environment, closing.signal)
+  const partitions = new Set<TieredPartition>()
+  return {
+    open(replica) {
+      const partition: TieredPartition = new UploadedPartition(environment, replica, () => partitions.delete(partition))
+      partitions.add(partition)
+      if (closing.signal.aborted) partition.close()
+      return partition
+    },
+    markDeleted: (topicId, generation) => void marks.write(topicId, generation),
+    emptyDeleted: () => marks.empty(),
+    checkAccess: () => checkAccess(environment),
+    storedTopicIds: () => storedTopicIds(environment),
+    async close() {
+      closing.abort()
+      for (const partition of partitions) partition.close()
+      environment.store.close()
+    },
+  }
+}
+
+async function checkAccess({ store, root, platform }: TieredEnvironment): Promise<void> {
+  const prefix = `${root}/check/`
+  const content = Buffer.from(platform.random.uuid())
+  const key = `${prefix}${content}`
+  await store.put(key, [content])
+  const read = async () => {
+    const found = await store.get(key, { start: 1, end: content.length })
+    if (!found?.equals(content.subarray(1)))
+      throw storeError(`Cannot read ${store.url}: It does not return what was written`)
+    if (!(await store.hasObjects(prefix)))
+      throw storeError(`Cannot list ${store.url}: It does not show what was written`)
+  }
+  await read().catch(async (error) => {
+    await store.delete(key).catch(() => undefined)
+    throw error
+  })
+  await store.delete(key)
+}
+
+async function storedTopicIds({ store, root }: TieredEnvironment): Promise<readonly string[]> {
+  const found: string[] = []
+  // A directory stays when its last file is deleted.
+  await forEachBounded((await store.directories(`${root}/`)).filter(isUuid), 8, async (topicId) => {
+    if (await store.hasObjects(`${root}/${topicId}/`)) found.push(topicId)
+  })
+  return found.sort()
+}
