@@ -88,6 +88,7 @@ export {
   scheduleTransactionalId,
   withScheduleSettings,
 } from './keys/schedule-keys.ts'
+export { isTieredTopic, tieringGenerationKey, tieringGenerationOf } from './keys/tiering-keys.ts'
 export { brokerSynonymsOf, isThrottledReplica, topicKeys } from './keys/topic-keys.ts'
 export { listenerLimitsOf } from './listener-limits.ts'
 export { interBrokerListenerOf } from './listeners.ts'
@@ -115,6 +116,7 @@ export { type ListenerTls, listenerOfStoreKey, withDynamicStores } from './secur
 export type { PrincipalRule } from './security/tls-principal-rules.ts'
 export { receivedConfig, type SentConfig, sentConfig } from './sent-config.ts'
 export { type ConfigInput, readSources, type SettingValue } from './sources.ts'
+export { hasTieredStorage, tieredTopicError } from './tiering.ts'
 export {
   type AppendRules,
   type MirrorRule,

@@ -1,6 +1,8 @@
 import type { ConfigProblem } from './config-error.ts'
 import type { BrokerValues } from './keys/broker-keys.ts'
+import type { AnyKey } from './keys/keys.ts'
 import { tieringKeys } from './keys/tiering-keys.ts'
+import { brokerSynonymsOf, topicKeys } from './keys/topic-keys.ts'
 import type { Findings } from './setting.ts'
 import { type TopicOverrides, topicValuesOf } from './topic-config.ts'
 
@@ -38,10 +40,19 @@ function addressesWithPasswords(values: BrokerValues): ConfigProblem[] {
 }
 
 /**
- * The reason why a topic with these valid settings cannot be tiered, by Kafka's rules. `inherited` holds the broker's
- * defaults by topic key.
+ * The reason why a topic with these valid settings cannot be tiered, by Kafka's rules. `staticDefaults` is by topic key,
+ * and `clusterDefaults` by broker key.
  */
-export function tieredTopicError(own: TopicOverrides, inherited: ReadonlyMap<string, string>): string | undefined {
+export function tieredTopicError(
+  own: TopicOverrides,
+  staticDefaults: ReadonlyMap<string, string>,
+  clusterDefaults: ReadonlyMap<string, string>,
+): string | undefined {
+  const inherited = new Map(staticDefaults)
+  for (const key of Object.values<AnyKey>(topicKeys)) {
+    const text = clusterDefaults.get(brokerSynonymsOf(key)[0]?.name ?? '')
+    if (text !== undefined && key.parse(text) !== undefined) inherited.set(key.name, text)
+  }
   const values = topicValuesOf(own, inherited)
   if (values.cleanupPolicy.includes('compact')) {
     return `cleanup.policy=${values.cleanupPolicy}: expected delete on a topic with remote.storage.enable=true`

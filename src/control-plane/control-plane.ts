@@ -7,6 +7,7 @@ import {
   listDefaultOf,
   metadataLogFolder,
   type ParsedConfig,
+  tieredTopicError,
   validateDynamicConfig,
   validateGroupOverrides,
   validateTopicOverrides,
@@ -82,6 +83,7 @@ export interface ControlConfig
     | 'controllerTls'
     | 'controllerPeers'
     | 'controllerLogin'
+    | 'topicDefaultTexts'
   > {
   readonly internalTopics: readonly Pick<InternalTopic, 'name' | 'grows'>[]
 }
@@ -100,6 +102,7 @@ export function controlConfigOf(config: ParsedConfig): ControlConfig {
     metadataLogDir,
     ...quorum,
     ...security,
+    topicDefaultTexts: config.topicDefaultTexts,
     internalTopics: internalTopics(config),
   }
 }
@@ -359,6 +362,11 @@ export function controllerOptionsOf(
       brokerFault: (texts, stored) => validateDynamicConfig(texts, { ...stored, values }),
       groupFault: (texts, before) => validateGroupOverrides(texts, before, values),
       listDefault: listDefaultOf,
+      tiering: {
+        tiersNewTopics: values.remoteLogStorageNewTopics,
+        needsMetadataVersion: values.coordination === 'raft',
+        topicError: (own, clusterDefaults) => tieredTopicError(own, config.topicDefaultTexts, clusterDefaults),
+      },
     },
     sessionTimeoutMs: values.brokerSessionTimeoutMs,
     leaderBalanceIntervalMs: values.autoLeaderRebalanceEnable

@@ -1,6 +1,6 @@
 import type { BrokerId } from '../base/index.ts'
 import { topicNameError } from '../base/index.ts'
-import { withScheduleSettings } from '../config/index.ts'
+import { tieringGenerationKey, withScheduleSettings } from '../config/index.ts'
 import {
   eligibleLeaderReplicas,
   groupSettingsFault,
@@ -12,6 +12,7 @@ import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPer
 import { minInSyncKey, PartitionRules, uncleanKey } from './partition-change.ts'
 import type { AlterConfigRequest, AlterConfigResult, ConfigChange } from './requests.ts'
 import { ScheduleTargets } from './schedule-topics.ts'
+import { TieredTopics, withTieringFeature } from './tiered-topics.ts'
 
 type Refusal = Extract<AlterConfigResult, { ok: false }>
 
@@ -37,6 +38,7 @@ export function alterConfigs(
   for (const request of requests) counts.set(resourceOf(request), (counts.get(resourceOf(request)) ?? 0) + 1)
   const records: MetadataRecord[] = []
   const targets = new ScheduleTargets(image)
+  const tiering = new TieredTopics(image, context.configRules.tiering)
   const response = requests.map((request): AlterConfigResult => {
     if ((counts.get(resourceOf(request)) ?? 0) > 1) return invalid(`${resourceOf(request)} is in the request twice`)
     const configs = changedConfigs(image, request, context.configRules)
@@ -45,14 +47,15 @@ export function alterConfigs(
       eligibilityRefusal(image, request) ??
       configRefusal(image, request, configs, context.configRules) ??
       resourceRefusal(image, request) ??
-      scheduleRefusal(request, configs, targets)
+      topicRefusal(request, configs, tiering, targets)
     if (refusal !== undefined) return refusal
-    records.push(...changedRecords(image, request, configs))
+    const stored = request.resourceType === 'topic' ? tiering.withGeneration(request.resourceName, configs) : configs
+    records.push(...changedRecords(image, request, stored))
     return { ok: true }
   })
   if (context.validateOnly) return { records: [], response }
   // Partition changes come first, so that replicas leave the ELR before a later entry lowers min.insync.replicas.
-  return { records: [...partitionChanges(image, records, context.settings), ...records], response }
+  return { records: [...partitionChanges(image, records, context.settings), ...withTieringFeature(image, records)], response }
 }
 
 /** Configs that affect leader election. */
@@ -103,7 +106,7 @@ function resourceOf({ resourceType, resourceName }: AlterConfigRequest): string 
   return `${resourceType} ${JSON.stringify(resourceName)}`
 }
 
-/** The resource's configs as they would be. */
+/** The resource's configs as they would be, without those that the controller keeps for itself. */
 function changedConfigs(
   image: MetadataImage,
   { resourceType, resourceName, changes, replaces }: AlterConfigRequest,
@@ -111,6 +114,7 @@ function changedConfigs(
 ): ReadonlyMap<string, string> | Refusal {
   const before = image.configs.of(resourceType, resourceName)
   const configs = new Map(replaces ? [] : before)
+  configs.delete(tieringGenerationKey)
   for (const [key, change] of changes) {
     if (change === null) configs.delete(key)
     else if (typeof change === 'string') configs.set(key, change)
@@ -189,12 +193,14 @@ function resourceRefusal(image: MetadataImage, request: AlterConfigRequest): Ref
   return invalid(`Broker ${resourceName} is not registered`)
 }
 
-function scheduleRefusal(
+function topicRefusal(
   { resourceType, resourceName }: AlterConfigRequest,
   configs: ReadonlyMap<string, string>,
+  tiering: TieredTopics,
   targets: ScheduleTargets,
 ): Refusal | undefined {
-  const message = resourceType === 'topic' ? targets.admit(resourceName, configs) : undefined
+  if (resourceType !== 'topic') return undefined
+  const message = tiering.errorOf(resourceName, configs) ?? targets.admit(resourceName, configs)
   return message === undefined ? undefined : refuse('invalid-config', message)
 }
 

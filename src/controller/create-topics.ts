@@ -7,6 +7,7 @@ import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPer
 import { placePartitions } from './placement.ts'
 import type { CreateTopicRefusal, CreateTopicRequest, CreateTopicResult } from './requests.ts'
 import { ScheduleTargets } from './schedule-topics.ts'
+import { TieredTopics, withTieringFeature } from './tiered-topics.ts'
 
 export interface CreateTopicsContext {
   readonly settings: ControllerSettings
@@ -45,17 +46,19 @@ export function createTopics(
   const names = new Names(image, requests)
   const records: MetadataRecord[] = []
   const targets = new ScheduleTargets(image)
+  const tiering = new TieredTopics(image, context.configRules.tiering)
   const response = requests.map(withScheduleDefaults).map((request, i): CreateTopicResult => {
     const { name } = request
     const topicId = context.topicIds[i] as Uuid
-    const refusal = names.refusalOf(name) ?? configRefusal(request, context.configRules, targets)
+    const refusal = names.refusalOf(name) ?? configRefusal(request, context.configRules, tiering, targets)
     const placed = refusal ?? replicasOf(image, request, context.settings, context.placementStart + i)
     if (!placed.ok) return { ...placed, name }
-    records.push(...topicRecords(image, request, topicId, placed.replicas))
+    const configs = tiering.withGeneration(name, tiering.withDefault(name, validConfigsOf(request)))
+    records.push(...topicRecords(image, { ...request, configs }, topicId, placed.replicas))
     const replicationFactor = placed.replicas[0]?.length ?? 0
     return { ok: true, name, topicId, partitionCount: placed.replicas.length, replicationFactor }
   })
-  return { records: context.validateOnly ? [] : records, response }
+  return { records: context.validateOnly ? [] : withTieringFeature(image, records), response }
 }
 
 /** Counts the records that the requests would produce, without allocating them. */
@@ -99,12 +102,20 @@ function withScheduleDefaults(request: CreateTopicRequest): CreateTopicRequest {
 }
 
 function configRefusal(
-  { name, configs }: CreateTopicRequest,
+  request: CreateTopicRequest,
   rules: ConfigRules,
+  tiering: TieredTopics,
   targets: ScheduleTargets,
 ): Refusal | undefined {
-  const message = rules.topicFault(configs)?.message ?? targets.admit(name, configs)
+  const { name, configs } = request
+  const message =
+    rules.topicFault(configs)?.message ?? tiering.errorOf(name, validConfigsOf(request)) ?? targets.admit(name, configs)
   return message === undefined ? undefined : refuse('invalid-config', message)
+}
+
+/** For a request that has passed `topicFault`, which refuses null. */
+function validConfigsOf({ configs }: CreateTopicRequest): ReadonlyMap<string, string> {
+  return configs as ReadonlyMap<string, string>
 }
 
 function replicasOf(

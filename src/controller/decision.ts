@@ -56,4 +56,14 @@ export interface ConfigRules {
   ): { readonly message: string } | undefined
   /** Default elements of a LIST config. Undefined for other keys. */
   listDefault(resourceType: ConfigResourceType, key: string): readonly string[] | undefined
+  readonly tiering?: TieringRules
+}
+
+export interface TieringRules {
+  /** `remote.log.storage.new.topics`. */
+  readonly tiersNewTopics: boolean
+  /** False in ZooKeeper mode, where `metadata.version` never rises. */
+  readonly needsMetadataVersion: boolean
+  /** Checks the valid own settings of a tiered topic against each other, and against the brokers' defaults. */
+  topicError(own: ReadonlyMap<string, string>, clusterDefaults: ReadonlyMap<string, string>): string | undefined
 }

@@ -9,6 +9,7 @@ import {
 } from '../metadata/index.ts'
 import type { ControllerSettings, Decision } from './decision.ts'
 import type { DeleteTopicRequest, DeleteTopicResult } from './requests.ts'
+import { withTieringFeature } from './tiered-topics.ts'
 
 /**
  * Deletes each topic independently. One that is named twice, also once by name and once by id, is deleted once: the
@@ -46,7 +47,7 @@ export function deleteTopics(
     return { ok: true, name: topic.name, topicId: topic.topicId }
   })
   const records = [...deleted].map((topicId): MetadataRecord => ({ type: 'RemoveTopic', topicId }))
-  return { records: context.validateOnly ? [] : records, response }
+  return { records: context.validateOnly ? [] : withTieringFeature(image, records), response }
 }
 
 function find(image: MetadataImage, request: DeleteTopicRequest): TopicImage | undefined {

@@ -9,12 +9,14 @@ import {
   scheduleVersion,
   shareVersion,
   supportedFeatures,
+  tieredStorageVersion,
   transactionVersion,
 } from '../metadata/index.ts'
 import type { ControllerSettings, Decision } from './decision.ts'
 import { minInSyncKey } from './partition-change.ts'
 import type { FeatureUpdate, UpdateFeaturesResult } from './requests.ts'
 import { scheduleTopicsOf } from './schedule-topics.ts'
+import { tieringRequirement } from './tiered-topics.ts'
 
 type Refusal = Extract<UpdateFeaturesResult, { ok: false }>
 
@@ -117,6 +119,9 @@ export function supportFault(image: MetadataImage, features: readonly SupportedF
     if (supported === undefined) {
       // Registrations older than feature support implicitly have level 1.
       if (name === metadataVersion.feature && level < metadataVersion.severalBrokers) continue
+      if (name === tieredStorageVersion.feature) {
+        return `The cluster has tiered topics, so the node needs ${tieringRequirement}, and a release with ${name}`
+      }
       return `The node does not know feature ${name}, which is at level ${level}`
     }
     if (level < supported.minLevel || level > supported.maxLevel) {
@@ -135,6 +140,9 @@ function levelRefusal(
   const invalid = (message: string) => refuse(feature, 'invalid-update-version', message)
   if (!Number.isInteger(level) || level < 0 || level > 32_767) return invalid(`Level ${level}: expected 0 to 32767`)
   if (feature === metadataVersion.feature && level === 0) return invalid(`${feature} can't be removed`)
+  if (feature === tieredStorageVersion.feature && level !== current) {
+    return invalid('The controller sets this feature itself: it is on while a topic has remote.storage.enable=true')
+  }
   if (level > current && upgradeType !== 'upgrade') {
     return invalid(`The feature is at level ${current}: ${level} is not a downgrade`)
   }

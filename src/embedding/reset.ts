@@ -1,6 +1,6 @@
 import { messageOf, RookeryError, type Uuid } from '../base/index.ts'
-import { isInternalTopic, schemasTopic, transactionsTopic } from '../config/index.ts'
-import type { AlterConfigRequest, CreateTopicRequest } from '../control-plane/index.ts'
+import { isInternalTopic, isTieredTopic, schemasTopic, tieringGenerationKey, transactionsTopic } from '../config/index.ts'
+import type { Admin, AlterConfigRequest, CreateTopicRequest } from '../control-plane/index.ts'
 import type { ConfigsImage, MetadataImage, TopicImage } from '../metadata/index.ts'
 import type { Faults } from './fault-injection.ts'
 import { knownOptions } from './helpers/arguments.ts'
@@ -161,18 +161,14 @@ async function restore(observation: Observation, atStart: StartState, keepsOther
       if (!result.ok) throw new ResetError(`Users, ACLs or quotas were not reset: ${result.message}`)
   }
   const keepsSchemas = brokers.some(({ schemaRegistry }) => schemaRegistry !== undefined)
-  const { deletions, alterations, creations, emptied } = plan(coordination.image, atStart, keepsOthers, keepsSchemas)
+  const { deletions, alterations, creations, emptied, retierings } = plan(coordination.image, atStart, keepsOthers, keepsSchemas)
   if (deletions.length > 0) {
     for (const result of await admin.deleteTopics(deletions, { timeoutMs })) {
       if (!result.ok && result.reason !== 'unknown-topic-id')
         throw new ResetError(`Topics were not deleted: ${result.message}`)
     }
   }
-  if (alterations.length > 0) {
-    for (const result of await admin.alterConfigs(alterations, { timeoutMs })) {
-      if (!result.ok) throw new ResetError(`Settings were not reset: ${result.message}`)
-    }
-  }
+  await alter(admin, alterations)
   for (const requests of inPieces(creations)) {
     for (const result of await admin.createTopics(requests, { timeoutMs })) {
       // A request that was under way may have made one.
@@ -180,10 +176,13 @@ async function restore(observation: Observation, atStart: StartState, keepsOther
         throw new ResetError(`Topic ${result.name}: ${result.message}`)
     }
   }
-  const { index } = coordination.image
-  const isKnownToAll = () => brokers.every((each) => each.coordination.image.index >= index) || undefined
-  await observation.until(timeoutMs, isKnownToAll, () => 'a node has old metadata')
-  await Promise.all(observed.map((broker) => broker.whenCurrent()))
+  const whenKnownToAll = async () => {
+    const { index } = coordination.image
+    const isKnownToAll = () => brokers.every((each) => each.coordination.image.index >= index) || undefined
+    await observation.until(timeoutMs, isKnownToAll, () => 'a node has old metadata')
+    await Promise.all(observed.map((broker) => broker.whenCurrent()))
+  }
+  await whenKnownToAll()
   // All replicas leave their logs in this one turn, so no follower copies a record from before the reset.
   const emptying = observed.map(async ({ parts: { coordination, groups, share }, managers }) => {
     const { image } = coordination
@@ -195,8 +194,16 @@ async function restore(observation: Observation, atStart: StartState, keepsOther
     for (const replicas of managers.values()) await replicas.whenOpened()
   })
   await Promise.all(emptying)
+  if (retierings.length > 0) await alter(admin, retierings).then(whenKnownToAll)
   observation.onChange() // wakes waiters: their logs were replaced without a metadata change
   await whenGroupsLoaded(observation, timeoutMs)
+}
+
+async function alter(admin: Admin, requests: readonly AlterConfigRequest[]): Promise<void> {
+  if (requests.length === 0) return
+  for (const result of await admin.alterConfigs(requests, { timeoutMs })) {
+    if (!result.ok) throw new ResetError(`Settings were not reset: ${result.message}`)
+  }
 }
 
 interface Plan {
@@ -204,6 +211,8 @@ interface Plan {
   readonly alterations: AlterConfigRequest[]
   readonly creations: CreateTopicRequest[]
   readonly emptied: Uuid[]
+  /** These switch tiering on again, once the logs are empty. */
+  readonly retierings: AlterConfigRequest[]
 }
 
 function plan(
@@ -212,11 +221,12 @@ function plan(
   keepsOthers: boolean,
   keepsSchemas: boolean,
 ): Plan {
-  const { deletions, alterations, creations, emptied }: Plan = {
+  const { deletions, alterations, creations, emptied, retierings }: Plan = {
     deletions: [],
     alterations: [],
     creations: [],
     emptied: [],
+    retierings: [],
   }
   for (const topic of topics.all()) {
     // Transactional ids stay. A connected producer could not go on without its id.
@@ -231,7 +241,11 @@ function plan(
       continue
     }
     emptied.push(topicId)
-    if (!isSame(now.configs, wanted.configs)) alterations.push(replacement('topic', name, wanted.configs))
+    if (isTieredTopic(now.configs) || isTieredTopic(wanted.configs)) {
+      // The new records get the offsets and leader epochs of the uploaded ones, so they need a new generation.
+      alterations.push(replacement('topic', name, new Map([...wanted.configs, ...untiered])))
+      retierings.push(replacement('topic', name, wanted.configs))
+    } else if (!isSame(now.configs, wanted.configs)) alterations.push(replacement('topic', name, wanted.configs))
   }
   for (const [name, wanted] of atStart.topics) {
     const topic = topics.byName(name)
@@ -244,12 +258,15 @@ function plan(
     const wanted = atStart.groupConfigs.get(groupId) ?? new Map()
     if (!isSame(configs.of('group', groupId), wanted)) alterations.push(replacement('group', groupId, wanted))
   }
-  return { deletions, alterations, creations, emptied }
+  return { deletions, alterations, creations, emptied, retierings }
 }
+
+const untiered = Object.entries({ 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' })
 
 function stateOf({ name, partitions }: TopicImage, configs: ConfigsImage): TopicState {
   const replicationFactor = partitions[0]?.replicas.length ?? -1
-  return { partitionCount: partitions.length, replicationFactor, configs: new Map(configs.of('topic', name)) }
+  const own = [...configs.of('topic', name)].filter(([key]) => key !== tieringGenerationKey)
+  return { partitionCount: partitions.length, replicationFactor, configs: new Map(own) }
 }
 
 function hasSameShape(left: TopicState, right: TopicState): boolean {

@@ -66,6 +66,7 @@ export {
   scheduleVersion,
   shareVersion,
   supportedFeatures,
+  tieredStorageVersion,
   transactionVersion,
 } from './records.ts'
 export { findCredential } from './security.ts'

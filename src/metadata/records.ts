@@ -39,6 +39,7 @@ export const metadataVersion = {
   replicaReports: 5,
   schedules: 5,
   mirrorLedger: 5,
+  tieredStorage: 5,
 } as const
 
 /**
@@ -59,7 +60,10 @@ export const shareVersion = { feature: 'share.version', latest: 2, deadLetters: 
 /** Level 1 delivers the records of schedule topics. Needs `metadataVersion.schedules`. */
 export const scheduleVersion = { feature: 'schedule.version', latest: 1 } as const
 
-/** Level 1 allows tiered topics (KIP-405). An older release would take the first local segment for the log start. */
+/**
+ * Level 1 means that a topic is tiered (KIP-405). An older release would take its first local segment for the log start.
+ * The controller sets the level with the topics' settings. Needs `metadataVersion.tieredStorage`.
+ */
 export const tieredStorageVersion = { feature: 'tiered.storage.version', latest: 1 } as const
 
 /** A feature that a node knows, and which of its levels: both ends included. Level 0 is the feature's absence. */
@@ -77,6 +81,7 @@ export const supportedFeatures: readonly SupportedFeature[] = [
   { name: groupVersion.feature, minLevel: 0, maxLevel: groupVersion.latest },
   { name: shareVersion.feature, minLevel: 0, maxLevel: shareVersion.latest },
   { name: scheduleVersion.feature, minLevel: 0, maxLevel: scheduleVersion.latest },
+  { name: tieredStorageVersion.feature, minLevel: 0, maxLevel: tieredStorageVersion.latest },
 ]
 
 /**

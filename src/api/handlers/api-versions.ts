@@ -1,4 +1,4 @@
-import { supportedFeatures } from '../../metadata/index.ts'
+import { supportedFeatures, tieredStorageVersion } from '../../metadata/index.ts'
 import { type ApiVersionsResponse, apis, ErrorCode, type MessageInput } from '../../protocol/index.ts'
 import { followerSoftwareName } from '../../replication/index.ts'
 import { type DataContext, defineApi, type ServedApi } from '../api.ts'
@@ -59,8 +59,10 @@ function rangeOf({ api, versions }: ServedApi) {
 
 function features({ apiVersion, services }: DataContext): Partial<Body> {
   const { image } = services.coordination
+  // The controller sets the level of tiered storage itself, so tools must not offer it as an upgrade.
+  const offered = supportedFeatures.filter(({ name }) => name !== tieredStorageVersion.feature || image.features.has(name))
   // A reader of version 3 takes a lowest level of 0 for a fault.
-  const told = supportedFeatures.filter(({ minLevel, maxLevel }) => (apiVersion >= 4 ? maxLevel : minLevel) > 0)
+  const told = offered.filter(({ minLevel, maxLevel }) => (apiVersion >= 4 ? maxLevel : minLevel) > 0)
   return {
     supportedFeatures: told.map(({ name, minLevel, maxLevel }) => ({
       name,

@@ -8,9 +8,8 @@ import type { SessionState, ZooKeeperSession } from './client/session.ts'
 import { openZooKeeperSession } from './client/zookeeper-client.ts'
 import { acrossReconnects, failedWith } from './retries.ts'
 import { create } from './znode-operations.ts'
-import { json, parseClusterId, parseLayout, paths } from './znodes.ts'
+import { json, layouts, parseClusterId, parseLayout, paths } from './znodes.ts'
 
-const layoutVersion = 1
 const retryMs = 100
 
 /** Opens sessions with the ensemble of `zookeeper.connect`. Its methods wait for the ensemble until `signal` aborts. */
@@ -106,9 +105,9 @@ export class Ensemble {
     const layout = await session.getData(paths.layout)
     if (!layout?.data?.length) return undefined
     const { version } = parseLayout(paths.layout, layout)
-    if (version > layoutVersion) {
+    if (version > layouts.tiered) {
       throw refusal(
-        `${this.#name} has layout ${version} in ${paths.layout}, from a newer Rookery; this one reads up to ${layoutVersion}`,
+        `${this.#name} has layout ${version} in ${paths.layout}, from a newer Rookery; this one reads up to ${layouts.tiered}`,
       )
     }
     return parseClusterId(paths.clusterId, await session.getData(paths.clusterId)).id
@@ -119,7 +118,7 @@ function clusterCreation(clusterId: string) {
   const parents = ['/admin', '/brokers', '/cluster', '/config']
   const { deletions, brokers, topics, topicConfigs, brokerConfigs, producerIds, runs, writes } = paths
   return [
-    create(paths.layout, json({ version: layoutVersion })),
+    create(paths.layout, json({ version: layouts.plain })),
     ...[...parents, deletions, brokers, topics, topicConfigs, brokerConfigs, producerIds, runs, writes].map((path) =>
       create(path, null),
     ),

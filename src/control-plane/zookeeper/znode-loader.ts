@@ -1,4 +1,5 @@
 import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerId } from '../../base/index.ts'
+import { isTieredTopic } from '../../config/index.ts'
 import {
   type BrokerImage,
   type ConfigResourceType,
@@ -7,6 +8,7 @@ import {
   metadataVersion,
   noLeader,
   scheduleVersion,
+  tieredStorageVersion,
   shareVersion,
   transactionVersion,
 } from '../../metadata/index.ts'
@@ -39,6 +41,8 @@ const featureLevels: readonly MetadataRecord[] = [
   { type: 'FeatureLevel', name: transactionVersion.feature, level: 2 },
 ]
 
+const tieringLevel: MetadataRecord = { type: 'FeatureLevel', name: tieredStorageVersion.feature, level: 1 }
+
 /** The new groups and schedules are on from the first election at which every registered broker supports them. */
 function groupFeatureLevels(runs: readonly BrokerImage[]): MetadataRecord[] {
   return [groupVersion, shareVersion, scheduleVersion]
@@ -59,12 +63,13 @@ export async function loadZnodes(session: ZooKeeperSession, controllerEpoch: num
   const deletions = await eachChild(session, paths.deletions, (name) => loadDeletion(session, name))
   const deleted = new Set(deletions.map(({ topic }) => topic))
   const topics = await eachChild(session, paths.topics, async (name) =>
-    deleted.has(name) ? { records: [], repairs: [] } : await loadTopic(session, name, active, controllerEpoch),
+    deleted.has(name) ? { records: [], repairs: [], isTiered: false } : await loadTopic(session, name, active, controllerEpoch),
   )
   return {
     records: [
       ...featureLevels,
       ...groupFeatureLevels(runs),
+      ...(topics.some(({ isTiered }) => isTiered) ? [tieringLevel] : []),
       { type: 'ClusterId', clusterId: clusterId.id },
       ...runs.flatMap(runRecords),
       ...[...topics, ...brokerConfigs, groupConfigs].flatMap(({ records }) => records),
@@ -99,7 +104,7 @@ async function loadTopic(
   name: string,
   active: ReadonlySet<BrokerId>,
   controllerEpoch: number,
-): Promise<LoadedZnodes> {
+): Promise<LoadedZnodes & { readonly isTiered: boolean }> {
   const [topic, { config }] = await Promise.all([
     read(session, paths.topic(name), parseTopic),
     read(session, paths.topicConfig(name), parseConfigs),
@@ -126,7 +131,7 @@ async function loadTopic(
       ...state,
     })
   }
-  return { records, repairs }
+  return { records, repairs, isTiered: isTieredTopic(new Map(Object.entries(config))) }
 }
 
 /** No broker has heard of a partition without a state, so it is empty and any replica may lead. */

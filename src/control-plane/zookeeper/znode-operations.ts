@@ -1,8 +1,8 @@
 import { assert } from '../../base/index.ts'
-import type { MetadataDelta, MetadataImage, MetadataRecord, PartitionImage, TopicImage } from '../../metadata/index.ts'
+import { type MetadataDelta, type MetadataImage, type MetadataRecord, type PartitionImage, type TopicImage, tieredStorageVersion } from '../../metadata/index.ts'
 import type { Operation } from './client/session.ts'
 import type { OperationGroup } from './fenced-writer.ts'
-import { configData, json, type PartitionState, paths, producerIdsData, stateData, topicData } from './znodes.ts'
+import { configData, json, layouts, type PartitionState, paths, producerIdsData, stateData, topicData } from './znodes.ts'
 
 /** Keeps a group below ZooKeeper's request limit, even with the longest topic name. */
 const partitionsPerGroup = 500
@@ -18,7 +18,11 @@ export function* operationsOf(
   image: MetadataImage,
 ): Generator<OperationGroup> {
   const { base } = delta
-  assert(image.features === base.features && image.security === base.security, 'every change has a znode')
+  // The level of tiered storage follows from the settings of the topics.
+  const hasLevel = records.some((each) => each.type === 'FeatureLevel' && each.name !== tieredStorageVersion.feature)
+  assert(!hasLevel && image.security === base.security, 'every change has a znode')
+  const [wasTiered, isTiered] = [base, image].map(({ features }) => features.has(tieredStorageVersion.feature))
+  if (isTiered && !wasTiered) yield [setData(paths.layout, json({ version: layouts.tiered }))]
   for (const { name, topicId, partitions } of delta.deletedTopics.values()) {
     yield [create(paths.deletion(name), Buffer.from(topicId))]
     yield* topicDeletion(name, partitions.keys())
@@ -30,6 +34,7 @@ export function* operationsOf(
     if (before === undefined) yield topicCreation(topic, image)
     yield* partitionChanges(before, topic, [...partitions], image.term)
   }
+  if (wasTiered && !isTiered) yield [setData(paths.layout, json({ version: layouts.plain }))]
   const block = records.findLast((record) => record.type === 'ProducerIds')
   if (block !== undefined) {
     yield [setData(paths.producerIds, producerIdsData(block.brokerId, base.nextProducerId, image.nextProducerId))]

@@ -79,6 +79,9 @@ function parser<Content>(expected: string, shape: Shape): (path: string, znode: 
 
 const ids = arrayOf(whole)
 
+/** A cluster has the second layout while a topic is tiered, so that older releases refuse it. */
+export const layouts = { plain: 1, tiered: 2 } as const
+
 export const parseLayout = parser<{ version: number }>('a version', struct({ version: whole }))
 export const parseClusterId = parser<{ id: string }>('a cluster id', struct({ id: text }))
 export const parseControllerEpoch = parser<number>('a whole number', whole)

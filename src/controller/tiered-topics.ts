@@ -1,0 +1,104 @@
+import {
+  isInternalTopic,
+  isSchemaStore,
+  isTieredTopic,
+  tieringGenerationKey,
+  tieringGenerationOf,
+  topicKeys,
+} from '../config/index.ts'
+import {
+  featureFault,
+  type MetadataImage,
+  type MetadataRecord,
+  metadataVersion,
+  type SupportedFeature,
+  tieredStorageVersion,
+} from '../metadata/index.ts'
+import type { TieringRules } from './decision.ts'
+
+type Configs = ReadonlyMap<string, string>
+
+const { feature } = tieredStorageVersion
+const enableKey = topicKeys.remoteStorageEnable.name
+const deleteKey = topicKeys.remoteLogDeleteOnDisable.name
+
+/** A broker registers with the feature only if it has a store. */
+export const tieringRequirement = 'remote.log.storage.system.enable=true and remote.log.storage.url'
+
+/** Checks the tiering settings of the topics of one request. */
+export class TieredTopics {
+  readonly #image: MetadataImage
+  readonly #rules: TieringRules | undefined
+
+  constructor(image: MetadataImage, rules: TieringRules | undefined) {
+    this.#image = image
+    this.#rules = rules
+  }
+
+  /** Applies `remote.log.storage.new.topics` to the valid settings of a new topic. */
+  withDefault(topic: string, configs: Configs): Configs {
+    if (!this.#rules?.tiersNewTopics || configs.has(enableKey)) return configs
+    const tiered = new Map(configs).set(enableKey, 'true')
+    return this.errorOf(topic, tiered) === undefined ? tiered : configs
+  }
+
+  /** The reason why `topic` cannot have these valid settings, if any. */
+  errorOf(topic: string, configs: Configs): string | undefined {
+    const before = this.#image.configs.of('topic', topic)
+    if (!isTieredTopic(configs)) {
+      if (!isTieredTopic(before) || topicKeys.remoteLogDeleteOnDisable.parse(configs.get(deleteKey) ?? '')?.value) {
+        return undefined
+      }
+      const alternative = `keep ${enableKey}=true and set remote.log.copy.disable=true to stop only the uploads`
+      return `Switching off ${enableKey} deletes all uploaded records: confirm it with ${deleteKey}=true, or ${alternative}`
+    }
+    const errorWith = (own: Configs) => this.#rules?.topicError(own, this.#image.configs.of('broker', ''))
+    const error = errorWith(configs)
+    // A change of the brokers' defaults must not block changes of other settings, such as the throttles of a move.
+    if (isTieredTopic(before)) return error === errorWith(before) ? undefined : error
+    const obstacle = isInternalTopic(topic) || isSchemaStore(configs) ? `${topic} is an internal topic` : this.#obstacle()
+    return obstacle === undefined ? error : `${enableKey}=true: ${obstacle}`
+  }
+
+  /** The settings to store: `configs` and the topic's generation, which rises when tiering is switched on. */
+  withGeneration(topic: string, configs: Configs): Configs {
+    const before = this.#image.configs.of('topic', topic)
+    const generation = tieringGenerationOf(before) + Number(isTieredTopic(configs) && !isTieredTopic(before))
+    return generation === 0 ? configs : new Map(configs).set(tieringGenerationKey, String(generation))
+  }
+
+  #obstacle(): string | undefined {
+    const { cluster } = this.#image
+    const lacks = ({ features }: { features: readonly SupportedFeature[] }) =>
+      !features.some(({ name }) => name === feature)
+    const broker = [...cluster.brokers()].find(lacks)
+    if (broker !== undefined) return `every broker needs ${tieringRequirement}, and broker ${broker.brokerId} lacks them`
+    const controller = [...cluster.controllers()].find(lacks)
+    if (controller !== undefined) {
+      return `controller ${controller.controllerId} does not know ${feature}; upgrade it, or unregister it if it is gone`
+    }
+    if (!this.#rules?.needsMetadataVersion) return undefined
+    return featureFault(this.#image, 'Tiered topics', metadataVersion.feature, metadataVersion.tieredStorage)
+  }
+}
+
+/**
+ * Adds the change of `tiered.storage.version` that `records` need. The feature is on exactly while a topic is tiered, so only
+ * such a cluster refuses older releases and brokers without a store.
+ */
+export function withTieringFeature(image: MetadataImage, records: MetadataRecord[]): MetadataRecord[] {
+  const isOn = image.features.has(feature)
+  const changes = new Map<string, boolean>()
+  for (const record of records) {
+    if (record.type === 'RemoveTopic') changes.set(image.topics.byId(record.topicId)!.name, false)
+    if (record.type !== 'Config' || record.resourceType !== 'topic' || record.key !== enableKey) continue
+    changes.set(record.resourceName, isTieredTopic(new Map([[enableKey, record.value]])))
+  }
+  const level = (to: number): MetadataRecord => ({ type: 'FeatureLevel', name: feature, level: to })
+  if ([...changes.values()].includes(true)) return isOn ? records : [level(tieredStorageVersion.latest), ...records]
+  if (!isOn || changes.size === 0) return records
+  for (const { name } of image.topics.all()) {
+    if (!changes.has(name) && isTieredTopic(image.configs.of('topic', name))) return records
+  }
+  return [...records, level(0)]
+}
