@@ -59,6 +59,32 @@ export interface LogDirectories {
   space(path: string): Promise<{ readonly freeBytes: number; readonly totalBytes: number }>
 }
 
+/** A replica of a tiered topic. */
+export interface TieredReplicaInfo {
+  readonly topic: string
+  readonly partition: number
+  readonly isLeader: boolean
+  /** Bytes in the store. */
+  readonly remoteSize: number
+  /** Committed bytes that are not uploaded yet; 0 on a follower. */
+  readonly copyLagBytes: number
+  /** At most the bytes that a new replica would copy from this one. */
+  readonly newReplicaSize: number
+  /** How long a due upload has waited; 0 if none waits. */
+  readonly overdueMs: number
+  /** The last error of the store; empty once a call has succeeded. */
+  readonly error: string
+}
+
+/** The tiered storage of a broker. */
+export interface TieringService {
+  readonly url: string
+  /** Those of all threads. */
+  replicas(): Promise<readonly TieredReplicaInfo[]>
+  /** The ids of all topics with objects in the store. Rejects if the store fails or is slow. */
+  storedTopicIds(): Promise<readonly string[]>
+}
+
 /** The dependencies that the node passes to the APIs. */
 export interface ApiServicesOptions {
   readonly brokerId: BrokerId
@@ -79,6 +105,8 @@ export interface ApiServicesOptions {
     reload(): Promise<void>
   }
   readonly logDirectories: LogDirectories
+  /** Undefined on a broker without a store. */
+  readonly tiering?: TieringService | undefined
   readonly coordination: Coordination
   readonly voterReach: () => Promise<VoterReach>
   readonly conditions?: () => readonly BrokerCondition[]

@@ -77,6 +77,7 @@ export {
   throttleOf,
 } from './admin/replication-throttle.ts'
 export { alterShareOffsets, fetchShareOffsets } from './admin/share-offsets.ts'
+export { describeTiering, type TieringDescription } from './admin/tiering.ts'
 export { readersOf } from './admin/topic-readers.ts'
 export {
   createPartitions,

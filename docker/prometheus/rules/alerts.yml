@@ -169,6 +169,14 @@ groups:
         annotations:
           summary: "{{ $value }} records of {{ $labels.topic }} in {{ $labels.env }} cannot be delivered"
 
+      # The disk keeps all that is not uploaded, so it fills.
+      - alert: RookeryUploadsStopped
+        expr: max by (env, topic) (rookery_remote_copy_overdue_seconds{app="rookery"}) > 300
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Uploads of {{ $labels.topic }} in {{ $labels.env }} are {{ $value | humanizeDuration }} overdue"
+
       # These five need the --metrics option of `rookery mirror run` and `rookery backup --follow`.
       - alert: RookeryMirrorBehind
         expr: max by (env, topic) (rookery_mirror_lag_seconds{app="rookery"}) > 300

@@ -1,3 +1,4 @@
+import { messageOf, type Uuid } from '../../base/index.ts'
 import {
   apis,
   type DescribeLogDirsRequest,
@@ -24,11 +25,12 @@ export const describeLogDirs = defineApi({
     list: { kind: 'topic', requestFields: ['topics'], responseField: 'results', failsWhole: true },
     cluster: 'describe',
   },
-  async handle({ topics }, context) {
+  async handle({ topics, listsStore }, context) {
     const wanted = topics === null ? undefined : wantedPartitions(topics)
     const { logDirectories } = context.services
     const directories = (await logDirectories.gather?.()) ?? logDirectories.all()
-    return { body: { results: await Promise.all(directories.map((each) => describe(each, wanted, context))) } }
+    const results = await Promise.all(directories.map((each) => describe(each, wanted, context)))
+    return { body: { results, ...(await describeTiering(wanted, listsStore, context)) } }
   },
   errorResponse(_request, errorCode, apiVersion) {
     if (apiVersion >= 3) return { errorCode, results: [] }
@@ -74,6 +76,25 @@ async function describe(
   } catch (fault) {
     services.log.warn({ directory: path, error: fault }, 'cannot read the size of the disk')
     return offline
+  }
+}
+
+async function describeTiering(
+  wanted: Wanted | undefined,
+  listsStore: boolean,
+  { services: { tiering, coordination } }: RequestContext,
+): Promise<Pick<MessageInput<typeof DescribeLogDirsResponse>, 'tieredReplicas' | 'store'>> {
+  if (tiering === undefined) return {}
+  const tieredReplicas = (await tiering.replicas()).filter(
+    ({ topic, partition }) => wanted === undefined || wanted.get(topic)?.has(partition),
+  )
+  const { url } = tiering
+  try {
+    const stored = listsStore ? await tiering.storedTopicIds() : []
+    const unknownTopicIds = stored.filter((id) => coordination.image.topics.byId(id as Uuid) === undefined)
+    return { tieredReplicas, store: { url, unknownTopicIds } }
+  } catch (error) {
+    return { tieredReplicas, store: { url, error: messageOf(error), unknownTopicIds: [] } }
   }
 }
 

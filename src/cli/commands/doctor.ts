@@ -15,6 +15,7 @@ import { checkWriting } from '../doctor/probe.ts'
 import { checkAdvertised, checkBootstrap, checkVersions } from '../doctor/reach.ts'
 import { checkSchedules } from '../doctor/schedules.ts'
 import { checkPermissions, missingOnCluster } from '../doctor/security.ts'
+import { checkTiering } from '../doctor/tiering.ts'
 import { exitCodes } from '../exit.ts'
 import { endWithReader, hasColors, write } from '../output.ts'
 import { printable, printableJson } from '../table.ts'
@@ -73,6 +74,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
         await check('replication', async () => checkReplication(cluster, await cluster.allTopics()))
       if (hasQuorum) await check('schedules', () => checkSchedules(cluster))
       if (mayDescribe) await check('disk', () => checkDisks(cluster))
+      if (mayDescribe) await check('tiering', () => checkTiering(cluster))
       if (mayDescribe && folders === undefined) await check('files', () => checkLocal(cluster))
       if (hasQuorum && options.write === true) {
         await check('write', () => checkWriting(cluster)) // also checks the clock, if it gets that far

@@ -170,29 +170,44 @@ export async function describe(patterns: readonly string[], options: DescribeOpt
     )
     const sizes = await sizesForListing(cluster, places)
     const sized = topics.map((topic): SizedTopic => {
+      const placeOf = ({ partition }: { partition: number }) => ({ topic: topic.name, partition })
+      const isTiered = topic.partitions.some((each) => sizes.inStore(placeOf(each)) !== undefined)
       const partitions = topic.partitions.map((each) => ({
         ...each,
-        sizeBytes: sizes.ofPartition({ topic: topic.name, partition: each.partition }),
+        sizeBytes: sizes.ofPartition(placeOf(each)),
+        ...(isTiered && { remoteSizeBytes: sizes.inStore(placeOf(each)) ?? null }),
       }))
-      return { ...topic, partitions, sizeBytes: totalBytes(partitions.map(({ sizeBytes }) => sizeBytes)) }
+      return {
+        ...topic,
+        partitions,
+        sizeBytes: totalBytes(partitions.map(({ sizeBytes }) => sizeBytes)),
+        ...(isTiered && { remoteSizeBytes: totalBytes(partitions.map((each) => each.remoteSizeBytes ?? null)) }),
+      }
     })
     await show(options, sized, () => sized.map(describedText).join('\n'))
   })
 }
 
 /** Sizes count one replica of each partition. They are null if no broker reports them. */
-interface SizedTopic extends TopicDescription {
-  readonly partitions: readonly (TopicDescription['partitions'][number] & { readonly sizeBytes: number | null })[]
+interface Sizes {
   readonly sizeBytes: number | null
+  /** In the object store; only for a tiered topic. */
+  readonly remoteSizeBytes?: number | null
 }
 
-function describedText({ name, partitions, configs, configSources, sizeBytes }: SizedTopic): string {
+interface SizedTopic extends TopicDescription, Sizes {
+  readonly partitions: readonly (TopicDescription['partitions'][number] & Sizes)[]
+}
+
+function describedText({ name, partitions, configs, configSources, sizeBytes, remoteSizeBytes }: SizedTopic): string {
   const records = partitions.reduce((sum, { firstOffset, endOffset }) => sum + (endOffset ?? 0) - (firstOffset ?? 0), 0)
   const settings = Object.entries(configs).map(([key, value]) => {
     const source = configSources[key]
     return `  ${key}=${value ?? '(hidden)'}${source === 'topic' ? '' : ` (${source})`}\n`
   })
-  const size = sizeBytes === null ? '' : `, ${sizeText(sizeBytes)}`
+  const isTiered = remoteSizeBytes !== undefined
+  const local = sizeBytes === null ? '' : `, ${sizeText(sizeBytes)}${isTiered ? ' local' : ''}`
+  const size = typeof remoteSizeBytes === 'number' ? `${local}, ${sizeText(remoteSizeBytes)} remote` : local
   const head = `${printable(name)}: ${counted(partitions.length, 'partition')}, offsets span ${counted(records, 'record')}${size}\n`
   const columns = [
     { title: 'PARTITION', value: (each: (typeof partitions)[number]) => each.partition },
@@ -202,7 +217,8 @@ function describedText({ name, partitions, configs, configSources, sizeBytes }: 
     { title: 'STATE', value: stateOf },
     { title: 'FIRST OFFSET', value: (each: (typeof partitions)[number]) => each.firstOffset },
     { title: 'END OFFSET', value: (each: (typeof partitions)[number]) => each.endOffset },
-    sizeColumn('SIZE', (each: (typeof partitions)[number]) => each.sizeBytes),
+    sizeColumn(isTiered ? 'LOCAL' : 'SIZE', (each: (typeof partitions)[number]) => each.sizeBytes),
+    ...(isTiered ? [sizeColumn('REMOTE', (each: (typeof partitions)[number]) => each.remoteSizeBytes ?? null)] : []),
   ]
   const errors = partitions.flatMap(({ error }) => (error === null ? [] : [`${error}\n`]))
   return `${head}${settings.map(printableLine).join('')}${table(columns, partitions)}${errors.map(printableLine).join('')}`

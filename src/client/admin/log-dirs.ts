@@ -1,7 +1,7 @@
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
-import { groupByTopic, type Place } from '../offsets.ts'
+import { groupByTopic, type Place, placeName } from '../offsets.ts'
 
 export interface LogDir {
   readonly path: string
@@ -12,7 +12,14 @@ export interface LogDir {
   /** Size and free space of its disk; null if the broker does not report them. */
   readonly totalBytes: number | null
   readonly freeBytes: number | null
-  readonly replicas: readonly (Place & { readonly bytes: number })[]
+  readonly replicas: readonly (Place & { readonly bytes: number; readonly tiering?: TieredSizes })[]
+}
+
+interface TieredSizes {
+  /** In the store. */
+  readonly remoteBytes: number
+  /** At most the bytes that a new replica copies. */
+  readonly newReplicaBytes: number
 }
 
 /** The log directories of one broker, with its replicas of `places`, or all for null. Throws `RequestRefusedError`. */
@@ -24,6 +31,12 @@ export async function describeLogDirs(
   const topics = places && groupByTopic(places).map(([topic, partitions]) => ({ topic, partitions }))
   const response = await (await cluster.broker(brokerId)).call(apis.DescribeLogDirs, { topics })
   expectNoError(`Log directories of broker ${brokerId}`, response.errorCode)
+  const tiered = new Map(
+    response.tieredReplicas.map((each) => [
+      placeName(each),
+      { tiering: { remoteBytes: each.remoteSize, newReplicaBytes: each.newReplicaSize } },
+    ]),
+  )
   return response.results.map(({ logDir, errorCode, isFull, totalBytes, usableBytes, topics: found }) => ({
     path: logDir,
     isOffline: errorCode !== ErrorCode.NONE,
@@ -33,7 +46,7 @@ export async function describeLogDirs(
     replicas: found.flatMap(({ name: topic, partitions }) =>
       partitions
         .filter(({ isFutureKey }) => !isFutureKey)
-        .map(({ partitionIndex: partition, partitionSize: bytes }) => ({ topic, partition, bytes })),
+        .map(({ partitionIndex: partition, partitionSize: bytes }) => ({ topic, partition, bytes, ...tiered.get(placeName({ topic, partition })) })),
     ),
   }))
 }

@@ -10,6 +10,8 @@ export class ReplicaSizes {
   readonly logDirs: ReadonlyMap<number, readonly LogDir[]>
   /** By `placeName`, then by broker id. */
   readonly #bytes = new Map<string, Map<number, number>>()
+  /** By `placeName`; only partitions of tiered topics. */
+  readonly #tiered = new Map<string, { readonly remoteBytes: number; readonly newReplicaBytes: number }>()
 
   constructor(logDirs: ReadonlyMap<number, readonly LogDir[]>) {
     this.logDirs = logDirs
@@ -17,6 +19,12 @@ export class ReplicaSizes {
       for (const replica of directories.flatMap(({ replicas }) => replicas)) {
         const name = placeName(replica)
         this.#bytes.set(name, (this.#bytes.get(name) ?? new Map()).set(brokerId, replica.bytes))
+        if (replica.tiering === undefined) continue
+        const known = this.#tiered.get(name) ?? replica.tiering
+        this.#tiered.set(name, {
+          remoteBytes: Math.max(known.remoteBytes, replica.tiering.remoteBytes),
+          newReplicaBytes: Math.max(known.newReplicaBytes, replica.tiering.newReplicaBytes),
+        })
       }
     }
   }
@@ -29,6 +37,16 @@ export class ReplicaSizes {
   ofPartition(place: Place): number | null {
     const replicas = this.#bytes.get(placeName(place))
     return replicas === undefined ? null : Math.max(...replicas.values())
+  }
+
+  /** The bytes of the partition in the object store; undefined unless it is tiered. */
+  inStore(place: Place): number | undefined {
+    return this.#tiered.get(placeName(place))?.remoteBytes
+  }
+
+  /** The bytes that a new replica copies. For a tiered partition that is about one segment. */
+  ofNewReplica(place: Place): number | null {
+    return this.#tiered.get(placeName(place))?.newReplicaBytes ?? this.ofPartition(place)
   }
 }
 
@@ -72,7 +90,7 @@ export async function copiedBytes(
   let copied = 0
   let total = 0
   for (const move of moves) {
-    total += move.adding.length * (sizes.ofPartition(move) ?? 0)
+    total += move.adding.length * (sizes.ofNewReplica(move) ?? 0)
     for (const broker of move.adding) copied += sizes.ofReplica(move, broker) ?? 0
   }
   return { copied, total }

@@ -10,12 +10,14 @@ import { requestMetrics } from './request-metrics.ts'
 import { scheduleMetrics } from './schedule-metrics.ts'
 import { type Scrape, Scraper } from './scraper.ts'
 import { contentType, render } from './text-format.ts'
+import { tieringMetrics } from './tiering-metrics.ts'
 import { topicMetrics } from './topic-metrics.ts'
 
 export const metricSections: Sections = {
   ...topicMetrics,
   ...queueMetrics,
   ...scheduleMetrics,
+  ...tieringMetrics,
   ...clusterMetrics,
   ...requestMetrics,
   ...registryMetrics,

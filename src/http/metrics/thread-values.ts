@@ -2,7 +2,7 @@ import type { ThreadReport } from '../../node/index.ts'
 import type { HistogramData, MetricValues } from '../../telemetry/index.ts'
 
 /** Gauges whose value for the broker is the largest of its threads. */
-const largest: ReadonlySet<string> = new Set(['OfflineLogDirectoryCount', 'max-dirty-percent'])
+const largest = /^(?:OfflineLogDirectoryCount$|max-dirty-percent$|RemoteCopyOverdueMs,)/
 
 /** Values that stay apart, because their metrics report the worst thread or fetcher. */
 const apart = /^(?:loop-|ReplicaFetches,)/
@@ -17,7 +17,7 @@ export function withThreads(own: MetricValues, reports: readonly ThreadReport[])
       const known = merged.get(key)
       if (known === undefined) merged.set(key, value)
       else if (typeof known === 'object') merged.set(key, sumOf(known, value as HistogramData))
-      else merged.set(key, largest.has(key) ? Math.max(known, value as number) : known + (value as number))
+      else merged.set(key, largest.test(key) ? Math.max(known, value as number) : known + (value as number))
     }
   }
   return merged

@@ -21,7 +21,7 @@ export interface PartitionLayout extends Placement {
   /** -1 if the partition is offline. */
   readonly leaderId: number
   readonly isr: readonly number[]
-  /** The size of one replica; 0 if no broker reports it. */
+  /** The size of a new replica; 0 if no broker reports it. */
   readonly bytes: number
 }
 
@@ -59,7 +59,7 @@ export async function readLayout(cluster: Cluster, topics: readonly string[] | n
         isReassigning: adding.length + removing.length > 0,
         leaderId,
         isr,
-        bytes: sizes.ofPartition(place) ?? 0,
+        bytes: sizes.ofNewReplica(place) ?? 0,
       }
     }),
   )

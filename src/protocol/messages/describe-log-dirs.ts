@@ -1,5 +1,5 @@
 import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, int16, int32, int64, string } from '../schema.ts'
+import { array, arrayOf, boolean, int16, int32, int64, string, struct } from '../schema.ts'
 
 export const DescribeLogDirsRequest = request({
   apiKey: 35,
@@ -14,6 +14,8 @@ export const DescribeLogDirsRequest = request({
       },
       { nullable: true },
     ),
+    /** Rookery's own. It asks for the `error` and `unknownTopicIds` of the response's `store`. */
+    listsStore: boolean({ versions: '2+', default: false, ignorable: true, tag: 10_000 }),
   },
 })
 export type DescribeLogDirsRequest = MessageType<typeof DescribeLogDirsRequest>
@@ -48,6 +50,24 @@ export const DescribeLogDirsResponse = response({
         { versions: '2+', ignorable: true, tag: 10_001 },
       ),
     }),
+    /** This field and the next are Rookery's too. Both are empty on a broker without tiered storage. */
+    tieredReplicas: array(
+      {
+        topic: string(),
+        partition: int32(),
+        isLeader: boolean(),
+        remoteSize: int64(),
+        copyLagBytes: int64(),
+        newReplicaSize: int64(),
+        overdueMs: int64(),
+        error: string(),
+      },
+      { versions: '2+', ignorable: true, tag: 10_000 },
+    ),
+    store: struct(
+      { url: string({ default: '' }), error: string({ default: '' }), unknownTopicIds: arrayOf(string()) },
+      { versions: '2+', ignorable: true, tag: 10_001 },
+    ),
   },
 })
 export type DescribeLogDirsResponse = MessageType<typeof DescribeLogDirsResponse>

@@ -114,6 +114,8 @@ function rateOf(topic: TopicImage, reading: Reading): number | null {
 interface TopicDetails {
   readonly partitions: readonly (TopicDescription['partitions'][number] & {
     readonly bytes: number | null
+    /** In the object store; only for a tiered topic. */
+    readonly remoteBytes: number | undefined
     /** Replicas that a reassignment is adding. */
     readonly adding: readonly number[]
   })[]
@@ -130,6 +132,7 @@ export async function topic(input: Input, context: CallContext): Promise<TopicDe
     partitions: partitions.map((each) => ({
       ...each,
       bytes: sizes.ofPartition(name, each.partition),
+      remoteBytes: sizes.inStore(name, each.partition),
       adding: image.partitions[each.partition]?.addingReplicas ?? [],
     })),
     diskBytes: sizes.onDisk(name),

@@ -8,6 +8,7 @@ import {
   placeName,
   probeOffsets,
 } from '../../../client/index.ts'
+import { isTieredTopic } from '../../../config/index.ts'
 import { noLeader, type TopicImage } from '../../../metadata/index.ts'
 import type { NodeView } from '../../../node/index.ts'
 import { Pacer } from '../../metrics/pacer.ts'
@@ -65,6 +66,8 @@ function addRange(sum: Offsets, firstOffset: number, endOffset: number): void {
 /** Bytes of replicas, by topic name, partition and broker id. A replica on a broker that does not respond is missing. */
 export class TopicSizes {
   readonly #byTopic = new Map<string, { readonly brokerId: number; readonly bytes: number }[][]>()
+  /** By `placeName`; only partitions of tiered topics. */
+  readonly #remoteBytes = new Map<string, number>()
 
   /** Measures the replicas of `topics`, whose lists of partitions may be incomplete. */
   static async measure(
@@ -77,10 +80,12 @@ export class TopicSizes {
     await node.instruments.replicas?.refresh?.()
     const pacer = new Pacer(platform)
     for (const { name: topic, partitions } of topics) {
+      // Only a response has the size in the store.
+      const isTiered = isTieredTopic(image.configs.of('topic', topic))
       for (const { partition, replicas } of partitions) {
         if (pacer.isDue()) await pacer.pause()
         for (const id of replicas) {
-          const replica = id === node.config.nodeId ? localReplica(node, topic, partition) : undefined
+          const replica = id === node.config.nodeId && !isTiered ? localReplica(node, topic, partition) : undefined
           if (replica !== undefined) sizes.#set(topic, partition, id, replica.log.sizeBytes)
           else if (asked.has(id)) asked.get(id)!.push({ topic, partition })
           else if (isUp(image, id)) asked.set(id, [{ topic, partition }])
@@ -105,6 +110,11 @@ export class TopicSizes {
     return replicas === undefined ? null : replicas.reduce((max, { bytes }) => Math.max(max, bytes), 0)
   }
 
+  /** The bytes in the object store; undefined unless the partition is tiered. */
+  inStore(topic: string, partition: number): number | undefined {
+    return this.#remoteBytes.get(placeName({ topic, partition }))
+  }
+
   /** The size of one copy; null if that of a partition is unknown. */
   ofTopic({ name, partitions }: TopicImage): number | null {
     let sum = 0
@@ -124,7 +134,12 @@ export class TopicSizes {
   async #ask(cluster: Cluster, brokerId: number, places: readonly Place[]): Promise<void> {
     try {
       for (const { replicas } of await describeLogDirs(cluster, brokerId, places)) {
-        for (const { topic, partition, bytes } of replicas) this.#set(topic, partition, brokerId, bytes)
+        for (const { topic, partition, bytes, tiering } of replicas) {
+          this.#set(topic, partition, brokerId, bytes)
+          if (tiering === undefined) continue
+          const largest = Math.max(tiering.remoteBytes, this.inStore(topic, partition) ?? 0)
+          this.#remoteBytes.set(placeName({ topic, partition }), largest)
+        }
       }
     } catch (error) {
       if (!(error instanceof RookeryError)) throw error

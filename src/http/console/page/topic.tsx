@@ -18,12 +18,13 @@ export function OverviewScreen({ params: { topic = '' } }: { params: Params }) {
       <Loaded from={polled}>
         {({ partitions, diskBytes }) => {
           const { messages, bytes } = totalsOf(partitions)
+          const remoteBytes = partitions.reduce((sum, each) => sum + (each.remoteBytes ?? 0), 0)
           return (
             <>
               <Facts
                 facts={{
                   Messages: numberText(messages),
-                  Size: sizeText(bytes),
+                  ...(isTiered(partitions) ? { 'Local size': sizeText(bytes), 'Remote size': sizeText(remoteBytes) } : { Size: sizeText(bytes) }),
                   'All replicas on disk': sizeText(diskBytes),
                   Partitions: numberText(partitions.length),
                   Replicas: partitions[0] && partitions[0].replicas.length - partitions[0].adding.length,
@@ -51,13 +52,24 @@ export function PartitionsScreen({ params: { topic = '' } }: { params: Params })
         )}
       </TopicHeading>
       <Loaded from={polled}>
-        {({ partitions }) => <Table label="Partitions" rows={partitions} columns={partitionColumns(topic)} />}
+        {({ partitions }) => <Table label="Partitions" rows={partitions} columns={partitionColumns(topic, isTiered(partitions))} />}
       </Loaded>
     </>
   )
 }
 
-function partitionColumns(topic: string): Column<Partition>[] {
+function isTiered(partitions: readonly Partition[]): boolean {
+  return partitions.some(({ remoteBytes }) => remoteBytes !== undefined)
+}
+
+const remoteColumn: Column<Partition> = {
+  title: 'Remote size',
+  class: 'number',
+  value: ({ remoteBytes }) => remoteBytes ?? null,
+  cell: ({ remoteBytes }) => sizeText(remoteBytes),
+}
+
+function partitionColumns(topic: string, hasRemote: boolean): Column<Partition>[] {
   return [
     {
       title: 'Partition',
@@ -87,7 +99,8 @@ function partitionColumns(topic: string): Column<Partition>[] {
     { title: 'First offset', class: 'number minor', value: ({ firstOffset }) => firstOffset },
     { title: 'End offset', class: 'number minor', value: ({ endOffset }) => endOffset },
     { title: 'Messages', class: 'number minor', value: messageCountOf },
-    { title: 'Size', class: 'number', value: ({ bytes }) => bytes, cell: ({ bytes }) => sizeText(bytes) },
+    { title: hasRemote ? 'Local size' : 'Size', class: 'number', value: ({ bytes }) => bytes, cell: ({ bytes }) => sizeText(bytes) },
+    ...(hasRemote ? [remoteColumn] : []),
   ]
 }
 

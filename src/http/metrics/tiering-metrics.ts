@@ -1,0 +1,25 @@
+import { counter, gauge, probed, type Sections } from './declare.ts'
+
+const prefix = 'kafka_server_brokertopicmetrics'
+const byTopic = (key: string) => probed(key, ['topic'])
+
+/** Only tiered topics have these series. */
+export const tieringMetrics: Sections = {
+  'Tiered storage': [
+    counter(`${prefix}_remotecopybytespersec_total`, 'Bytes uploaded.', byTopic('RemoteCopyBytesPerSec')),
+    counter(`${prefix}_remotecopyrequestspersec_total`, 'Uploads.', byTopic('RemoteCopyRequestsPerSec')),
+    counter(`${prefix}_remotecopyerrorspersec_total`, 'Uploads that failed.', byTopic('RemoteCopyErrorsPerSec')),
+    counter(`${prefix}_remotefetchbytespersec_total`, 'Bytes downloaded.', byTopic('RemoteFetchBytesPerSec')),
+    counter(`${prefix}_remotefetchrequestspersec_total`, 'Downloads.', byTopic('RemoteFetchRequestsPerSec')),
+    counter(`${prefix}_remotefetcherrorspersec_total`, 'Downloads that failed.', byTopic('RemoteFetchErrorsPerSec')),
+    counter(`${prefix}_remotedeleterequestspersec_total`, 'Deletions of objects.', byTopic('RemoteDeleteRequestsPerSec')),
+    counter(`${prefix}_remotedeleteerrorspersec_total`, 'Deletions that failed.', byTopic('RemoteDeleteErrorsPerSec')),
+    gauge(`${prefix}_remotelogsizebytes`, 'Bytes of led partitions in the store.', byTopic('RemoteLogSizeBytes')),
+    gauge(`${prefix}_remotecopylagbytes`, 'Bytes of led partitions that are not uploaded yet.', byTopic('RemoteCopyLagBytes')),
+    gauge(
+      'rookery_remote_copy_overdue_seconds',
+      'How long the oldest due upload has waited.',
+      probed('RemoteCopyOverdueMs', ['topic'], ({ value }) => value / 1000),
+    ),
+  ],
+}
