@@ -55,7 +55,10 @@ export function alterConfigs(
   })
   if (context.validateOnly) return { records: [], response }
   // Partition changes come first, so that replicas leave the ELR before a later entry lowers min.insync.replicas.
-  return { records: [...partitionChanges(image, records, context.settings), ...withTieringFeature(image, records)], response }
+  return {
+    records: [...partitionChanges(image, records, context.settings), ...withTieringFeature(image, records)],
+    response,
+  }
 }
 
 /** Configs that affect leader election. */

@@ -56,7 +56,8 @@ export class TieredTopics {
     const error = errorWith(configs)
     // A change of the brokers' defaults must not block changes of other settings, such as the throttles of a move.
     if (isTieredTopic(before)) return error === errorWith(before) ? undefined : error
-    const obstacle = isInternalTopic(topic) || isSchemaStore(configs) ? `${topic} is an internal topic` : this.#obstacle()
+    const obstacle =
+      isInternalTopic(topic) || isSchemaStore(configs) ? `${topic} is an internal topic` : this.#obstacle()
     return obstacle === undefined ? error : `${enableKey}=true: ${obstacle}`
   }
 
@@ -72,7 +73,8 @@ export class TieredTopics {
     const lacks = ({ features }: { features: readonly SupportedFeature[] }) =>
       !features.some(({ name }) => name === feature)
     const broker = [...cluster.brokers()].find(lacks)
-    if (broker !== undefined) return `every broker needs ${tieringRequirement}, and broker ${broker.brokerId} lacks them`
+    if (broker !== undefined)
+      return `every broker needs ${tieringRequirement}, and broker ${broker.brokerId} lacks them`
     const controller = [...cluster.controllers()].find(lacks)
     if (controller !== undefined) {
       return `controller ${controller.controllerId} does not know ${feature}; upgrade it, or unregister it if it is gone`

@@ -1,5 +1,11 @@
 import { messageOf, RookeryError, type Uuid } from '../base/index.ts'
-import { isInternalTopic, isTieredTopic, schemasTopic, tieringGenerationKey, transactionsTopic } from '../config/index.ts'
+import {
+  isInternalTopic,
+  isTieredTopic,
+  schemasTopic,
+  tieringGenerationKey,
+  transactionsTopic,
+} from '../config/index.ts'
 import type { Admin, AlterConfigRequest, CreateTopicRequest } from '../control-plane/index.ts'
 import type { ConfigsImage, MetadataImage, TopicImage } from '../metadata/index.ts'
 import type { Faults } from './fault-injection.ts'
@@ -161,7 +167,12 @@ async function restore(observation: Observation, atStart: StartState, keepsOther
       if (!result.ok) throw new ResetError(`Users, ACLs or quotas were not reset: ${result.message}`)
   }
   const keepsSchemas = brokers.some(({ schemaRegistry }) => schemaRegistry !== undefined)
-  const { deletions, alterations, creations, emptied, retierings } = plan(coordination.image, atStart, keepsOthers, keepsSchemas)
+  const { deletions, alterations, creations, emptied, retierings } = plan(
+    coordination.image,
+    atStart,
+    keepsOthers,
+    keepsSchemas,
+  )
   if (deletions.length > 0) {
     for (const result of await admin.deleteTopics(deletions, { timeoutMs })) {
       if (!result.ok && result.reason !== 'unknown-topic-id')

@@ -23,7 +23,7 @@ import {
   type RecoveryProgress,
   recoveryProgress,
 } from '../log/index.ts'
-import type { MetadataImage } from '../metadata/index.ts'
+import { type MetadataImage, tieredStorageVersion } from '../metadata/index.ts'
 import type { Timer } from '../platform/index.ts'
 import { FollowerWatch } from '../replication/index.ts'
 import { type LogFields, Metrics } from '../telemetry/index.ts'
@@ -336,7 +336,8 @@ class Node implements RunningNode {
       endpoints,
       rack: this.#config.values.brokerRack,
       logDirs: logs.directoryIds,
-      features: registeredFeatures(this.#config),
+      // The controller tiers a topic only if every broker has this feature.
+      features: registeredFeatures(this.#config).filter(({ name }) => name !== tieredStorageVersion.feature),
       previousBrokerEpoch: logs.cleanBrokerEpoch,
       intactLogDirs: integrity.filter(({ isIntact }) => isIntact).map(({ directoryId }) => directoryId),
       replicasInDoubt: integrity.flatMap(({ inDoubt }) => inDoubt),

@@ -311,6 +311,7 @@ describeWithPeer('openssl', 'a secured cluster', () => {
       'Schema registry': _registry,
       Queues: _queues,
       'Schedule topics': _schedules,
+      'Tiered storage': _tiering,
       ...inRaftMode
     } = metricSections
     const absent = Object.values(inRaftMode)

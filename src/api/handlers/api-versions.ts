@@ -60,7 +60,9 @@ function rangeOf({ api, versions }: ServedApi) {
 function features({ apiVersion, services }: DataContext): Partial<Body> {
   const { image } = services.coordination
   // The controller sets the level of tiered storage itself, so tools must not offer it as an upgrade.
-  const offered = supportedFeatures.filter(({ name }) => name !== tieredStorageVersion.feature || image.features.has(name))
+  const offered = supportedFeatures.filter(
+    ({ name }) => name !== tieredStorageVersion.feature || image.features.has(name),
+  )
   // A reader of version 3 takes a lowest level of 0 for a fault.
   const told = offered.filter(({ minLevel, maxLevel }) => (apiVersion >= 4 ? maxLevel : minLevel) > 0)
   return {

@@ -26,7 +26,9 @@ export async function checkTiering(cluster: Cluster): Promise<readonly DoctorFin
   if (problems.length > 0) return problems
   const led = brokers.flatMap(([, { tieredReplicas }]) => tieredReplicas.filter(({ isLeader }) => isLeader))
   const bytes = led.reduce((sum, { remoteSize }) => sum + remoteSize, 0)
-  return [ok(check, `${store.url} holds ${sizeText(bytes)} of ${counted(led.length, 'partition')}; no upload is overdue`)]
+  return [
+    ok(check, `${store.url} holds ${sizeText(bytes)} of ${counted(led.length, 'partition')}; no upload is overdue`),
+  ]
 }
 
 function differingStores(brokers: readonly (readonly [number, TieringDescription])[]): DoctorFinding[] {
@@ -52,7 +54,10 @@ function uploadFindings(brokerId: number, replicas: TieringDescription['tieredRe
   return [fail(check, message, 'The disk fills meanwhile. Check the store, its credentials and the limit of uploads')]
 }
 
-function storeFindings(brokerId: number, { url, error, unknownTopicIds }: TieringDescription['store']): DoctorFinding[] {
+function storeFindings(
+  brokerId: number,
+  { url, error, unknownTopicIds }: TieringDescription['store'],
+): DoctorFinding[] {
   if (error !== '') return [warn(check, `Broker ${brokerId} could not list ${url}: ${error}`, 'Check the store')]
   if (unknownTopicIds.length === 0) return []
   const more = unknownTopicIds.length - maxListedIds

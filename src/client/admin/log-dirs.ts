@@ -46,7 +46,12 @@ export async function describeLogDirs(
     replicas: found.flatMap(({ name: topic, partitions }) =>
       partitions
         .filter(({ isFutureKey }) => !isFutureKey)
-        .map(({ partitionIndex: partition, partitionSize: bytes }) => ({ topic, partition, bytes, ...tiered.get(placeName({ topic, partition })) })),
+        .map(({ partitionIndex: partition, partitionSize: bytes }) => ({
+          topic,
+          partition,
+          bytes,
+          ...tiered.get(placeName({ topic, partition })),
+        })),
     ),
   }))
 }

@@ -8,8 +8,8 @@ import {
   metadataVersion,
   noLeader,
   scheduleVersion,
-  tieredStorageVersion,
   shareVersion,
+  tieredStorageVersion,
   transactionVersion,
 } from '../../metadata/index.ts'
 import type { ZooKeeperSession } from './client/session.ts'
@@ -63,7 +63,9 @@ export async function loadZnodes(session: ZooKeeperSession, controllerEpoch: num
   const deletions = await eachChild(session, paths.deletions, (name) => loadDeletion(session, name))
   const deleted = new Set(deletions.map(({ topic }) => topic))
   const topics = await eachChild(session, paths.topics, async (name) =>
-    deleted.has(name) ? { records: [], repairs: [], isTiered: false } : await loadTopic(session, name, active, controllerEpoch),
+    deleted.has(name)
+      ? { records: [], repairs: [], isTiered: false }
+      : await loadTopic(session, name, active, controllerEpoch),
   )
   return {
     records: [

@@ -1,8 +1,24 @@
 import { assert } from '../../base/index.ts'
-import { type MetadataDelta, type MetadataImage, type MetadataRecord, type PartitionImage, type TopicImage, tieredStorageVersion } from '../../metadata/index.ts'
+import {
+  type MetadataDelta,
+  type MetadataImage,
+  type MetadataRecord,
+  type PartitionImage,
+  type TopicImage,
+  tieredStorageVersion,
+} from '../../metadata/index.ts'
 import type { Operation } from './client/session.ts'
 import type { OperationGroup } from './fenced-writer.ts'
-import { configData, json, layouts, type PartitionState, paths, producerIdsData, stateData, topicData } from './znodes.ts'
+import {
+  configData,
+  json,
+  layouts,
+  type PartitionState,
+  paths,
+  producerIdsData,
+  stateData,
+  topicData,
+} from './znodes.ts'
 
 /** Keeps a group below ZooKeeper's request limit, even with the longest topic name. */
 const partitionsPerGroup = 500

@@ -12,10 +12,18 @@ export const tieringMetrics: Sections = {
     counter(`${prefix}_remotefetchbytespersec_total`, 'Bytes downloaded.', byTopic('RemoteFetchBytesPerSec')),
     counter(`${prefix}_remotefetchrequestspersec_total`, 'Downloads.', byTopic('RemoteFetchRequestsPerSec')),
     counter(`${prefix}_remotefetcherrorspersec_total`, 'Downloads that failed.', byTopic('RemoteFetchErrorsPerSec')),
-    counter(`${prefix}_remotedeleterequestspersec_total`, 'Deletions of objects.', byTopic('RemoteDeleteRequestsPerSec')),
+    counter(
+      `${prefix}_remotedeleterequestspersec_total`,
+      'Deletions of objects.',
+      byTopic('RemoteDeleteRequestsPerSec'),
+    ),
     counter(`${prefix}_remotedeleteerrorspersec_total`, 'Deletions that failed.', byTopic('RemoteDeleteErrorsPerSec')),
     gauge(`${prefix}_remotelogsizebytes`, 'Bytes of led partitions in the store.', byTopic('RemoteLogSizeBytes')),
-    gauge(`${prefix}_remotecopylagbytes`, 'Bytes of led partitions that are not uploaded yet.', byTopic('RemoteCopyLagBytes')),
+    gauge(
+      `${prefix}_remotecopylagbytes`,
+      'Bytes of led partitions that are not uploaded yet.',
+      byTopic('RemoteCopyLagBytes'),
+    ),
     gauge(
       'rookery_remote_copy_overdue_seconds',
       'How long the oldest due upload has waited.',

@@ -24,7 +24,9 @@ export function OverviewScreen({ params: { topic = '' } }: { params: Params }) {
               <Facts
                 facts={{
                   Messages: numberText(messages),
-                  ...(isTiered(partitions) ? { 'Local size': sizeText(bytes), 'Remote size': sizeText(remoteBytes) } : { Size: sizeText(bytes) }),
+                  ...(isTiered(partitions)
+                    ? { 'Local size': sizeText(bytes), 'Remote size': sizeText(remoteBytes) }
+                    : { Size: sizeText(bytes) }),
                   'All replicas on disk': sizeText(diskBytes),
                   Partitions: numberText(partitions.length),
                   Replicas: partitions[0] && partitions[0].replicas.length - partitions[0].adding.length,
@@ -52,7 +54,9 @@ export function PartitionsScreen({ params: { topic = '' } }: { params: Params })
         )}
       </TopicHeading>
       <Loaded from={polled}>
-        {({ partitions }) => <Table label="Partitions" rows={partitions} columns={partitionColumns(topic, isTiered(partitions))} />}
+        {({ partitions }) => (
+          <Table label="Partitions" rows={partitions} columns={partitionColumns(topic, isTiered(partitions))} />
+        )}
       </Loaded>
     </>
   )
@@ -99,7 +103,12 @@ function partitionColumns(topic: string, hasRemote: boolean): Column<Partition>[
     { title: 'First offset', class: 'number minor', value: ({ firstOffset }) => firstOffset },
     { title: 'End offset', class: 'number minor', value: ({ endOffset }) => endOffset },
     { title: 'Messages', class: 'number minor', value: messageCountOf },
-    { title: hasRemote ? 'Local size' : 'Size', class: 'number', value: ({ bytes }) => bytes, cell: ({ bytes }) => sizeText(bytes) },
+    {
+      title: hasRemote ? 'Local size' : 'Size',
+      class: 'number',
+      value: ({ bytes }) => bytes,
+      cell: ({ bytes }) => sizeText(bytes),
+    },
     ...(hasRemote ? [remoteColumn] : []),
   ]
 }
