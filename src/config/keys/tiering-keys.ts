@@ -66,32 +66,6 @@ export const tieringKeys = {
   }),
 }
 
-/** The topic's keys for tiered storage (KIP-405, KIP-950). */
-export const tieringTopicKeys = {
-  localRetentionBytes: long('local.retention.bytes', {
-    default: -2,
-    min: -2,
-    doc: 'A tiered partition deletes uploaded segments from disk while it has more than this there; -2 means retention.bytes',
-  }),
-  localRetentionMs: long('local.retention.ms', {
-    default: -2,
-    min: -2,
-    doc: 'A tiered partition deletes an uploaded segment from disk when it is older than this; -2 means retention.ms',
-  }),
-  remoteLogCopyDisable: boolean('remote.log.copy.disable', {
-    default: false,
-    doc: 'Stops the uploads of a tiered topic. Uploaded records are still read, and still expire',
-  }),
-  remoteLogDeleteOnDisable: boolean('remote.log.delete.on.disable', {
-    default: false,
-    doc: 'Allows remote.storage.enable=false on a tiered topic, which deletes all its uploaded records',
-  }),
-  remoteStorageEnable: boolean('remote.storage.enable', {
-    default: false,
-    doc: "Keeps the topic's old records in the brokers' remote.log.storage.url",
-  }),
-}
-
 /**
  * Counts how often tiering was switched on for a topic. Only the controller writes it, and it is in no response. It is not
  * among `topicKeys`, so a client that sends it gets the error for an unknown key.
@@ -100,7 +74,7 @@ export const tieringGenerationKey = 'remote.storage.generation'
 
 /** `own` holds a topic's own settings. */
 export function isTieredTopic(own: ReadonlyMap<string, string | null>): boolean {
-  return own.get(tieringTopicKeys.remoteStorageEnable.name)?.trim().toLowerCase() === 'true'
+  return own.get('remote.storage.enable')?.trim().toLowerCase() === 'true'
 }
 
 /** 0 for a topic that was never tiered. `own` holds a topic's own settings. */

@@ -2,7 +2,6 @@ import { boolean, declareKeys, double, enumOf, int, type Key, list, long, maxLon
 import { mirrorTopicKeys } from './mirror-keys.ts'
 import { scheduleTopicKeys } from './schedule-keys.ts'
 import { schemaTopicKeys } from './schema-registry-keys.ts'
-import { tieringTopicKeys } from './tiering-keys.ts'
 
 /** A broker's key that a topic takes its value from when it has none of its own. */
 export interface BrokerSynonym {
@@ -113,6 +112,16 @@ export const topicKeys = declareKeys({
     alone: everyReplica,
     doc: 'Replicas that the leader throttles, each as partition:broker, or *',
   }),
+  localRetentionBytes: long('local.retention.bytes', {
+    default: -2,
+    min: -2,
+    doc: 'A tiered partition deletes uploaded segments from disk while it has more than this there; -2 means retention.bytes',
+  }),
+  localRetentionMs: long('local.retention.ms', {
+    default: -2,
+    min: -2,
+    doc: 'A tiered partition deletes an uploaded segment from disk when it is older than this; -2 means retention.ms',
+  }),
   maxCompactionLagMs: long('max.compaction.lag.ms', {
     default: maxLong,
     min: 1,
@@ -155,6 +164,18 @@ export const topicKeys = declareKeys({
     doc: 'A write with acks=all is rejected while fewer replicas than this are in sync',
   }),
   preallocate: boolean('preallocate', { default: false, doc: 'Preallocates the full size of a new segment on disk' }),
+  remoteLogCopyDisable: boolean('remote.log.copy.disable', {
+    default: false,
+    doc: 'Stops the uploads of a tiered topic. Uploaded records are still read, and still expire',
+  }),
+  remoteLogDeleteOnDisable: boolean('remote.log.delete.on.disable', {
+    default: false,
+    doc: 'Allows remote.storage.enable=false on a tiered topic, which deletes all its uploaded records',
+  }),
+  remoteStorageEnable: boolean('remote.storage.enable', {
+    default: false,
+    doc: "Keeps the topic's old records in the brokers' remote.log.storage.url",
+  }),
   retentionBytes: long('retention.bytes', {
     default: -1,
     doc: 'The oldest segments are deleted while a partition is larger than this; -1 means no limit',
@@ -184,7 +205,6 @@ export const topicKeys = declareKeys({
     default: false,
     doc: 'Allows an out-of-sync replica to become leader when no in-sync replica is left, which loses records',
   }),
-  ...tieringTopicKeys,
   ...schemaTopicKeys,
   ...mirrorTopicKeys,
   ...scheduleTopicKeys,

@@ -66,6 +66,9 @@ describe('the declared keys', () => {
     expect(own.toSorted()).toEqual(
       [
         'client.steering.enable',
+        'log.local.min.free.percent',
+        'remote.log.copy.interval.ms',
+        ...['endpoint', 'new.topics', 'region', 'url'].map((name) => `remote.log.storage.${name}`),
         'cluster.id',
         'coordination',
         'zookeeper.connect',
