@@ -41,7 +41,7 @@ export type { HealthCheck, HealthReport } from './health.ts'
 export type { ThreadReport } from './node-threads.ts'
 export type { NodeTime } from './node-time.ts'
 export type { BrokerParts, NodeOptions, NodeParts, NodeView, RunningNode } from './running-node.ts'
-export type { SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'
+export type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'
 export { startNode } from './start-node.ts'
 export type { InlineParts } from './threads/thread-calls.ts'
 export {

@@ -113,6 +113,10 @@ export interface NodeView {
   readonly restrictsClients: boolean
   /** Undefined until the node serves clients. */
   readonly brokerAccess: BrokerAccess | undefined
+  /** Undefined until the node serves clients. */
+  readonly clientChecks: ClientChecks | undefined
+  /** Undefined if the registry is off. */
+  readonly schemaRegistry: Pick<SchemaRegistry, 'request'> | undefined
   health(check: HealthCheck, options?: HealthOptions): Promise<HealthReport>
   readonly instruments: Readonly<Instruments>
 }

@@ -5,7 +5,7 @@ import type { Admin, AlterConfigRequest, Coordination } from '../control-plane/i
 import type { RecordValidator } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Platform, TlsIdentity } from '../platform/index.ts'
-import type { Authenticator, Authorizer } from '../security/index.ts'
+import type { Authenticator, Authorizer, Principal } from '../security/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { BrokerAccess } from './broker-access.ts'
 
@@ -30,9 +30,24 @@ export interface SchemaRegistryHost extends ClientChecks {
   readonly maxConnections: number
 }
 
+/** A request of the REST API from this process, for a user who has logged in. */
+export interface RegistryRequest {
+  readonly method: string
+  /** The path and the query, percent-encoded. */
+  readonly url: string
+  readonly body: Readonly<Record<string, unknown>>
+  readonly principal: Principal
+  readonly remoteAddress: string
+}
+
+type RegistryResponse =
+  | { readonly ok: true; readonly value: unknown }
+  | { readonly ok: false; readonly status: number; readonly message: string }
+
 export interface SchemaRegistry extends RecordValidator {
   /** One for each listener, with a host that this machine can connect to. */
   readonly urls: readonly string[]
+  request(request: RegistryRequest): Promise<RegistryResponse>
   /** Deletes all schemas and settings permanently. Ids are not given again. */
   clear(): Promise<void>
   close(): Promise<void>

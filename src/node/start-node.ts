@@ -209,6 +209,14 @@ class Node implements RunningNode {
     return this.#serving?.listeners.access
   }
 
+  get clientChecks(): RunningNode['clientChecks'] {
+    return this.#serving?.clientChecks
+  }
+
+  get schemaRegistry(): SchemaRegistry | undefined {
+    return this.#schemaRegistry
+  }
+
   get #state(): NodeState {
     return this.#stopping === undefined && this.#fault === undefined ? this.#reached : 'stopping'
   }

@@ -5,18 +5,10 @@ import { schemaRegistryListenerName, shortened } from '../config/index.ts'
 import type { SchemaRegistryHost } from '../node/index.ts'
 import { pause, type Socket } from '../platform/index.ts'
 import {
-  encodePlain,
-  proveScramPassword,
-  SaslError,
-  type SaslSend,
-  scramMechanisms,
-  sendBearerToken,
-} from '../protocol/index.ts'
-import {
   anonymous,
+  CredentialCheck,
+  type Credentials,
   certificatePrincipal,
-  type LoginOutcome,
-  type OfferedMechanism,
   type Principal,
 } from '../security/index.ts'
 import { RegistryError } from './errors.ts'
@@ -27,15 +19,11 @@ const maxCachedMs = 60_000
 const maxCachedLogins = 10_000
 const maxWaitingChecks = 1000
 
-type Credentials = { readonly username: string; readonly password: string } | { readonly token: string }
-type Accepted = Extract<LoginOutcome, { kind: 'accepted' }>
-
 /** Finds the user of a request. Passwords and tokens are checked by the SASL mechanisms of the Kafka listeners. */
 export class Logins {
   readonly #host: SchemaRegistryHost
   readonly #probe: RegistryProbe
-  readonly #mechanisms: readonly OfferedMechanism[]
-  readonly #failureDelayMs: number
+  readonly #credentials: CredentialCheck
   readonly #lines: RepeatedLines
   /** By a keyed hash of the Authorization header, so that no password stays in memory. */
   readonly #accepted = new LRUCache<string, { readonly user: string; readonly endMs: number; readonly users: object }>({
@@ -46,21 +34,16 @@ export class Logins {
   #waitingCount = 0
 
   constructor(host: SchemaRegistryHost, probe: RegistryProbe) {
-    const authenticators = [...host.authenticators.values()]
     this.#host = host
     this.#probe = probe
-    // Listeners have their own PLAIN users and token rules, but they share the SCRAM users.
-    this.#mechanisms = authenticators
-      .flatMap(({ mechanisms }) => mechanisms)
-      .filter((each, _, all) => !each.name.startsWith('SCRAM') || each === all.find(({ name }) => name === each.name))
-    this.#failureDelayMs = Math.max(0, ...authenticators.map(({ config }) => config.failureDelayMs))
+    this.#credentials = new CredentialCheck(host.authenticators)
     this.#lines = new RepeatedLines(host.platform.clock)
     this.#hashKey = host.platform.random.bytes(32)
   }
 
   /** Throws `RegistryError`. */
   async principalOf(authorization: string | undefined, socket: Socket): Promise<Principal> {
-    const needsLogin = this.#mechanisms.length > 0
+    const { needsLogin } = this.#credentials
     if (needsLogin && authorization !== undefined) {
       return { type: 'User', name: await this.#userOf(authorization, socket.remoteAddress) }
     }
@@ -81,7 +64,7 @@ export class Logins {
     const fields = { address, ...('username' in credentials && { user: shortened(credentials.username) }), reason }
     this.#probe.failedLogins.value++
     if (this.#lines.admits(JSON.stringify(fields))) this.#host.logger.warn(fields, 'login failed')
-    await pause(this.#host.platform.timers, this.#failureDelayMs)
+    await pause(this.#host.platform.timers, this.#credentials.failureDelayMs)
     throw new RegistryError('unauthorized', reason)
   }
 
@@ -105,14 +88,11 @@ export class Logins {
   async #check(key: string, credentials: Credentials): Promise<string | undefined> {
     const { platform, coordination } = this.#host
     const users = coordination.image.security.credentials
-    for (const mechanism of this.#mechanisms) {
-      const accepted = await logIn(mechanism, credentials, platform.random.bytes(16).toString('hex'))
-      if (accepted === undefined) continue
-      const { user, lifetimeMs = maxCachedMs } = accepted
-      this.#accepted.set(key, { user, users, endMs: platform.clock.monotonic() + Math.min(lifetimeMs, maxCachedMs) })
-      return user
-    }
-    return undefined
+    const accepted = await this.#credentials.accept(credentials, platform.random.bytes(16).toString('hex'))
+    if (accepted === undefined) return undefined
+    const { user, lifetimeMs = maxCachedMs } = accepted
+    this.#accepted.set(key, { user, users, endMs: platform.clock.monotonic() + Math.min(lifetimeMs, maxCachedMs) })
+    return user
   }
 }
 
@@ -125,32 +105,4 @@ function credentialsOf(authorization: string): Credentials {
     'unauthorized',
     'The Authorization header must be Basic with a user and a password, or Bearer',
   )
-}
-
-/** Plays the client's part of a SASL exchange. Undefined if the mechanism rejects the credentials or takes other ones. */
-async function logIn(
-  { name, firstStep }: OfferedMechanism,
-  credentials: Credentials,
-  nonce: string,
-): Promise<Accepted | undefined> {
-  let step = firstStep
-  let accepted: Accepted | undefined
-  const send: SaslSend = async (message) => {
-    const outcome = await step(message)
-    if (outcome.kind === 'refused') throw new SaslError(outcome.reason)
-    if (outcome.kind === 'challenge') step = outcome.next
-    else accepted = outcome
-    return outcome.reply
-  }
-  const scram = scramMechanisms.find((each) => each.name === name)
-  try {
-    if ('token' in credentials) {
-      if (name === 'OAUTHBEARER') await sendBearerToken(credentials.token, send)
-    } else if (scram !== undefined) await proveScramPassword(scram, { ...credentials, nonce }, send)
-    else if (name === 'PLAIN') await send(encodePlain(credentials.username, credentials.password))
-    return accepted
-  } catch (error) {
-    if (error instanceof SaslError) return undefined
-    throw error
-  }
 }

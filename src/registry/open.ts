@@ -1,6 +1,6 @@
 import { isEveryAddress, RookeryError } from '../base/index.ts'
 import { type SchemaRegistryListener, schemaRegistryUrlOf, schemasTopic } from '../config/index.ts'
-import type { SchemaRegistry, SchemaRegistryHost } from '../node/index.ts'
+import type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from '../node/index.ts'
 import { type Listener, NetworkError, type Socket, type Timer } from '../platform/index.ts'
 import { RegistryProbe } from './probe.ts'
 import type { RegistryService } from './service.ts'
@@ -77,6 +77,11 @@ class LazyRegistry implements SchemaRegistry {
 
   onRejected(): void {
     this.#probe.rejectedBatches.value++
+  }
+
+  async request(request: RegistryRequest): ReturnType<SchemaRegistry['request']> {
+    if (this.#isClosed) return { ok: false, status: 503, message: 'The broker is stopping' }
+    return await (await this.#load()).request(request)
   }
 
   async clear(): Promise<void> {

@@ -2,11 +2,11 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { pipeline } from 'node:stream/promises'
 import { deferred } from '../base/index.ts'
 import { isFromOtherSite, limitConnections } from '../network/index.ts'
-import type { SchemaRegistryHost } from '../node/index.ts'
+import type { RegistryRequest, SchemaRegistryHost } from '../node/index.ts'
 import type { Socket, Timer } from '../platform/index.ts'
 import { schemaLimits } from '../schemas/index.ts'
 import { Access } from './access.ts'
-import { type Call, parseBody, Query, TextBody } from './call.ts'
+import { type Call, type Handler, parseBody, Query, TextBody } from './call.ts'
 import { RegistryError } from './errors.ts'
 import { Logins } from './logins.ts'
 import type { RegistryProbe } from './probe.ts'
@@ -74,6 +74,12 @@ export class RegistryServer {
       this.#connections.delete(stream)
     })
     this.#http.emit('connection', stream)
+  }
+
+  /** Throws `RegistryError`. */
+  async callInProcess(request: RegistryRequest): Promise<unknown> {
+    const { handler, call } = this.#route(request)
+    return await handler(call)
   }
 
   /** Running requests get a moment to finish. */
@@ -149,11 +155,13 @@ export class RegistryServer {
     if (this.#running.size >= maxRunningRequests || this.#unsent.get(stream)!.size > maxUnsentPerConnection)
       throw busy()
     const principal = await this.#logins.principalOf(headers.authorization, stream.socket)
-    const access = new Access(this.#host, principal, stream.socket.remoteAddress)
-    // Not with `URL`, which would resolve a subject named "..".
-    const [, path = '', search = ''] = /^([^?]*)\??(.*)$/s.exec(url) ?? []
-    const { handler, params } = routeOf(method === 'HEAD' ? 'GET' : method, path)
-    const call = { ...this.#parts, access, params, query: new Query(search), body: {} }
+    const { handler, call } = this.#route({
+      method,
+      url,
+      body: {},
+      principal,
+      remoteAddress: stream.socket.remoteAddress,
+    })
     if (method !== 'POST' && method !== 'PUT') return await handler(call)
     const bytes = await this.#readBody(request)
     try {
@@ -161,6 +169,14 @@ export class RegistryServer {
     } finally {
       this.#heldBytes -= bytes.length
     }
+  }
+
+  #route({ method, url, body, principal, remoteAddress }: RegistryRequest): { handler: Handler; call: Call } {
+    const access = new Access(this.#host, principal, remoteAddress)
+    // Not with `URL`, which would resolve a subject named "..".
+    const [, path = '', search = ''] = /^([^?]*)\??(.*)$/s.exec(url) ?? []
+    const { handler, params } = routeOf(method === 'HEAD' ? 'GET' : method, path)
+    return { handler, call: { ...this.#parts, access, params, query: new Query(search), body } }
   }
 
   /**

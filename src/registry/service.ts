@@ -1,5 +1,5 @@
 import { RepeatedLines } from '../base/index.ts'
-import type { SchemaRegistryHost } from '../node/index.ts'
+import type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from '../node/index.ts'
 import type { Socket } from '../platform/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import { createSchemaEngine, frameOf } from '../schemas/index.ts'
@@ -34,6 +34,15 @@ export class RegistryService {
   serve(socket: Socket, hasTls: boolean): boolean {
     if (!this.#isClosed) this.#server.serve(socket, hasTls)
     return !this.#isClosed
+  }
+
+  async request(request: RegistryRequest): ReturnType<SchemaRegistry['request']> {
+    try {
+      return { ok: true, value: await this.#server.callInProcess(request) }
+    } catch (error) {
+      if (!(error instanceof RegistryError)) throw error
+      return { ok: false, status: error.status, message: error.message }
+    }
   }
 
   async follow(): Promise<void> {

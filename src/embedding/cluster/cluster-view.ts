@@ -22,6 +22,12 @@ export function clusterView(cluster: LocalCluster): NodeView {
     get brokerAccess() {
       return cluster.isServing ? current().brokerAccess : undefined
     },
+    get clientChecks() {
+      return cluster.isServing ? current().clientChecks : undefined
+    },
+    get schemaRegistry() {
+      return current().schemaRegistry
+    },
     health: async (check, options) => {
       if (cluster.isServing) return await current().health(check, options)
       const problems = ['No broker of the cluster is running']
