@@ -29,6 +29,7 @@ export function createSchemaEngine(offload: Offload): SchemaEngine {
     decodeMany: ({ source, payloads }) =>
       run('decodeMany', { source, payloads: payloads.map((payload) => new Uint8Array(payload)) }),
     encode: (input) => run('encode', input),
+    example: (input) => run('example', input.payload ? { ...input, payload: new Uint8Array(input.payload) } : input),
   }
 }
 

@@ -1,4 +1,4 @@
-import type { SchemaSource } from './types.ts'
+import type { MessageChoice, SchemaExample, SchemaSource } from './types.ts'
 
 /** The operations of one schema type. `Schema` is its parsed form. Each throws `RefusalError` for bad input. */
 export interface SchemaFormat<Schema> {
@@ -11,4 +11,5 @@ export interface SchemaFormat<Schema> {
   incompatibilities(reader: Schema, writer: Schema): readonly string[]
   decode(schema: Schema, payload: Buffer): string
   encode(schema: Schema, json: string, messageName: string | undefined): Uint8Array
+  example(schema: Schema, choice: MessageChoice): SchemaExample
 }

@@ -20,13 +20,14 @@
  * | the rest                | the data; for Protobuf, the indexes of its message come first  |
  */
 export { createEncoder, createSchemaEngine } from './engine.ts'
-export { frameOf, type RecordPart } from './framing.ts'
+export { framed, frameOf, type RecordPart } from './framing.ts'
 export { withoutComments } from './json-text.ts'
 export { schemaLimits } from './limits.ts'
 export { type Decoded, type DecodedParts, RecordDecoder } from './record-decoder.ts'
 export {
   type ParsedSchema,
   type SchemaEngine,
+  type SchemaExample,
   type SchemaReference,
   type SchemaSource,
   type SchemaTaskResult,

@@ -82,6 +82,11 @@ const tasks: SchemaTasks = {
     // An exact copy: a slice would be cloned with all of the memory it is part of.
     return new Uint8Array(formatOf(source).encode(read(source), json, messageName))
   },
+  example({ source, ...choice }) {
+    const example = formatOf(source).example(read(source), choice)
+    checkDataSize(example.json.length)
+    return example
+  },
 }
 
 function formatOf({ type }: SchemaSource): SchemaFormat<unknown> {

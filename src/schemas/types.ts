@@ -24,6 +24,20 @@ export interface ParsedSchema {
   readonly identity: string
 }
 
+/** A starting point for a person who writes a key or value by hand. */
+export interface SchemaExample {
+  readonly json: string
+  /** For Protobuf: the message of `json`, and all messages of the schema. */
+  readonly messageName?: string
+  readonly messageNames?: readonly string[]
+}
+
+/** Chooses a Protobuf message: by its name, or else as the one in `payload`. The default is the first. */
+export interface MessageChoice {
+  readonly messageName?: string
+  readonly payload?: Uint8Array
+}
+
 /** Work on schemas. It runs in the offload worker, within the limits of `limits.ts`. */
 export interface SchemaTasks {
   /** `lenient` leaves out the checks of a new schema, which another registry may not have made. */
@@ -41,6 +55,7 @@ export interface SchemaTasks {
   }): readonly SchemaTaskResult<string>[]
   /** The reverse of `decode`. `messageName` chooses a Protobuf message; the default is the first. */
   encode(input: { readonly source: SchemaSource; readonly json: string; readonly messageName?: string }): Uint8Array
+  example(input: { readonly source: SchemaSource } & MessageChoice): SchemaExample
 }
 
 export type SchemaTaskResult<T> =

@@ -3,6 +3,7 @@ import { parseDataJson } from '../json-text.ts'
 import { avroIncompatibilities } from './compatibility.ts'
 import { decodeAvro } from './decode.ts'
 import { encodeAvro } from './encode.ts'
+import { avroExample } from './example.ts'
 import type { AvroSchema } from './model.ts'
 import { checkDefaults, parseAvro } from './parse.ts'
 import { printAvro } from './print.ts'
@@ -17,4 +18,5 @@ export const avroFormat: SchemaFormat<AvroSchema> = {
   incompatibilities: (reader, writer) => avroIncompatibilities(reader.root, writer.root),
   decode: (schema, payload) => decodeAvro(schema.root, payload),
   encode: (schema, json) => encodeAvro(schema.root, parseDataJson(json)),
+  example: (schema) => ({ json: JSON.stringify(avroExample(schema.root)) }),
 }

@@ -5,6 +5,7 @@ import { Budget } from '../limits.ts'
 import { invalidData, invalidSchema, shown } from '../refusal.ts'
 import { jsonSchemaIncompatibilities } from './compatibility.ts'
 import { compileJsonSchema, type JsonSchema } from './compile.ts'
+import { jsonSchemaExample } from './example.ts'
 import { checkAgainstMetaSchema } from './meta-schema.ts'
 import { Validator } from './validate.ts'
 
@@ -35,4 +36,5 @@ export const jsonSchemaFormat: SchemaFormat<JsonSchema> = {
     if (problem !== undefined) throw invalidData(problem)
     return Buffer.from(JSON.stringify(value))
   },
+  example: ({ json }) => ({ json: JSON.stringify(jsonSchemaExample(json)) }),
 }

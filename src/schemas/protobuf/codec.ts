@@ -3,19 +3,25 @@ import { messageOf } from '../../base/index.ts'
 import { integerOf, isJsonObject, numberOf } from '../json-text.ts'
 import { Budget, checkDataSize, checkDepth } from '../limits.ts'
 import { invalidData, limitExceeded, RefusalError, shown } from '../refusal.ts'
+import type { MessageChoice, SchemaExample } from '../types.ts'
 import { fieldTypeNames, isMapEntry, runtime, wire } from './model.ts'
 
+const jsonOptions = { useProtoFieldName: true, alwaysEmitImplicit: true }
+
 /** A message in Protobuf's JSON mapping, with the field names of the schema and with fields that have their default. */
-export function decodeProtobuf(file: DescFile, payload: Buffer): string {
+export function decodeProtobuf(
+  file: DescFile,
+  payload: Buffer,
+): { readonly json: string; readonly message: DescMessage } {
   const { fromBinary, toJsonString } = runtime()
   let firstError: unknown
   for (const [message, bytes] of readings(file, payload)) {
     try {
       checkWireFormat(message, bytes, new Budget('The data has too many values'))
       const value = fromBinary(message, bytes, { readUnknownFields: false })
-      const json = toJsonString(message, value, { useProtoFieldName: true, alwaysEmitImplicit: true })
+      const json = toJsonString(message, value, jsonOptions)
       checkDataSize(json.length)
-      return json
+      return { json, message }
     } catch (error) {
       if (error instanceof RefusalError && error.reason === 'limit-exceeded') throw error
       firstError ??= error
@@ -147,6 +153,25 @@ export function encodeProtobuf(file: DescFile, value: unknown, messageName: stri
     if (/recursion depth/.test(text)) throw limitExceeded(`The data is nested too deeply: ${text}`)
     throw invalidData(text.replace(/^./, (letter) => letter.toUpperCase()))
   }
+}
+
+/** An empty message. Fields that have no default, such as messages, are null. */
+export function protobufExample(file: DescFile, { messageName, payload }: MessageChoice): SchemaExample {
+  const { fromBinary, toJsonString } = runtime()
+  const all = [...messagesOf(file.messages, [])].map(([message]) => message)
+  const message =
+    all.find(({ typeName }) => typeName === messageName) ??
+    (payload === undefined ? all[0] : decodeProtobuf(file, Buffer.from(payload)).message)
+  if (message === undefined) throw invalidData('The schema has no message at all')
+  const unset = message.fields.filter(({ oneof }) => oneof === undefined).map(({ name }) => [name, null])
+  let defaults: object = {}
+  try {
+    defaults = JSON.parse(toJsonString(message, fromBinary(message, new Uint8Array()), jsonOptions))
+  } catch {
+    // A message with required fields cannot be empty.
+  }
+  const json = JSON.stringify({ ...Object.fromEntries(unset), ...defaults })
+  return { json, messageName: message.typeName, messageNames: all.map(({ typeName }) => typeName) }
 }
 
 function* messagesOf(messages: readonly DescMessage[], path: readonly number[]): Generator<[DescMessage, number[]]> {

@@ -1,6 +1,6 @@
 import type { SchemaFormat } from '../format.ts'
 import { parseDataJson } from '../json-text.ts'
-import { decodeProtobuf, encodeProtobuf } from './codec.ts'
+import { decodeProtobuf, encodeProtobuf, protobufExample } from './codec.ts'
 import { protobufIncompatibilities } from './compatibility.ts'
 import { loadProtobuf, type ProtobufSchema } from './load.ts'
 import { runtime, wellKnown } from './model.ts'
@@ -14,8 +14,9 @@ export const protobufFormat: SchemaFormat<ProtobufSchema> = {
     canonicalText: printProto(file, { qualifies: true, sorts: normalize }),
   }),
   incompatibilities: (reader, writer) => protobufIncompatibilities(reader.desc, writer.desc),
-  decode: ({ desc }, payload) => decodeProtobuf(desc, payload),
+  decode: ({ desc }, payload) => decodeProtobuf(desc, payload).json,
   encode: ({ desc }, json, messageName) => encodeProtobuf(desc, parseDataJson(json), messageName),
+  example: ({ desc }, choice) => protobufExample(desc, choice),
 }
 
 /** The file descriptor in base64. It has no custom options. */
