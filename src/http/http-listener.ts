@@ -92,11 +92,12 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     if (route === undefined && !/^\/(?:$|api\/|assets\/)/.test(path)) {
       return textReply(404, `Not found: try /, ${[...routes.keys()].join(', ')}`)
     }
-    const visitor = { headers, address: socket.remoteAddress ?? '', knowsSecret }
+    const address = socket.remoteAddress ?? ''
+    const visitor = { headers, address, knowsSecret }
     const refusal = guard.refusal(route ? 'metrics' : 'console', visitor)
     const isAdmitted = refusal === undefined
     if (!isAdmitted && !healthPaths.has(path)) return refusal
-    const request = { method, path, query: url.searchParams, headers, body: incoming, isAdmitted, signal }
+    const request = { method, path, query: url.searchParams, headers, body: incoming, address, isAdmitted, signal }
     if (route !== undefined) return method === 'GET' ? await route(request) : wrongMethod(method, 'GET, HEAD')
     consoleRoutes ??= import('./console/console-routes.ts').then(
       ({ ConsoleRoutes }) => new ConsoleRoutes(node, platform, logger),

@@ -17,6 +17,7 @@
  * - The listener opens before the node reads its logs and closes last, so a supervisor can always ask.
  * - It runs on the broker's event loop. A broker that hangs therefore fails /livez.
  * - Health routes never need a password. Every other route passes the guard.
+ * - Schemas and ACLs are changed with the rights of a Kafka user (`console/api/visitor.ts`), all else with the node's.
  * - Every call is limited in time, and only a few run at once. Nothing runs while no page asks.
  */
 export { type HttpListener, openConsole } from './http-listener.ts'

@@ -10,6 +10,8 @@ export interface RouteRequest {
   readonly query: URLSearchParams
   readonly headers: IncomingHttpHeaders
   readonly body: AsyncIterable<Buffer>
+  /** The client's IP address. */
+  readonly address: string
   /** False for a health check whose client may not read the metrics. */
   readonly isAdmitted: boolean
   /** Aborted when the client has gone. */

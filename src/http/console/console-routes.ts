@@ -10,6 +10,7 @@ import { ClientPool } from './api/client-pool.ts'
 import { History } from './api/history.ts'
 import { Input } from './api/input.ts'
 import { Surveys } from './api/surveys.ts'
+import { CallRefusedError } from './api/visitor.ts'
 import { pageFile } from './page-files.ts'
 
 /** Well below the listener's limit of connections, which leaves room for probes and scrapes. */
@@ -20,7 +21,7 @@ const calls = new Map<string, Call>(Object.entries({ ...questions, ...changes })
 
 /** Serves the page and its calls. A call is a POST of JSON to /api/NAME. A failure is answered as plain text. */
 export class ConsoleRoutes {
-  readonly #context: Omit<CallContext, 'withClient'>
+  readonly #context: Omit<CallContext, 'withClient' | 'address'>
   readonly #pool: ClientPool
   #runningCalls = 0
 
@@ -47,7 +48,7 @@ export class ConsoleRoutes {
     this.#pool.close()
   }
 
-  async #call({ method, path, headers, body, signal }: RouteRequest): Promise<Reply> {
+  async #call({ method, path, headers, body, address, signal }: RouteRequest): Promise<Reply> {
     const name = path.slice('/api/'.length)
     const call = calls.get(name)
     if (call === undefined) return textReply(404, 'Not found')
@@ -66,6 +67,7 @@ export class ConsoleRoutes {
       const start = performance.eventLoopUtilization()
       const result = await call(input, {
         ...this.#context,
+        address,
         withClient: (work, isolation) => this.#pool.lend(work, signal, isolation),
       })
       // The page paces itself by this. Unlike the time that it sees, this leaves out the network and waits for other nodes.
@@ -91,6 +93,7 @@ async function readText(body: AsyncIterable<Buffer>): Promise<string> {
 }
 
 function statusOf(error: RookeryError): number {
+  if (error instanceof CallRefusedError) return error.status
   if (error instanceof UsageError) return 400
   if (error instanceof UnknownTopicError) return 404
   return error instanceof RequestRefusedError && !error.retriable ? 409 : 503

@@ -1,73 +1,42 @@
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { runInNewContext } from 'node:vm'
-import { AxeBuilder } from '@axe-core/playwright'
 import { Kafka, logLevel } from 'kafkajs'
-import type { Browser, Locator, Page } from 'playwright-core'
-import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { alterConfigs, alterReassignments, setThrottle, throttleOf } from '../../../src/client/index.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { apis } from '../../../src/protocol/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
-import { launchBrowser } from '../../support/browser.ts'
 import { ClusterProcesses } from '../../support/cluster-processes.ts'
 import { callConsole, commit, withClient, write } from '../../support/console.ts'
+import {
+  button,
+  desktop,
+  dialog,
+  field,
+  hostile,
+  inspect,
+  link,
+  page,
+  patiently,
+  phone,
+  pictures,
+  press,
+  shows,
+  tab,
+  table,
+  tabTo,
+  useBrowser,
+} from '../../support/console-page.ts'
 import { freePorts } from '../../support/free-ports.ts'
 import { connect } from '../../support/kafka-connection.ts'
 import { describeWithPeer } from '../../support/peers.ts'
 import { avroRecord, RegistryClient, withSchemaId } from '../../support/registry.ts'
 import { rookery } from '../../support/rookery-process.ts'
 
-/** A folder for pictures of every screen. docs/images has some of them. */
-const pictures = process.env.ROOKERY_PICTURES
-const desktop = { width: 1120, height: 680 }
-const phone = { width: 360, height: 740 }
-const patiently = { timeout: 60_000 }
-const hostile = `<img src=x onerror=alert(1)>"'\\"</script>&a=%#/../\${1}`
-
-let browser: Browser
-let page: Page
 let broker: Broker
 let url: string
-const incidents: string[] = []
 
-const button = (name: string) => page.getByRole('button', { name, exact: true })
-const link = (name: string) => page.getByRole('link', { name, exact: true })
-const field = (name: string) => page.getByRole('textbox', { name, exact: true }).last()
-const table = (name: string) => page.getByRole('region', { name, exact: true })
-const dialog = () => page.getByRole('dialog')
-const tab = (name: string) => page.getByRole('main').getByRole('navigation').getByRole('link', { name, exact: true })
 const clipboard = () => page.evaluate<string>('navigator.clipboard.readText()')
-
-async function shows(text: string | RegExp, where = page.getByRole('main')): Promise<void> {
-  await expect.poll(async () => (await where.allInnerTexts()).join(' ').replace(/\s+/g, ' '), patiently).toMatch(text)
-}
-
-/** Reaches a control with Tab alone. */
-async function tabTo(target: Locator): Promise<void> {
-  await target.waitFor()
-  for (let presses = 0; (await target.and(page.locator(':focus')).count()) === 0; presses++) {
-    expect(presses).toBeLessThan(60)
-    await page.keyboard.press('Tab')
-  }
-}
-
-async function press(target: Locator): Promise<void> {
-  await tabTo(target)
-  await page.keyboard.press('Enter')
-}
-
-async function photograph(name: string, size: typeof desktop): Promise<void> {
-  // A long page gets half a screen more, except for the picture in the README.
-  const maxHeight = size.height * (name === 'messages' ? 1 : 1.5)
-  const height = Math.min(maxHeight, await page.evaluate<number>('document.documentElement.scrollHeight'))
-  await page.setViewportSize({ ...size, height })
-  await page.screenshot({
-    path: join(pictures!, `console-${name}${size === phone ? '-phone' : ''}.png`),
-    caret: 'initial',
-  })
-  await page.setViewportSize(size)
-}
 
 /** Does `work` again and again until a chart has seen its effect. For a picture, until the chart has a curve. */
 async function untilCharted(title: string, work: (round: number) => Promise<unknown>): Promise<void> {
@@ -79,32 +48,6 @@ async function untilCharted(title: string, work: (round: number) => Promise<unkn
     return points?.split(' ').filter((point) => Number(point.split(',')[1]) < 100).length
   }
   await expect.poll(heights, { ...patiently, interval: 500 }).toBeGreaterThan(pictures === undefined ? 0 : 4)
-}
-
-/** Checks the screen with axe: dark on a phone, then light on a desktop. */
-async function inspect(name: string): Promise<void> {
-  for (const [colorScheme, size] of [
-    ['dark', phone],
-    ['light', desktop],
-  ] as const) {
-    await page.emulateMedia({ colorScheme })
-    await page.setViewportSize(size)
-    if (pictures !== undefined) await photograph(name, size)
-    // The legacy mode saves opening a second page. It differs only for frames.
-    const { violations } = await new AxeBuilder({ page })
-      .setLegacyMode()
-      .options({ resultTypes: ['violations'], preload: false })
-      .analyze()
-    expect
-      .soft(
-        violations.map(({ id, nodes }) => `${id}: ${nodes[0]?.html}`),
-        `${name}, ${colorScheme}`,
-      )
-      .toEqual([])
-    const overflows =
-      '[...document.querySelectorAll("html, dialog")].some((each) => each.scrollWidth > each.clientWidth)'
-    expect.soft(await page.evaluate(overflows), `${name} is wider than ${size.width}`).toBe(false)
-  }
 }
 
 function orders(first: number, count: number) {
@@ -128,6 +71,7 @@ function orders(first: number, count: number) {
 }
 
 describeWithPeer('chromium', 'the console in a browser', () => {
+  useBrowser()
   beforeAll(async () => {
     broker = await startBroker({
       topics: [
@@ -143,18 +87,8 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     url = await broker.console()
     await write(broker, 'orders', orders(0, 60))
     await commit(broker, ['billing', 'shipping'], 'orders', [20, 15, 8])
-    browser = await launchBrowser()
-    const context = await browser.newContext({
-      viewport: desktop,
-      httpCredentials: { username: 'me', password: 'sesame' },
-      permissions: ['clipboard-read', 'clipboard-write'],
-    })
-    page = await context.newPage()
-    page.on('pageerror', (error) => incidents.push(error.message))
-    page.on('console', (line) => /Content Security|Trusted/.test(line.text()) && incidents.push(line.text()))
   })
-  afterEach(() => expect(incidents.splice(0)).toEqual([]))
-  afterAll(() => Promise.all([browser?.close(), broker?.stop()]))
+  afterAll(() => broker?.stop())
 
   test('topics, partitions and settings, by keyboard', async () => {
     await page.goto(url)
@@ -553,7 +487,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await inspect('acls')
     await tab('Users').click()
     await link('2').click()
-    await shows('Host User:shop Allow read orders-* topic, by prefix * User:shop Allow write')
+    await shows('Host Change User:shop Allow read orders-* topic, by prefix * EditDelete User:shop Allow write')
   })
 
   test('each of three nodes shows the whole cluster, and says what is wrong with it', async () => {

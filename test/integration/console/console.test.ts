@@ -229,7 +229,15 @@ test('a password guards all but health, is never shown, and does not lift read-o
   expect(settings).toContainEqual(expect.objectContaining({ key: 'http.password', sensitive: true }))
   expect(JSON.stringify(settings)).not.toContain('sesame')
   const topicChanges = ['createTopic', 'deleteTopic', 'emptyTopic', 'addPartitions', 'alterTopic'] as const
-  for (const name of [...topicChanges, 'produce', 'resetOffsets', 'deleteGroup', 'retryJobs'] as const) {
+  const loginChanges = ['previewSchema', 'registerSchema', 'deleteSchema', 'setCompatibility', 'changeAcls'] as const
+  for (const name of [
+    ...topicChanges,
+    ...loginChanges,
+    'produce',
+    'resetOffsets',
+    'deleteGroup',
+    'retryJobs',
+  ] as const) {
     await expect(callConsole(address, name, {}, { authorization: 'Bearer open:sesame' })).rejects.toThrow(
       '403 The console is read-only',
     )

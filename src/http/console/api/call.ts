@@ -15,6 +15,8 @@ export interface CallContext {
   readonly logger: Logger
   readonly history: History
   readonly surveys: Surveys
+  /** The visitor's IP address. */
+  readonly address: string
   /** Lends a Kafka client, which is closed if the visitor leaves or the work takes too long. */
   withClient<T>(work: (cluster: Cluster) => Promise<T>, isolation?: ClusterOptions['isolation']): Promise<T>
 }

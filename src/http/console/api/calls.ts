@@ -1,9 +1,12 @@
+import { changeAcls } from './acl-changes.ts'
 import { cluster, disks, settings, status, trouble } from './cluster.ts'
+import { schemaExample } from './encoding.ts'
 import { deleteGroup, group, groups, previewReset, resetOffsets } from './groups.ts'
 import { download, message } from './message.ts'
 import { messages, produce } from './messages.ts'
 import { queue, queues, retryJobs } from './queues.ts'
 import { reassignments } from './reassignments.ts'
+import { deleteSchema, previewSchema, registerSchema, setCompatibility } from './schema-changes.ts'
 import { subject, subjects } from './schemas.ts'
 import { acls, users } from './security.ts'
 import { addPartitions, alterTopic, createTopic, deleteTopic, emptyTopic } from './topic-changes.ts'
@@ -33,6 +36,7 @@ export const questions = {
   queue,
   subjects,
   subject,
+  schemaExample,
   transactions,
   users,
   acls,
@@ -49,6 +53,12 @@ export const changes = {
   resetOffsets,
   deleteGroup,
   retryJobs,
+  // It changes nothing, but a read-only console has no reason to check passwords.
+  previewSchema,
+  registerSchema,
+  deleteSchema,
+  setCompatibility,
+  changeAcls,
 }
 
 type Calls = typeof questions & typeof changes

@@ -16,10 +16,14 @@ import type { Input } from './input.ts'
 import { isProtectedTopic } from './topic-changes.ts'
 import { topicRows } from './topics.ts'
 import { type Cause, conditionCause, diskCauses, metadataCauses, probedCauses } from './trouble.ts'
+import { needsLogin } from './visitor.ts'
 
 interface Status {
   readonly nodeId: number
   readonly isReadOnly: boolean
+  /** A change of a schema or an ACL needs the login of a Kafka user. */
+  readonly needsLogin: boolean
+  readonly hasRegistry: boolean
   readonly isReady: boolean
   readonly problems: readonly string[]
   /** The console does not change these. */
@@ -44,6 +48,8 @@ export async function status(_input: Input, { node }: CallContext): Promise<Stat
   return {
     nodeId: config.nodeId,
     isReadOnly: config.values.httpConsole === 'read-only',
+    needsLogin: needsLogin(node),
+    hasRegistry: config.schemaRegistryListeners.length > 0,
     isReady,
     problems,
     internalTopics,

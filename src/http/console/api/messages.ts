@@ -7,14 +7,16 @@ import {
   placesAllowed,
   type Range,
   type RecordJson,
-  recordContentOf,
   startingOffsetsEach,
 } from '../../../client/index.ts'
 import type { CallContext } from './call.ts'
 import { type DecodedRecord, decodingFor } from './decoding.ts'
+import { encodedContent } from './encoding.ts'
 import type { Input } from './input.ts'
 import { readableRanges, sizeOf } from './ranges.ts'
+import { RecordFields } from './record-fields.ts'
 import { type SearchResult, search } from './search.ts'
+import { changeableTopic } from './topic-changes.ts'
 
 const searchLimits = { limit: 50, budgetMs: 1500 }
 /** A tail skips what exceeds these, so a busy topic costs little more than a quiet one. */
@@ -30,12 +32,16 @@ interface Messages extends SearchResult {
   readonly ends: readonly Range[]
   /** Partitions that were left out. */
   readonly unreadable: readonly number[]
+  /** The filter on fields could not read some value. */
+  readonly hasSkippedValues: boolean
 }
 
 /** Searches from the end backwards, or forwards if `from` is given. `rest` continues a search, and `after` tails. */
 export function messages(input: Input, context: CallContext): Promise<Messages> {
   const { withClient, platform } = context
   const only = input.has('partition') ? input.number('partition') : undefined
+  const fields = new RecordFields(input)
+  const matches = matcherOf(input)
   const work = async (cluster: Cluster): Promise<Messages> => {
     const { ranges: whole, unreadable, unstable } = await readableRanges(cluster, [input.text('topic')], only)
     const ranges = await narrowed(cluster, whole, input)
@@ -43,7 +49,8 @@ export function messages(input: Input, context: CallContext): Promise<Messages> 
       ranges,
       isNewestFirst: !input.has('from'),
       decode: await decodingFor(context, cluster),
-      matches: matcherOf(input),
+      matches: (record) => matches(record) && fields.matches(record),
+      cellsOf: (record) => fields.cellsOf(record),
       text: input.text('text', ''),
       ...(input.has('after') ? tailLimits : searchLimits),
     })
@@ -54,6 +61,7 @@ export function messages(input: Input, context: CallContext): Promise<Messages> 
       left,
       unstable,
       ends: whole,
+      hasSkippedValues: fields.hasSkipped,
       unreadable: unreadable.map(({ partition }) => partition),
     }
   }
@@ -129,14 +137,12 @@ function matcherOf(input: Input): (record: DecodedRecord) => boolean {
   return (record) => tests.every((test) => test(record))
 }
 
-export function produce(
-  input: Input,
-  { withClient, platform, logger }: CallContext,
-): Promise<Pick<RecordJson, 'partition' | 'offset'>> {
-  const topic = input.text('topic')
+export async function produce(input: Input, context: CallContext): Promise<Pick<RecordJson, 'partition' | 'offset'>> {
+  const { withClient, platform, logger } = context
+  const topic = changeableTopic(input)
   const wanted = input.has('partition') ? input.number('partition') : undefined
-  const record = { ...recordContentOf(input.fields, 'The message'), timestamp: platform.clock.now() }
-  return withClient(async (cluster) => {
+  const record = { ...(await encodedContent(input, context)), timestamp: platform.clock.now() }
+  return await withClient(async (cluster) => {
     const { length } = (await cluster.topic(topic)).partitions // a misspelt name must not create a topic
     if (wanted !== undefined && wanted >= length) throw new UsageError(missingText(topic, wanted, length))
     const producer = await Producer.open(cluster, { topic, acks: -1, codec: 'none' })

@@ -35,6 +35,8 @@ export interface Preview extends Message {
   /** CRC-32 of the whole key, in hex. */
   readonly keyChecksum: string
   readonly match?: Match | undefined
+  /** The fields that were asked for as columns. See `RecordFields.cellsOf`. */
+  readonly cells?: readonly (string | null)[] | undefined
 }
 
 /** The first occurrence of a searched text. It may lie beyond the part of the record that a preview has. */
@@ -45,13 +47,14 @@ export interface Match {
   readonly after: string
 }
 
-export function previewOf(record: DecodedRecord, searched = ''): Preview {
+export function previewOf(record: DecodedRecord, searched = '', cells?: Preview['cells']): Preview {
   // Spreading, and then adding fields, takes several times as long.
   return Object.assign(shortened(record, listLimits), {
     keyChecksum: crc32(record.key ?? '')
       .toString(16)
       .padStart(8, '0'),
     match: searched === '' ? undefined : matchIn(record, textPattern(searched)),
+    cells,
   })
 }
 

@@ -22,13 +22,16 @@ interface SubjectRow extends VersionRow {
   readonly level: string
 }
 
-interface VersionDetails extends VersionRow, Pick<SchemaVersion, 'text' | 'references'> {
+export interface VersionDetails extends VersionRow, Pick<SchemaVersion, 'text' | 'references'> {
   readonly isCut: boolean
 }
 
 interface Subject {
   readonly level: string
   readonly hasOwnLevel: boolean
+  readonly registryLevel: string
+  /** The versions that are not deleted. */
+  readonly liveCount: number
   readonly mode: string
   /** The topic that the name stands for, if it exists. */
   readonly topic: string | null
@@ -98,6 +101,8 @@ export async function subject(
   const found = {
     level: configOf(state, name).level,
     hasOwnLevel: state.setting('CONFIG', name)?.compatibilityLevel !== undefined,
+    registryLevel: configOf(state, null).level,
+    liveCount: subjectRow(state, name)!.versionCount,
     mode: modeOf(state, name),
     topic: topic !== undefined && context.node.image?.topics.byName(topic) !== undefined ? topic : null,
     versions: { ...page, rows: page.rows.map(versionRow) },
@@ -138,7 +143,7 @@ function versionRow({ subject, version, id, type, isDeleted }: SchemaVersion): V
   return { subject, version, id, type, isDeleted }
 }
 
-function detailsOf(entry: SchemaVersion): VersionDetails {
+export function detailsOf(entry: SchemaVersion): VersionDetails {
   const { text, references } = entry
   return { ...versionRow(entry), references, text: text.slice(0, maxTextLength), isCut: text.length > maxTextLength }
 }

@@ -20,6 +20,7 @@ interface SearchOptions {
   readonly matches: (record: FetchedRecord) => boolean
   /** The text that was searched for. Each preview shows where it is. */
   readonly text?: string
+  readonly cellsOf?: (record: FetchedRecord) => Preview['cells']
   /** Applied before `matches`. */
   readonly decode?: Decode | undefined
   readonly limit: number
@@ -144,11 +145,11 @@ class Scan {
 
   /** Returns the size of the slice. */
   take(slice: readonly FetchedRecord[]): number {
-    const { isNewestFirst, matches, limit, text } = this.#options
+    const { isNewestFirst, matches, limit, text, cellsOf } = this.#options
     const { offset, timestamp } = slice.at(isNewestFirst ? 0 : -1)!
     if (!isNewestFirst || this.#edge === undefined || offset < this.#edge.offset) this.#edge = { offset, timestamp }
     const hits = slice.filter(matches)
-    const preview = (record: FetchedRecord) => previewOf(record, text)
+    const preview = (record: FetchedRecord) => previewOf(record, text, cellsOf?.(record))
     if (isNewestFirst) this.#found = [...this.#found, ...hits.slice(-limit).map(preview)].slice(-limit)
     else this.#found.push(...hits.slice(0, limit - this.#found.length).map(preview))
     const size = slice.reduce((sum, record) => sum + recordBytes(record), 0)

@@ -1,7 +1,7 @@
 import { listAcls } from '../../../client/admin/acls/index.ts'
 import { type Cluster, listUsers, RequestRefusedError } from '../../../client/index.ts'
 import { superUsersOf } from '../../../config/index.ts'
-import type { Acl } from '../../../metadata/index.ts'
+import { type Acl, aclOperations } from '../../../metadata/index.ts'
 import { ErrorCode } from '../../../protocol/index.ts'
 import type { CallContext } from './call.ts'
 import type { Input } from './input.ts'
@@ -41,6 +41,7 @@ interface Acls {
   readonly rows: readonly Acl[] | null
   /** `allow.everyone.if.no.acl.found` */
   readonly allowsByDefault: boolean
+  readonly operations: typeof aclOperations
 }
 
 export async function acls(input: Input, { node, withClient, surveys }: CallContext): Promise<Acls> {
@@ -50,7 +51,7 @@ export async function acls(input: Input, { node, withClient, surveys }: CallCont
     () => withClient(allAcls),
     (found) => found?.length ?? 0,
   )
-  return { rows, allowsByDefault: node.config.values.allowEveryoneIfNoAclFound }
+  return { rows, allowsByDefault: node.config.values.allowEveryoneIfNoAclFound, operations: aclOperations }
 }
 
 async function allAcls(cluster: Cluster): Promise<readonly Acl[] | null> {

@@ -86,7 +86,7 @@ export function isProtectedTopic(name: string): boolean {
   return isInternalTopic(name) || name === schemasTopic
 }
 
-function changeableTopic(input: Input): string {
+export function changeableTopic(input: Input): string {
   const topic = input.text('topic')
   if (isProtectedTopic(topic)) throw new UsageError(`${topic} is an internal topic, which the console does not change`)
   return topic

@@ -110,6 +110,10 @@ export function Chart({
 /** The rates of a topic, or of the cluster. */
 export function TrafficCharts({ topic }: { topic?: string }) {
   const { data, error } = usePolled('traffic', { topic })
+  // A rate needs two readings.
+  if (error === undefined && !data?.bytesIn.length) {
+    return <p class="muted">Measuring the rates. This takes a few seconds.</p>
+  }
   return (
     <>
       <Problem text={error && `The rates are out of date: ${error}`} />

@@ -36,11 +36,12 @@ export function ClusterScreen() {
                 'On disk': sizeText(bytesOf(directories)),
               }}
             />
-            <TrafficCharts />
             <h2>Nodes</h2>
             <Problem text={disks.error ?? disks.data?.problems.join('. ')} />
             <Nodes cluster={cluster} directories={directories ?? []} />
             {cluster.quorum && <Quorum {...cluster.quorum} />}
+            <h2>Traffic</h2>
+            <TrafficCharts />
           </>
         )}
       </Loaded>

@@ -5,7 +5,7 @@ import { briefList, counted, numberText, rateText, visible } from './format.ts'
 import { lagText } from './groups.tsx'
 import { Action, Confirm, Facts, Heading, Loaded } from './parts.tsx'
 import { ResetDialog } from './reset-dialog.tsx'
-import { partitionOrder, Table } from './table.tsx'
+import { Names, partitionOrder, Table } from './table.tsx'
 
 type Group = Answers['group']
 type Member = Group['members'][number]
@@ -157,7 +157,7 @@ function GroupDetails(group: Group) {
             value: ({ clientId }) => clientId,
             cell: ({ clientId, memberId }) => (
               <>
-                {visible(clientId)}
+                <Names text={visible(clientId)} />
                 <small>{visible(memberId)}</small>
               </>
             ),

@@ -2,7 +2,9 @@ import { render } from 'preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import { link, useAddress } from './address.ts'
 import { usePolled } from './calls.ts'
+import { Abilities } from './login.tsx'
 import { Announce, Badge, Check, ReadOnly } from './parts.tsx'
+import { usePreference } from './preferences.ts'
 import { sections } from './screens.ts'
 
 const noteMs = 8000
@@ -61,7 +63,9 @@ function App() {
           </p>
         )}
         <Announce.Provider value={setNote}>
-          <Screen key={params.topic ?? params.group ?? params.id ?? params.subject} params={params} />
+          <Abilities.Provider value={status ?? { needsLogin: false, hasRegistry: false }}>
+            <Screen key={params.topic ?? params.group ?? params.id ?? params.subject} params={params} />
+          </Abilities.Provider>
         </Announce.Provider>
         <div class="toast" role="status">
           {note && <p class="notice good">{note}</p>}
@@ -79,26 +83,6 @@ function useNote(): [string, (note: string) => void] {
     return () => clearTimeout(timer)
   }, [note])
   return [note, setNote]
-}
-
-function usePreference(name: string): [string, (value: string) => void] {
-  const key = `rookery-${name}`
-  const [value, setValue] = useState(() => storage()?.getItem(key) ?? '')
-  return [
-    value,
-    (next) => {
-      setValue(next)
-      storage()?.setItem(key, next)
-    },
-  ]
-}
-
-function storage(): Storage | undefined {
-  try {
-    return localStorage
-  } catch {
-    return undefined // the browser blocks site data
-  }
 }
 
 render(<App />, document.getElementById('app')!)

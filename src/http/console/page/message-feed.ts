@@ -17,6 +17,7 @@ export class MessageFeed {
   reachedTimestamp: number | null = null
   oversized: Answers['messages']['oversized']
   unreadable: readonly number[] = []
+  hasSkippedValues = false
   /** Records were dropped to stay within `maxRecords`. */
   isTrimmed = false
   isSearching = true
@@ -100,6 +101,7 @@ export class MessageFeed {
       this.unreadable = answer.unreadable
       this.unstable = answer.unstable
       this.oversized ??= answer.oversized
+      this.hasSkippedValues ||= answer.hasSkippedValues
       return answer
     } catch (error) {
       if (!signal.aborted) this.error = (error as Error).message

@@ -2,15 +2,17 @@ import type { VNode } from 'preact'
 import { useContext, useLayoutEffect, useMemo, useState } from 'preact/hooks'
 import type { RecordJson } from '../../../client/index.ts'
 import type { Preview } from '../api/preview.ts'
-import { link, type Params } from './address.ts'
+import { link, type Params, replaceAddress } from './address.ts'
 import { Bytes, briefKey } from './bytes.tsx'
 import { call, useAction } from './calls.ts'
+import { ColumnsDialog, columnNamesOf, fieldColumns } from './field-columns.tsx'
 import { FixtureDialog } from './fixture-dialog.tsx'
 import { briefList, counted, numberText, sizeText, timeText } from './format.ts'
 import { MessageFeed, maxRecords } from './message-feed.ts'
 import { MatchLine, MessageDialog } from './message-view.tsx'
 import { Action, Announce, Check, Field, Form, Meter, Problem } from './parts.tsx'
 import { positionHint, zoned } from './position.ts'
+import { usePreference } from './preferences.ts'
 import { SendDialog } from './send-dialog.tsx'
 import { type Column, Table } from './table.tsx'
 import { TopicHeading } from './topic-heading.tsx'
@@ -19,10 +21,12 @@ const maxFixtureBytes = 8_000_000
 
 export function MessagesScreen({ params }: { params: Params }) {
   const { topic = '', from } = params
-  const isFiltered = Boolean(params.text || params.key || params.header)
+  const isFiltered = Boolean(params.where || params.text || params.key || params.header)
   const announce = useContext(Announce)
   const [isLive, setLive] = useState(false)
-  const { feed, refresh } = useFeed(params, isLive && !from)
+  const [keptColumns, keepColumns] = usePreference(`columns-${topic}`)
+  const columns = params.columns ?? keptColumns
+  const { feed, refresh } = useFeed({ ...params, columns }, isLive && !from)
   const [dialog, setDialog] = useState<VNode>()
   const { error, run } = useAction()
 
@@ -33,6 +37,13 @@ export function MessagesScreen({ params }: { params: Params }) {
   }
   const open = (preview: Preview) =>
     setDialog(<MessageDialog preview={preview} mark={params.text} onSent={onSent} onClose={close} />)
+  const showColumns = (next: string) => {
+    keepColumns(next)
+    replaceAddress('messages', { ...params, columns: next })
+    close()
+  }
+  const chooseColumns = () =>
+    setDialog(<ColumnsDialog columns={columns} records={feed.records} onChange={showColumns} onClose={close} />)
   const copyAll = async () => {
     const records = await allWhole(from ? feed.records : feed.records.toReversed())
     setDialog(<FixtureDialog records={records} onClose={close} />)
@@ -65,29 +76,36 @@ export function MessagesScreen({ params }: { params: Params }) {
           text={`Batches that are too large to decompress here are left out, such as offset ${feed.oversized.offset} of partition ${feed.oversized.partition}. rookery consume reads them.`}
         />
       )}
+      {feed.hasSkippedValues && (
+        <p class="notice warn">The filter on fields left out values that are larger than 1 MiB or cannot be decoded.</p>
+      )}
       <div class="bar">
         <span class="muted grow" role="status" aria-live={isLive ? 'off' : 'polite'}>
           {summaryOf(feed, from ? 'oldest' : 'newest', isFiltered)}
         </span>
         <div class="bar">
+          <button type="button" onClick={chooseColumns}>
+            Columns
+          </button>
           {!from && (
             <button type="button" class="live" aria-pressed={isLive} onClick={() => setLive(!isLive)}>
               Live tail
             </button>
           )}
           <button type="button" disabled={feed.records.length === 0} onClick={() => run(copyAll)}>
-            Copy all as test fixture
+            Copy all<span class="minor"> as test fixture</span>
           </button>
         </div>
       </div>
       {isFiltered && feed.left > 0 && <Progress feed={feed} isForwards={Boolean(from)} />}
       <Table
+        key={columns}
         label="Messages"
         rows={feed.records}
         pageSize={maxRecords}
         keyOf={({ partition, offset }) => `${partition} ${offset}`}
         empty={emptyText(feed)}
-        columns={columnsOf(open)}
+        columns={columnsOf(open, fieldColumns(columnNamesOf(columns).names, feed.records), Boolean(params.text))}
       />
       {feed.left > 0 && (
         <div class="bar">
@@ -102,7 +120,13 @@ export function MessagesScreen({ params }: { params: Params }) {
   )
 }
 
-function columnsOf(open: (row: Preview) => void): Column<Preview>[] {
+/** Fields take the place of the value, unless it has a searched text to show. */
+function columnsOf(
+  open: (row: Preview) => void,
+  fields: readonly Column<Preview>[],
+  hasMatch: boolean,
+): Column<Preview>[] {
+  const hasFields = fields.length > 0
   return [
     {
       title: 'Offset',
@@ -123,23 +147,26 @@ function columnsOf(open: (row: Preview) => void): Column<Preview>[] {
     { title: 'Time', class: 'minor muted', value: (row) => row.timestamp, cell: (row) => timeText(row.timestamp) },
     {
       title: 'Key',
-      class: 'key',
+      class: hasFields ? 'key brief minor' : 'key',
       value: ({ key, keyBase64, decoded }) => decoded?.key?.json ?? key ?? (keyBase64 && atob(keyBase64)),
       cell: briefKey,
     },
-    {
-      title: 'Value',
-      class: 'value',
-      value: ({ value, valueBase64, decoded }) => decoded?.value?.json ?? value ?? (valueBase64 && atob(valueBase64)),
-      cell: ({ value, valueBase64, match, decoded }) => (
-        <>
-          <Bytes isBrief text={decoded?.value?.json ?? value} base64={decoded?.value?.json ? undefined : valueBase64} />
-          {match && <MatchLine {...match} />}
-        </>
-      ),
-    },
+    ...fields,
+    ...(hasFields && !hasMatch ? [] : [valueColumn]),
     { title: 'Size', class: 'number minor muted', value: ({ bytes }) => bytes, cell: ({ bytes }) => sizeText(bytes) },
   ]
+}
+
+const valueColumn: Column<Preview> = {
+  title: 'Value',
+  class: 'value',
+  value: ({ value, valueBase64, decoded }) => decoded?.value?.json ?? value ?? (valueBase64 && atob(valueBase64)),
+  cell: ({ value, valueBase64, match, decoded }) => (
+    <>
+      <Bytes isBrief text={decoded?.value?.json ?? value} base64={decoded?.value?.json ? undefined : valueBase64} />
+      {match && <MatchLine {...match} />}
+    </>
+  ),
 }
 
 function Progress({ feed, isForwards }: { feed: MessageFeed; isForwards: boolean }) {
@@ -160,7 +187,7 @@ function Progress({ feed, isForwards }: { feed: MessageFeed; isForwards: boolean
 }
 
 function useFeed(
-  { topic, text, key, header, from, partition, uncommitted }: Params,
+  { topic, text, key, header, where, columns, from, partition, uncommitted }: Params,
   isLive: boolean,
 ): { feed: MessageFeed; refresh(): void } {
   const [, redraw] = useState({})
@@ -170,6 +197,8 @@ function useFeed(
     text,
     key,
     header,
+    where,
+    columns,
     from: from && zoned(from),
     partition: partition && Number(partition),
     uncommitted: Boolean(uncommitted),
@@ -202,12 +231,15 @@ function SearchForm({ params, onRepeat }: { params: Params; onRepeat(): void }) 
   }
   return (
     <Form layout="row" onSubmit={submit}>
-      <Field label="Text" hint="In any field" {...field('text')} />
+      <Field label="Text" hint="Anywhere" {...field('text')} />
       <Field label="Key" hint="Exact, or 0x00ff" {...field('key')} />
       <Field label="Header" hint="name=value" {...field('header')} />
       <div class="row wide">
         <Field label="From" hint={positionHint} {...field('from')} />
         <Field label="Partition" hint="All" isNumber {...field('partition')} />
+      </div>
+      <div class="row wider">
+        <Field label="Fields" hint='amount > 100 and customer.country = "DE"' {...field('where')} />
       </div>
       <Check
         label="Include uncommitted"

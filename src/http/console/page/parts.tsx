@@ -251,7 +251,8 @@ export function Field({
   onChange,
   hint,
   isNumber,
-}: Control<string> & { hint?: string; isNumber?: boolean }) {
+  isSecret,
+}: Control<string> & { hint?: string; isNumber?: boolean; isSecret?: boolean }) {
   return (
     <label class={isNumber ? 'field narrow' : 'field'}>
       {label}
@@ -261,6 +262,7 @@ export function Field({
         placeholder={hint}
         autocapitalize="off"
         spellcheck={false}
+        {...(isSecret && ({ type: 'password' } as object))}
         {...(isNumber && { inputMode: 'numeric', pattern: '\\d+', title: 'A whole number' })}
         onInput={(event) => onChange(event.currentTarget.value)}
       />

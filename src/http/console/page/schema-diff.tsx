@@ -7,6 +7,8 @@ import { counted, visible } from './format.ts'
 import { Prose } from './parts.tsx'
 
 type Version = NonNullable<Answers['subject']['found']>['shown']
+/** A schema that is not registered yet has no version and no id. */
+type Schema = Pick<Version, 'type' | 'text' | 'references' | 'isCut'> & Partial<Version>
 
 const contextLines = 4
 /** The work grows with the square of this. */
@@ -14,20 +16,20 @@ const maxChangedLines = 2000
 const tooLarge = 'These versions differ too much to show here. `rookery schemas get` prints each of them.'
 
 /** The changed lines between two versions, with some lines around them. */
-export function SchemaDiff({ from, to }: { from: Version; to: Version }) {
+export function SchemaDiff({ from, to }: { from: Version; to: Schema }) {
   // Every poll brings new objects with the same content.
   const body = useMemo(() => differences(from, to), [from.id, to.id, from.text, to.text])
   return (
     <section class="card padded stack" aria-label="Differences">
       <h2>
-        From version {from.version} to {to.version}
+        From version {from.version} to {to.version ?? 'the new one'}
       </h2>
       {body}
     </section>
   )
 }
 
-function differences(from: Version, to: Version): ComponentChildren {
+function differences(from: Version, to: Schema): ComponentChildren {
   // A field that is appended adds a comma to the line before it, which is no change.
   const comparator = (left: string, right: string) => left === right || left === `${right},` || `${left},` === right
   const parts =
@@ -66,7 +68,7 @@ function differences(from: Version, to: Version): ComponentChildren {
 }
 
 /** References come first, because two versions may differ in them alone. */
-function linesOf({ type, text, references }: Version): string[] {
+function linesOf({ type, text, references }: Schema): string[] {
   const named = references.map(({ name, subject, version }) => `// ${name} is version ${version} of ${subject}`)
   const body = type === 'PROTOBUF' ? text.trimEnd() : indentedJson(text)
   return visible([...named, body].join('\n')).split(/\r?\n/)

@@ -1,16 +1,29 @@
+import type { ComponentChildren } from 'preact'
+import { useContext } from 'preact/hooks'
 import type { Acl } from '../../../metadata/index.ts'
+import { AclDialog, aclKey, aclText, DeleteAclDialog } from './acl-dialogs.tsx'
 import { link, type Params, replaceAddress } from './address.ts'
 import { usePolled } from './calls.ts'
 import { numberText, visible } from './format.ts'
-import { Badge, Field, Heading, Loaded, Prose, Tabs } from './parts.tsx'
-import { Table } from './table.tsx'
+import { Action, Badge, Field, Heading, Loaded, Prose, ReadOnly, Tabs } from './parts.tsx'
+import { type Column, Table } from './table.tsx'
 
 const tabs = { users: 'Users', acls: 'ACLs' }
 
-function SecurityHeading({ tab, filter, hint }: { tab: keyof typeof tabs; filter: string; hint: string }) {
+function SecurityHeading({
+  tab,
+  filter,
+  hint,
+  children,
+}: {
+  tab: keyof typeof tabs
+  filter: string
+  hint: string
+  children?: ComponentChildren
+}) {
   return (
     <>
-      <Heading title="Security" />
+      <Heading title="Security">{children}</Heading>
       <Tabs label="Security" tabs={tabs} current={tab} />
       <div class="row">
         <Field label="Filter" hint={hint} value={filter} onChange={(next) => replaceAddress(tab, { filter: next })} />
@@ -75,9 +88,32 @@ const resourceText = ({ resourceName, patternType }: Acl) =>
 
 export function AclsScreen({ params: { filter = '' } }: { params: Params }) {
   const polled = usePolled('acls')
+  const { data: acls, refresh } = polled
+  const isReadOnly = useContext(ReadOnly)
+  const changeColumn: Column<Acl> = {
+    title: 'Change',
+    class: 'actions',
+    value: () => null,
+    cell: (acl) => (
+      <>
+        <Action label="Edit" name={`Edit: ${aclText(acl)}`} tone="small">
+          {(close) => <AclDialog acls={acls!} edited={acl} onChange={refresh} onClose={close} />}
+        </Action>
+        <Action label="Delete" name={`Delete: ${aclText(acl)}`} tone="small">
+          {(close) => <DeleteAclDialog acls={acls!} acl={acl} onChange={refresh} onClose={close} />}
+        </Action>
+      </>
+    ),
+  }
   return (
     <>
-      <SecurityHeading tab="acls" filter={filter} hint="Part of a principal or a resource" />
+      <SecurityHeading tab="acls" filter={filter} hint="Part of a principal or a resource">
+        {acls?.rows && (
+          <Action label="New ACL" tone="primary">
+            {(close) => <AclDialog acls={acls} onChange={refresh} onClose={close} />}
+          </Action>
+        )}
+      </SecurityHeading>
       <Loaded from={polled}>
         {({ rows, allowsByDefault }) =>
           rows === null ? (
@@ -89,6 +125,7 @@ export function AclsScreen({ params: { filter = '' } }: { params: Params }) {
               <Table
                 label="ACLs"
                 rows={rows.filter((acl) => includes(acl.principal, filter) || includes(resourceText(acl), filter))}
+                keyOf={aclKey}
                 empty={filter ? 'No ACL matches.' : 'No ACLs.'}
                 columns={[
                   { title: 'Principal', class: 'wrap', value: ({ principal }) => principal },
@@ -111,7 +148,7 @@ export function AclsScreen({ params: { filter = '' } }: { params: Params }) {
                     value: (acl) => `${acl.resourceType} ${acl.resourceName}`,
                     cell: (acl) => (
                       <>
-                        <code>{visible(resourceText(acl))}</code>
+                        <code class="name">{visible(resourceText(acl))}</code>
                         <small>
                           {acl.resourceType}
                           {acl.patternType === 'prefixed' && ', by prefix'}
@@ -122,11 +159,12 @@ export function AclsScreen({ params: { filter = '' } }: { params: Params }) {
                     ),
                   },
                   { title: 'Host', class: 'minor', value: ({ host }) => host },
+                  ...(isReadOnly ? [] : [changeColumn]),
                 ]}
               />
               <p class="muted">
                 <Prose
-                  text={`A resource without any ACL is open to ${allowsByDefault ? 'everyone' : 'super users only'}. \`rookery acls add\` adds one.`}
+                  text={`A resource without any ACL is open to ${allowsByDefault ? 'everyone' : 'super users only'}. \`rookery acls\` changes many at once.`}
                 />
               </p>
             </>

@@ -4,8 +4,10 @@ import { Bytes } from './bytes.tsx'
 import { type Answers, usePolled } from './calls.ts'
 import { counted, visible } from './format.ts'
 import { Badge, Facts, Heading, Prose } from './parts.tsx'
+import { typeTitles } from './schema-dialog.tsx'
 import { SchemaDiff } from './schema-diff.tsx'
-import { SchemasLoaded, typeTitles } from './subjects.tsx'
+import { SubjectActions, VersionActions } from './subject-actions.tsx'
+import { SchemasLoaded } from './subjects.tsx'
 import { PagedTable, pagedQuery, Table } from './table.tsx'
 
 type Subject = NonNullable<Answers['subject']['found']>
@@ -27,7 +29,9 @@ export function SubjectScreen({ params: given }: { params: Params }) {
   const name = polled.data?.found?.shown.subject ?? subject
   return (
     <>
-      <Heading kind={name === undefined ? 'Schema' : 'Subject'} title={name ?? schema ?? ''} />
+      <Heading kind={name === undefined ? 'Schema' : 'Subject'} title={name ?? schema ?? ''}>
+        {polled.data?.found && <SubjectActions found={polled.data.found} onChange={polled.refresh} />}
+      </Heading>
       <SchemasLoaded from={polled}>
         {({ found }) =>
           found === null ? (
@@ -36,7 +40,7 @@ export function SubjectScreen({ params: given }: { params: Params }) {
               deleted permanently. <a href={link('schemas')}>All subjects</a>
             </p>
           ) : (
-            <SubjectView found={found} params={params} />
+            <SubjectView found={found} params={params} onChange={polled.refresh} />
           )
         }
       </SchemasLoaded>
@@ -44,7 +48,7 @@ export function SubjectScreen({ params: given }: { params: Params }) {
   )
 }
 
-function SubjectView({ found, params }: { found: Subject; params: Params }) {
+function SubjectView({ found, params, onChange }: { found: Subject; params: Params; onChange(): void }) {
   const { shown, base, topic, referrers, referrerCount } = found
   const { subject } = shown
   const linkTo = (changes: Params) => link('schema', { ...params, schema: '', preferred: '', subject, ...changes })
@@ -100,9 +104,13 @@ function SubjectView({ found, params }: { found: Subject; params: Params }) {
       {base === null && params.base && <p class="muted">There is no version {params.base} to compare with.</p>}
       {base !== null && <SchemaDiff from={base} to={shown} />}
       <section class="card padded stack" aria-label="Schema">
-        <h2>
-          Version {shown.version} <span class="muted">· id {shown.id}</span> {shown.isDeleted && <Badge>Deleted</Badge>}
-        </h2>
+        <div class="heading">
+          <h2>
+            Version {shown.version} <span class="muted">· id {shown.id}</span>{' '}
+            {shown.isDeleted && <Badge>Deleted</Badge>}
+          </h2>
+          <VersionActions found={found} onChange={onChange} />
+        </div>
         <pre>{text}</pre>
         {shown.text.length > maxShownLength && (
           <p class="muted">

@@ -1,19 +1,21 @@
 import type { ComponentChildren } from 'preact'
-import { useEffect } from 'preact/hooks'
+import { useContext, useEffect } from 'preact/hooks'
 import { link, type Params, replaceAddress } from './address.ts'
 import { type Polled, usePolled } from './calls.ts'
 import { numberText, visible } from './format.ts'
-import { Badge, Check, Field, Heading, Loaded, Problem, Prose } from './parts.tsx'
+import { Abilities } from './login.tsx'
+import { Action, Badge, Check, Field, Heading, Loaded, Problem, Prose } from './parts.tsx'
+import { SchemaDialog, typeTitles } from './schema-dialog.tsx'
 import { PagedTable, pagedQuery } from './table.tsx'
 import { TopicHeading } from './topic-heading.tsx'
-
-export const typeTitles = { AVRO: 'Avro', JSON: 'JSON Schema', PROTOBUF: 'Protobuf' }
 
 export function SubjectsScreen({ params }: { params: Params }) {
   const change = (changes: Params) => replaceAddress('schemas', { ...params, page: '', ...changes })
   return (
     <>
-      <Heading title="Schemas" />
+      <Heading title="Schemas">
+        <NewSchema subject="" />
+      </Heading>
       <div class="row">
         <Field
           label="Filter"
@@ -36,9 +38,20 @@ export function TopicSubjectsScreen({ params }: { params: Params }) {
   const { topic = '' } = params
   return (
     <>
-      <TopicHeading topic={topic} tab="topicSchemas" />
+      <TopicHeading topic={topic} tab="topicSchemas">
+        <NewSchema subject={`${topic}-value`} />
+      </TopicHeading>
       <Subjects params={{ ...params, topic }} onChange={(next) => replaceAddress('topicSchemas', next)} />
     </>
+  )
+}
+
+function NewSchema({ subject }: { subject: string }) {
+  if (!useContext(Abilities).hasRegistry) return null
+  return (
+    <Action label="New schema" tone="primary">
+      {(close) => <SchemaDialog subject={subject} onClose={close} />}
+    </Action>
   )
 }
 
@@ -81,7 +94,7 @@ function Subjects({ params, onChange }: { params: Params; onChange(params: Param
 function NoSubjects({ topic, hasRegistry }: { topic: string | undefined; hasRegistry: boolean }) {
   const start =
     'The registry is off on this node. `rookery start --schema-registry` or `schema.registry.listeners` turns it on.'
-  const add = `Serializers register their schemas when they first write. To add one yourself: \`rookery schemas add ${topic ?? 'orders'}-value FILE\``
+  const add = `Serializers register their schemas when they first write. From a file: \`rookery schemas add ${topic ?? 'orders'}-value FILE\``
   return (
     <div class="stack">
       <p>{topic === undefined ? 'No schemas yet.' : `There is no subject ${topic}-key or ${topic}-value.`}</p>

@@ -127,7 +127,7 @@ function Grid<Row>({ label, rows, columns, empty = 'None', keyOf, order, onOrder
           <tr>
             {columns.map((column, index) => (
               <th
-                key={column.title}
+                key={index}
                 scope="col"
                 class={column.class}
                 aria-sort={index === order.column ? direction : undefined}
@@ -142,9 +142,9 @@ function Grid<Row>({ label, rows, columns, empty = 'None', keyOf, order, onOrder
         <tbody>
           {rows.map((row, index) => (
             <tr key={keyOf?.(row) ?? index}>
-              {columns.map((column) => (
-                <td key={column.title} class={column.class}>
-                  {column.cell(row)}
+              {columns.map((column, position) => (
+                <td key={position} class={column.class}>
+                  {contentOf(column, row)}
                 </td>
               ))}
             </tr>
@@ -152,6 +152,28 @@ function Grid<Row>({ label, rows, columns, empty = 'None', keyOf, order, onOrder
         </tbody>
       </table>
     </section>
+  )
+}
+
+function contentOf<Row>(column: Drawn<Row>, row: Row): ComponentChildren {
+  const content = column.cell(row)
+  return typeof content === 'string' && /\bwrap\b/.test(column.class ?? '') ? <Names text={content} /> : content
+}
+
+/** Text that breaks between its words. A browser would also break a name at a hyphen, or to narrow its column. */
+export function Names({ text }: { text: string }) {
+  return (
+    <>
+      {text.split(/(\s+)/).map((part, index) =>
+        index % 2 === 1 ? (
+          part
+        ) : (
+          <span key={index} class="name">
+            {part}
+          </span>
+        ),
+      )}
+    </>
   )
 }
 

@@ -1,0 +1,145 @@
+// The page imports this file too, so it must need nothing of Node.
+//
+// The filter is a list of comparisons, not a language: it has no calls, loops or patterns, so its cost is bounded.
+//
+//   filter     = condition, joined by `and` or `or`; `and` binds tighter
+//   condition  = path (= != < <= > >= contains) value | path exists | path missing
+//   value      = "text" | 'text' | a number | true | false | null | a word
+import {
+  everyItem,
+  type FieldPath,
+  maxColumns,
+  maxSteps,
+  plainName,
+  type Step,
+  stringOf,
+  valuesAt,
+} from './json-fields.ts'
+
+const maxConditions = 8
+const maxQueryLength = 2000
+const numberPattern = /^-?\d{1,100}(?:\.\d{1,100})?(?:e[+-]?\d{1,3})?$/i
+const quotedPattern = /"(?:[^"\\]|\\.)*"/
+
+export class FieldSyntaxError extends Error {}
+
+/** Returns a test of JSON text. Throws `FieldSyntaxError`. */
+export function parseFilter(text: string): (json: string) => boolean {
+  const reader = new Reader('Fields', text)
+  const alternatives = [[conditionOf(reader)]]
+  for (let count = 1; !reader.isAtEnd; count++) {
+    if (count === maxConditions) reader.fail(`at most ${maxConditions} conditions`)
+    const joint = reader.take(/(?:and|or)\b/i) ?? reader.fail('"and" or "or". Put text with spaces in quotes')
+    if (joint.toLowerCase() === 'or') alternatives.push([])
+    alternatives.at(-1)!.push(conditionOf(reader))
+  }
+  return (json) => alternatives.some((conditions) => conditions.every((holds) => holds(json)))
+}
+
+/** Paths between commas. Throws `FieldSyntaxError`. */
+export function parseColumns(text: string): FieldPath[] {
+  const reader = new Reader('Columns', text)
+  const paths: FieldPath[] = []
+  while (!reader.isAtEnd) {
+    if (paths.length === maxColumns) reader.fail(`at most ${maxColumns} columns`)
+    paths.push(pathOf(reader))
+    if (!reader.isAtEnd && reader.take(/,/) === undefined) reader.fail('a comma')
+  }
+  return paths
+}
+
+const orderTests: Readonly<Record<string, (order: number) => boolean>> = {
+  '=': (order) => order === 0,
+  '==': (order) => order === 0,
+  '!=': (order) => order !== 0,
+  '<': (order) => order < 0,
+  '<=': (order) => order <= 0,
+  '>': (order) => order > 0,
+  '>=': (order) => order >= 0,
+}
+
+/** A comparison holds if it does for any value at the path. So it never holds for a missing field. */
+function conditionOf(reader: Reader): (json: string) => boolean {
+  const path = pathOf(reader)
+  const operator = (
+    reader.take(/[=!<>]=|[=<>]|(?:contains|exists|missing)\b/i) ??
+    reader.fail('=, !=, <, <=, >, >=, contains, exists or missing')
+  ).toLowerCase()
+  if (operator === 'exists' || operator === 'missing') {
+    return (json) => valuesAt(json, path).length > 0 === (operator === 'exists')
+  }
+  const quoted = reader.takeQuoted() ?? reader.take(/'[^']*'/)?.slice(1, -1)
+  const wanted = quoted ?? reader.take(/[^\s"'=<>()][^\s()]*/) ?? reader.fail('a number, a word, or text in quotes')
+  if (operator === 'contains') {
+    const part = wanted.toLowerCase()
+    return (json) => valuesAt(json, path).some((value) => (stringOf(value) ?? value).toLowerCase().includes(part))
+  }
+  const orderOf = comparisonWith(wanted, quoted !== undefined)
+  const test = orderTests[operator]!
+  return (json) => valuesAt(json, path).some((value) => test(orderOf(value)))
+}
+
+/** The function returns the sign of a JSON value minus `wanted`, or NaN if they are of different kinds. */
+function comparisonWith(wanted: string, isQuoted: boolean): (value: string) => number {
+  const orderOf = <T>(left: T, right: T) => (left < right ? -1 : left > right ? 1 : 0)
+  if (!isQuoted && /^(?:true|false|null)$/.test(wanted)) return (value) => (value === wanted ? 0 : Number.NaN)
+  if (isQuoted || !numberPattern.test(wanted)) {
+    return (value) => {
+      const text = stringOf(value)
+      return text === undefined ? Number.NaN : orderOf(text, wanted)
+    }
+  }
+  const numberOf = (digits: string) => (/^-?\d{16,}$/.test(digits) ? BigInt(digits) : Number(digits))
+  const number = numberOf(wanted)
+  return (value) => {
+    // Protobuf's 64-bit integers, and many prices, are numbers in strings.
+    const digits = stringOf(value) ?? value
+    return numberPattern.test(digits) ? orderOf(numberOf(digits), number) : Number.NaN
+  }
+}
+
+function pathOf(reader: Reader): FieldPath {
+  const path: Step[] = []
+  for (;;) {
+    const index = reader.take(/\[(?:\d{1,9}|\*)\]/)?.slice(1, -1)
+    if (index !== undefined) path.push(index === '*' ? everyItem : Number(index))
+    else if (path.length > 0 && reader.take(/\./) === undefined) return path
+    else path.push(reader.takeQuoted() ?? reader.take(plainName) ?? reader.fail('a field, such as customer.name'))
+    if (path.length > maxSteps) reader.fail(`a field at most ${maxSteps} levels deep`)
+  }
+}
+
+class Reader {
+  readonly #title: string
+  #rest: string
+
+  constructor(title: string, text: string) {
+    this.#title = title
+    this.#rest = text.trim()
+    if (text.length > maxQueryLength) this.fail(`at most ${maxQueryLength} characters`)
+  }
+
+  get isAtEnd(): boolean {
+    return this.#rest === ''
+  }
+
+  take(pattern: RegExp): string | undefined {
+    const found = new RegExp(pattern, `${pattern.flags}y`).exec(this.#rest)?.[0]
+    if (found !== undefined) this.#rest = this.#rest.slice(found.length).trimStart()
+    return found
+  }
+
+  takeQuoted(): string | undefined {
+    const quoted = this.take(quotedPattern)
+    try {
+      return quoted && (JSON.parse(quoted) as string)
+    } catch {
+      throw new FieldSyntaxError(`${this.#title}: ${quoted} is not a JSON string. Write a backslash as \\\\`)
+    }
+  }
+
+  fail(expected: string): never {
+    const place = this.isAtEnd ? 'at the end' : `at "${this.#rest.slice(0, 30)}"`
+    throw new FieldSyntaxError(`${this.#title}, ${place}: expected ${expected}`)
+  }
+}
