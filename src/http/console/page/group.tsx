@@ -82,8 +82,7 @@ function GroupDetails(group: Group) {
   const isQueue = type === 'share'
   const awaited = members.filter(({ holdsUpRebalance }) => holdsUpRebalance)
   const position = isQueue ? 'a start offset' : 'a commit'
-  const omitted =
-    uncommittedPartitions > 0 ? `; ${counted(uncommittedPartitions, 'partition')} without ${position}` : ''
+  const omitted = uncommittedPartitions > 0 && `${counted(uncommittedPartitions, 'partition')} without ${position}`
   const clients = new Map<string | null, string>(members.map(({ memberId, clientId }) => [memberId, clientId]))
   const readBy = {
     title: 'Read by',
@@ -94,7 +93,12 @@ function GroupDetails(group: Group) {
     <>
       <Facts
         facts={{
-          Lag: lagText(lag, uncommittedPartitions) + omitted,
+          Lag: (
+            <>
+              {lagText(lag, uncommittedPartitions)}
+              {omitted && <small class="muted">{omitted}</small>}
+            </>
+          ),
           State: state,
           Members: members.length,
           Assignor: assignor || '–',

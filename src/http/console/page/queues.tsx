@@ -128,8 +128,8 @@ function FailedJobs({
             </>
           ),
         },
-        { title: 'Error', class: 'wrap', value: ({ error }) => error },
-        { title: 'Value', class: 'wrap minor', value: ({ preview }) => preview },
+        { title: 'Error', class: 'wrap free', value: ({ error }) => error },
+        { title: 'Value', class: 'wrap free minor', value: ({ preview }) => preview },
         { title: 'Deliveries', class: 'number minor', value: ({ deliveryCount }) => deliveryCount },
         {
           title: 'Failed at',
@@ -170,7 +170,7 @@ function ScheduledJobs({ jobs }: { jobs: Queue['scheduledJobs'] }) {
             </>
           ),
         },
-        { title: 'Value', class: 'wrap minor', value: ({ preview }) => preview },
+        { title: 'Value', class: 'wrap free minor', value: ({ preview }) => preview },
         { title: 'Repeats', class: 'wrap minor', value: ({ repeat }) => repeat },
         {
           title: 'Due',

@@ -7,7 +7,10 @@ import { numberText, visible } from './format.ts'
 
 interface Drawn<Row> {
   readonly title: string
-  /** A `minor` column is hidden on a phone. A `number` column is aligned right, and sorts the largest first. */
+  /**
+   * A `minor` column is hidden on a phone. A `number` column is aligned right, and sorts the largest first. A `wrap` column
+   * breaks between names, and a `wrap free` one anywhere.
+   */
   readonly class?: string
   cell(row: Row): ComponentChildren
 }
@@ -157,7 +160,9 @@ function Grid<Row>({ label, rows, columns, empty = 'None', keyOf, order, onOrder
 
 function contentOf<Row>(column: Drawn<Row>, row: Row): ComponentChildren {
   const content = column.cell(row)
-  return typeof content === 'string' && /\bwrap\b/.test(column.class ?? '') ? <Names text={content} /> : content
+  const classes = column.class?.split(' ') ?? []
+  const hasNames = typeof content === 'string' && classes.includes('wrap') && !classes.includes('free')
+  return hasNames ? <Names text={content} /> : content
 }
 
 /** Text that breaks between its words. A browser would also break a name at a hyphen, or to narrow its column. */
