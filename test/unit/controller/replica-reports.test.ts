@@ -113,6 +113,13 @@ describe('after a crash', () => {
   ])('a replica that %s leaves the ELR', (_case, fields) => {
     expect(new Cluster().restart(2).restart(3, fields).fence(1).partition).toMatchObject({ leader: -1, elr: [] })
   })
+
+  test('a replica that was restored from the clean stop of an earlier run leaves the ELR', () => {
+    const cluster = new Cluster()
+    const previousBrokerEpoch = cluster.image.cluster.broker(brokerId(3))!.brokerEpoch
+    expect(cluster.restart(2).restart(3, { previousBrokerEpoch }).partition.elr).toEqual([3])
+    expect(cluster.restart(3, { previousBrokerEpoch }).partition.elr).toEqual([])
+  })
 })
 
 describe('without an intact member of ISR or ELR', () => {
