@@ -22,23 +22,33 @@ const maxCheckpointBytes = 256 * 1024 * 1024
 
 /**
  * Entries of a checkpoint; none if there is no file. The file has its version, the number of entries, and the entries, one
- * a line. Version 0 is Kafka's. Version 1 adds a last line with the CRC-32C of the entries.
+ * a line. Version 0 is Kafka's. Version 1 adds a last line with the CRC-32C of the entries. A later version needs a
+ * checksum that covers the version too: see `FlippedVersionError`.
  */
 export async function readLines(files: Files, path: string, maxVersion = 0): Promise<readonly string[]> {
   const content = await files.readFile(path, maxCheckpointBytes)
   if (content === undefined) return []
   const [version = '', count, ...lines] = content.toString('utf8').split('\n')
   if (lines.at(-1) === '') lines.pop()
-  refuseNewer(path, version, maxVersion)
+  refuseNewer(path, version, maxVersion, (known) => 'entries' in parseLines(String(known), count, [...lines]))
+  const parsed = parseLines(version, count, lines)
+  if ('fault' in parsed) throw new StorageError(`Checkpoint ${path} is damaged: ${parsed.fault}`, path)
+  return parsed.entries
+}
+
+/** Takes the checksum off `lines`. */
+function parseLines(
+  version: string,
+  count: string | undefined,
+  lines: string[],
+): { readonly entries: string[] } | { readonly fault: string } {
   const checksum = version === '1' ? lines.pop() : undefined
-  if (!/^\d$/.test(version) || count !== String(lines.length)) {
-    throw new StorageError(`Checkpoint ${path} is damaged: its line count or version is wrong`, path)
-  }
+  if (!/^\d$/.test(version) || count !== String(lines.length)) return { fault: 'its line count or version is wrong' }
   const entry = lines.at(-1)?.startsWith(checksumEntry) ? lines.pop() : undefined
   if (version === '1' ? checksum !== checksumOf(lines) : entry !== undefined && entry !== checksumEntryOf(lines)) {
-    throw new StorageError(`Checkpoint ${path} is damaged: its checksum does not match`, path)
+    return { fault: 'its checksum does not match' }
   }
-  return lines
+  return { entries: lines }
 }
 
 export function writeLines(
@@ -129,11 +139,12 @@ export function partitionMetadataText(topicId: Uuid): Buffer {
 export async function readPartitionMetadata(files: Files, directory: string): Promise<Uuid | undefined> {
   const path = join(directory, partitionMetadataFile)
   const content = await files.readFile(path, 64 * 1024)
-  refuseNewer(path, /^version: (\d+)\n/.exec(content?.toString() ?? '')?.[1], 0)
+  const text = content?.toString('utf8') ?? ''
+  refuseNewer(path, /^version: (\d+)\n/.exec(text)?.[1], 0, () => /^version: \d\ntopic_id: \S{22}\n$/.test(text))
   if (content === undefined || content.length < partitionMetadataText(zeroUuid).length || content.includes(0)) {
     return undefined
   }
-  const match = /^version: 0\ntopic_id: (\S{22})\n$/.exec(content.toString('utf8'))
+  const match = /^version: 0\ntopic_id: (\S{22})\n$/.exec(text)
   const topicId = match?.[1]
   if (topicId === undefined || !isUuid(topicId) || topicId === zeroUuid) {
     throw new StorageError(`File ${path} is damaged: it names no topic id`, path)

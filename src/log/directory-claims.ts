@@ -5,7 +5,7 @@ import { type DirectoryLock, FileError, type Files, type Platform } from '../pla
 import type { Logger } from '../telemetry/index.ts'
 import { partitionMetadataFile } from './checkpoint-files.ts'
 import { DiskReserve } from './disk-reserve.ts'
-import { ClusterIdMismatchError, ForeignFormatError, StorageError, storageErrorOf } from './errors.ts'
+import { ClusterIdMismatchError, ForeignFormatError, isDamage, StorageError, storageErrorOf } from './errors.ts'
 import {
   type MetaProperties,
   parseMetaProperties,
@@ -102,8 +102,7 @@ export class DirectoryClaims {
 
   /** Goes on without a directory whose disk failed. Throws for any other error, the last directory, or the metadata's. */
   leaveOut(path: string, error: unknown): void {
-    const isDiskFault = error instanceof StorageError || error instanceof FileError
-    if (!isDiskFault || error instanceof ForeignFormatError) throw error
+    if (!(error instanceof FileError || isDamage(error, !this.#options.config.isAlone))) throw error
     const failure = storageErrorOf(error, path)
     this.#metas.delete(path)
     this.unopened.set(path, failure)

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import type { BrokerEpoch } from '../base/index.ts'
 import { type Files, replaceFile } from '../platform/index.ts'
 import {
   cleanerFile,
@@ -11,13 +12,13 @@ import {
 } from './checkpoint-files.ts'
 import { DiskReserve } from './disk-reserve.ts'
 import type { LogEnvironment } from './environment.ts'
-import { ForeignFormatError, refuseNewer, StorageError } from './errors.ts'
-import { marksFile } from './integrity/replica-marks.ts'
+import { isDamage, refuseNewer } from './errors.ts'
+import { marksFile, ReplicaMarks } from './integrity/replica-marks.ts'
 import { adoptSyncNotes } from './integrity/sync-notes.ts'
 import { replayJournal } from './journal/replay.ts'
 import type { DirectoryFiles } from './log-share.ts'
 import { isMarkedWithJournal, markJournal } from './meta-properties.ts'
-import { removeOwnFile } from './own-files.ts'
+import { parsePartitionName, removeOwnFile } from './own-files.ts'
 
 /** Kafka's marker of a clean shutdown. It holds the broker epoch. */
 const cleanShutdownFile = '.kafka_cleanshutdown'
@@ -54,13 +55,29 @@ export function directoryFiles(
     environment.logger.warn({ directory, reason }, 'log directory may have lost records')
     return markInDoubt()
   }
+  const saveLines: DirectoryFiles['saveLines'] = ({ name, version, isRemovedIfEmpty }, lines) =>
+    isRemovedIfEmpty && lines.length === 0
+      ? remove(join(directory, name))
+      : writeLines(files, directory, name, lines, version)
+  // Nothing says which partitions had records in the damaged commit.
+  const holdAll = async (): Promise<void> => {
+    const marks = new ReplicaMarks({ saveLines }, (write) => write())
+    await marks.read(files, directory, () => true)
+    for (const { name, kind } of (await files.list(directory)) ?? []) {
+      if (kind === 'directory' && parsePartitionName(name) !== undefined) marks.set(name, { awaitsRepair: true })
+    }
+    await marks.save()
+  }
   return {
     async open(goesOn) {
-      const text = (await files.readFile(marker, 64 * 1024))?.toString('utf8')
-      refuseNewer(marker, /"version"\s*:\s*(\d+)/.exec(text ?? '')?.[1], 0)
+      if (await isDamaged(readMarker(files, marker), goesOn)) {
+        await remove(marker)
+        await doubt(`${cleanShutdownFile} is damaged`)
+      }
+      const text = await readMarker(files, marker)
       const stored = (await files.readFile(integrity, 64 * 1024))?.toString('utf8')
       isIntact = stored === undefined ? text !== undefined : stored === intactText
-      const marks = await stateOfMarks(files, directory)
+      const marks = await stateOfMarks(files, directory, goesOn)
       if (marks === 'damaged' || (marks === 'missing' && stored === intactText)) {
         await doubt(`${marksFile.name} is ${marks}`)
         await remove(join(directory, marksFile.name))
@@ -71,7 +88,8 @@ export function directoryFiles(
       }
       await adoptSyncNotes(environment, directory)
       const isExpected = await isMarkedWithJournal(files, directory)
-      await replayJournal(environment, directory, { afterCrash: { isExpected, keepsDamagedJournal: goesOn, doubt } })
+      const onDamage = goesOn ? holdAll : undefined
+      await replayJournal(environment, directory, { afterCrash: { isExpected, onDamage, doubt } })
       await markJournal(files, directory, false)
       return { marker: text, isIntact }
     },
@@ -88,10 +106,7 @@ export function directoryFiles(
       isIntact = true
     },
     markJournal: (hasJournal) => markJournal(files, directory, hasJournal),
-    saveLines: ({ name, version, isRemovedIfEmpty }, lines) =>
-      isRemovedIfEmpty && lines.length === 0
-        ? remove(join(directory, name))
-        : writeLines(files, directory, name, lines, version),
+    saveLines,
     keepReserve: () => reserve.keep(),
     releaseReserve: () => reserve.release(),
     hasRoom: (pendingBytes) => reserve.hasRoom(pendingBytes),
@@ -102,23 +117,36 @@ export function directoryFiles(
 export async function damagedCheckpoints(files: Files, directory: string): Promise<string[]> {
   const damaged: string[] = []
   for (const name of [recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile]) {
-    if (await isDamaged(readOffsets(files, directory, name))) damaged.push(name)
+    if (await isDamaged(readOffsets(files, directory, name), true)) damaged.push(name)
   }
   return damaged
 }
 
-async function stateOfMarks(files: Files, directory: string): Promise<'sound' | 'missing' | 'damaged'> {
-  const path = join(directory, marksFile.name)
-  if ((await files.stat(path)) === undefined) return 'missing'
-  return (await isDamaged(readLines(files, path, marksFile.version))) ? 'damaged' : 'sound'
+async function readMarker(files: Files, path: string): Promise<string | undefined> {
+  const text = (await files.readFile(path, 64 * 1024))?.toString('utf8')
+  const isValid = () => /^\{"version":\d,"brokerEpoch":-?\d+\}$/.test(text ?? '')
+  refuseNewer(path, /"version"\s*:\s*(\d+)/.exec(text ?? '')?.[1], 0, isValid)
+  return text
 }
 
-async function isDamaged(reading: Promise<unknown>): Promise<boolean> {
+/** The broker epoch in the marker of a clean shutdown. Kafka's markers of before KIP-966 are empty. */
+export function brokerEpochOf(marker: string | undefined): BrokerEpoch | null {
+  const epoch = Number(/"brokerEpoch"\s*:\s*(\d+)/.exec(marker ?? '')?.[1] ?? -1)
+  return Number.isSafeInteger(epoch) && epoch >= 0 ? (epoch as BrokerEpoch) : null
+}
+
+async function stateOfMarks(files: Files, directory: string, mayRepair: boolean) {
+  const path = join(directory, marksFile.name)
+  if ((await files.stat(path)) === undefined) return 'missing'
+  return (await isDamaged(readLines(files, path, marksFile.version), mayRepair)) ? 'damaged' : 'sound'
+}
+
+async function isDamaged(reading: Promise<unknown>, mayRepair: boolean): Promise<boolean> {
   try {
     await reading
     return false
   } catch (error) {
-    if (error instanceof StorageError && !(error instanceof ForeignFormatError)) return true
+    if (isDamage(error, mayRepair)) return true
     throw error
   }
 }

@@ -1,3 +1,4 @@
+import { join } from 'node:path'
 import { messageOf, RookeryError } from '../base/index.ts'
 import { isDiskFull, isOutOfFiles } from '../platform/index.ts'
 import type { SoundEnd } from './integrity/segment-check.ts'
@@ -26,11 +27,34 @@ export class StorageError extends RookeryError {
 /** Data of Apache Kafka or of a newer Rookery. It is left as it is. */
 export class ForeignFormatError extends StorageError {}
 
-/** Throws if a file's format version is above the newest that this program reads. */
-export function refuseNewer(path: string, version: string | undefined, maxVersion: number): void {
+/**
+ * A file has a newer version, but is valid once one bit of that digit is flipped back. A new format always changes more
+ * than its version, so this counts as damage in a cluster and in `log repair`.
+ */
+export class FlippedVersionError extends ForeignFormatError {}
+
+/**
+ * Throws if a file's format version is above the newest that this program reads. `isValidAs` says whether the rest of
+ * the file is valid in a known version.
+ */
+export function refuseNewer(
+  path: string,
+  version: string | undefined,
+  maxVersion: number,
+  isValidAs: (known: number) => boolean = () => false,
+): void {
   if (!(Number(version) > maxVersion)) return
   const versions = `its format is version ${version}, and this program reads up to ${maxVersion}`
-  throw new ForeignFormatError(`File ${path} was made by a newer version of Rookery: ${versions}`, path)
+  const message = `File ${path} was made by a newer version of Rookery: ${versions}`
+  const neighbours = version?.length === 1 ? [1, 2, 4, 8].map((bit) => Number(version) ^ bit) : []
+  if (!neighbours.some((known) => known <= maxVersion && isValidAs(known))) throw new ForeignFormatError(message, path)
+  throw new FlippedVersionError(`${message}. If no newer version has run here, the file is damaged`, path)
+}
+
+/** True if `error` says that a file is damaged, and not of a newer format. `mayRepair`: see `FlippedVersionError`. */
+export function isDamage(error: unknown, mayRepair: boolean): error is StorageError {
+  if (error instanceof FlippedVersionError) return mayRepair
+  return error instanceof StorageError && !(error instanceof ForeignFormatError)
 }
 
 /** A segment has no valid batch at `position`. */
@@ -51,6 +75,17 @@ export class DamagedLogError extends StorageError {
   constructor(message: string, path: string, soundEnd: SoundEnd | undefined) {
     super(message, path)
     this.soundEnd = soundEnd
+  }
+}
+
+/** A log may lack records of a damaged journal. It stays as it is until it can copy them, or an operator gives them up. */
+export class JournalLossError extends StorageError {
+  constructor(logDirectory: string, name: string) {
+    super(
+      `Partition ${name} may have lost records with a damaged journal, and has no other replica. ` +
+        `Stop the node, and see what a repair would cut with: rookery log repair ${logDirectory}`,
+      join(logDirectory, name),
+    )
   }
 }
 

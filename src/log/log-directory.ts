@@ -20,12 +20,13 @@ import {
   recoveryPointFile,
 } from './checkpoint-files.ts'
 import { Coalesced } from './coalesced.ts'
-import { directoryFiles } from './directory-files.ts'
+import { brokerEpochOf, directoryFiles } from './directory-files.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
 import {
   DamagedLogError,
   type DamagedSegmentError,
-  ForeignFormatError,
+  isDamage,
+  JournalLossError,
   StorageError,
   storageErrorOf,
 } from './errors.ts'
@@ -260,8 +261,9 @@ export class LogDirectory implements LogHost {
     } catch (error) {
       if (!(error instanceof StorageError) || error.cause !== undefined) throw storageErrorOf(error, this.path)
       const topicId = (await this.#topicIdOf(name)) ?? hint.topicId
-      const isDamaged = !(error instanceof ForeignFormatError)
+      const isDamaged = isDamage(error, this.#environment.isInCluster)
       this.faults.set(name, { error, isDamaged, topicId, offsets: { ...hint, logStartToStore: hint.logStartOffset } })
+      if (error instanceof JournalLossError) return
       this.marks.doubt(name, 'damaged')
       this.#logger.error({ partition: name, error }, 'partition is damaged')
     }
@@ -317,14 +319,21 @@ export class LogDirectory implements LogHost {
     await this.marks.save()
     await this.saveCheckpoints()
     await cut(join(this.path, name))
-    const hint = { ...offsets, logStartOffset: offsets.logStartToStore, config: this.#defaultConfig }
     if (end === undefined) this.faults.delete(name)
-    else await this.#loadOrHold(name, false, hint)
+    else await this.reload(name)
+  }
+
+  /** Tries again to load a partition of `faults`. */
+  async reload(name: string): Promise<void> {
+    const { recoveryPoint, highWatermark, cleanedOffset, logStartToStore } = this.faults.get(name)!.offsets
+    const offsets = { recoveryPoint, highWatermark, cleanedOffset, logStartOffset: logStartToStore }
+    await this.#loadOrHold(name, false, { ...offsets, config: this.#defaultConfig })
   }
 
   async #loadOne(name: string, isClean: boolean, hint: LoadHint): Promise<void> {
     const { files } = this.#environment.platform
     const directory = join(this.path, name)
+    if (this.marks.get(name).awaitsRepair) throw new JournalLossError(this.path, name)
     const topicId = await readPartitionMetadata(files, directory)
     const doubt = async (reason: DoubtReason, endOffset: Offset) => {
       if (endOffset >= (hint.storedOffset ?? Number.POSITIVE_INFINITY)) return
@@ -444,7 +453,7 @@ export class LogDirectory implements LogHost {
     const wasOnDisk = this.faults.has(name) || log?.hasFiles === true
     this.logs.delete(name)
     this.faults.delete(name)
-    const hadMarks = this.marks.set(name, { damagedSegment: undefined })
+    const hadMarks = this.marks.set(name, { damagedSegment: undefined, awaitsRepair: undefined })
     this.marks.set(name, { topicId: undefined })
     const { journal } = this
     const fence = log?.leaveJournal()
@@ -680,10 +689,4 @@ export class LogDirectory implements LogHost {
     for (const log of this.logs.values()) await log.abandon()
     this.syncNotes.close()
   }
-}
-
-/** Kafka's markers of before KIP-966 are empty. */
-function brokerEpochOf(marker: string | undefined): BrokerEpoch | null {
-  const epoch = Number(/"brokerEpoch"\s*:\s*(\d+)/.exec(marker ?? '')?.[1] ?? -1)
-  return Number.isSafeInteger(epoch) && epoch >= 0 ? (epoch as BrokerEpoch) : null
 }

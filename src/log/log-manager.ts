@@ -233,6 +233,7 @@ export class DirectoryLogManager implements LogManager {
       const assignedId = this.#topicIds.has(name) ? undefined : spec.directoryId
       this.#topicIds.set(name, spec.topicId)
       this.#checkReopened(name)
+      if (spec.isOnlyCopy !== true && this.#integrity.awaitsRepair(name)) await this.#integrity.loadHeld(name)
       const holder =
         this.#directories.find(({ logs }) => logs.get(name)?.topicId === spec.topicId) ??
         this.#directories.find((directory) => mayHold(directory, name, spec))

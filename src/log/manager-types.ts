@@ -81,6 +81,8 @@ export interface LogSpec {
   readonly isNew?: boolean
   /** The directory that it is in as far as the metadata knows; `zeroUuid`, or left out, when it doesn't. */
   readonly directoryId?: Uuid
+  /** The partition has no other replica. After a damaged journal it then stays offline until `log repair`. */
+  readonly isOnlyCopy?: boolean
 }
 
 /** The logs of a node or of one of its threads, over all its log directories. */
@@ -132,7 +134,7 @@ export interface LogManager {
   integrity(): readonly DirectoryIntegrity[]
   /** True if the replica may have lost records that it acknowledged. That lasts through restarts, until `clearDoubt`. */
   isInDoubt(topic: string, partition: number): boolean
-  /** The replica is in sync. Removes its mark, and the records that `repair` kept. Throws `StorageError`. */
+  /** The replica is in sync. Removes its mark, and those records that `repair` kept and it has again. Throws `StorageError`. */
   clearDoubt(topic: string, partition: number): Promise<void>
   /**
    * Call once every replica of the node was given to `getOrCreate`. The doubt of a whole directory passes to those

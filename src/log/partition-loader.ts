@@ -3,7 +3,7 @@ import type { Offset } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
 import { partitionMetadataFile, readEpochs, writeEpochs } from './checkpoint-files.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
-import { DamagedLogError, DamagedSegmentError, ForeignFormatError, StorageError } from './errors.ts'
+import { DamagedLogError, DamagedSegmentError, isDamage } from './errors.ts'
 import { checkPartitionEntries } from './foreign-entries.ts'
 import { minIdleBytes } from './integrity/idle-logs.ts'
 import { recoverSegments, rewrite } from './integrity/recovery.ts'
@@ -145,7 +145,7 @@ async function readSoundEpochs({ environment, directory }: LoadOptions): Promise
   try {
     return await readEpochs(environment.platform.files, directory)
   } catch (error) {
-    if (!(error instanceof StorageError) || error instanceof ForeignFormatError) throw error
+    if (!isDamage(error, environment.isInCluster)) throw error
     environment.logger.warn({ directory, error: error.message }, 'rebuilding the leader epochs')
     return []
   }

@@ -72,6 +72,7 @@ export interface ReplicaLogs {
     readonly isNew: boolean
     /** The log directory that it is in, as far as the metadata knows; `zeroUuid` when it doesn't. */
     readonly directoryId: Uuid
+    readonly isOnlyCopy: boolean
   }): Promise<PartitionLog>
   delete(topic: string, partition: number): Promise<void>
   isInDoubt?(topic: string, partition: number): boolean
@@ -286,8 +287,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     try {
       await before
       if (this.#hosted.get(name) !== hosted) return // deleted or moved away before its turn came
-      const directoryId = directoryOf(image, localId)
-      const log = await logs.getOrCreate({ topic, topicId, partition: image.partition, config, isNew, directoryId })
+      const replica = { isNew, directoryId: directoryOf(image, localId), isOnlyCopy: image.replicas.length === 1 }
+      const log = await logs.getOrCreate({ topic, topicId, partition: image.partition, config, ...replica })
       this.#onOpened(name, hosted, log)
     } catch (error) {
       hosted.failure = error as Error

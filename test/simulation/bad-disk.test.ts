@@ -4,6 +4,7 @@ import { assert } from '../../src/base/index.ts'
 import { type LogManager, type PartitionLog, StorageError } from '../../src/log/index.ts'
 import { ReplicaMarks } from '../../src/log/integrity/replica-marks.ts'
 import { SyncNotes } from '../../src/log/integrity/sync-notes.ts'
+import { LocalLog } from '../../src/log/local-log.ts'
 import { BufferedFile } from '../../src/log/segments/buffered-file.ts'
 import {
   append,
@@ -174,9 +175,10 @@ class Run {
     const choice = this.#draw(2) === 0 ? records : paths
     const path = choice[this.#draw(choice.length)]!
     if (this.#draw(4) === 0) disk.loseFile(path)
-    // A version that is too new is refused by name.
-    else disk.flipBit(path, Math.max(/(log|wal)$/.test(path) ? 0 : 1, this.#draw(sizeOf(path))), this.#draw(8))
+    else disk.flipBit(path, this.#draw(sizeOf(path)), this.#draw(8))
     await this.#start()
+    // After a damaged journal, a log is loaded only when it is opened.
+    if (path.endsWith('.wal')) for (const partition of partitions) await this.#open(partition)
     this.#logs.setListener({ ...noListener, hasOtherReplicas: () => true })
     await this.#run(this.#logs.scrub())
     await this.#simulation.runFor(1000)
@@ -238,7 +240,7 @@ test.each([
   [
     'doubt is stored only at a clean stop',
     () => replacing(ReplicaMarks, 'save', { call: async (save, [always]) => (always ? await save(true) : undefined) }),
-    /doubt outlives a crash|an intact replica has all its records/,
+    /doubt outlives a crash|an intact replica has all its records|a repaired replica is in doubt/,
   ],
   [
     'recovery trusts the page cache',
@@ -248,6 +250,17 @@ test.each([
           file.path.endsWith('.log') && file.behindBytes === 0 ? undefined : await write(chunks, position),
       }),
     /a power loss (is no damage|takes no synced record)|damaged/,
+  ],
+  [
+    'the scrubber passes over closed segments',
+    () =>
+      replacing(LocalLog, 'verify', {
+        call: async (verify, [baseOffset, readerOf], log) =>
+          readerOf !== undefined && baseOffset !== log.segments.at(-1)?.baseOffset
+            ? undefined
+            : await verify(baseOffset, readerOf),
+      }),
+    /is damaged at byte|an intact replica has all its records/,
   ],
   ['syncs are not noted', () => replacing(SyncNotes, 'note', { call: () => {} }), 'damage is not cut'],
   [

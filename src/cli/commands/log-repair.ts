@@ -28,7 +28,9 @@ export async function repair(path: string, options: RepairOptions): Promise<void
   const names = (log.kind === 'directory' ? log.partitions : [log.partition]).map(({ name }) => name)
   let plan = await planRepair(platform.files, directory, names)
   const hasWork =
-    plan.journal !== null || plan.checkpoints.length > 0 || plan.partitions.some(({ action }) => action !== 'none')
+    plan.journal !== null ||
+    plan.checkpoints.length + plan.held.length > 0 ||
+    plan.partitions.some(({ action }) => action !== 'none')
   const executed = hasWork && options.execute === true
   if (executed)
     plan = { ...plan, partitions: await executeRepair({ platform, logger: silentLogger }, directory, names) }
@@ -42,7 +44,7 @@ export async function repair(path: string, options: RepairOptions): Promise<void
   if (plan.partitions.some(({ action }) => action === 'none')) process.exitCode = exitCodes.fault
 }
 
-function planText({ checkpoints, journal, partitions }: RepairPlan, executed: boolean, keptIn: string): string {
+function planText({ checkpoints, journal, partitions, held }: RepairPlan, executed: boolean, keptIn: string): string {
   const is = executed ? 'was' : 'would be'
   const lines = checkpoints.map((name) => `${name} is damaged, and ${is} removed. No records go`)
   if (journal !== null) {
@@ -52,14 +54,19 @@ function planText({ checkpoints, journal, partitions }: RepairPlan, executed: bo
       ...journal.lostBytes.map(({ partition, bytes }) => `  ${partition} loses ${sizeText(bytes)} of later records`),
     )
   }
+  for (const name of held) {
+    lines.push(`${name} ${is} opened without its records of a damaged commit. The journal is in ${keptIn}`)
+  }
   for (const each of partitions) lines.push(`${each.partition}: ${each.cause}. ${effectText(each, is, keptIn)}`)
   return lines.length === 0 ? 'Nothing to repair\n' : lines.map((line) => `${printable(line)}\n`).join('')
 }
 
 function effectText(repair: PartitionRepair, is: string, keptIn: string): string {
-  if (repair.action === 'none') return 'Restore that file, or delete the topic'
+  if (repair.action === 'none')
+    return 'If the partition has other replicas, start the node: it copies them. Otherwise restore that file, or delete the topic'
   if (repair.action === 'remove') return `No records go: only ${repair.files.join(', ')} ${is} removed`
-  const offsets = `The log ${is} cut at offset ${repair.end?.endOffset ?? 0} of ${repair.syncedOffset}`
+  const endOffset = repair.end?.endOffset ?? 0
+  const offsets = `The log ${is} cut at offset ${endOffset}${endOffset < repair.syncedOffset ? ` of ${repair.syncedOffset}` : ''}`
   return repair.cutBytes === 0
     ? offsets
     : `${offsets}, and ${sizeText(repair.cutBytes)} ${is} moved to ${repair.keptIn ?? keptIn}`

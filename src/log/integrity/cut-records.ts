@@ -1,10 +1,11 @@
 /**
  * Records that were cut from a log, in `<log directory>/cut-records/<time>-<cause>/<topic>-<partition>/`. The files are
- * segments, so `rookery log dump` reads them. Only those of cause 'damaged' are ever removed by the node.
+ * segments, so `rookery log dump` reads them. The node removes only those of cause 'damaged', once it has them again.
  */
 import { basename, dirname, join } from 'node:path'
 import type { Offset } from '../../base/index.ts'
-import type { FileHandle, Platform } from '../../platform/index.ts'
+import { FileError, type FileHandle, type Platform } from '../../platform/index.ts'
+import type { LogEnvironment } from '../environment.ts'
 import {
   cutRecordsFolder,
   isPartitionFile,
@@ -14,12 +15,16 @@ import {
   removeOwnFile,
   renameOwn,
 } from '../own-files.ts'
+import { scanBatches } from '../segments/batch-scan.ts'
 import { type Segment, segmentFileName } from '../segments/segment.ts'
+import type { PartitionLog } from '../types.ts'
 import type { SoundEnd } from './segment-check.ts'
 
 export type CutCause = 'damaged' | 'truncated' | 'repaired' | 'journal'
 
 type Environment = Remover & { readonly platform: Pick<Platform, 'files' | 'clock'> }
+
+type CopiedLog = Pick<PartitionLog, 'logStartOffset' | 'logEndOffset' | 'epochForOffset'>
 
 const chunkBytes = 1024 * 1024
 
@@ -102,15 +107,70 @@ export async function cutPartition(
   return kept
 }
 
-/** Removes what the repairs of a partition have kept. */
-export async function releaseDamaged(environment: Environment, logDirectory: string, name: string): Promise<void> {
+/**
+ * Removes what the repairs of a partition have kept. `log` is the replica, now in sync, or 'deleted'. Segments with
+ * records that it may lack stay, under the cause 'truncated': after an unclean election they can be the only copy.
+ */
+export async function releaseDamaged(
+  environment: LogEnvironment,
+  logDirectory: string,
+  name: string,
+  log: CopiedLog | 'deleted',
+): Promise<void> {
   const { files } = environment.platform
   const root = join(logDirectory, cutRecordsFolder)
   for (const { name: cut, kind, isLink } of (await files.list(root)) ?? []) {
     if (kind !== 'directory' || isLink === true || !/^\d{8}T\d{9}Z-damaged$/.test(cut)) continue
     if ((await files.kindOf(join(root, cut, name))) === undefined) continue
+    if (log !== 'deleted') await keepUncopied(environment, logDirectory, join(root, cut, name), log)
     await removeOwnDirectory(environment, join(root, cut, name))
     await removeEmptyCut(files, join(root, cut))
+  }
+}
+
+async function keepUncopied(
+  environment: LogEnvironment,
+  logDirectory: string,
+  directory: string,
+  log: CopiedLog,
+): Promise<void> {
+  const { files } = environment.platform
+  const names = ((await files.list(directory)) ?? []).map(({ name }) => name)
+  const segments = names.filter((name) => /^\d{20}\.log$/.test(name)).sort()
+  const uncopied: string[] = []
+  for (const name of segments.reverse()) {
+    if ((await files.stat(join(directory, name)))?.sizeBytes === 0) continue
+    // Two logs that have the same epoch at an offset also agree on all earlier records.
+    if (await isCopied(environment, join(directory, name), log)) break
+    uncopied.push(name)
+  }
+  if (uncopied.length === 0) return
+  const keptIn = await makeCutDirectory(environment, logDirectory, 'truncated', basename(directory))
+  for (const name of uncopied) await renameOwn(files, join(directory, name), join(keptIn, name))
+  await files.syncDirectory(keptIn)
+  const fields = { partition: basename(directory), keptIn, segments: uncopied.length }
+  environment.logger.warn(fields, 'cut records stay, because the repaired log may lack some of them')
+}
+
+/** True if the log has every batch of the file, or has deleted it. False if damage hides a batch. */
+async function isCopied({ platform, buffers }: LogEnvironment, path: string, log: CopiedLog): Promise<boolean> {
+  let hasAll = true
+  const visit = ({ lastOffset, leaderEpoch }: { lastOffset: Offset; leaderEpoch: number }) => {
+    hasAll =
+      lastOffset < log.logStartOffset ||
+      (lastOffset < log.logEndOffset && log.epochForOffset(lastOffset) === leaderEpoch)
+    return hasAll
+  }
+  let file: FileHandle | undefined
+  try {
+    file = await platform.files.open(path, 'read')
+    const { fault } = await scanBatches({ file, buffers, from: 0, to: file.sizeSync(), verifyCrc: false, visit })
+    return hasAll && fault === undefined
+  } catch (error) {
+    if (error instanceof FileError) return false
+    throw error
+  } finally {
+    await file?.close()
   }
 }
 

@@ -17,13 +17,15 @@ import {
 } from '../checkpoint-files.ts'
 import { damagedCheckpoints, directoryFiles } from '../directory-files.ts'
 import { EpochCache } from '../epoch-cache.ts'
-import { ForeignFormatError, StorageError } from '../errors.ts'
+import { FlippedVersionError, isDamage } from '../errors.ts'
 import { FlushScheduler } from '../flush-scheduler.ts'
 import { type JournaledPartition, readJournal } from '../journal/replay.ts'
+import type { DirectoryFiles } from '../log-share.ts'
 import { removeOwnFile } from '../own-files.ts'
 import { ReadBuffers } from '../segments/read-buffers.ts'
 import { segmentFileName } from '../segments/segment.ts'
 import { cutPartition } from './cut-records.ts'
+import { ReplicaMarks } from './replica-marks.ts'
 import { checkSegment, epochFault, type SoundEnd } from './segment-check.ts'
 import { readRecoveryPoints } from './sync-notes.ts'
 
@@ -33,6 +35,8 @@ export interface RepairPlan {
   /** Null unless the journal is damaged. */
   readonly journal: JournalRepair | null
   readonly partitions: readonly PartitionRepair[]
+  /** Partitions that are offline since a start found the journal damaged. A repair lets them go on with what they have. */
+  readonly held: readonly string[]
 }
 
 interface JournalRepair {
@@ -64,13 +68,16 @@ export async function planRepair(files: Files, directory: string, names: readonl
   const points = checkpoints.includes(recoveryPointFile) ? none : await readRecoveryPoints(files, directory)
   const starts = checkpoints.includes(logStartFile) ? none : await readOffsets(files, directory, logStartFile)
   const { damage, partitions: journaled } = await readJournal(files, directory)
+  const marks = await readMarks(files, directory, { saveLines: () => Promise.resolve() })
+  const held = names.filter((name) => marks.get(name).awaitsRepair)
   const partitions: PartitionRepair[] = []
   for (const name of names) {
     const offsets = { recoveryPoint: points.get(name) ?? 0, logStartOffset: starts.get(name) ?? 0 }
-    partitions.push(...(await planPartition(files, directory, name, offsets)))
+    const isHeld = marks.get(name).awaitsRepair === true
+    partitions.push(...(await planPartition(files, directory, name, offsets, isHeld)))
   }
   const journal = damage && { file: damage.path, lostBytes: await bytesAfterHoles(files, directory, journaled) }
-  return { checkpoints, journal: journal ?? null, partitions }
+  return { checkpoints, journal: journal ?? null, partitions, held }
 }
 
 /** Plans again, since a replay of the journal may mend a segment, and repairs. Throws `DirectoryLockedError`. */
@@ -84,10 +91,15 @@ export async function executeRepair(
   const lock = await files.lockDirectory(directory)
   try {
     const shared = directoryFiles(environment, directory)
+    const wasHeld = await readMarks(files, directory, shared)
     await shared.open(true)
     // The next start recovers every log, and tells its cluster that records may be missing.
     await shared.markInUse()
     await shared.markIntact(false)
+    // The operator has seen what a damaged journal loses, so its replay holds no partition.
+    const marks = await readMarks(files, directory, shared)
+    for (const name of marks.names()) marks.set(name, { awaitsRepair: wasHeld.get(name).awaitsRepair })
+    await marks.save()
     const done: PartitionRepair[] = []
     for (const repair of (await planRepair(files, directory, names)).partitions) {
       const path = join(directory, repair.partition)
@@ -106,10 +118,19 @@ export async function executeRepair(
       const hasRest = end !== null && repair.cutBytes > 0
       done.push(hasRest ? { ...repair, keptIn: await cutPartition(environment, path, end, 'repaired') } : repair)
     }
+    for (const name of names) marks.set(name, { awaitsRepair: undefined })
+    await marks.save()
     return done
   } finally {
     await lock.release()
   }
+}
+
+/** Empty if the file is damaged. */
+async function readMarks(files: Files, directory: string, writer: Pick<DirectoryFiles, 'saveLines'>) {
+  const marks = new ReplicaMarks(writer, (write) => write())
+  await marks.read(files, directory, () => true).catch(ifDamaged(undefined))
+  return marks
 }
 
 async function lower(files: Files, directory: string, file: string, name: string, offset: Offset): Promise<void> {
@@ -123,9 +144,10 @@ async function planPartition(
   logDirectory: string,
   partition: string,
   { recoveryPoint, logStartOffset }: { readonly recoveryPoint: Offset; readonly logStartOffset: Offset },
+  isHeld: boolean,
 ): Promise<PartitionRepair[]> {
   const directory = join(logDirectory, partition)
-  if (recoveryPoint <= 0) return []
+  if (recoveryPoint <= 0 && !isHeld) return []
   if ((await readPartitionMetadata(files, directory).catch(ifDamaged(undefined))) === undefined) {
     return [{ partition, action: 'none', cause: 'its partition.metadata is missing or damaged' }]
   }
@@ -137,7 +159,14 @@ async function planPartition(
     repairs.push({ partition, action: 'remove', files: orphans, cause: 'indexes have no segment' })
   }
   let epochs: EpochCache | undefined = new EpochCache()
-  epochs.load(await readEpochs(files, directory).catch(ifDamaged([])))
+  const stored = await readEpochs(files, directory).catch((error: unknown) => {
+    // A start rebuilds a damaged file, but a single node refuses one with a newer version.
+    if (error instanceof FlippedVersionError) {
+      repairs.push({ partition, action: 'remove', files: [leaderEpochFile], cause: 'its leader epochs are damaged' })
+    }
+    return ifDamaged([])(error)
+  })
+  epochs.load(stored)
   const sizes = await Promise.all(bases.map((base) => sizeOf(files, directory, base)))
   const buffers = new ReadBuffers({ maxIdleBytes: 4 * 1024 * 1024 })
   for (const [index, baseOffset] of bases.entries()) {
@@ -153,9 +182,11 @@ async function planPartition(
         repairs.push({ partition, action: 'remove', files: [leaderEpochFile], cause: `${name} has other epochs` })
         found = await checkSegment({ ...check, epochs })
       }
-      // A start cuts a torn tail by itself.
-      if (found.endOffset >= recoveryPoint) return repairs
-      if (found.fault === undefined && nextOffset <= recoveryPoint) continue
+      // A start cuts a torn tail by itself. After a damaged journal, that tail had been acknowledged.
+      if (found.endOffset >= recoveryPoint && !isHeld) return repairs
+      const isWhole = nextOffset <= recoveryPoint || nextOffset === found.endOffset
+      if (found.fault === undefined && isWhole) continue
+      if (found.fault === undefined && found.endOffset >= recoveryPoint && index === bases.length - 1) return repairs
       const { segment, position, endOffset, leaderEpoch, fault } = found
       const cutBytes = sizes.slice(index).reduce((sum, size) => sum + size, -position)
       const cause = fault === undefined ? `${name} ends too early` : `${name} is damaged at byte ${position} (${fault})`
@@ -192,7 +223,7 @@ async function sizeOf(files: Files, directory: string, baseOffset: Offset): Prom
 
 function ifDamaged<T>(value: T): (error: unknown) => T {
   return (error) => {
-    if (error instanceof StorageError && !(error instanceof ForeignFormatError)) return value
+    if (isDamage(error, true)) return value
     throw error
   }
 }

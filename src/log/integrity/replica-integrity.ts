@@ -9,7 +9,7 @@ import {
 } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import type { LogEnvironment } from '../environment.ts'
-import { DamagedLogError, type DamagedSegmentError, type StorageError } from '../errors.ts'
+import { DamagedLogError, type DamagedSegmentError, JournalLossError, type StorageError } from '../errors.ts'
 import type { LocalLog } from '../local-log.ts'
 import type { LogDirectory } from '../log-directory.ts'
 import type { DamagedPartition, DirectoryIntegrity, LogDamage, LogSpec } from '../manager-types.ts'
@@ -58,11 +58,30 @@ export class ReplicaIntegrity {
     const marked = this.#directories.filter(({ marks }) => marks.get(name).doubt !== undefined)
     const repaired = marked.filter(({ marks }) => marks.get(name).doubt === 'damaged')
     for (const { marks } of marked) marks.set(name, { doubt: undefined })
+    const log = this.#directories.find(({ logs }) => logs.has(name))?.logs.get(name)
     for (const directory of marked.filter(({ isOnline }) => isOnline)) {
-      const release = () => releaseDamaged(this.#environment, directory.path, name)
-      if (repaired.includes(directory)) await directory.guard(release)
+      if (log !== undefined && repaired.includes(directory))
+        await directory.guard(() => releaseDamaged(this.#environment, directory.path, name, log))
       await directory.marks.save()
     }
+  }
+
+  /** True if the replica is held unloaded, because the journal of its directory was damaged. */
+  awaitsRepair(name: string): boolean {
+    return this.#directories.some(({ marks }) => marks.get(name).awaitsRepair)
+  }
+
+  /**
+   * Loads a replica that waits after a damaged journal. Only for one that has others to copy from, because recovery cuts
+   * it at the first lost batch. Throws `StorageError` if its directory fails.
+   */
+  async loadHeld(name: string): Promise<void> {
+    const directory = this.#directories.find(({ faults }) => faults.get(name)?.error instanceof JournalLossError)
+    // A move may have left a newer log in another directory.
+    if (directory?.isOnline !== true || this.#directories.some(({ logs }) => logs.has(name))) return
+    directory.marks.set(name, { awaitsRepair: undefined })
+    await directory.guard(() => directory.reload(name))
+    if (directory.logs.has(name) || !directory.faults.has(name)) this.#environment.probe.damagedLogs.value--
   }
 
   /** Call before an empty log is made in `home`. It is in doubt if the replica may have had records. */
@@ -94,7 +113,7 @@ export class ReplicaIntegrity {
     for (const directory of this.#directories) {
       const { marks, isOnline, path } = directory
       if (marks.get(name).doubt === 'damaged' && isOnline)
-        await directory.guard(() => releaseDamaged(this.#environment, path, name))
+        await directory.guard(() => releaseDamaged(this.#environment, path, name, 'deleted'))
       marks.forget(name)
     }
     if (this.#environment.probe.damagedLogs.value > 0) this.countDamaged()
@@ -133,12 +152,20 @@ export class ReplicaIntegrity {
   }
 
   damageOf(name: string): LogDamage | undefined {
-    const holder = this.#directories.find(({ faults }) => faults.get(name)?.isDamaged)
+    const holder = this.#holderOfDamaged(name)
     if (holder === undefined) return undefined
     const { error, topicId, offsets } = holder.faults.get(name)!
     const { leaderEpoch = -1 as LeaderEpoch, endOffset = 0 } = soundEndOf(error) ?? {}
     const highWatermark = Math.max(0, offsets.highWatermark)
     return { ...parsePartitionName(name)!, topicId, error, leaderEpoch, endOffset, highWatermark }
+  }
+
+  /** A log that waits after a damaged journal was never read, so nothing says where to cut it. */
+  #holderOfDamaged(name: string): LogDirectory | undefined {
+    return this.#directories.find(({ faults }) => {
+      const fault = faults.get(name)
+      return fault?.isDamaged && !(fault.error instanceof JournalLossError)
+    })
   }
 
   /** Damage that was found in a log that is still online. */
@@ -183,7 +210,7 @@ export class ReplicaIntegrity {
 
   /** Cuts a damaged log and loads the rest. Throws `StorageError`. */
   async repair(name: string): Promise<void> {
-    const directory = this.#directories.find(({ faults }) => faults.get(name)?.isDamaged)
+    const directory = this.#holderOfDamaged(name)
     if (directory === undefined) return
     const { error } = directory.faults.get(name)!
     const end = soundEndOf(error)

@@ -18,6 +18,8 @@ interface Marks {
   readonly isUnsynced?: true | undefined
   /** Base offset of a segment in which damage was found. Every start checks it until the log is repaired. */
   readonly damagedSegment?: Offset | undefined
+  /** The directory's journal was damaged. The log is not loaded until it has another replica, or `log repair` has run. */
+  readonly awaitsRepair?: true | undefined
   /** When the scrubber began its last pass that found nothing, in milliseconds since 1970. */
   readonly scrubbedMs?: number | undefined
 }
@@ -88,20 +90,22 @@ export class ReplicaMarks {
   }
 }
 
-function textOf({ topicId, doubt, isUnsynced, damagedSegment, scrubbedMs }: Marks): string {
-  return Object.entries({ id: topicId, doubt, unsynced: isUnsynced, damaged: damagedSegment, scrubbed: scrubbedMs })
+function textOf(marks: Marks): string {
+  const { topicId: id, doubt, isUnsynced: unsynced, damagedSegment: damaged, awaitsRepair: held } = marks
+  return Object.entries({ id, doubt, unsynced, damaged, held, scrubbed: marks.scrubbedMs })
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ')
 }
 
 function marksOf(fields: readonly string[]): Marks {
-  const { id, doubt, unsynced, damaged, scrubbed } = Object.fromEntries(fields.map((field) => field.split('=')))
+  const { id, doubt, unsynced, damaged, held, scrubbed } = Object.fromEntries(fields.map((field) => field.split('=')))
   return {
     topicId: id,
     doubt,
     isUnsynced: unsynced === undefined ? undefined : true,
     damagedSegment: damaged === undefined ? undefined : Number(damaged),
+    awaitsRepair: held === undefined ? undefined : true,
     scrubbedMs: scrubbed === undefined ? undefined : Number(scrubbed),
   }
 }

@@ -47,8 +47,11 @@ interface ReplayOptions {
   readonly afterCrash?: {
     /** That run had a journal. */
     readonly isExpected: boolean
-    /** A damaged journal is replayed as far as it is sound, and moved to `cut-records/`. */
-    readonly keepsDamagedJournal: boolean
+    /**
+     * Called before a damaged journal is replayed as far as it is sound, and moved to `cut-records/`. Without it, damage
+     * is an error.
+     */
+    readonly onDamage: (() => Promise<void>) | undefined
     /** Called before anything changes, if records may be missing. */
     doubt(reason: string): Promise<void>
   }
@@ -110,11 +113,12 @@ export async function replayJournal(
   const found = (await listJournalFiles(files, directory)).filter(({ number }) => isWanted(number))
   const names = found.map(({ name }) => name)
   const { partitions, damage, torn } = await readFiles(files, directory, found)
-  if (damage !== undefined && afterCrash?.keepsDamagedJournal !== true) throw damage
+  if (damage !== undefined && afterCrash?.onDamage === undefined) throw damage
   // Each thread has two files.
   const isMissing = afterCrash?.isExpected === true && (names.length === 0 || names.length % 2 === 1)
   const loss = damage === undefined ? (isMissing ? 'a journal file is missing' : torn) : 'the journal is damaged'
   if (loss !== undefined) await afterCrash?.doubt(loss)
+  if (damage !== undefined) await afterCrash?.onDamage?.()
   let bytes = 0
   await forEachBounded(partitions, maxConcurrentLogs, async ({ name, topicId, ranges }) => {
     const path = join(directory, name)
@@ -173,7 +177,8 @@ async function overwrite(environment: Environment, path: string, ranges: readonl
 function damaged(directory: string, path: string, position: number): StorageError {
   return new StorageError(
     `Journal ${path} is damaged at byte ${position}, although it had been synced there. ` +
-      `Restore the directory from a backup, or see what a start would lose with: rookery log repair ${directory}`,
+      'A node of a cluster starts anyway, and copies from other replicas. ' +
+      `For a single node, see what would be lost with: rookery log repair ${directory}`,
     path,
   )
 }

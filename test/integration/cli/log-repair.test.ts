@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { createRealPlatform } from '../../../src/platform/index.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
 import { copyDataFixture, fixtureBatch } from '../../support/data-fixtures.ts'
 import { connect, readPartition } from '../../support/kafka-connection.ts'
@@ -8,6 +9,7 @@ import { produceBatch } from '../../support/producing.ts'
 import { readmeExample } from '../../support/readme.ts'
 import { rookeryInProcess } from '../../support/rookery-in-process.ts'
 import { runRunbook } from '../../support/runbook.ts'
+import { inCluster, openLogs } from '../../unit/log/support.ts'
 
 function flipBit(path: string, position: number): Buffer {
   const bytes = readFileSync(path)
@@ -80,4 +82,18 @@ test('a single node refuses a damaged journal, and starts after a repair', async
   expect((await readPartition(client, 'events', 0)).length).toSatisfy((n: number) => n > 0 && n < batches.length)
   expect(node.logLines()).toContainEqual(expect.objectContaining({ msg: 'log truncated after its last sound batch' }))
   client.close()
+})
+
+test('a repair opens the partitions that a node of a cluster held after a damaged journal', async () => {
+  await using fixture = await copyDataFixture('journal')
+  const directory = join(fixture.path, 'a')
+  const journal = join(directory, 'journal-1-8820763c.wal')
+  flipBit(journal, readFileSync(journal).indexOf('events-0') + 20)
+  await (await openLogs(createRealPlatform(), { keys: { ...inCluster, 'log.dirs': directory } })).close()
+
+  const { stdout } = await rookeryInProcess('log', 'repair', directory)
+  expect(stdout).toMatch(/^events-0 would be opened without its records of a damaged commit/m)
+  expect(stdout).toMatch(/^events-0: .* The log would be cut at offset \d+, and .* would be moved/m)
+  expect(await rookeryInProcess('log', 'repair', directory, '--execute')).toMatchObject({ code: 0 })
+  expect((await rookeryInProcess('log', 'repair', directory)).stdout).toBe('Nothing to repair\n')
 })

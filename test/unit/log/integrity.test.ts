@@ -1,9 +1,18 @@
+import { basename, dirname } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { type LogDamage, type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
+import type { LeaderEpoch } from '../../../src/base/index.ts'
+import {
+  executeRepair,
+  type LogDamage,
+  type LogManager,
+  type PartitionLog,
+  planRepair,
+  StorageError,
+} from '../../../src/log/index.ts'
 import type { LocalLog } from '../../../src/log/local-log.ts'
 import { replaceFile } from '../../../src/platform/index.ts'
 import { crc32c } from '../../../src/protocol/index.ts'
-import { Metrics } from '../../../src/telemetry/index.ts'
+import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
 import {
   appended,
@@ -15,6 +24,8 @@ import {
   openLogs,
   read,
   readAll,
+  replaceFiles,
+  topicConfig,
   topicId,
 } from './support.ts'
 
@@ -46,8 +57,9 @@ async function start(keys: Keys = inCluster, topicKeys: Keys = small): Promise<v
   if (logs.faultOf('orders', 0) === undefined) log = await simulation.run(openLog(logs, topicKeys))
 }
 
-async function fill(count: number, valueBytes = 1000): Promise<void> {
-  for (let i = 0; i < count; i++) appended(log, batchOf(1, 'v'.repeat(valueBytes)))
+async function fill(count: number, valueBytes = 1000, epoch = 1): Promise<void> {
+  for (let i = 0; i < count; i++)
+    appended(log, batchOf(1, 'v'.repeat(valueBytes)), { leaderEpoch: epoch as LeaderEpoch })
   await simulation.run(log.flush())
 }
 
@@ -141,6 +153,28 @@ describe('recovery', () => {
     expect([log.logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([20, false])
   })
 
+  test('reads as few bytes of a large idle segment as of a small one', async () => {
+    const bytesReadAfter = async (batches: number) => {
+      await fill(batches, 100_000)
+      await simulation.runFor(180_000)
+      crash()
+      let bytes = 0
+      const files = replaceFiles(host.platform.files, {}, (handle) => ({
+        read: (target, position) => {
+          bytes += target.length
+          return handle.read(target, position)
+        },
+      }))
+      logs = await simulation.run(openLogs({ ...host.platform, files }))
+      log = await simulation.run(openLog(logs))
+      return bytes
+    }
+    await startInSync({}, {})
+    const [ofSmall, ofLarge] = [await bytesReadAfter(12), await bytesReadAfter(36)]
+    expect(ofSmall).toBeGreaterThan(0)
+    expect(ofLarge - ofSmall).toBeLessThan(1000)
+  })
+
   test('reads no segment of a log that was idle', async () => {
     await startInSync({}, {})
     await fill(20, 100_000)
@@ -171,6 +205,7 @@ describe('the scrubber', () => {
     log = await simulation.run(openLog(logs, small))
     expect([log.logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([2, true])
     expect(cutFiles().map(sizeOf)).toEqual([3, 5, 2].map((batches) => batches * batchBytes))
+    await fill(10)
     await simulation.run(logs.clearDoubt('orders', 0))
     expect([cutFiles(), metrics.gauge('DamagedLogCount').value]).toEqual([[], 0])
   })
@@ -211,6 +246,127 @@ describe('the scrubber', () => {
     await start(slow)
     await simulation.run(logs.scrub())
     expect(metrics.counter('LogScrubbedBytes').value).toBe(0)
+  })
+})
+
+describe('once a repaired replica is in sync', () => {
+  test.each([
+    ['a leader with all of them', 10, 0, []],
+    ['a leader with a shorter log', 5, 0, [5, 10]],
+    ['a leader with other records at their offsets', 1, 20, [2, 5, 10]],
+  ])('the cut records that it could not copy from %s stay', async (_, same, other, baseOffsets) => {
+    await startInSync()
+    await fill(12)
+    host.disk.flipBit(firstLog, 2 * batchBytes + 500)
+    await simulation.runFor(11 * 60_000)
+    await simulation.run(logs.repair('orders', 0))
+    log = await simulation.run(openLog(logs, small))
+    await fill(same)
+    await fill(other, 1000, 2)
+    await simulation.run(logs.clearDoubt('orders', 0))
+    await simulation.run(logs.delete('orders', 0))
+    crash()
+    const kept = cutFiles().map((path) => Number(/-truncated\/orders-0\/(\d+)\.log$/.exec(path)?.[1]))
+    expect(kept).toEqual(baseOffsets)
+  })
+})
+
+describe('after a damaged journal in a cluster', () => {
+  const open = (isOnlyCopy: boolean) =>
+    simulation.run(logs.getOrCreate({ topic: 'orders', topicId, partition: 0, config: topicConfig(), isOnlyCopy }))
+
+  /** Loses batch 4 of 6, which only the journal had. */
+  async function damageJournal(): Promise<void> {
+    await restart()
+    log = await open(false)
+    await simulation.run(logs.clearDoubt('orders', 0))
+    await simulation.run(logs.settleDoubts())
+    for (let i = 0; i < 6; i++) {
+      appended(log, batchOf(1, `value ${i}`))
+      await simulation.run(log.whenStored())
+      if (i < 3) await simulation.runFor(100)
+    }
+    const contentOf = async (path: string) => (await simulation.run(host.platform.files.readFile(path, 1 << 20)))!
+    crash()
+    for (const path of host.disk.filesUnder(directory).filter((each) => /\.(wal|log)$/.test(each))) {
+      const position = (await contentOf(path)).indexOf('value 4')
+      if (position >= 0) host.disk.flipBit(path, position)
+    }
+    await restart()
+  }
+
+  async function restart(): Promise<void> {
+    metrics = new Metrics()
+    logs = await simulation.run(openLogs(host.platform, { keys: inCluster, metrics, settings: { journal: {} } }))
+  }
+
+  test('a replica that has others goes on, in doubt', async () => {
+    await damageJournal()
+    expect([(await open(false)).logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([4, true])
+    expect(metrics.gauge('DamagedLogCount').value).toBe(0)
+  })
+
+  test('the only copy stays offline and uncut through restarts, until a repair', async () => {
+    await damageJournal()
+    const sizeBytes = 6 * batchOf(1, 'value 0').length
+    for (let i = 0; i < 2; i++) {
+      await expect(open(true)).rejects.toThrow(`rookery log repair ${directory}`)
+      expect([sizeOf(firstLog), metrics.gauge('DamagedLogCount').value]).toEqual([sizeBytes, 1])
+      await simulation.run(logs.settleDoubts())
+      await simulation.run(logs.close())
+      if (i === 0) await restart()
+    }
+    expect(await simulation.run(planRepair(host.platform.files, directory, ['orders-0']))).toMatchObject({
+      held: ['orders-0'],
+      partitions: [{ action: 'cut', end: { endOffset: 4 }, cutBytes: sizeBytes / 3 }],
+    })
+    await simulation.run(executeRepair({ platform: host.platform, logger: silentLogger }, directory, ['orders-0']))
+    await restart()
+    expect((await open(true)).logEndOffset).toBe(4)
+  })
+})
+
+describe.each([
+  ['recovery-point-offset-checkpoint', 0],
+  ['replication-offset-checkpoint', 0],
+  ['log-start-offset-checkpoint', 0],
+  ['replica-marks-checkpoint', 0],
+  ['.kafka_cleanshutdown', '{"version":'.length],
+  ['orders-0/leader-epoch-checkpoint', 0],
+  ['orders-0/partition.metadata', 'version: '.length],
+])('a raised version in %s', (name, position) => {
+  const path = `${directory}/${name}`
+  const refusalOf = (keys: Keys) =>
+    start(keys).then(
+      () => (logs.damageOf('orders', 0) === undefined ? logs.faultOf('orders', 0)?.message : undefined),
+      (error: Error) => error.message,
+    )
+
+  async function raise(keys: Keys): Promise<void> {
+    await startInSync(keys)
+    await fill(12)
+    await simulation.run(logs.close())
+    host.disk.flipBit(path, position, 2)
+  }
+
+  test('is damage in a cluster, if the rest of the file is valid', async () => {
+    await raise(inCluster)
+    expect(await refusalOf(inCluster)).toBeUndefined()
+    if (name.endsWith('.metadata')) expect(logs.damageOf('orders', 0)).toBeDefined()
+    else expect([log.logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([12, !name.includes('leader-epoch')])
+  })
+
+  test('is refused by name in a cluster, if the rest has changed too', async () => {
+    await raise(inCluster)
+    const { files } = host.platform
+    const text = `${await simulation.run(files.readFile(path, 1 << 20))}more\n`
+    await simulation.run(replaceFile(files, dirname(path), basename(path), Buffer.from(text)))
+    expect(await refusalOf(inCluster)).toContain(`${path} was made by a newer version`)
+  })
+
+  test('is refused by name on a single node', async () => {
+    await raise({})
+    expect(await refusalOf({})).toContain(`${path} was made by a newer version`)
   })
 })
 

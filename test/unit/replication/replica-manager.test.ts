@@ -149,6 +149,19 @@ test('ReplicaManager answers a storage error for a partition whose log cannot be
   expect(await produce('abc')).toMatchObject({ ok: false, reason: 'storage-error' })
 })
 
+test('ReplicaManager tells its logs which partitions have no other replica', async () => {
+  const asked: boolean[] = []
+  const { manager } = setUp(async (log, { isOnlyCopy }) => {
+    asked.push(isOnlyCopy)
+    return log
+  })
+  const first = orders.partitions[0]!
+  const second = { ...first, partition: 1, replicas: [...first.replicas, 9 as BrokerId], leader: -1 as BrokerId }
+  manager.applyDelta({ ...delta({}), isSnapshot: true }, imageOfTopics([{ ...orders, partitions: [first, second] }]))
+  await expect.poll(() => asked).toEqual([true, false])
+  manager.stop()
+})
+
 test('ReplicaManager tells its logs which partitions came after the start, and where the metadata has them', async () => {
   const asked: unknown[] = []
   let failure: Error | undefined
