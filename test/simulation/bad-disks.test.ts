@@ -23,6 +23,14 @@ test('three brokers with failing disks keep acknowledged records', { timeout: 3_
   expect(totals.repairs).toBeGreaterThanOrEqual(Math.floor(seedCount / 20))
 })
 
+test.each(['restoredCopy', 'fullFollower'] as const)(
+  'they get over the scenario %s',
+  async (scenario) => {
+    for (const seed of [1, 2]) await expect(runBadDisks({ seed, scenario })).resolves.toBeDefined()
+  },
+  600_000,
+)
+
 describe('the simulation of failing disks finds the bug when', () => {
   test.each(Object.entries(badDiskBugs))('%s', { timeout: 3_600_000 }, async (_name, bug) => {
     const takeBack = bug.install()

@@ -1,7 +1,7 @@
 import { ActiveController } from '../../../src/controller/index.ts'
 import { PartitionRules } from '../../../src/controller/partition-change.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'
-import { Partition, ReplicaManager } from '../../../src/replication/index.ts'
+import { FullFollowers, Partition, ReplicaManager } from '../../../src/replication/index.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { BadDiskScenario } from './run.ts'
 
@@ -50,6 +50,20 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
     firstSeed: 1,
     property: /dropped silently/,
     install: () => replacing(LocalLog, 'truncateKeeping', { call: () => Promise.resolve(undefined) }),
+  },
+
+  'a copy from an earlier clean stop counts as intact': {
+    scenario: 'restoredCopy',
+    firstSeed: 1,
+    property: /records/,
+    install: () => registering({ previousBrokerEpoch: null }),
+  },
+
+  'a full follower does not ask for the log start of its leader': {
+    scenario: 'fullFollower',
+    firstSeed: 1,
+    property: /returns to the ISR/,
+    install: () => replacing(FullFollowers, 'followLogStarts', { call: () => {} }),
   },
 
   'a damaged replica is cut while it is in the ISR': {

@@ -9,10 +9,20 @@ import { damage, hasText } from './damage.ts'
 import type { Machine } from './machine.ts'
 import { Stage, type StageOptions } from './stage.ts'
 
-const scenarios = { damageAtPowerLoss, allInDoubt, damageWhileRunning, failedSync, twoReturn, rollback }
+const scenarios = {
+  damageAtPowerLoss,
+  allInDoubt,
+  damageWhileRunning,
+  failedSync,
+  twoReturn,
+  rollback,
+  restoredCopy,
+  fullFollower,
+}
 
 export type BadDiskScenario = keyof typeof scenarios
 
+/** The other scenarios vary little with the seed, and run only by name. */
 const mix: readonly BadDiskScenario[] = [
   ...Array<BadDiskScenario>(3).fill('damageAtPowerLoss'),
   'allInDoubt',
@@ -30,9 +40,11 @@ export interface BadDiskOptions extends StageOptions {
 }
 
 export async function runBadDisks(options: BadDiskOptions) {
-  const stage = await Stage.create(options)
-  const { simulation, workload, complaints } = stage
   const scenario = options.scenario ?? mix[options.seed % mix.length]!
+  // Raft assumes that a voter forgets nothing, and voters that stop take the quorum's majority with them.
+  const hasOwnController = scenario === 'rollback' || scenario === 'restoredCopy'
+  const stage = await Stage.create({ ...options, hasOwnController })
+  const { simulation, workload, complaints } = stage
   stage.tell(scenario)
   await scenarios[scenario](stage)
   const count = (pattern: RegExp) => complaints.filter((message) => pattern.test(message)).length
@@ -174,8 +186,6 @@ async function rollback(stage: Stage): Promise<void> {
   await stage.finish('writers end', stopWriting())
   await stage.wait(600, 600) // the followers learn the high watermark
   const [first, last] = stage.shuffled(stage.brokers.filter((broker) => broker !== leader)) as [Machine, Machine]
-  // Raft assumes that a voter forgets nothing, and a voter that stops takes the quorum's majority with it.
-  if (stage.machines.length === 3) return await expectNoLoss(stage)
   await first.stop()
   await last.stop()
   leader.losePower()
@@ -201,6 +211,44 @@ async function rollback(stage: Stage): Promise<void> {
   }
 }
 
+/** The followers stop. The leader crashes, and returns with a copy of its disk from the clean stop of an earlier run. */
+async function restoredCopy(stage: Stage): Promise<void> {
+  const { workload } = stage
+  await stage.begin(1)
+  const restored = stage.pick(stage.brokers)
+  await restored.stop()
+  const copy = restored.host.disk.snapshot()
+  restored.start()
+  await stage.untilWhole()
+  await stage.finish('a write ends', workload.writeToAll())
+  const others = stage.brokers.filter((broker) => broker !== restored)
+  for (const broker of others) await broker.stop()
+  restored.losePower()
+  restored.host.disk.rollBack(copy)
+  stage.tell(`n${restored.id} is restored from a copy`)
+  restored.start()
+  await stage.until('the restored broker starts', () => restored.node !== undefined)
+  await stage.startAll(others)
+  await expectNoLoss(stage)
+}
+
+/** Another program fills the disk of a follower. Deleting the partition's records on the leader frees it. */
+async function fullFollower(stage: Stage): Promise<void> {
+  const { workload } = stage
+  await stage.begin(1)
+  const follower = stage.pick(stage.brokers.filter(({ id }) => id !== stage.partitions[0]!.leader))
+  const { disk } = follower.host
+  disk.capacityBytes = 100_000_000
+  await stage.wait(6000, 6000) // it writes its reserve
+  const write = () => stage.finish('a write ends', workload.write(0, -1, 1_000_000))
+  for (let i = 0; i < 12; i++) await write()
+  disk.capacityBytes = disk.usedBytes + 100_000
+  await write()
+  await stage.until('a full follower leaves the ISR', () => stage.partitions[0]!.isr.length === 2)
+  await stage.finish('records are deleted', workload.deleteAll(0))
+  await stage.untilWhole()
+}
+
 /** Cuts a broker off until it is out of the ISRs. Where it led, it is left with an uncommitted tail. */
 async function depose(stage: Stage, broker: Machine): Promise<void> {
   stage.tell(`n${broker.id} is cut off`)
@@ -219,17 +267,12 @@ function isEligible({ partitions }: Stage, { id }: Machine): boolean {
   return partitions.every(({ isr, elr }) => [...isr, ...elr].some((member) => member === id))
 }
 
-/**
- * A node refuses to start if it cannot tell whose directory it has, or if a flipped bit has raised a checkpoint's format
- * version. Only then an operator acts: with a new disk.
- */
+/** A node refuses to start if it cannot tell whose directory it has. Only then an operator acts: with a new disk. */
 async function replaceRefusedDisks(stage: Stage, damaged: readonly Machine[]): Promise<void> {
   await stage.until('every start ends', () => damaged.every(({ node, failure }) => node ?? failure))
   for (const machine of damaged) {
     if (machine.failure === undefined) continue
-    const isRefused = new RegExp(
-      `n${machine.id} (.*meta\\.properties|flips bit [0-3] at 0 of /data/[a-z-]+-checkpoint)$`,
-    )
+    const isRefused = new RegExp(`n${machine.id} .*meta\\.properties$`)
     if (!stage.story.some((line) => isRefused.test(line))) continue
     stage.tell(`n${machine.id} gets a new disk, after: ${machine.failure}`)
     machine.losePower()

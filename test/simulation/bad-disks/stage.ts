@@ -13,6 +13,8 @@ import { topic, Workload } from './workload.ts'
 export interface StageOptions {
   readonly seed: number
   readonly threads?: boolean
+  /** No broker is a voter. */
+  readonly hasOwnController?: boolean
   readonly recordTrace?: boolean
   readonly createLogger?: (node: string, clock: Pick<Clock, 'now'>) => Logger
 }
@@ -44,7 +46,7 @@ export class Stage {
     this.simulation = simulation
     this.random = new Prng(seed, 'bad disks')
     this.minInSyncReplicas = this.pick([1, 2, 2])
-    const voterIds = this.pick([[4], [4], [1, 2, 3]])
+    const voterIds = this.pick(options.hasOwnController ? [[4]] : [[4], [4], [1, 2, 3]])
     const shared = [
       `controller.quorum.voters=${voterIds.map((id) => `${id}@n${id}:9093`)}`,
       'controller.listener.names=CONTROLLER',

@@ -45,10 +45,14 @@ export class Workload {
   }
 
   /** Tries once. Resolves with true if the record was acknowledged. */
-  async write(partition: number, acks: 1 | -1 = -1, brokerId = this.#leaderOf(partition)): Promise<boolean> {
+  async write(partition: number, acks: 1 | -1 = -1, sizeBytes?: number): Promise<boolean> {
     const { random, clock } = this.#platform
+    const brokerId = this.#leaderOf(partition)
     // The large ones pass the journal by.
-    const value = `record-${this.#count++};`.padEnd(random.int(8) === 0 ? 5000 : 20 + random.int(200), '.')
+    const value = `record-${this.#count++};`.padEnd(
+      sizeBytes ?? (random.int(8) === 0 ? 5000 : 20 + random.int(200)),
+      '.',
+    )
     const records = buildBatch({ records: [{ key: null, value: Buffer.from(value), timestamp: clock.now() }] })
     const request = { acks, timeoutMs, topicData: [{ name: topic, partitionData: [{ index: partition, records }] }] }
     const response = await this.#ask(partition, brokerId, (client) => client.request(apis.Produce, 9, request))
@@ -64,6 +68,16 @@ export class Workload {
       while (!(await this.write(partition))) await pause(this.#platform.timers, 100)
     })
     await Promise.all(writes)
+  }
+
+  /** Asks the leader to delete all committed records of a partition, and forgets them. */
+  async deleteAll(partition: number): Promise<void> {
+    const topics = [{ name: topic, partitions: [{ partitionIndex: partition, offset: -1 }] }]
+    await this.#ask(partition, this.#leaderOf(partition), (client) =>
+      client.request(apis.DeleteRecords, 2, { topics, timeoutMs }),
+    )
+    const others = this.acknowledged.filter((record) => record.partition !== partition)
+    this.acknowledged.splice(0, this.acknowledged.length, ...others)
   }
 
   /** Reads every partition, and returns the acknowledged records that are not at their offsets. Retries every error. */
