@@ -153,6 +153,10 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
         const { compaction } = await import('./compaction.ts')
         return await compaction({ directory, isFull })
       }
+      case 'scrubber': {
+        const { scrubber } = await import('./scrubber.ts')
+        return await scrubber({ directory, seconds: seconds(1), runs, results })
+      }
       case 'failover': {
         if (options.compare) return await (await import('./compare/compare.ts')).compare(options, directory)
         const { failover } = await import('./failover.ts')

@@ -27,6 +27,7 @@ npm run bench -- drain [options]           the time of a plan, and producers' la
 npm run bench -- copy [options]            a mirror, a backup and a restore: MB/s and memory; the time of a planned move
 npm run bench -- micro [options]           parts of the hot path by themselves
 npm run bench -- compaction [options]      a log is compacted: how fast, and how long the event loop is held
+npm run bench -- scrubber [options]        producers' p99 with and without the scrubber
 
   --full             every row (throughput); 3 GB of load (start); four times the records (compaction)
   --rows TEXT        only rows with TEXT in their names (scale: 'partitions' or 'connections'; partitions: '1000', '10000' or '30000';
@@ -111,6 +112,7 @@ const optionsOf = {
   copy: ['runs', 'save', 'gigabytes', 'rows'],
   micro: ['seconds', 'rows'],
   compaction: ['full'],
+  scrubber: ['runs', 'save', 'seconds'],
 } as const satisfies Readonly<Record<string, readonly string[]>>
 
 /** A run with applications takes over a minute, and mostly shows a timeout. */
@@ -211,6 +213,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
           registry: 5,
           acls: 1,
           drain: 1,
+          scrubber: 9,
           copy: 1,
           strangers: 1,
           start: values.full === true ? 11 : 5,
