@@ -135,6 +135,13 @@ export function partitionMetadataText(topicId: Uuid): Buffer {
   return Buffer.from(`version: 0\ntopic_id: ${topicId}\n`)
 }
 
+/** Topic ids are random, so two whose texts differ in one bit are the same id, and one of them is damaged. */
+export function isOneBitFrom(topicId: Uuid, other: Uuid): boolean {
+  if (topicId === other) return false
+  const wrong = [...topicId].map((char, i) => char.charCodeAt(0) ^ other.charCodeAt(i)).filter((bits) => bits !== 0)
+  return wrong.length === 1 && (wrong[0]! & (wrong[0]! - 1)) === 0
+}
+
 /** Undefined when there is no such file, or when a crash tore it while it was written first. */
 export async function readPartitionMetadata(files: Files, directory: string): Promise<Uuid | undefined> {
   const path = join(directory, partitionMetadataFile)

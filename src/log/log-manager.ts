@@ -230,10 +230,13 @@ export class DirectoryLogManager implements LogManager {
     const name = partitionName(spec.topic, spec.partition)
     return this.#inTurn(name, async () => {
       // Later in a run, an assignment may still be on its way to the metadata.
-      const assignedId = this.#topicIds.has(name) ? undefined : spec.directoryId
+      const isFirst = !this.#topicIds.has(name)
+      const assignedId = isFirst ? spec.directoryId : undefined
       this.#topicIds.set(name, spec.topicId)
       this.#checkReopened(name)
       if (spec.isOnlyCopy !== true && this.#integrity.awaitsRepair(name)) await this.#integrity.loadHeld(name)
+      const checked = isFirst && spec.isNew !== true ? this.#integrity.checkLoaded(name, spec) : undefined
+      if (checked !== undefined) await checked
       const holder =
         this.#directories.find(({ logs }) => logs.get(name)?.topicId === spec.topicId) ??
         this.#directories.find((directory) => mayHold(directory, name, spec))

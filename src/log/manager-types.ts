@@ -83,6 +83,8 @@ export interface LogSpec {
   readonly directoryId?: Uuid
   /** The partition has no other replica. After a damaged journal it then stays offline until `log repair`. */
   readonly isOnlyCopy?: boolean
+  /** The partition's current one. A log from before the start that has a later epoch is damaged. */
+  readonly leaderEpoch?: LeaderEpoch
 }
 
 /** The logs of a node or of one of its threads, over all its log directories. */

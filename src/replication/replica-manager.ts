@@ -73,6 +73,7 @@ export interface ReplicaLogs {
     /** The log directory that it is in, as far as the metadata knows; `zeroUuid` when it doesn't. */
     readonly directoryId: Uuid
     readonly isOnlyCopy: boolean
+    readonly leaderEpoch: LeaderEpoch
   }): Promise<PartitionLog>
   delete(topic: string, partition: number): Promise<void>
   isInDoubt?(topic: string, partition: number): boolean
@@ -288,7 +289,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       await before
       if (this.#hosted.get(name) !== hosted) return // deleted or moved away before its turn came
       const replica = { isNew, directoryId: directoryOf(image, localId), isOnlyCopy: image.replicas.length === 1 }
-      const log = await logs.getOrCreate({ topic, topicId, partition: image.partition, config, ...replica })
+      const { partition, leaderEpoch } = image
+      const log = await logs.getOrCreate({ topic, topicId, partition, leaderEpoch, config, ...replica })
       this.#onOpened(name, hosted, log)
     } catch (error) {
       hosted.failure = error as Error

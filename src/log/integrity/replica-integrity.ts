@@ -15,6 +15,7 @@ import type { LogDirectory } from '../log-directory.ts'
 import type { DamagedPartition, DirectoryIntegrity, LogDamage, LogSpec } from '../manager-types.ts'
 import { parsePartitionName } from '../own-files.ts'
 import { cutPartition, releaseDamaged } from './cut-records.ts'
+import { checkAgainstMetadata, contradictsMetadata } from './metadata-check.ts'
 
 /**
  * Keeps track of which replicas of a thread may have lost acknowledged records, and holds and repairs damaged logs.
@@ -82,6 +83,16 @@ export class ReplicaIntegrity {
     directory.marks.set(name, { awaitsRepair: undefined })
     await directory.guard(() => directory.reload(name))
     if (directory.logs.has(name) || !directory.faults.has(name)) this.#environment.probe.damagedLogs.value--
+  }
+
+  /** See `checkAgainstMetadata`. Undefined if there is nothing to do. Throws `StorageError` if a directory fails. */
+  checkLoaded(name: string, spec: LogSpec): Promise<void> | undefined {
+    const directory = this.#directories.find(({ logs }) => logs.has(name))
+    if (directory?.isOnline !== true || !contradictsMetadata(directory.logs.get(name)!, spec)) return undefined
+    return directory.guard(async () => {
+      await checkAgainstMetadata(this.#environment, directory, name, spec)
+      this.countDamaged()
+    })
   }
 
   /** Call before an empty log is made in `home`. It is in doubt if the replica may have had records. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { forEachBounded, type Offset, type Uuid } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
-import { readPartitionMetadata } from '../checkpoint-files.ts'
+import { isOneBitFrom, readPartitionMetadata } from '../checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { StorageError } from '../errors.ts'
 import { makeCutDirectory } from '../integrity/cut-records.ts'
@@ -154,10 +154,11 @@ async function keepAside(
   environment.logger.error({ file, keptIn }, 'damaged journal replayed in part and kept aside')
 }
 
-/** A partition whose topic id is unreadable gets its records, since somebody may repair it. */
+/** A partition whose topic id is damaged gets its records, since somebody may repair it. */
 async function isOfOtherTopic(files: Files, path: string, topicId: Uuid): Promise<boolean> {
   try {
-    return ((await readPartitionMetadata(files, path)) ?? topicId) !== topicId
+    const stored = (await readPartitionMetadata(files, path)) ?? topicId
+    return stored !== topicId && !isOneBitFrom(stored, topicId)
   } catch (error) {
     if (error instanceof StorageError) return false
     throw error

@@ -130,6 +130,34 @@ describe('recovery', () => {
     expect(logs.faultOf('orders', 0)?.message).toContain(cause)
   })
 
+  test('corrects a flipped bit in the topic id, and keeps the records of the journal', async () => {
+    await startInSync({})
+    await fill(1, 10)
+    await simulation.runFor(100)
+    appended(log, batchOf(1, 'in the journal'))
+    await simulation.run(log.whenStored())
+    crash()
+    host.disk.flipBit(`${directory}/orders-0/partition.metadata`, 30, 1)
+    await start({})
+    expect([log.topicId, log.logEndOffset]).toEqual([topicId, 2])
+    crash()
+    logs = await simulation.run(openLogs(host.platform))
+    expect(logs.get('orders', 0)?.topicId).toBe(topicId)
+  })
+
+  test('holds a log whose last batch has an epoch that the partition has not reached', async () => {
+    await startInSync()
+    await fill(3)
+    await fill(1, 1000, 1 + 2 ** 17)
+    crash()
+    logs = await simulation.run(openLogs(host.platform, { keys: inCluster }))
+    const spec = { topic: 'orders', topicId, partition: 0, config: topicConfig(), leaderEpoch: 2 as LeaderEpoch }
+    await expect(simulation.run(logs.getOrCreate(spec))).rejects.toThrow('has leader epoch 131073')
+    expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 3, leaderEpoch: 1 })
+    await simulation.run(logs.repair('orders', 0))
+    expect(await simulation.run(logs.getOrCreate(spec))).toMatchObject({ logEndOffset: 3, latestEpoch: 1 })
+  })
+
   test('raises doubt for a lost newest segment that no checkpoint or note names', async () => {
     await startInSync()
     await fill(5)
