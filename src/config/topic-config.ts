@@ -74,6 +74,8 @@ export interface TopicConfig {
   readonly appendRules: AppendRules | undefined
   /** Set while the topic is a copy from another cluster. */
   readonly mirror: MirrorRule | undefined
+  /** The topic is such a copy, or was one. Its offsets may have gaps. */
+  readonly wasMirrored: boolean
   /** Set for a schedule topic. */
   readonly schedule: ScheduleRule | undefined
 }
@@ -250,6 +252,7 @@ export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<
     followerThrottledReplicas: typed.followerReplicationThrottledReplicas,
     appendRules: appendRulesOf(typed),
     mirror: mirrorRuleOf(typed),
+    wasMirrored: typed.mirrorSource !== '',
     schedule: scheduleRuleOf(typed),
   })
 }

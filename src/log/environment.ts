@@ -30,6 +30,8 @@ export interface LogEnvironment {
   readonly journalLimits: JournalLimits
   /** Other nodes may have copies of the logs. */
   readonly isInCluster: boolean
+  /** A start goes on after a damaged journal or checkpoint. Not on a quorum's only voter, which may have no peer. */
+  readonly repairsItself: boolean
   /** Undefined if one thread has all logs. */
   readonly share?: LogShare | undefined
   /** Milliseconds after its last write until an idempotent producer is forgotten. */

@@ -19,6 +19,6 @@ export interface LoadOptions {
   readonly cleanedOffset: Offset
   /** Base offset of a segment that is checked even if it lies below the recovery point. */
   readonly checkFrom?: Offset | undefined
-  /** Called before anything is cut or removed, if records from `endOffset` on may be lost. */
-  doubt(reason: DoubtReason, endOffset: Offset): Promise<void>
+  /** Called before anything is cut or removed, if records from `endOffset` on may be lost. For `gapOffset`, see `CheckedSegment`. */
+  doubt(reason: DoubtReason, endOffset: Offset, gapOffset?: Offset): Promise<void>
 }

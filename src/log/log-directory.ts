@@ -185,7 +185,7 @@ export class LogDirectory implements LogHost {
   async load(): Promise<void> {
     const { files } = this.#environment.platform
     const isOwn = (name: string) => ownsEntry(this.#environment.share, name)
-    const { marker, isIntact } = await this.files.open(this.#environment.isInCluster)
+    const { marker, isIntact } = await this.files.open(this.#environment.repairsItself)
     const isClean = marker !== undefined
     this.isIntact = isIntact
     this.#wasClean = isClean
@@ -335,9 +335,10 @@ export class LogDirectory implements LogHost {
     const directory = join(this.path, name)
     if (this.marks.get(name).awaitsRepair) throw new JournalLossError(this.path, name)
     const topicId = await readPartitionMetadata(files, directory)
-    const doubt = async (reason: DoubtReason, endOffset: Offset) => {
+    const doubt = async (reason: DoubtReason, endOffset: Offset, gapOffset?: Offset) => {
       if (endOffset >= (hint.storedOffset ?? Number.POSITIVE_INFINITY)) return
       this.marks.doubt(name, reason)
+      if (gapOffset !== undefined) this.marks.set(name, { gapOffset })
       if (this.isIntact) await this.#saveDoubts()
     }
     if (topicId === undefined) {
@@ -453,7 +454,7 @@ export class LogDirectory implements LogHost {
     const wasOnDisk = this.faults.has(name) || log?.hasFiles === true
     this.logs.delete(name)
     this.faults.delete(name)
-    const hadMarks = this.marks.set(name, { damagedSegment: undefined, awaitsRepair: undefined })
+    const hadMarks = this.marks.set(name, { damagedSegment: undefined, awaitsRepair: undefined, gapOffset: undefined })
     this.marks.set(name, { topicId: undefined })
     const { journal } = this
     const fence = log?.leaveJournal()

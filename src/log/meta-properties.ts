@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import type { Uuid } from '../base/index.ts'
+import { isUuid, type Uuid } from '../base/index.ts'
 import { type Files, replaceFile } from '../platform/index.ts'
 import { refuseNewer, StorageError } from './errors.ts'
 
@@ -46,10 +46,12 @@ export function parseMetaProperties(text: string, directory: string): MetaProper
   }
   const directoryId = values.get('directory.id')
   if (directoryId === undefined) throw new StorageError(`File ${path} has no directory.id`, path)
+  // Peers would reject every message of this node.
+  if (!isUuid(directoryId)) throw new StorageError(`File ${path} is damaged: its directory.id is no UUID`, path)
   return {
     clusterId,
     nodeId: Number(nodeId),
-    directoryId: directoryId as Uuid,
+    directoryId,
     coordination: values.get('coordination'),
   }
 }

@@ -96,6 +96,7 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
     recordValidator: options.recordValidator,
     checkSchemas: options.checkSchemas,
     isInCluster: !config.isAlone,
+    repairsItself: !config.isAlone && !isOnlyVoter(config),
     share,
   }
   const claims = options.claims ?? (await DirectoryClaims.take(options))
@@ -103,4 +104,8 @@ export async function openLogManager(options: LogManagerOptions): Promise<LogMan
   await manager.open(options.identity)
   manager.startTasks(settings.diskFullProbeIntervalMs)
   return manager
+}
+
+function isOnlyVoter({ quorumVoters, nodeId }: ParsedConfig): boolean {
+  return quorumVoters.length === 1 && quorumVoters[0]?.nodeId === nodeId
 }

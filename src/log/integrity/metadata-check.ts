@@ -1,6 +1,6 @@
 /** Compares a loaded log with the cluster's metadata. That finds flipped bits which no checksum covers. */
 import { join } from 'node:path'
-import type { LeaderEpoch, Uuid } from '../../base/index.ts'
+import type { Offset, Uuid } from '../../base/index.ts'
 import { isOneBitFrom, partitionMetadataFile, partitionMetadataText } from '../checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { DamagedLogError, StorageError } from '../errors.ts'
@@ -8,11 +8,12 @@ import type { LocalLog } from '../local-log.ts'
 import type { LogDirectory } from '../log-directory.ts'
 import type { LogSpec } from '../manager-types.ts'
 
-export function contradictsMetadata(log: LocalLog, spec: LogSpec): boolean {
-  return isOneBitFrom(log.topicId, spec.topicId) || hasFutureEpoch(log, spec)
+export function mayContradictMetadata({ logs, marks }: LogDirectory, name: string, spec: LogSpec): boolean {
+  const log = logs.get(name)!
+  return isOneBitFrom(log.topicId, spec.topicId) || hasFutureEpoch(log, spec) || marks.get(name).gapOffset !== undefined
 }
 
-/** Corrects the topic id of a log that is not in use yet, and holds the log if an epoch is wrong. */
+/** Corrects the topic id of a log that is not in use yet, and holds the log if an epoch or an offset is wrong. */
 export async function checkAgainstMetadata(
   environment: LogEnvironment,
   directory: LogDirectory,
@@ -23,12 +24,27 @@ export async function checkAgainstMetadata(
     await correctTopicId(environment, directory, name, spec.topicId)
   }
   const log = directory.logs.get(name)
-  if (log !== undefined && hasFutureEpoch(log, spec)) await holdAfter(directory, name, log, spec.leaderEpoch!)
+  const { gapOffset } = directory.marks.get(name)
+  directory.marks.set(name, { gapOffset: undefined })
+  // Epochs and gaps decide only between replicas, so they are no reason to take the only copy offline.
+  if (log?.topicId !== spec.topicId || spec.isOnlyCopy === true) return
+  if (hasFutureEpoch(log, spec)) {
+    const cause = `it has leader epoch ${log.latestEpoch}, but the partition is at ${spec.leaderEpoch}`
+    await hold(directory, name, log.endOffsetForEpoch(spec.leaderEpoch!).endOffset, cause)
+  } else if (
+    gapOffset !== undefined &&
+    gapOffset < log.logEndOffset &&
+    !spec.config.compact &&
+    !spec.config.wasMirrored
+  ) {
+    // It would win an election by length.
+    await hold(directory, name, gapOffset, 'its last batch skips offsets')
+  }
 }
 
-/** Epochs decide only between replicas, so a wrong one is no reason to take the only copy offline. */
-function hasFutureEpoch(log: LocalLog, { topicId, leaderEpoch, isOnlyCopy }: LogSpec): boolean {
-  return log.topicId === topicId && isOnlyCopy !== true && log.latestEpoch > (leaderEpoch ?? Number.POSITIVE_INFINITY)
+/** As a follower, such a log would never fit its leader's. As a leader, it would refuse every append. */
+function hasFutureEpoch(log: LocalLog, { leaderEpoch }: LogSpec): boolean {
+  return log.latestEpoch > (leaderEpoch ?? Number.POSITIVE_INFINITY)
 }
 
 /** With the wrong id, the log would be deleted as that of an earlier topic. */
@@ -51,14 +67,13 @@ async function correctTopicId(
   await directory.reload(name)
 }
 
-/** As a follower, such a log would never fit its leader's. As a leader, it would refuse every append. */
-async function holdAfter(directory: LogDirectory, name: string, log: LocalLog, current: LeaderEpoch): Promise<void> {
-  const offset = log.endOffsetForEpoch(current).endOffset
+async function hold(directory: LogDirectory, name: string, offset: Offset, cause: string): Promise<void> {
+  const log = directory.logs.get(name)!
   const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset) ?? log.segments[0]!
   const { position, endOffset } = await segment.endBefore(offset)
   const end = { segment: segment.baseOffset, position, endOffset, leaderEpoch: log.epochForOffset(offset - 1) }
   const path = join(directory.path, name)
-  const message = `Log ${path} is damaged at offset ${offset}: it has leader epoch ${log.latestEpoch}, but the partition is at ${current}`
+  const message = `Log ${path} is damaged at offset ${offset}: ${cause}`
   directory.marks.doubt(name, 'damaged')
   await directory.marks.save()
   await directory.withhold(name, new DamagedLogError(message, path, end), true)

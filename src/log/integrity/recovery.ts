@@ -40,7 +40,7 @@ export function recoverSegments(
       const isLast = next === undefined || isBroken
       if (isLast && found.endOffset < recoveryPoint) throw damaged(options, segment, found, epochs)
       if (isBroken) await cutTail(options, segment, found, segments.splice(index + 1))
-      else if (isLast && found.endsAfterGap) await options.doubt('cut', found.endOffset)
+      if (isLast && found.gapOffset !== undefined) await options.doubt('cut', found.endOffset, found.gapOffset)
       // The segment ends at the last sync, so all of it is on disk.
       if (isLast && !isBroken && found.unsyncedFrom >= found.position) break
       await environment.scheduler.run('log', async () => {

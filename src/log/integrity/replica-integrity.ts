@@ -15,7 +15,7 @@ import type { LogDirectory } from '../log-directory.ts'
 import type { DamagedPartition, DirectoryIntegrity, LogDamage, LogSpec } from '../manager-types.ts'
 import { parsePartitionName } from '../own-files.ts'
 import { cutPartition, releaseDamaged } from './cut-records.ts'
-import { checkAgainstMetadata, contradictsMetadata } from './metadata-check.ts'
+import { checkAgainstMetadata, mayContradictMetadata } from './metadata-check.ts'
 
 /**
  * Keeps track of which replicas of a thread may have lost acknowledged records, and holds and repairs damaged logs.
@@ -88,7 +88,7 @@ export class ReplicaIntegrity {
   /** See `checkAgainstMetadata`. Undefined if there is nothing to do. Throws `StorageError` if a directory fails. */
   checkLoaded(name: string, spec: LogSpec): Promise<void> | undefined {
     const directory = this.#directories.find(({ logs }) => logs.has(name))
-    if (directory?.isOnline !== true || !contradictsMetadata(directory.logs.get(name)!, spec)) return undefined
+    if (directory?.isOnline !== true || !mayContradictMetadata(directory, name, spec)) return undefined
     return directory.guard(async () => {
       await checkAgainstMetadata(this.#environment, directory, name, spec)
       this.countDamaged()

@@ -20,6 +20,8 @@ interface Marks {
   readonly damagedSegment?: Offset | undefined
   /** The directory's journal was damaged. The log is not loaded until it has another replica, or `log repair` has run. */
   readonly awaitsRepair?: true | undefined
+  /** See `CheckedSegment`. It stays until the topic's settings say whether a gap is possible. */
+  readonly gapOffset?: Offset | undefined
   /** When the scrubber began its last pass that found nothing, in milliseconds since 1970. */
   readonly scrubbedMs?: number | undefined
 }
@@ -92,20 +94,23 @@ export class ReplicaMarks {
 
 function textOf(marks: Marks): string {
   const { topicId: id, doubt, isUnsynced: unsynced, damagedSegment: damaged, awaitsRepair: held } = marks
-  return Object.entries({ id, doubt, unsynced, damaged, held, scrubbed: marks.scrubbedMs })
+  return Object.entries({ id, doubt, unsynced, damaged, held, gap: marks.gapOffset, scrubbed: marks.scrubbedMs })
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ')
 }
 
 function marksOf(fields: readonly string[]): Marks {
-  const { id, doubt, unsynced, damaged, held, scrubbed } = Object.fromEntries(fields.map((field) => field.split('=')))
+  const { id, doubt, unsynced, damaged, held, gap, scrubbed } = Object.fromEntries(
+    fields.map((field) => field.split('=')),
+  )
   return {
     topicId: id,
     doubt,
     isUnsynced: unsynced === undefined ? undefined : true,
     damagedSegment: damaged === undefined ? undefined : Number(damaged),
     awaitsRepair: held === undefined ? undefined : true,
+    gapOffset: gap === undefined ? undefined : Number(gap),
     scrubbedMs: scrubbed === undefined ? undefined : Number(scrubbed),
   }
 }

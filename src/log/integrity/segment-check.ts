@@ -29,8 +29,11 @@ export interface SegmentCheck extends Pick<Scan, 'file' | 'buffers' | 'chunkByte
 export interface CheckedSegment extends SoundEnd {
   /** The damage at `position`; undefined if the segment is sound. */
   readonly fault: string | undefined
-  /** The last batch skips offsets above the recovery point. A mirror or compaction does that, and so does a flipped bit. */
-  readonly endsAfterGap: boolean
+  /**
+   * Set if the last batch skips offsets above the recovery point: the first of them. A mirror or compaction does that,
+   * and so does a flipped bit.
+   */
+  readonly gapOffset: Offset | undefined
 }
 
 /** Checks every batch of a segment. The CRC covers neither base offset nor leader epoch, so their neighbours must agree. */
@@ -57,8 +60,8 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
     return true
   }
   const scan = await scanBatches({ file, buffers, chunkBytes, from: 0, to: check.sizeBytes, verifyCrc: true, visit })
-  const endsAfterGap = isAfterGap && end.endOffset > recoveryPoint
-  return { ...end, segment: baseOffset, fault: fault ?? scan.fault, endsAfterGap }
+  const gapOffset = isAfterGap && end !== previous && end.endOffset > recoveryPoint ? previous.endOffset : undefined
+  return { ...end, segment: baseOffset, fault: fault ?? scan.fault, gapOffset }
 }
 
 function headerFaultOf(

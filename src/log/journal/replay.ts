@@ -178,8 +178,7 @@ async function overwrite(environment: Environment, path: string, ranges: readonl
 function damaged(directory: string, path: string, position: number): StorageError {
   return new StorageError(
     `Journal ${path} is damaged at byte ${position}, although it had been synced there. ` +
-      'A node of a cluster starts anyway, and copies from other replicas. ' +
-      `For a single node, see what would be lost with: rookery log repair ${directory}`,
+      `Keep the journal's files, and see what a start would lose with: rookery log repair ${directory}`,
     path,
   )
 }

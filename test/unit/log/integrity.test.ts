@@ -104,6 +104,14 @@ describe('a directory', () => {
     expect(logs.integrity()[0]!.isIntact).toBe(false)
   })
 
+  test('is refused by name if a flipped bit has made its id invalid', async () => {
+    await start()
+    await simulation.run(logs.close())
+    const path = `${directory}/meta.properties`
+    host.disk.flipBit(path, sizeOf(path) - 5, 7)
+    await expect(start()).rejects.toThrow(`${path} is damaged`)
+  })
+
   test('deletes no record for a flipped bit in its log starts', async () => {
     await startInSync()
     await fill(12)
@@ -143,6 +151,20 @@ describe('recovery', () => {
     crash()
     logs = await simulation.run(openLogs(host.platform))
     expect(logs.get('orders', 0)?.topicId).toBe(topicId)
+  })
+
+  test.each([
+    [{}, 3],
+    [{ 'cleanup.policy': 'compact' }, undefined],
+  ])('with settings %o, takes a gap before an unnoted last batch for damage at offset %s', async (keys, endOffset) => {
+    await startInSync()
+    await fill(4)
+    crash()
+    for (const path of host.disk.filesUnder(directory)) if (/sync-notes|\.wal$/.test(path)) host.disk.loseFile(path)
+    host.disk.flipBit(firstLog, 3 * batchBytes + 5)
+    logs = await simulation.run(openLogs(host.platform, { keys: inCluster }))
+    await simulation.run(Promise.allSettled([openLog(logs, keys)]))
+    expect([logs.damageOf('orders', 0)?.endOffset, logs.isInDoubt('orders', 0)]).toEqual([endOffset, true])
   })
 
   test('holds a log whose last batch has an epoch that the partition has not reached', async () => {
@@ -304,7 +326,7 @@ describe('after a damaged journal in a cluster', () => {
     simulation.run(logs.getOrCreate({ topic: 'orders', topicId, partition: 0, config: topicConfig(), isOnlyCopy }))
 
   /** Loses batch 4 of 6, which only the journal had. */
-  async function damageJournal(): Promise<void> {
+  async function damageJournal(keys = inCluster): Promise<void> {
     await restart()
     log = await open(false)
     await simulation.run(logs.clearDoubt('orders', 0))
@@ -320,18 +342,23 @@ describe('after a damaged journal in a cluster', () => {
       const position = (await contentOf(path)).indexOf('value 4')
       if (position >= 0) host.disk.flipBit(path, position)
     }
-    await restart()
+    await restart(keys)
   }
 
-  async function restart(): Promise<void> {
+  async function restart(keys = inCluster): Promise<void> {
     metrics = new Metrics()
-    logs = await simulation.run(openLogs(host.platform, { keys: inCluster, metrics, settings: { journal: {} } }))
+    logs = await simulation.run(openLogs(host.platform, { keys, metrics, settings: { journal: {} } }))
   }
 
   test('a replica that has others goes on, in doubt', async () => {
     await damageJournal()
     expect([(await open(false)).logEndOffset, logs.isInDoubt('orders', 0)]).toEqual([4, true])
     expect(metrics.gauge('DamagedLogCount').value).toBe(0)
+  })
+
+  test('the only voter refuses to start, as a single node does', async () => {
+    const keys = { ...inCluster, 'controller.quorum.voters': '1@127.0.0.1:9093' }
+    await expect(damageJournal(keys)).rejects.toThrow(/\.wal is damaged at byte/)
   })
 
   test('the only copy stays offline and uncut through restarts, until a repair', async () => {
