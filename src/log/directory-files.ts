@@ -61,7 +61,7 @@ export function directoryFiles(
       : writeLines(files, directory, name, lines, version)
   // Nothing says which partitions had records in the damaged commit.
   const holdAll = async (): Promise<void> => {
-    const marks = new ReplicaMarks({ saveLines }, (write) => write())
+    const marks = new ReplicaMarks({ saveLines }, environment.platform.timers, (write) => write())
     await marks.read(files, directory, () => true)
     for (const { name, kind } of (await files.list(directory)) ?? []) {
       if (kind === 'directory' && parsePartitionName(name) !== undefined) marks.set(name, { awaitsRepair: true })

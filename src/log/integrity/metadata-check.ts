@@ -34,7 +34,7 @@ export async function checkAgainstMetadata(
   } else if (
     gapOffset !== undefined &&
     gapOffset < log.logEndOffset &&
-    !spec.config.compact &&
+    !spec.config.cleanupPolicy.compact &&
     !spec.config.wasMirrored
   ) {
     // It would win an election by length.

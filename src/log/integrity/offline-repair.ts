@@ -20,12 +20,11 @@ import { EpochCache } from '../epoch-cache.ts'
 import { FlippedVersionError, isDamage } from '../errors.ts'
 import { FlushScheduler } from '../flush-scheduler.ts'
 import { type JournaledPartition, readJournal } from '../journal/replay.ts'
-import type { DirectoryFiles } from '../log-share.ts'
 import { removeOwnFile } from '../own-files.ts'
 import { ReadBuffers } from '../segments/read-buffers.ts'
 import { segmentFileName } from '../segments/segment.ts'
 import { cutPartition } from './cut-records.ts'
-import { ReplicaMarks } from './replica-marks.ts'
+import { ReplicaMarks, readHeld } from './replica-marks.ts'
 import { checkSegment, epochFault, type SoundEnd } from './segment-check.ts'
 import { readRecoveryPoints } from './sync-notes.ts'
 
@@ -68,16 +67,14 @@ export async function planRepair(files: Files, directory: string, names: readonl
   const points = checkpoints.includes(recoveryPointFile) ? none : await readRecoveryPoints(files, directory)
   const starts = checkpoints.includes(logStartFile) ? none : await readOffsets(files, directory, logStartFile)
   const { damage, partitions: journaled } = await readJournal(files, directory)
-  const marks = await readMarks(files, directory, { saveLines: () => Promise.resolve() })
-  const held = names.filter((name) => marks.get(name).awaitsRepair)
+  const held = new Set(await readHeld(files, directory).catch(ifDamaged([])))
   const partitions: PartitionRepair[] = []
   for (const name of names) {
     const offsets = { recoveryPoint: points.get(name) ?? 0, logStartOffset: starts.get(name) ?? 0 }
-    const isHeld = marks.get(name).awaitsRepair === true
-    partitions.push(...(await planPartition(files, directory, name, offsets, isHeld)))
+    partitions.push(...(await planPartition(files, directory, name, offsets, held.has(name))))
   }
   const journal = damage && { file: damage.path, lostBytes: await bytesAfterHoles(files, directory, journaled) }
-  return { checkpoints, journal: journal ?? null, partitions, held }
+  return { checkpoints, journal: journal ?? null, partitions, held: names.filter((name) => held.has(name)) }
 }
 
 /** Plans again, since a replay of the journal may mend a segment, and repairs. Throws `DirectoryLockedError`. */
@@ -91,14 +88,15 @@ export async function executeRepair(
   const lock = await files.lockDirectory(directory)
   try {
     const shared = directoryFiles(environment, directory)
-    const wasHeld = await readMarks(files, directory, shared)
+    const wasHeld = new Set(await readHeld(files, directory).catch(ifDamaged([])))
     await shared.open(true)
     // The next start recovers every log, and tells its cluster that records may be missing.
     await shared.markInUse()
     await shared.markIntact(false)
     // The operator has seen what a damaged journal loses, so its replay holds no partition.
-    const marks = await readMarks(files, directory, shared)
-    for (const name of marks.names()) marks.set(name, { awaitsRepair: wasHeld.get(name).awaitsRepair })
+    const marks = new ReplicaMarks(shared, platform.timers, (write) => write())
+    await marks.read(files, directory, () => true)
+    for (const name of marks.names()) if (!wasHeld.has(name)) marks.set(name, { awaitsRepair: undefined })
     await marks.save()
     const done: PartitionRepair[] = []
     for (const repair of (await planRepair(files, directory, names)).partitions) {
@@ -124,13 +122,6 @@ export async function executeRepair(
   } finally {
     await lock.release()
   }
-}
-
-/** Empty if the file is damaged. */
-async function readMarks(files: Files, directory: string, writer: Pick<DirectoryFiles, 'saveLines'>) {
-  const marks = new ReplicaMarks(writer, (write) => write())
-  await marks.read(files, directory, () => true).catch(ifDamaged(undefined))
-  return marks
 }
 
 async function lower(files: Files, directory: string, file: string, name: string, offset: Offset): Promise<void> {

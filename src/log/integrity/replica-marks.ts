@@ -92,6 +92,15 @@ export class ReplicaMarks {
   }
 }
 
+/** Names of the partitions that wait for a repair after a damaged journal. */
+export async function readHeld(files: Files, directory: string): Promise<string[]> {
+  const lines = await readLines(files, join(directory, marksFile.name), marksFile.version)
+  return lines.flatMap((line) => {
+    const [topic, partition, ...fields] = line.split(' ')
+    return marksOf(fields).awaitsRepair ? `${topic}-${partition}` : []
+  })
+}
+
 function textOf(marks: Marks): string {
   const { topicId: id, doubt, isUnsynced: unsynced, damagedSegment: damaged, awaitsRepair: held } = marks
   return Object.entries({ id, doubt, unsynced, damaged, held, gap: marks.gapOffset, scrubbed: marks.scrubbedMs })
