@@ -47,5 +47,6 @@ export {
   type GroupService,
   type LogDirectories,
   type LogDirectoryFacts,
+  type TieredReplicaInfo,
 } from './services.ts'
 export { TopicCreator } from './topic-creator.ts'

@@ -36,6 +36,11 @@ export interface BrokerOptions {
    * resolves, and its records don't expire. It cannot be combined with `security`.
    */
   readonly restore?: string | URL | undefined
+  /**
+   * A store for topics with `remote.storage.enable=true`: 'memory', or the path of a directory, which keeps its data. None
+   * by default. `tier` moves a topic's records there.
+   */
+  readonly tieredStorage?: 'memory' | (string & {}) | undefined
   /** TLS, logins and permissions. None by default. */
   readonly security?: SecurityOptions | undefined
   /** Serves a schema registry at `schemaRegistryUrl`, on a free port or on `{ port }`. Off by default. */

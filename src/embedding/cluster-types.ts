@@ -24,6 +24,8 @@ export interface ClusterOptions {
   readonly storage?: 'memory' | 'temporary'
   /** As for `startBroker`. It applies between the brokers too. */
   readonly security?: SecurityOptions | undefined
+  /** A store that all brokers share, as for `startBroker`. */
+  readonly tieredStorage?: 'memory' | (string & {}) | undefined
   /** A backup to start from, as for `startBroker`. */
   readonly restore?: string | URL | undefined
   /** Serves a schema registry on every broker. Off by default. */

@@ -18,7 +18,7 @@ export interface HaltingPlatform {
   /** Calls passed through it halt with the platform. */
   readonly turnstile: Turnstile
   /** Makes the calls of `resource` halt with the platform. `end` closes it. */
-  wrap<T extends { close(): Promise<unknown> }>(resource: T): T
+  wrap<T extends { close(): unknown }>(resource: T): T
   /** Suspends the node: call results, timers and messages are held back. Its connections stay open but silent. */
   pause(): void
   resume(): void
@@ -130,8 +130,8 @@ class HaltingCalls {
     })
   }
 
-  adopt<T extends { close(): Promise<unknown> }>(resource: T): T {
-    this.#open.set(resource, () => resource.close())
+  adopt<T extends { close(): unknown }>(resource: T): T {
+    this.#open.set(resource, async () => resource.close())
     return this.wrap(resource)
   }
 

@@ -5,6 +5,7 @@ import type { ClusterOptions } from './cluster-types.ts'
 import { schemaRegistryProblems } from './schema-registry.ts'
 import { isRecord, securityProblems } from './security-options.ts'
 import type { SecurityPlan } from './security-plan.ts'
+import { tieredStorageProblems } from './tiered-storage.ts'
 
 /** Early releases of Node 22 are not supported, but they can run an embedded broker and are not refused. */
 export function checkNode(): void {
@@ -41,6 +42,7 @@ const clusterOptionNames: ReadonlySet<string> = new Set([
   'security',
   'schemaRegistry',
   'groups',
+  'tieredStorage',
 ])
 
 export function checkClusterOptions(options: ClusterOptions): void {
@@ -92,6 +94,7 @@ const optionNames: ReadonlySet<string> = new Set([
   'security',
   'schemaRegistry',
   'groups',
+  'tieredStorage',
 ])
 
 /** Reports unknown options. Throws `ConfigError` if `options` is not an object. */
@@ -119,7 +122,7 @@ function namingProblems(
     throw new ConfigError(problems)
   }
   const ofRegistry = schemaRegistryProblems(options.schemaRegistry, config, called === 'startCluster')
-  return [...problems, ...securityProblems(options.security), ...ofRegistry]
+  return [...problems, ...securityProblems(options.security), ...ofRegistry, ...tieredStorageProblems(options)]
 }
 
 /** A warning, not an error, so that a test can use the settings of production. */

@@ -26,6 +26,7 @@ import {
 } from './schema-registry.ts'
 import { planSecurity } from './security-plan.ts'
 import { testThreadCount, testThreads } from './test-threads.ts'
+import { planTiering } from './tiered-storage.ts'
 
 /**
  * Starts a broker that is a cluster of its own. Throws `ConfigError` for settings or topics that can't be used,
@@ -51,7 +52,8 @@ export async function openBroker(
 ): Promise<{ readonly broker: Broker | BrokerWithClock; readonly backend: HelperBackend }> {
   checkNode()
   checkOptions(options)
-  const { storage = 'memory', topics = [], config = {}, port, schemaRegistry = false } = options
+  const { storage = 'memory', topics = [], port, schemaRegistry = false } = options
+  const { config, openTieredStore } = planTiering(options.tieredStorage, options.config ?? {})
   const registryPort = schemaRegistry === true ? 0 : schemaRegistry ? schemaRegistry.port : undefined
   const security =
     options.security &&
@@ -88,7 +90,11 @@ export async function openBroker(
     const observation = new Observation({ brokers: () => brokers, platform })
     const fetches = new ConsumerFetches(faults, observation.onChange)
     let resets!: Resets
-    const { dataThreads, managers } = testThreads(testThreadCount(), platform, { time, interceptor: fetches })
+    const { dataThreads, managers } = testThreads(testThreadCount(), platform, {
+      time,
+      interceptor: fetches,
+      openTieredStore,
+    })
     const node = await startNode({
       config: parsed,
       platform,
@@ -97,6 +103,7 @@ export async function openBroker(
       interceptor: fetches,
       dataThreads,
       openSchemaRegistry,
+      openTieredStore,
       onChange: observation.onChange,
       beforeServing: async (parts) => {
         const { coordination, listeners } = parts

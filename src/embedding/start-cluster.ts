@@ -13,6 +13,7 @@ import { loggerOf } from './logger.ts'
 import { checkClusterOptions, checkNode, checkProtocol, shown, warnOfDataThreads } from './option-checks.ts'
 import type { WithSchemaRegistry } from './schema-registry.ts'
 import { planSecurity } from './security-plan.ts'
+import { planTiering } from './tiered-storage.ts'
 
 /** Starts a cluster in this process. Throws `ConfigError` for settings or topics that can't be used. */
 export async function startCluster(
@@ -25,7 +26,8 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   // Only a warning: fake timers that advance by themselves work.
   if (areTimersFaked())
     process.emitWarning("startCluster needs real timers: fake timers stop gRPC between Rookery's nodes")
-  const { nodes = 3, brokers, controllers = 0, topics = [], config = {}, storage = 'memory', logger } = options
+  const { nodes = 3, brokers, controllers = 0, topics = [], storage = 'memory', logger } = options
+  const { config, openTieredStore } = planTiering(options.tieredStorage, options.config ?? {})
   const counts = { brokerCount: brokers ?? nodes, controllerCount: controllers }
   const { clusterNodeConfig, clusterView, LocalCluster } = await import('./cluster/index.ts')
   const hasSchemaRegistry = options.schemaRegistry === true
@@ -40,6 +42,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
     topics: topicRequests(topics, 'topics'),
     groups: groupRequests(options.groups, checked.values),
     storage,
+    openTieredStore,
     logger: (node, platform) => loggerOf(logger, platform).child({ node }),
   })
   const node = (id: number): ClusterNode => {

@@ -21,6 +21,7 @@ import { waitPlatformOf } from './node-time.ts'
 import { createReplicas, type ReplicaPorts, topicConfigAt } from './replicas.ts'
 import type { DataPlane, NodeOptions } from './running-node.ts'
 import { ScheduleHost } from './schedule-host.ts'
+import type { ThreadTiering } from './tiering/thread-tiering.ts'
 
 interface DataPlaneOptions
   extends Pick<NodeOptions, 'config' | 'platform' | 'time' | 'logger' | 'interceptor' | 'onChange' | 'onAssembled'> {
@@ -36,6 +37,7 @@ interface DataPlaneOptions
   readonly threads: NodeThreads
   readonly coordination: Coordination
   readonly followers: FollowerWatch
+  readonly tiering: ThreadTiering | undefined
   readonly voterReach: ControlPlane['voterReach']
   /** Whether the node has had a fatal error. */
   readonly hasFailed: () => boolean
@@ -49,7 +51,7 @@ interface DataPlaneOptions
  */
 export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlane> {
   const { config, dynamicConfig, certificates, platform, time, logger, metrics, instruments } = options
-  const { logs, threads, coordination, followers, addStop } = options
+  const { logs, threads, coordination, followers, tiering, addStop } = options
   const { nodeId: brokerId } = config
   const onChange = options.onChange ?? (() => undefined)
   const waitPlatform = waitPlatformOf(platform, time)
@@ -114,6 +116,10 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   instruments.groups = groups
   instruments.share = share
   coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))
+  if (tiering !== undefined) {
+    tiering.serveBroker(coordination)
+    coordination.onMetadata((delta, image) => tiering.applyDelta(delta, image, replicas))
+  }
   const schedules = new ScheduleHost({
     ...options,
     replicas,
@@ -154,6 +160,11 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
       gather: () => threads.describeDirectories(),
       move: (topic, partition, path) => threads.logs.move(topic, partition, path),
       space: (path) => platform.files.space(path),
+    },
+    tiering: tiering && {
+      url: tiering.url,
+      replicas: async () => [...tiering.describeReplicas(), ...(await threads.describeTieredReplicas())],
+      storedTopicIds: () => tiering.storedTopicIds(),
     },
     coordination,
     groups,

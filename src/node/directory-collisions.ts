@@ -55,7 +55,7 @@ export function refusingCollisions(admin: Admin, { logs, image, defaultPartition
 }
 
 /** Asks for the requests that have no message, and returns the results of all in their order. */
-async function askUnrefused<Request extends { readonly name: string }, Result, const Reason>(
+export async function askUnrefused<Request extends { readonly name: string }, Result, const Reason>(
   requests: readonly Request[],
   messages: readonly (string | undefined)[],
   reason: Reason,

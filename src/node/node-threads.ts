@@ -1,4 +1,11 @@
-import type { ApiThreads, BootstrapEvent, Dispatcher, LogDirectoryFacts, SteeringOrder } from '../api/index.ts'
+import type {
+  ApiThreads,
+  BootstrapEvent,
+  Dispatcher,
+  LogDirectoryFacts,
+  SteeringOrder,
+  TieredReplicaInfo,
+} from '../api/index.ts'
 import type { DirectoryClaims, LogManager, LogManagerOptions, RecoveryProgress } from '../log/index.ts'
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import type { Clock } from '../platform/index.ts'
@@ -36,8 +43,9 @@ export interface NodeThreads {
   openDataPlanes(dispatcher: Dispatcher, onBootstrap: (client: string, event: BootstrapEvent) => void): Promise<void>
   /** Call with every change of the metadata, before any response can show it. */
   publish(delta: MetadataDelta, image: MetadataImage): void
-  /** This method and the next four concern the other threads only. */
+  /** This method and the next five concern the other threads only. */
   steerClients(order: SteeringOrder): void
+  describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]>
   whenOpened(): Promise<void>
   deleteStrays(): Promise<void>
   reloadCertificates(): Promise<void>

@@ -14,6 +14,7 @@ import {
 } from '../replication/index.ts'
 import type { ScheduleCall } from '../schedule/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
+import type { TieredStorage } from '../tiered/index.ts'
 import { interBrokerSecurity, type ListenerCertificates } from './listener-certificates.ts'
 
 /** The parts that replicas need of the thread with the coordinators and the quorum. */
@@ -41,6 +42,8 @@ interface ReplicasOptions extends Omit<ReplicaPorts, 'scheduleCall'> {
   readonly logs: LogManager
   readonly image: () => MetadataImage
   readonly brokerEpoch: () => BrokerEpoch | undefined
+  /** Undefined on a broker without a store. */
+  readonly tiering: { readonly storage: TieredStorage } | undefined
   /** Set if the broker has several data threads. */
   readonly thread: ReplicasThread | undefined
 }
@@ -70,6 +73,8 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     logger: logger.child({ part: 'replication' }),
     localId: nodeId,
     logs,
+    tieredStorage: options.tiering?.storage,
+    brokerValues: () => dynamicConfig.at(options.image().configs).values,
     topicConfig: (topic, image) => topicConfigAt(dynamicConfig, topic, image),
     brokerEpoch: options.brokerEpoch,
     askForIsrs: options.askForIsrs,

@@ -25,6 +25,7 @@ import type { Listeners } from './listeners.ts'
 import type { NodeThreads } from './node-threads.ts'
 import type { NodeTime } from './node-time.ts'
 import type { ClientChecks, SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'
+import type { OpenTieredStore } from './tiering/thread-tiering.ts'
 
 export interface NodeOptions {
   readonly config: ParsedConfig
@@ -65,6 +66,8 @@ export interface NodeOptions {
   readonly threads?: Threads
   /** With a count above 1, a broker divides its connections and partitions among so many threads, this one included. */
   readonly dataThreads?: { readonly count: number; readonly threads: ThreadGroups } | undefined
+  /** Called once for each thread of a broker with tiered storage. For tests that bring their own store. */
+  readonly openTieredStore?: OpenTieredStore | undefined
   /** `openLogManager` when left out. For tests that put something between the node and its logs. */
   readonly openLogs?: (options: LogManagerOptions) => Promise<LogManager>
   /** Called when its parts are made and before they start. For tests that look into a node. */

@@ -51,6 +51,7 @@ export class SingleThread implements NodeThreads {
 
   readonly publish = (): void => undefined
   readonly steerClients = (): void => undefined
+  readonly describeTieredReplicas = async () => []
   readonly openDataPlanes = nothingToDo
   readonly whenOpened = nothingToDo
   readonly deleteStrays = nothingToDo

@@ -50,8 +50,11 @@ import { topicConfigAt } from './replicas.ts'
 import type { BrokerParts, DataPlane, NodeOptions, RunningNode } from './running-node.ts'
 import { keepingSchemaStore, maybeReleaseSchemaStore, type SchemaRegistry } from './schema-registry.ts'
 import { SingleThread } from './single-thread.ts'
+import { checkingStore } from './store-check.ts'
 import type { NodeLogs } from './threads/spread-logs.ts'
 import { loadDataThreads } from './threads-loading.ts'
+import type { ThreadTiering } from './tiering/thread-tiering.ts'
+import { openTiering } from './tiering-loading.ts'
 import { createDeclaredTopics } from './topic-declarations.ts'
 
 /** Threads of libuv's pool where the program didn't say; syncs leave one of them to everything else. */
@@ -114,6 +117,7 @@ class Node implements RunningNode {
   #openFiles = shareOpenFiles(Number.POSITIVE_INFINITY)
   /** Set once the broker serves. */
   #serving: BrokerParts | undefined
+  #tiering: ThreadTiering | undefined
   #schemaRegistry: SchemaRegistry | undefined
   /** The fatal error, if any. */
   #fault: Error | undefined
@@ -299,6 +303,7 @@ class Node implements RunningNode {
     const [ownLogs, logs] = await this.#openLogs(claims, identity).finally(() => reports.stop())
     this.#reached = 'joining'
     this.#checkGoesOn()
+    await this.#openTiering()
     const coordination = await this.#openCoordination(control, logs)
     this.#checkGoesOn()
     const parts = { ownLogs, logs, control, coordination, incarnationId, endpoint: identity?.endpoint }
@@ -329,6 +334,7 @@ class Node implements RunningNode {
       threads: this.#threads,
       coordination,
       followers: this.#followers,
+      tiering: this.#tiering,
       voterReach: () => control.voterReach(),
       hasFailed: () => this.#fault !== undefined,
       addStop: (stop) => this.#stops.push(stop),
@@ -345,7 +351,9 @@ class Node implements RunningNode {
       rack: this.#config.values.brokerRack,
       logDirs: logs.directoryIds,
       // The controller tiers a topic only if every broker has this feature.
-      features: registeredFeatures(this.#config).filter(({ name }) => name !== tieredStorageVersion.feature),
+      features: registeredFeatures(this.#config).filter(
+        ({ name }) => name !== tieredStorageVersion.feature || this.#tiering !== undefined,
+      ),
       previousBrokerEpoch: logs.cleanBrokerEpoch,
       intactLogDirs: integrity.filter(({ isIntact }) => isIntact).map(({ directoryId }) => directoryId),
       replicasInDoubt: integrity.flatMap(({ inDoubt }) => inDoubt),
@@ -523,6 +531,18 @@ class Node implements RunningNode {
     return [own, logs]
   }
 
+  async #openTiering(): Promise<void> {
+    const tiering = await openTiering({
+      ...this.#options,
+      dynamicConfig: this.#dynamicConfig,
+      clusterId: this.#clusterId,
+      metrics: this.metrics,
+      threadCount: this.#threadCount,
+    })
+    this.#tiering = tiering
+    if (tiering !== undefined) this.#stops.push(() => tiering.close())
+  }
+
   async #openCoordination(control: ControlPlane, logs: NodeLogs): Promise<Coordination> {
     const { platform, logger } = this.#options
     const { values } = this.#config
@@ -546,7 +566,9 @@ class Node implements RunningNode {
       wrapAdmin: (admin) => {
         const image = () => quorum.image
         const guarded = this.#hasSchemaRegistry ? keepingSchemaStore(admin, image) : admin
-        return refusingCollisions(guarded, { logs, image, defaultPartitionCount: values.numPartitions })
+        const tiering = this.#tiering
+        const checked = tiering ? checkingStore(guarded, { image, accessError: () => tiering.accessError() }) : guarded
+        return refusingCollisions(checked, { logs, image, defaultPartitionCount: values.numPartitions })
       },
       logDirectories: () =>
         directoryStates(logs, namesOnlyItself(this.#config) && [...quorum.image.cluster.brokers()].length <= 1),

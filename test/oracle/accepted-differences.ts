@@ -8,7 +8,7 @@ export const acceptedDifferences: readonly AcceptedDifference[] = [
   {
     title: 'Most topic configs added in Kafka 4.4 are not listed',
     reason:
-      'Three of the four new ones configure tiered storage and a limit on decompression, which Rookery does not have',
+      'Three of the four new ones configure a delay of uploads and a limit on decompression, which Rookery does not have',
     covers: ({ path }) => configsOf44.some((name) => path.endsWith(`.configs.${name}`)),
   },
   {

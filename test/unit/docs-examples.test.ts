@@ -104,6 +104,7 @@ test('every example that is marked is run here or from the package', () => {
       'runbook-rolling',
     ],
     ...['file=order.avsc', 'schema-first', 'schema-change', 'schema-validate', 'backup', 'restore', 'mirror-copy'],
+    ...['settings', 'commands', 'off'].map((step) => `tiered-${step}`),
     'chaos',
     'simulate',
   ]

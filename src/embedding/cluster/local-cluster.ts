@@ -29,6 +29,7 @@ export interface LocalClusterOptions {
   readonly topics: readonly CreateTopicRequest[]
   readonly groups?: readonly AlterConfigRequest[]
   readonly storage: 'memory' | 'temporary'
+  readonly openTieredStore?: Surroundings['openTieredStore']
   readonly logger: (nodeId: number, platform: Platform) => Logger
 }
 
@@ -132,6 +133,7 @@ export class LocalCluster {
     const surroundings: Surroundings = {
       ...rpc,
       links: this.#links,
+      openTieredStore: options.openTieredStore,
       interceptor: this.#requests,
       onChange: this.observation.onChange,
       controllerPorts: new Map(),

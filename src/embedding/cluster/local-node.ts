@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import type { Interceptor } from '../../api/index.ts'
 import { ConfigError, type ParsedConfig } from '../../config/index.ts'
 import { type RaftStorageRequest, raftStorageOnDisk } from '../../control-plane/index.ts'
-import { type RunningNode, startNode } from '../../node/index.ts'
+import { type NodeOptions, type RunningNode, startNode } from '../../node/index.ts'
 import type { Platform } from '../../platform/index.ts'
 import { MemoryStore, openDurableStorage, type RaftStorage } from '../../raft/index.ts'
 import type { NodeMessages, RpcNetwork } from '../../rpc/index.ts'
@@ -23,6 +23,7 @@ export interface Surroundings {
   readonly interceptor: Interceptor
   /** Called when a node's state, metadata or groups have changed. */
   readonly onChange: () => void
+  readonly openTieredStore: NodeOptions['openTieredStore']
   readonly grpc: RpcNetwork
   readonly messages: NodeMessages
   /** Ports of the CONTROLLER listeners, by node name (`node-1`, ...). */
@@ -194,7 +195,10 @@ export class LocalNode {
       ports: controllerPorts,
     })
     const linked = { ...platform, network: new LinkedNetwork({ network: platform.network, timers, wayTo }) }
-    const shared = { interceptor: haltingInterceptor(interceptor, turnstile) }
+    const openShared = surroundings.openTieredStore
+    const openTieredStore: NodeOptions['openTieredStore'] =
+      openShared && (async (open) => halting.wrap(await openShared(open)))
+    const shared = { interceptor: haltingInterceptor(interceptor, turnstile), openTieredStore }
     const { dataThreads, managers } = testThreads(this.#threadCount, linked, shared)
     const node = startNode({
       config: config(this.#port, Number(this.#schemaRegistryUrl?.split(':').at(-1) ?? 0)),

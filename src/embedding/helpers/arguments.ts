@@ -15,6 +15,7 @@ const optionNames = {
   waitForConsumers: ['timeoutMs', 'members'],
   queue: ['timeoutMs'],
   waitForQueue: ['timeoutMs'],
+  tier: ['timeoutMs'],
   waitForCatchUp: ['timeoutMs', 'topics', 'isolationLevel'],
   waitForLeader: ['timeoutMs'],
   waitForInSync: ['timeoutMs'],

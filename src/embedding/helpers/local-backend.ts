@@ -6,6 +6,7 @@ import { type ProduceSettings, produce } from './produce.ts'
 import { readQueue, waitForQueue } from './queue-waits.ts'
 import { readRecords, waitForRecords } from './record-waits.ts'
 import type { HelperBackend } from './test-helpers.ts'
+import { tier } from './tier.ts'
 
 /** The helpers of brokers that run in this process. */
 export function localBackend(
@@ -22,5 +23,6 @@ export function localBackend(
     waitForCatchUp: (groupId, options = {}) => waitForCatchUp(observation, groupId, options),
     queue: (groupId, topic, options = {}) => readQueue(observation, groupId, topic, options),
     waitForQueue: (groupId, topic, options = {}) => waitForQueue(observation, groupId, topic, options),
+    tier: (topic, options = {}) => tier(observation, topic, options),
   }
 }

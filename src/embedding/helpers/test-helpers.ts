@@ -6,7 +6,10 @@ import type { ProduceOptions, RecordsOptions, TestHelpers } from './types.ts'
 
 /** The operations behind `TestHelpers`, in this process or in another. Apart from `where`, the arguments are plain data. */
 export interface HelperBackend
-  extends Pick<TestHelpers, 'waitForGroup' | 'waitForConsumers' | 'waitForCatchUp' | 'queue' | 'waitForQueue'> {
+  extends Pick<
+    TestHelpers,
+    'waitForGroup' | 'waitForConsumers' | 'waitForCatchUp' | 'queue' | 'waitForQueue' | 'tier'
+  > {
   produce(topic: string, records: readonly FixtureRecord[], options: ProduceOptions): Promise<BrokerRecord[]>
   records(topic: string, options: RecordsOptions): Promise<BrokerRecord[]>
   waitForRecords(topic: string, count: number, options: RecordsOptions): Promise<BrokerRecord[]>
@@ -44,6 +47,7 @@ export function testHelpers(bootstrapServers: string, backend: HelperBackend): T
       await asTestWait(() =>
         backend.waitForQueue(nameOf('groupId', groupId), nameOf('topic', topic), knownOptions('waitForQueue', options)),
       ),
+    tier: async (topic, options) => await backend.tier(nameOf('topic', topic), knownOptions('tier', options)),
   }
 }
 

@@ -40,6 +40,8 @@ export interface TestHelpers {
   queue(groupId: string, topic: string, options?: WaitOptions): Promise<ObservedQueue>
   /** Waits until a share group has accepted or archived every record of a topic, and returns the counts. */
   waitForQueue(groupId: string, topic: string, options?: WaitOptions): Promise<ObservedQueue>
+  /** Uploads all records of a tiered topic, and deletes its local segments. Consumers then read them from the store. */
+  tier(topic: string, options?: WaitOptions): Promise<void>
 }
 
 export interface WaitOptions {

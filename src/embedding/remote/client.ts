@@ -29,6 +29,7 @@ export function remoteHelpers(bootstrapServers: string, address: HelperAddress):
     waitForCatchUp: (groupId, options = {}) => call(address, 'waitForCatchUp', [groupId], options),
     queue: (groupId, topic, options = {}) => call(address, 'queue', [groupId, topic], options),
     waitForQueue: (groupId, topic, options = {}) => call(address, 'waitForQueue', [groupId, topic], options),
+    tier: (topic, options = {}) => call(address, 'tier', [topic], options),
   })
 }
 

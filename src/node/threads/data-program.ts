@@ -22,6 +22,8 @@ import { Listeners } from '../listeners.ts'
 import { logPlatformOf, waitPlatformOf } from '../node-time.ts'
 import { createReplicas, type Replicas } from '../replicas.ts'
 import { ScheduleHost } from '../schedule-host.ts'
+import type { ThreadTiering } from '../tiering/thread-tiering.ts'
+import { openTiering } from '../tiering-loading.ts'
 import { forwardingTo } from './forwarded-requests.ts'
 import { Loop } from './loop.ts'
 import { StepGate } from './step-gate.ts'
@@ -71,6 +73,7 @@ class DataThread {
   readonly #fetchReportedMs = new Map<BrokerId, number>()
   #logs: LogManager | undefined
   #plane: DataPlane | undefined
+  #tiering: ThreadTiering | undefined
   #isProbingLoop: boolean = false
 
   constructor(member: GroupMember, input: DataThreadInput) {
@@ -109,6 +112,7 @@ class DataThread {
         await this.#logs!.settleDoubts()
       },
       describeDirectories: () => this.#describeDirectories(),
+      describeTieredReplicas: () => this.#tiering?.describeReplicas() ?? [],
       measure: () => this.#measure(),
       takeLongestSyncMs: () => this.#scheduler.watch?.takeLongestMs() ?? 0,
       surveyReplicas: () => this.#plane && surveyReplicas(this.#plane.replicas.manager, this.#member.platform.timers),
@@ -128,6 +132,7 @@ class DataThread {
       },
       closeLogs: async (brokerEpoch, hasServed) => {
         this.#loop.logs = undefined
+        if (this.#tiering !== undefined) await this.#tiering.close()
         await this.#logs?.close(brokerEpoch, hasServed)
       },
     })
@@ -241,8 +246,18 @@ class DataThread {
     const logins = { platform, logger, metrics, readUrl, signal: this.#keyRefreshes.signal, image }
     const authenticators = await openAuthenticators(config.saslListeners, logins)
     const dynamicConfig = new DynamicConfig(config)
+    const tiering = await openTiering({
+      ...this.#inline,
+      ...parts,
+      platform,
+      dynamicConfig,
+      clusterId: logs.clusterId,
+      threadCount: loop.threads.count,
+    })
+    this.#tiering = tiering
     const replicas = createReplicas({
       ...parts,
+      tiering,
       dynamicConfig,
       logs,
       image,
@@ -274,6 +289,7 @@ class DataThread {
       replicas.manager.applyDelta(delta, next)
       replicas.applyConfig(next)
       schedules.applyDelta(delta, next)
+      tiering?.applyDelta(delta, next, replicas.manager)
     })
     const steering = config.values.clientSteeringEnable
       ? new ClientSteering({

@@ -12,7 +12,7 @@
  *   shared-usage.ts        quotas and throttles over all threads
  *   thread-watch.ts        metrics and health of all threads; `polled.ts` limits the wait for one
  */
-import type { Dispatcher, LogDirectoryFacts, SteeringOrder } from '../../api/index.ts'
+import type { Dispatcher, LogDirectoryFacts, SteeringOrder, TieredReplicaInfo } from '../../api/index.ts'
 import { allFinished, asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
 import { type ParsedConfig, sentConfig } from '../../config/index.ts'
 import { receivedError, sentError, writeSentLine } from '../../control-plane/index.ts'
@@ -198,6 +198,10 @@ export class DataThreads implements NodeThreads {
 
   steerClients(order: SteeringOrder): void {
     this.#publish({ kind: 'steer', order })
+  }
+
+  async describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]> {
+    return (await Promise.all(this.#others.map((other) => other.call('describeTieredReplicas')))).flat()
   }
 
   async whenOpened(): Promise<void> {

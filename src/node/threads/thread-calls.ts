@@ -1,5 +1,12 @@
 /** The calls between the threads of a broker. `ReplicaCalls` and `LeaderCalls` are among them too. */
-import type { BootstrapEvent, ForwardedClient, Interceptor, LogDirectoryFacts, SteeringOrder } from '../../api/index.ts'
+import type {
+  BootstrapEvent,
+  ForwardedClient,
+  Interceptor,
+  LogDirectoryFacts,
+  SteeringOrder,
+  TieredReplicaInfo,
+} from '../../api/index.ts'
 import type { BrokerEpoch, Uuid } from '../../base/index.ts'
 import type { AppendRules, SentConfig } from '../../config/index.ts'
 import type { SentError, SentLogLine } from '../../control-plane/index.ts'
@@ -18,6 +25,7 @@ import type { MetricValues } from '../../telemetry/index.ts'
 import type { NodeTime } from '../node-time.ts'
 import type { handleLimitsOf } from '../open-files.ts'
 import type { ReplicaPorts } from '../replicas.ts'
+import type { OpenTieredStore } from '../tiering/thread-tiering.ts'
 import type { SentUsage } from './shared-usage.ts'
 
 /** The input of every data thread. */
@@ -37,6 +45,7 @@ export interface DataThreadInput {
 export interface InlineParts {
   readonly time?: NodeTime | undefined
   readonly interceptor?: Interceptor | undefined
+  readonly openTieredStore?: OpenTieredStore | undefined
   readonly openLogs?: ((options: LogManagerOptions) => Promise<LogManager>) | undefined
   /** Called for each thread but the first, before it gets any metadata. */
   readonly onAssembled?: (parts: { index: number; replicas: ReplicaManager; logs: LogManager }) => void
@@ -85,6 +94,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 'de
   openDataPlane(): Promise<void>
   applyStep(step: Step): void
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
+  describeTieredReplicas(): readonly TieredReplicaInfo[]
   measure(): MetricValues
   /** See `SyncWatch`. The response also shows that the thread doesn't hang. */
   takeLongestSyncMs(): number
