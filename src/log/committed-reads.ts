@@ -1,5 +1,5 @@
 import type { Offset } from '../base/index.ts'
-import { BatchView } from '../protocol/index.ts'
+import { BatchView, endOffsetOf } from '../protocol/index.ts'
 import type { LogReader } from './log-reader.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
 import type { AbortedTransaction, OffsetOutOfRange, ReadOptions, ReadResult } from './types.ts'
@@ -69,10 +69,4 @@ export function findAborted(store: SegmentStore, startOffset: Offset, findEnd: (
     }
   }
   return found
-}
-
-function endOffsetOf(batches: Buffer): Offset {
-  const view = new BatchView(batches)
-  for (let at = view.sizeBytes; at < batches.length; at += view.sizeBytes) view.moveTo(batches, at)
-  return view.lastOffset + 1
 }

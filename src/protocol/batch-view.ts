@@ -325,3 +325,12 @@ export function isTransactionalBatch(records: Buffer): boolean {
   if (records.length < batchHeaderBytes || records[magicAt] !== 2) return false
   return (int16At(records, attributesAt) & transactionalBit) !== 0
 }
+
+/** The offset after the last of `batches`, which must not be empty. A damaged length ends the walk at its batch. */
+export function endOffsetOf(batches: Buffer): number {
+  const view = new BatchView(batches)
+  while (view.sizeBytes > 0 && view.position + view.sizeBytes < batches.length) {
+    view.moveTo(batches, view.position + view.sizeBytes)
+  }
+  return view.lastOffset + 1
+}

@@ -46,6 +46,7 @@ export {
   batchPrefixBytes,
   checkBatch,
   checkBatchShape,
+  endOffsetOf,
   isTransactionalBatch,
 } from './batch-view.ts'
 export { type Codec, type CompressionCodec, codecById, codecId, compress } from './compression.ts'

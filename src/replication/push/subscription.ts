@@ -1,6 +1,6 @@
 import type { LeaderEpoch, Offset } from '../../base/index.ts'
 import type { ReadResult } from '../../log/index.ts'
-import { BatchView, type ReplicateRequest } from '../../protocol/index.ts'
+import { endOffsetOf, type ReplicateRequest } from '../../protocol/index.ts'
 import type { FollowerFetch } from '../in-sync-replicas.ts'
 import type { Partition } from '../partition.ts'
 import type { ChangeKind, ChangeListener } from '../partition-changes.ts'
@@ -114,12 +114,4 @@ export class Subscription implements ChangeListener {
     this.#isAtEnd = false
     this.partition.inSync?.onCaughtUp(this.subscriber.follower.replica, this.subscriber.lastRequestMs)
   }
-}
-
-function endOffsetOf(batches: Buffer): Offset {
-  const view = new BatchView(batches)
-  while (view.position + view.sizeBytes < batches.length && view.sizeBytes > 0) {
-    view.moveTo(batches, view.position + view.sizeBytes)
-  }
-  return view.lastOffset + 1
 }
