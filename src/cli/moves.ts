@@ -13,7 +13,18 @@ import {
 } from '../operations/rebalance/index.ts'
 import type { ClusterCommandOptions } from './connect.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from './exit.ts'
-import { counted, durationText, note, Progress, show, sizeColumn, sizeText, table, write } from './output.ts'
+import {
+  brokersText,
+  counted,
+  durationText,
+  note,
+  Progress,
+  show,
+  sizeColumn,
+  sizeText,
+  table,
+  write,
+} from './output.ts'
 
 export interface MoveOptions extends ClusterCommandOptions {
   readonly execute?: boolean
@@ -55,11 +66,6 @@ export function obstacleOf({ awaitedBrokers, overfullBrokers }: MovePlan): strin
   }
   if (overfullBrokers.length === 0) return undefined
   return `The plan needs more space than is free on ${brokersText(overfullBrokers)}. Add space or brokers, or delete records`
-}
-
-/** `broker 1`, `brokers 1 and 2` */
-export function brokersText(ids: readonly number[]): string {
-  return `${ids.length === 1 ? 'broker' : 'brokers'} ${listText(ids)}`
 }
 
 /** `a-0, a-1, a-2 and 7 more` */

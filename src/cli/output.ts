@@ -1,3 +1,4 @@
+import { listText } from '../base/index.ts'
 import { exitCodes } from './exit.ts'
 import { type Column, formatTable, printableJson, printableLines } from './table.ts'
 
@@ -180,4 +181,9 @@ export function durationText(ms: number): string {
 /** `3 min ago`; null for an unknown time. */
 export function agoText(timestampMs: number | null): string | null {
   return timestampMs === null ? null : `${durationText(Date.now() - timestampMs)} ago`
+}
+
+/** `broker 1`, `brokers 1 and 2` */
+export function brokersText(ids: readonly number[]): string {
+  return `${ids.length === 1 ? 'broker' : 'brokers'} ${listText(ids)}`
 }

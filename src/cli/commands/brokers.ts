@@ -19,8 +19,8 @@ import {
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { UsageError } from '../exit.ts'
-import { brokersText, someOf, UnsafeOperationError } from '../moves.ts'
-import { counted, note, show, sizeColumn, table } from '../output.ts'
+import { someOf, UnsafeOperationError } from '../moves.ts'
+import { brokersText, counted, note, show, sizeColumn, table } from '../output.ts'
 
 export async function list(options: ClusterCommandOptions): Promise<void> {
   await withCluster(options, async (cluster) => {

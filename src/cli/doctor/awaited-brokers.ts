@@ -1,5 +1,5 @@
-import { listText } from '../../base/index.ts'
 import type { TopicMetadata } from '../../client/index.ts'
+import { brokersText } from '../output.ts'
 
 /**
  * Says which brokers the partitions without a leader wait for. If the last member of an ISR is up and does not lead,
@@ -16,18 +16,15 @@ export function leaderlessAdvice(topics: readonly TopicMetadata[], isUp: (broker
     else if (down.length > 0) for (const id of down) unreported.add(id)
     else isStuck = true
   }
+  const sorted = (ids: ReadonlySet<number>) => [...ids].sort((a, b) => a - b)
   return [
-    inSync.size > 0 && `Start ${brokersText(inSync)}, last in sync`,
+    inSync.size > 0 && `Start ${brokersText(sorted(inSync))}, last in sync`,
     unreported.size > 0 &&
-      `Start ${brokersText(unreported)}: no running replica is known to be complete, so the election waits for every log`,
+      `Start ${brokersText(sorted(unreported))}: no running replica is known to be complete, so the election waits for every log`,
     isStuck &&
       "All brokers of some partitions are up: look for a damaged log or an offline directory in the brokers' logs",
     '`rookery topics describe` lists the replicas',
   ]
     .filter((sentence) => sentence !== false)
     .join('. ')
-}
-
-function brokersText(ids: ReadonlySet<number>): string {
-  return `${ids.size === 1 ? 'broker' : 'brokers'} ${listText([...ids].sort((a, b) => a - b))}`
 }
