@@ -1,4 +1,4 @@
-import type { BrokerId } from '../base/index.ts'
+import { type BrokerId, isEveryAddress } from '../base/index.ts'
 import { type BrokerImage, noLeader } from '../metadata/index.ts'
 import type { DataContext, RequestContext } from './api.ts'
 
@@ -19,10 +19,6 @@ export function endpointOf(broker: BrokerImage, context: DataContext): NodeEndpo
   const isHere = broker.brokerId === context.services.brokerId
   const host = isHere && isEveryAddress(endpoint.host) ? context.connection.localAddress : endpoint.host
   return { nodeId: broker.brokerId, host, port: endpoint.port, rack: broker.rack }
-}
-
-function isEveryAddress(host: string): boolean {
-  return host === '' || host === '0.0.0.0' || host === '::'
 }
 
 /** Brokers that clients may talk to, by id: registered, not fenced, and on the client's listener. */

@@ -39,9 +39,16 @@ export { PersistentMap, type PersistentMapEdit } from './persistent-map.ts'
 export type { Remote } from './remote.ts'
 export { RepeatedLines } from './repeated-lines.ts'
 export { excessMs, type RateCounters, type RateWindows, SampledRates } from './sampled-rate.ts'
-export { type ParsedTime, parseDelay, parseTime, scheduleHeaders, scheduleSuffix } from './schedule-format.ts'
+export {
+  type ParsedTime,
+  parseDelay,
+  parseTime,
+  scheduleHeaders,
+  scheduleSuffix,
+  statedDueTime,
+} from './schedule-format.ts'
 export { hasKeyMaterial, splitSetting, withoutKeyMaterial } from './secrets.ts'
-export { type Shape, shapes } from './shapes.ts'
+export { isObject, type Shape, shapes } from './shapes.ts'
 export { SharedArena } from './shared-arena.ts'
 export { asTestWait, isTestWaiting } from './test-waits.ts'
 export { dashed, isBase64, listText } from './text.ts'

@@ -30,6 +30,17 @@ const timePart = String.raw`(\d{2}):?(\d{2})(?::?(\d{2})(?:[.,](\d{1,9}))?)?`
 const zonePart = String.raw`(?:(Z|UTC)|([+-])(\d{2})(?::?(\d{2}))?)(?:\[[\w/+-]{1,64}\])?`
 const isoTime = new RegExp(`^${datePart}(?:[T ]${timePart} ?(?:${zonePart})?)?$`, 'i')
 
+/** The due time that the header `at` or `after` of a record gives, with that header. Undefined if it has neither. */
+export function statedDueTime(headerText: (name: string) => string | undefined, appendTimeMs: number) {
+  const { at, after } = scheduleHeaders
+  const name = headerText(at) === undefined ? after : at
+  const text = headerText(name)
+  if (text === undefined) return undefined
+  if (name === at) return { name, text, due: parseTime(text) }
+  const delay = parseDelay(text)
+  return { name, text, due: delay.ok ? { ...delay, ms: appendTimeMs + delay.ms } : delay }
+}
+
 /** Reads milliseconds since 1970, or an ISO 8601 time with `Z` or an offset. Rounds up, so that nothing is early. */
 export function parseTime(text: string): ParsedTime {
   const trimmed = text.trim()

@@ -3,6 +3,11 @@ import { isUuid } from './ids.ts'
 /** Checks the form of a value that came from outside the process. */
 export type Shape = (value: unknown) => boolean
 
+/** True for an object that is neither null nor an array. */
+export function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
 const text: Shape = (value) => typeof value === 'string'
 const flag: Shape = (value) => typeof value === 'boolean'
 const real: Shape = (value) => typeof value === 'number'
@@ -29,7 +34,7 @@ function arrayOf(shape: Shape): Shape {
 
 /** A JSON object with any keys. */
 function recordOf(content: Shape): Shape {
-  return (value) => struct({})(value) && Object.values(value as object).every((each) => content(each))
+  return (value) => isObject(value) && Object.values(value).every((each) => content(each))
 }
 
 function mapOf(key: Shape, content: Shape): Shape {
@@ -39,11 +44,10 @@ function mapOf(key: Shape, content: Shape): Shape {
 /** Fields that may be missing are in `optional`. Others than those named are ignored: a newer node may say more. */
 function struct(fields: Readonly<Record<string, Shape>>, optional: Readonly<Record<string, Shape>> = {}): Shape {
   return (value) => {
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return false
-    const found = value as Readonly<Record<string, unknown>>
+    if (!isObject(value)) return false
     return (
-      Object.entries(fields).every(([name, shape]) => shape(found[name])) &&
-      Object.entries(optional).every(([name, shape]) => found[name] === undefined || shape(found[name]))
+      Object.entries(fields).every(([name, shape]) => shape(value[name])) &&
+      Object.entries(optional).every(([name, shape]) => value[name] === undefined || shape(value[name]))
     )
   }
 }

@@ -1,3 +1,4 @@
+import { isObject } from '../base/index.ts'
 import {
   type BrokerValues,
   ConfigError,
@@ -6,7 +7,6 @@ import {
   validateGroupOverrides,
 } from '../config/index.ts'
 import { type Admin, type AlterConfigRequest, untilOutcomeKnown } from '../control-plane/index.ts'
-import { isRecord } from './security-options.ts'
 
 /** Group settings under Kafka's keys, by group id: `{ mailers: { 'share.delivery.count.limit': 2 } }`. */
 export type GroupDeclarations = Readonly<Record<string, Readonly<Record<string, SettingValue>>>>
@@ -14,7 +14,7 @@ export type GroupDeclarations = Readonly<Record<string, Readonly<Record<string, 
 /** Checks the option `groups` against the broker's limits. Throws `ConfigError`. */
 export function groupRequests(groups: GroupDeclarations | undefined, values: BrokerValues): AlterConfigRequest[] {
   if (groups === undefined) return []
-  if (!isRecord(groups) || !Object.values(groups).every(isRecord)) {
+  if (!isObject(groups) || !Object.values(groups).every(isObject)) {
     const example = "{ mailers: { 'share.delivery.count.limit': 2 } }"
     throw new ConfigError([{ key: undefined, message: `groups: expected settings by group id, such as ${example}` }])
   }

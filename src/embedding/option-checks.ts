@@ -1,9 +1,9 @@
-import { nodeTooOldMessage } from '../base/index.ts'
+import { isObject, nodeTooOldMessage } from '../base/index.ts'
 import { ConfigError, type ConfigProblem, nearestOf, type ParsedConfig } from '../config/index.ts'
 import type { BrokerOptions } from './broker-types.ts'
 import type { ClusterOptions } from './cluster-types.ts'
 import { schemaRegistryProblems } from './schema-registry.ts'
-import { isRecord, securityProblems } from './security-options.ts'
+import { securityProblems } from './security-options.ts'
 import type { SecurityPlan } from './security-plan.ts'
 import { tieredStorageProblems } from './tiered-storage.ts'
 
@@ -105,7 +105,7 @@ function namingProblems(
 ): ConfigProblem[] {
   const problems: ConfigProblem[] = []
   const report = (message: string) => problems.push({ key: undefined, message })
-  if (!isRecord(options)) {
+  if (!isObject(options as unknown)) {
     throw new ConfigError([{ key: undefined, message: `${called}: expected an object with ${[...names].join(', ')}` }])
   }
   for (const name of Object.keys(options)) {
@@ -117,7 +117,7 @@ function namingProblems(
   }
   const { config = {}, topics = [] } = options
   if (!Array.isArray(topics)) report('topics: expected a list of names, or of { name, partitions, configs }')
-  if (!isRecord(config)) {
+  if (!isObject(config)) {
     report("config: expected an object with settings under Kafka's keys")
     throw new ConfigError(problems)
   }

@@ -1,4 +1,5 @@
 /** The option `security` of `startBroker` and `startCluster`, and its validation. */
+import { isObject } from '../base/index.ts'
 import { type ConfigProblem, nearestOf } from '../config/index.ts'
 import { aclOperations } from '../metadata/index.ts'
 
@@ -66,14 +67,14 @@ function* faultsOf(security: SecurityOptions): Generator<string> {
   if (!Array.isArray(allow)) return yield 'security.allow: expected a list of { user, topic, operations }'
   const hasCertificateUsers =
     users === undefined && typeof tls === 'object' && (tls?.clientCertificates ?? 'none') !== 'none'
-  const known = isRecord(users) ? Object.keys(users!) : ['ANONYMOUS']
+  const known = isObject(users) ? Object.keys(users) : ['ANONYMOUS']
   for (const [index, rule] of allow.entries()) {
     yield* ruleFaults(`security.allow[${index}]`, rule, hasCertificateUsers ? undefined : [...known, '*'])
   }
 }
 
 function* tlsFaults(tls: TlsOptions): Generator<string> {
-  if (!isRecord(tls)) return yield "security.tls: expected 'self-signed' or { certificate, key }"
+  if (!isObject(tls)) return yield "security.tls: expected 'self-signed' or { certificate, key }"
   if (!(yield* checkNames('security.tls', tls, ['certificate', 'key', 'certificateAuthority', 'clientCertificates'])))
     return
   const { clientCertificates = 'none' } = tls
@@ -89,12 +90,12 @@ function* tlsFaults(tls: TlsOptions): Generator<string> {
 }
 
 function* userFaults(users: NonNullable<SecurityOptions['users']>): Generator<string> {
-  if (!isRecord(users) || Object.keys(users).length === 0 || '' in users) {
+  if (!isObject(users) || Object.keys(users).length === 0 || '' in users) {
     return yield "security.users: expected passwords by name, such as { app: 'secret' }"
   }
   for (const [name, given] of Object.entries(users)) {
     const place = `security.users.${name}`
-    const user = (isRecord(given) ? given : { password: given }) as UserOptions
+    const user = (isObject(given) ? given : { password: given }) as UserOptions
     if (!(yield* checkNames(place, user, ['password', 'superUser']))) continue
     if (!isText(user.password)) yield `${place}: expected a password that is not empty, or { password, superUser }`
     if (typeof (user.superUser ?? false) !== 'boolean') yield `${place}.superUser: expected true or false`
@@ -128,7 +129,7 @@ function* ruleFaults(place: string, rule: AllowRule, users: readonly string[] | 
 
 /** Returns whether `value` is an object with only these names. */
 function* checkNames(place: string, value: object, names: readonly string[]): Generator<string, boolean> {
-  if (!isRecord(value)) {
+  if (!isObject(value)) {
     yield `${place}: expected an object with ${names.join(', ')}`
     return false
   }
@@ -140,10 +141,6 @@ function* checkNames(place: string, value: object, names: readonly string[]): Ge
 function helpFor(name: string, allowed: readonly string[]): string {
   const nearest = nearestOf(name, allowed)
   return nearest === undefined ? `expected ${allowed.join(', ')}` : `did you mean ${nearest}?`
-}
-
-export function isRecord(value: unknown): boolean {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function isText(value: unknown): boolean {

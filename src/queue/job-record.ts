@@ -1,8 +1,8 @@
 import { types } from 'node:util'
-import { messageOf, type ParsedTime, parseDelay, parseTime, scheduleHeaders } from '../base/index.ts'
+import { isObject, messageOf, type ParsedTime, parseDelay, parseTime, scheduleHeaders } from '../base/index.ts'
 import { jobIdHeader } from '../client/index.ts'
 import type { RecordInput } from '../protocol/index.ts'
-import { check, invalid, isObject, unknownNames } from './options.ts'
+import { check, invalid, unknownNames } from './options.ts'
 import type { AddOptions } from './types.ts'
 
 /** A job as it is produced. */

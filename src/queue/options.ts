@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { maxTimerMs, topicNameError } from '../base/index.ts'
+import { isObject, maxTimerMs, topicNameError } from '../base/index.ts'
 import { parseBootstrapServers } from '../client/index.ts'
 import type { ClientSecurity } from '../network/index.ts'
 import { loadTlsIdentity, type NamedText, type Platform, type TlsConfig, TlsError } from '../platform/index.ts'
@@ -242,8 +242,4 @@ export function invalid(problems: readonly string[]): QueueError {
 
 function isName(value: unknown): value is string {
   return typeof value === 'string' && Buffer.byteLength(value) <= maxNameBytes
-}
-
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -1,10 +1,10 @@
-import { scheduleSuffix } from '../base/index.ts'
+import { isObject, scheduleSuffix } from '../base/index.ts'
 import { BatchingProducer, type Cluster, ensureScheduleTopic, knownOrCreated } from '../client/index.ts'
 import { createRealPlatform, type Platform } from '../platform/index.ts'
 import { checkNodeVersion, connect } from './connect.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
 import { checkId, type JobRecord, jobRecordOf } from './job-record.ts'
-import { checkQueueOptions, invalid, isObject } from './options.ts'
+import { checkQueueOptions, invalid } from './options.ts'
 import type { AddedJob, Queue, QueueOptions } from './types.ts'
 
 /** Opens a topic for adding jobs. Rejects with a `QueueError` if no broker answers, or the topic cannot be had. */

@@ -1,4 +1,4 @@
-import { messageOf } from '../base/index.ts'
+import { isObject, messageOf } from '../base/index.ts'
 import type { StoredFields } from '../schemas/topic/index.ts'
 import type { Access } from './access.ts'
 import { quoted, RegistryError } from './errors.ts'
@@ -75,10 +75,6 @@ export function parseBody(bytes: Buffer): StoredFields {
   }
   if (isObject(body)) return body
   throw new RegistryError('bad-request', `The body must be a JSON object, got ${quoted(body)}`)
-}
-
-export function isObject(value: unknown): value is StoredFields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** Removes the name of the default context. Throws for another context. */

@@ -1,5 +1,6 @@
+import { isObject } from '../base/index.ts'
 import { guidOf, type SchemaState, type SchemaVersion } from '../schemas/topic/index.ts'
-import { type Call, type Handler, isObject, subjectNamed, subjectOf, TextBody, versionOf } from './call.ts'
+import { type Call, type Handler, subjectNamed, subjectOf, TextBody, versionOf } from './call.ts'
 import { quoted, RegistryError } from './errors.ts'
 
 /** The size at which a part of a streamed list is sent. */

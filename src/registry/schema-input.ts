@@ -1,6 +1,7 @@
+import { isObject } from '../base/index.ts'
 import { type SchemaReference, schemaLimits, schemaTypes } from '../schemas/index.ts'
 import type { SchemaContent } from '../schemas/topic/index.ts'
-import { type Call, isObject, maxNumber, subjectNamed } from './call.ts'
+import { type Call, maxNumber, subjectNamed } from './call.ts'
 import { quoted, RegistryError } from './errors.ts'
 
 const maxMetadataDepth = 20

@@ -1,4 +1,4 @@
-import { type ParsedTime, parseDelay, parseTime, scheduleHeaders } from '../base/index.ts'
+import { type ParsedTime, scheduleHeaders, statedDueTime } from '../base/index.ts'
 import { shortened } from '../config/index.ts'
 import type { KafkaRecord, RecordHeader } from '../protocol/index.ts'
 import type { Repeats } from './repeats.ts'
@@ -30,11 +30,8 @@ export function dueTimeOf({ headers, timestamp }: KafkaRecord, repeats: Repeats)
   }
   const occurrence = expression === undefined ? undefined : repeats.next(expression, zoneText, timestamp)
   if (occurrence?.ok === false) return occurrence
-  if (atText !== undefined) return named(at, atText, parseTime(atText))
-  if (afterText !== undefined) {
-    const delay = named(after, afterText, parseDelay(afterText))
-    return delay.ok ? { ok: true, ms: timestamp + delay.ms } : delay
-  }
+  const stated = statedDueTime((name) => (name === at ? atText : afterText), timestamp)
+  if (stated !== undefined) return named(stated.name, stated.text, stated.due)
   if (occurrence === undefined) {
     return invalid(`A scheduled record needs a header ${at}, ${after} or ${repeat}. To cancel an id, send a null value`)
   }

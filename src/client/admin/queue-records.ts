@@ -1,4 +1,4 @@
-import { parseDelay, parseTime, scheduleHeaders } from '../../base/index.ts'
+import { scheduleHeaders, statedDueTime } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { type FetchedRecord, Fetcher } from '../fetcher.ts'
 import { earliest, latest, listOffsets, placeName } from '../offsets.ts'
@@ -78,9 +78,10 @@ export async function scanScheduled(scan: TopicScan, topic: string) {
     const name = `${record.partition} ${record.key.toString('latin1')}`
     if (record.value === null) return void pending.delete(name)
     const repeat = headerOf(record, scheduleHeaders.repeat) ?? null
+    const due = statedDueTime((header) => headerOf(record, header), record.timestamp)?.due
     pending.set(name, {
       id: record.key.toString(),
-      dueTimestamp: dueTimeOf(record),
+      dueTimestamp: due?.ok ? due.ms : null,
       repeat,
       preview: previewOf(record),
     })
@@ -111,13 +112,6 @@ export function previewOf({ value }: FetchedRecord): string {
 
 export function headerOf({ headers }: FetchedRecord, name: string): string | undefined {
   return headers.findLast(({ key }) => key === name)?.value?.toString()
-}
-
-function dueTimeOf(record: FetchedRecord): number | null {
-  const at = parseTime(headerOf(record, scheduleHeaders.at) ?? '')
-  if (at.ok) return at.ms
-  const after = parseDelay(headerOf(record, scheduleHeaders.after) ?? '')
-  return after.ok ? record.timestamp + after.ms : null
 }
 
 /** Undefined for a record that is no dead letter. */
