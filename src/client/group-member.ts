@@ -10,6 +10,7 @@ import {
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
 import { assignedPartitions } from './membership.ts'
+import { commitTopicsOf } from './offset-commit.ts'
 import { groupByTopic, type Place } from './offsets.ts'
 import { assignRanges } from './range-assignor.ts'
 
@@ -65,14 +66,7 @@ export class GroupMember {
   async commit(offsets: readonly (Place & { readonly nextOffset: number })[]): Promise<'ok' | 'gone' | 'rejoin'> {
     if (offsets.length === 0) return 'ok'
     const { groupId, generationId, memberId } = this.#identity()
-    const topics = groupByTopic(offsets).map(([name, partitions]) => ({
-      name,
-      partitions: partitions.map((partitionIndex) => ({
-        partitionIndex,
-        committedOffset: offsets.find((each) => each.topic === name && each.partition === partitionIndex)!.nextOffset,
-        committedMetadata: null,
-      })),
-    }))
+    const topics = commitTopicsOf(offsets.map((each) => ({ ...each, offset: each.nextOffset, metadata: null })))
     const request = { groupId, generationIdOrMemberEpoch: generationId, memberId, topics }
     return await this.#cluster.retrying(async () => {
       const coordinator = await this.#cluster.coordinatorOf(groupId)

@@ -115,6 +115,7 @@ export {
 export { type FetchedRecord, Fetcher, type FetcherHandlers, recordsOf } from './fetcher.ts'
 export { GroupReader } from './group-reader.ts'
 export type { DescribedMember } from './membership.ts'
+export { type Commit, commitOffsets } from './offset-commit.ts'
 export {
   earliest,
   groupByLeader,

@@ -1,6 +1,7 @@
 /** A mirror follows all that changes in the source, also at a bad moment, and names what it cannot follow. */
 import { expect, onTestFinished, test } from 'vitest'
 import {
+  commitOffsets,
   createPartitions,
   createTopics,
   deleteGroup,
@@ -10,7 +11,6 @@ import {
   Producer,
 } from '../../src/client/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../src/index.ts'
-import { commitOffsets } from '../../src/operations/mirror/group-offsets.ts'
 import { ownSettingsOf } from '../../src/operations/mirror/group-settings.ts'
 import { copyBack, Mirror, promote } from '../../src/operations/mirror/index.ts'
 import { Clients } from '../smoke/clients.ts'

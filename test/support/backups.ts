@@ -1,8 +1,9 @@
 /** The check that a backup under load restores, for any kind of store. */
+
 import { expect, onTestFinished } from 'vitest'
+import { commitOffsets } from '../../src/client/index.ts'
 import { startBroker, startCluster } from '../../src/index.ts'
 import { Backup, type BackupResult } from '../../src/operations/backup/index.ts'
-import { commitOffsets } from '../../src/operations/mirror/group-offsets.ts'
 import { createRealPlatform, openObjectStore } from '../../src/platform/index.ts'
 import { Clients } from '../smoke/clients.ts'
 import { until } from './condition.ts'

@@ -1,9 +1,9 @@
 import { UsageError } from '../../base/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { isShareGroup } from '../membership.ts'
-import { byTopicAndPartition, earliest, groupByTopic, latest, listOffsets, type Place, placeName } from '../offsets.ts'
+import { commitOffsets } from '../offset-commit.ts'
+import { byTopicAndPartition, earliest, latest, listOffsets, type Place, placeName } from '../offsets.ts'
 import { type Froms, missingPartition, startingOffsetsEach } from '../starting-offsets.ts'
 import { type CommittedOffset, fetchCommitted } from './groups.ts'
 import { activeGroupError, alterShareOffsets, fetchShareOffsets } from './share-offsets.ts'
@@ -102,25 +102,11 @@ export async function applyReset(
   resets: readonly (Place & Pick<OffsetReset, 'newOffset' | 'metadata'>)[],
 ): Promise<void> {
   if (await isShareGroup(cluster, groupId)) return await alterShareOffsets(cluster, groupId, resets)
-  const byName = new Map(resets.map((each) => [placeName(each), each]))
-  await cluster.retrying(async () => {
-    const coordinator = await cluster.coordinatorOf(groupId)
-    const answer = await coordinator.call(apis.OffsetCommit, {
-      groupId,
-      memberId: '',
-      topics: groupByTopic(resets).map(([topic, partitions]) => ({
-        name: topic,
-        partitions: partitions.map((partition) => {
-          const { newOffset, metadata = '' } = byName.get(placeName({ topic, partition }))!
-          return { partitionIndex: partition, committedOffset: newOffset, committedMetadata: metadata }
-        }),
-      })),
-    })
-    for (const { name: topic, partitions } of answer.topics) {
-      for (const { partitionIndex: partition, errorCode } of partitions) {
-        if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) throw activeGroupError(groupId)
-        expectNoError(`Offset of group ${groupId} in ${placeName({ topic, partition })}`, errorCode)
-      }
-    }
-  })
+  const commits = resets.map(({ topic, partition, newOffset: offset, metadata = '' }) => ({
+    topic,
+    partition,
+    offset,
+    metadata,
+  }))
+  if (!(await commitOffsets(cluster, groupId, commits))) throw activeGroupError(groupId)
 }

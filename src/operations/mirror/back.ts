@@ -1,7 +1,9 @@
 /** The way back to a cluster that cannot be told offsets: the records since the promotion are produced there. */
 import { forEachBounded, type Offset, parseDelay, scheduleHeaders } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
 import {
+  type Cluster,
+  type Commit,
+  commitOffsets,
   earliest,
   expectNoError,
   type FetchedRecord,
@@ -14,7 +16,7 @@ import {
 } from '../../client/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
-import { type Commit, commitOffsets, readGroups } from './group-offsets.ts'
+import { readGroups } from './group-offsets.ts'
 import { pairTopics, type TopicPair } from './plan.ts'
 import { endOffsets, findActiveGroup, firstDifference, waitUntilQuiet } from './quiet.ts'
 import { fetchRaw, noBytes } from './raw-fetch.ts'

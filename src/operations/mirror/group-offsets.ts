@@ -1,22 +1,17 @@
 /** The committed offsets of groups, with their metadata. */
 import { forEachBounded, type Offset } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
 import {
+  type Cluster,
+  type Commit,
+  commitOffsets,
   expectNoError,
   isPermissionFault,
   listGroups,
   type Place,
-  placeName,
   RequestRefusedError,
 } from '../../client/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
-
-export interface Commit extends Place {
-  readonly offset: Offset
-  /** Kafka Streams keeps its stream time here. */
-  readonly metadata: string | null
-}
 
 export interface GroupCommits {
   readonly groupId: string
@@ -101,29 +96,6 @@ async function readCommits(
           return offset < 0 ? [] : [{ topic, partition, offset, metadata }]
         }),
       )
-  })
-}
-
-/** Commits without leader epochs, which differ between clusters. Returns false if the group has members. */
-export async function commitOffsets(cluster: Cluster, groupId: string, commits: readonly Commit[]): Promise<boolean> {
-  const topics = [...Map.groupBy(commits, ({ topic }) => topic)].map(([name, own]) => ({
-    name,
-    partitions: own.map(({ partition, offset, metadata }) => ({
-      partitionIndex: partition,
-      committedOffset: offset,
-      committedMetadata: metadata,
-    })),
-  }))
-  return await cluster.retrying(async () => {
-    const coordinator = await cluster.coordinatorOf(groupId)
-    const response = await coordinator.call(apis.OffsetCommit, { groupId, memberId: '', topics })
-    for (const { name: topic, partitions } of response.topics) {
-      for (const { partitionIndex: partition, errorCode } of partitions) {
-        if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return false
-        expectNoError(`Offset of group ${groupId} in ${placeName({ topic, partition })}`, errorCode)
-      }
-    }
-    return true
   })
 }
 

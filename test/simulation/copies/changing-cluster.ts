@@ -2,6 +2,7 @@
 import {
   alterShareOffsets,
   type Cluster,
+  commitOffsets,
   createPartitions,
   createTopics,
   deleteRecords,
@@ -10,7 +11,7 @@ import {
   placeName,
   recordsOf,
 } from '../../../src/client/index.ts'
-import { commitOffsets, readGroups } from '../../../src/operations/mirror/group-offsets.ts'
+import { readGroups } from '../../../src/operations/mirror/group-offsets.ts'
 import { ownSettingsOf, setGroupSettings } from '../../../src/operations/mirror/group-settings.ts'
 import { endOffsets } from '../../../src/operations/mirror/quiet.ts'
 import { fetchRaw, noBytes } from '../../../src/operations/mirror/raw-fetch.ts'

@@ -1,7 +1,7 @@
 /** The writers of the source, and a reader for any cluster. */
-import { type Cluster, expectNoError } from '../../../src/client/index.ts'
+import { type Cluster, commitOffsets, expectNoError } from '../../../src/client/index.ts'
 import { placeName } from '../../../src/client/offsets.ts'
-import { commitOffsets, readGroups } from '../../../src/operations/mirror/group-offsets.ts'
+import { readGroups } from '../../../src/operations/mirror/group-offsets.ts'
 import { endOffsets } from '../../../src/operations/mirror/quiet.ts'
 import { fetchRaw, noBytes, wholeBatchesOf } from '../../../src/operations/mirror/raw-fetch.ts'
 import { apis, type BatchOptions, BatchView, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
