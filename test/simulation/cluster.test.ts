@@ -1,14 +1,14 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import { PropertyViolation } from './checkers/checker.ts'
 import { clusterBugs } from './cluster/bugs.ts'
 import { type ClusterRunOptions, type ClusterRunResult, runCluster } from './cluster/run.ts'
 import { hasThreads } from './node/threads.ts'
 
-/** Seeds from 1 on; CI runs more. */
+/** Seeds from 1 on; `npm run test:crashes` runs more. */
 const seedCount = Number(process.env.ROOKERY_CLUSTER_SEEDS ?? 6)
 const separateSeedCount = Math.ceil(seedCount / 2)
-/** Within so many seeds each injected bug shows. */
-const seedsForABug = 120
+/** Most seeds show each bug. One that needs more gets an aimed fault. */
+const seedsForABug = 30
 
 async function run(options: ClusterRunOptions): Promise<ClusterRunResult> {
   const threads = hasThreads(options.seed)
@@ -51,19 +51,20 @@ describe('a simulated cluster', () => {
 
 describe('the simulation of a cluster finds the bug when', () => {
   test.each(Object.entries(clusterBugs))('%s', { timeout: 3_600_000 }, async (_name, bug) => {
-    const takeBack = bug.install?.()
-    try {
-      for (let seed = bug.firstSeed; seed < bug.firstSeed + seedsForABug; seed++) {
-        try {
-          await runCluster({ ...bug.options, seed })
-        } catch (error) {
-          expect(error).toBeInstanceOf(PropertyViolation)
-          return
-        }
-      }
-    } finally {
-      takeBack?.()
+    if (bug.install !== undefined) onTestFinished(bug.install())
+    const search = async () => {
+      for (let seed = 1; seed <= seedsForABug; seed++) await runCluster({ ...bug.options, seed })
     }
-    expect.fail(`not within ${seedsForABug} seeds`)
+    await expect(search()).rejects.toThrow(PropertyViolation)
   })
+})
+
+const aimedRuns = new Map(
+  Object.values(clusterBugs).flatMap(({ options: { openLogs, wrapPlatform, ...options } = {} }) =>
+    options.aimedFault === undefined ? [] : [[options.aimedFault.name, options]],
+  ),
+)
+
+test.each([...aimedRuns])('a cluster without a bug survives the aimed fault %s', async (_name, options) => {
+  expect((await runCluster({ ...options, seed: 1 })).acked).toBeGreaterThan(0)
 })

@@ -14,7 +14,7 @@ import { createSimulation, SimulationStuckError } from '../platform/index.ts'
 import { routersOf } from './cluster-router.ts'
 import { pushDraws } from './push-checks.ts'
 import { QuorumWatch } from './quorum-watch.ts'
-import { allFaults, type ClusterFault, drawClusterScenario } from './scenario.ts'
+import { allFaults, type ClusterFault, type ClusterScenario, drawClusterScenario } from './scenario.ts'
 import { ClusterWatch } from './watch.ts'
 import { type ClusterWorld, controllerPort, nodeIdOf, nodeNames, separateControllerNames } from './world.ts'
 import { SimulatedZooKeeper } from './zookeeper.ts'
@@ -29,6 +29,8 @@ export interface ClusterOptions {
   readonly threads?: boolean
   /** The only faults, instead of those that the seed draws. */
   readonly faults?: readonly ClusterFault[]
+  /** Replaces parts of the scenario that the seed draws. */
+  readonly scenario?: Partial<ClusterScenario>
   /** Beside those that the seed draws. */
   readonly settings?: readonly string[]
   /** To compare two runs of a seed; it costs. */
@@ -53,7 +55,8 @@ export async function assembleCluster(options: ClusterOptions) {
   const observer = simulation.host('observer').platform
   const zookeeper = options.zookeeper ? await SimulatedZooKeeper.start(simulation) : undefined
   // Naming the faults rules out voter changes, and unsynced acknowledgements, which need eligible leader replicas.
-  const scenario = drawClusterScenario(observer.random, options.faults ?? (zookeeper && allFaults))
+  const drawn = drawClusterScenario(observer.random, options.faults ?? (zookeeper && allFaults))
+  const scenario = { ...drawn, ...options.scenario }
   const separateRoles = zookeeper === undefined && (options.separateRoles ?? scenario.hasSeparateRoles)
   let isSettled = false
   const endings: Checker = {

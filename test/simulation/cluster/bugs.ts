@@ -8,14 +8,27 @@ import { ReplicaManager } from '../../../src/replication/index.ts'
 import { Partition } from '../../../src/replication/partition.ts'
 import { bugs as nodeBugs } from '../node/bugs.ts'
 import { overriding } from '../node/overriding.ts'
+import {
+  aimed,
+  deleteAtIsolatedLeader,
+  killLeaderThatIsAhead,
+  killLeaderWhileFollowerLags,
+  losePowerDuringSyncs,
+  moveAwayFromDeadBroker,
+  pauseFollowers,
+  readFromRestartedLeader,
+  removeVoterAndPauseAnother,
+  returnWithSlowDisk,
+  wipeVoterAndPauseAnother,
+  withChangingVoters,
+} from './aimed-faults.ts'
 import { pushBugs } from './push-bugs.ts'
 import { replacing } from './replacing.ts'
 import type { ClusterRunOptions } from './run.ts'
 
 /** What a wrong node would do. */
 export interface ClusterBug {
-  /** Where the search begins: one of the next seeds is known to show it. */
-  readonly firstSeed: number
+  /** Faults and clients that show the bug with most seeds, whatever the order of events. */
   readonly options?: Partial<ClusterRunOptions>
   /** Makes every node of the process wrong; the result makes them right again. */
   readonly install?: () => () => void
@@ -25,19 +38,16 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   ...pushBugs,
 
   'the high watermark counts the committed ISR only': {
-    firstSeed: 2,
     install: () => replacing(InSyncReplicas, 'maximal', { get: (isr) => isr.committed }),
   },
 
   'min.insync.replicas counts replicas that are only asked for': {
-    firstSeed: 115,
-    options: { faults: ['power-loss-of-all', 'power-loss', 'kill-two', 'kill'] },
+    options: aimed(pauseFollowers, { separateRoles: true }),
     install: () => replacing(InSyncReplicas, 'committed', { get: (isr) => isr.maximal }),
   },
 
   'a follower joins the ISR without what is committed': {
-    firstSeed: 1,
-    options: { faults: ['power-loss', 'kill', 'pause', 'slow-disk'] },
+    options: aimed(returnWithSlowDisk, { separateRoles: true }),
     install: () =>
       replacing(InSyncReplicas, 'expand', {
         call: (expand, [replica, , mayJoin]) => expand(replica, 0, mayJoin),
@@ -45,7 +55,6 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a follower acknowledges more than it has': {
-    firstSeed: 2,
     install: () =>
       replacing(InSyncReplicas, 'onFetch', {
         call: (onFetch, [fetch, leaderEndOffset, nowMs]) =>
@@ -54,7 +63,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'an answer does not wait for the high watermark': {
-    firstSeed: 6,
+    options: aimed(killLeaderThatIsAhead),
     install: () =>
       replacing(Partition, 'waitFor', {
         call: (waitFor, args) => (args[0] === 'committed' ? 'reached' : waitFor(...args)),
@@ -62,14 +71,13 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a new leader gives its end before it knows it': {
-    firstSeed: 1,
     options: { faults: ['power-loss-of-all', 'kill-two', 'kill'] },
     install: () => replacing(Partition, 'isEndKnown', { get: () => true }),
   },
 
   'a follower does not say in which epoch its log ends': {
-    firstSeed: 36,
     options: {
+      ...aimed(killLeaderThatIsAhead),
       openLogs: async (options) => {
         const logs = await openLogManager(options)
         return overriding(logs, {
@@ -89,13 +97,12 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a leader takes what a leader of another epoch was asked for': {
-    firstSeed: 24,
+    options: aimed(readFromRestartedLeader, { separateRoles: true }),
     install: () => replacing(Partition, 'checkReplica', { call: (checkReplica) => checkReplica(-1) }),
   },
 
   'replicas that lack records are elected': {
-    firstSeed: 10,
-    options: { faults: ['kill', 'power-loss', 'kill-two', 'isolate'] },
+    options: aimed(killLeaderWhileFollowerLags, { separateRoles: true }),
     install: () =>
       replacing(PartitionRules, 'change', {
         call: (change, [topic, partition, target]) => {
@@ -108,20 +115,18 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'votes and copies count by node id, whatever the disk': {
-    firstSeed: 7,
-    options: { faults: ['wipe'], settings: ['replica.lag.time.max.ms=300'] },
+    options: aimed(wipeVoterAndPauseAnother, withChangingVoters),
     install: countingAnyDisk,
   },
 
   'a voter that was removed still counts': {
-    firstSeed: 4,
-    options: { faults: ['revote', 'isolate', 'pause'], settings: ['replica.lag.time.max.ms=300'] },
+    options: aimed(removeVoterAndPauseAnother, withChangingVoters),
     install: countingFollowers,
   },
 
   'a topic that takes the name of another keeps its log': {
-    firstSeed: 2,
     options: {
+      scenario: { hasChurn: true },
       openLogs: async (options) => {
         const logs = await openLogManager(options)
         return overriding(logs, {
@@ -133,7 +138,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a reassignment does not wait until the new replicas are in sync': {
-    firstSeed: 1,
+    options: { scenario: { hasMoves: true } },
     install: () =>
       replacing(PartitionRules, 'change', {
         call: (change, [topic, partition, target]) => {
@@ -147,17 +152,17 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a broker keeps what moved to others while it was away': {
-    firstSeed: 74,
+    options: aimed(moveAwayFromDeadBroker),
     install: () => replacing(ReplicaManager, 'deleteStrays', { call: () => Promise.resolve() }),
   },
 
   'a follower does not delete what its leader deleted': {
-    firstSeed: 3,
+    options: aimed(deleteAtIsolatedLeader),
     install: () => replacing(Partition, 'followLogStart', { call: () => Promise.resolve() }),
   },
 
   'deleted records are not waited for at the followers': {
-    firstSeed: 60,
+    options: aimed(deleteAtIsolatedLeader),
     install: () =>
       replacing(InSyncReplicas, 'lowWatermark', {
         call: (_lowWatermark, [localLogStartOffset]) => localLogStartOffset,
@@ -165,8 +170,11 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'an answer comes before the sync': {
-    firstSeed: 140,
-    options: { faults: ['power-loss-of-all'], ...nodeBugs['an answer comes before the sync']! },
+    options: aimed(losePowerDuringSyncs, {
+      ...nodeBugs['an answer comes before the sync'],
+      // The bug is in the syncs of segments, which small appends wait for only while the journal is out of use.
+      openLogs: (options) => openLogManager({ ...options, settings: { journal: { minFreeBytes: Infinity } } }),
+    }),
   },
 }
 

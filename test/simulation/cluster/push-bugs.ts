@@ -1,13 +1,14 @@
 import { FollowedReplica } from '../../../src/replication/followed-replica.ts'
 import { PushSender } from '../../../src/replication/push/push-sender.ts'
 import { Subscription } from '../../../src/replication/push/subscription.ts'
+import { aimed, killLeaderThatIsAhead } from './aimed-faults.ts'
 import type { ClusterBug } from './bugs.ts'
 import { replacing } from './replacing.ts'
 
 /** Bugs of replication by push. `push.test.ts` has scripts for two more, which random faults seldom show. */
 export const pushBugs: Readonly<Record<string, ClusterBug>> = {
   'the sent offset counts as an acknowledgement': {
-    firstSeed: 1,
+    options: aimed(killLeaderThatIsAhead),
     install: () => {
       const { get } = Object.getOwnPropertyDescriptor(Subscription.prototype, 'progress')!
       return replacing(Subscription, 'progress', {
@@ -17,7 +18,6 @@ export const pushBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a follower drops a pushed response and appends the next': {
-    firstSeed: 1,
     install: () => {
       const pushed = new WeakSet<FollowedReplica>()
       let count = 0
@@ -32,7 +32,6 @@ export const pushBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a new high watermark misses its list': {
-    firstSeed: 1,
     install: () =>
       replacing(PushSender, 'onChanged', {
         call: (onChanged, [subscription, kind]) => kind === 'committed' || onChanged(subscription, kind),

@@ -35,6 +35,10 @@ export class QuorumWatch {
     for (const member of this.#members.values()) if (member.node === node) member.raft = undefined
   }
 
+  leads(node: string): boolean {
+    return [...this.#members.values()].some((member) => member.node === node && member.raft?.state.role === 'leader')
+  }
+
   onWiped(node: string): void {
     for (const [key, member] of this.#members) if (member.node === node) this.#members.delete(key)
   }

@@ -4,7 +4,7 @@ import type { SimulatedTopic } from '../node/history.ts'
 import type { ClusterWorld } from './world.ts'
 
 const thinkMs = 800
-const highWatermark = -1n
+const highWatermark = -1
 const mostAtOnce = 40
 
 /** Deletes records from the start of partitions, some up to the high watermark. */
@@ -25,24 +25,23 @@ export class RecordsDeleter {
       await client.think(thinkMs)
       const topic = this.#topics[random.int(this.#topics.length)]!
       const partition = random.int(topic.partitionCount)
-      const subject = { topic: topic.name, partition }
-      const offset = client.chance(0.15) ? highWatermark : BigInt((starts.get(topic) ?? 0) + random.int(mostAtOnce))
-      const answer = await client.request(
-        apis.DeleteRecords,
-        2,
-        {
-          timeoutMs: 2000,
-          topics: [{ name: topic.name, partitions: [{ partitionIndex: partition, offset: Number(offset) }] }],
-        },
-        subject,
-      )
-      const found = answer?.topics[0]?.partitions[0]
-      if (found?.errorCode !== ErrorCode.NONE) {
-        if (found?.errorCode !== ErrorCode.OFFSET_OUT_OF_RANGE) client.onRefused(subject)
-        continue
-      }
-      starts.set(topic, Math.max(starts.get(topic) ?? 0, found.lowWatermark))
-      client.world.history.add({ kind: 'records-deleted', topic, partition, lowWatermark: found.lowWatermark })
+      const offset = client.chance(0.15) ? highWatermark : (starts.get(topic) ?? 0) + random.int(mostAtOnce)
+      const start = await deleteRecords(client, topic, partition, offset)
+      if (start !== undefined) starts.set(topic, Math.max(starts.get(topic) ?? 0, start))
     }
   }
+}
+
+/** Returns the new start of the log, or undefined if the deletion was not acknowledged. */
+export async function deleteRecords(client: Client, topic: SimulatedTopic, partition: number, offset = highWatermark) {
+  const subject = { topic: topic.name, partition }
+  const topics = [{ name: topic.name, partitions: [{ partitionIndex: partition, offset }] }]
+  const response = await client.request(apis.DeleteRecords, 2, { timeoutMs: 2000, topics }, subject)
+  const found = response?.topics[0]?.partitions[0]
+  if (found?.errorCode !== ErrorCode.NONE) {
+    if (found?.errorCode !== ErrorCode.OFFSET_OUT_OF_RANGE) client.onRefused(subject)
+    return undefined
+  }
+  client.world.history.add({ kind: 'records-deleted', topic, partition, lowWatermark: found.lowWatermark })
+  return found.lowWatermark
 }

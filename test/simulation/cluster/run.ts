@@ -19,6 +19,7 @@ import { Producer } from '../node/producer.ts'
 import { readAll } from '../node/reading.ts'
 import { type NamedClient, named, numbered, runAll } from '../node/run-clients.ts'
 import { TopicChurn } from '../node/topic-churn.ts'
+import { sleep } from '../node/world.ts'
 import {
   createLedger,
   createTable,
@@ -41,7 +42,12 @@ export interface ClusterRunOptions extends ClusterOptions {
   readonly compaction?: boolean
   /** Adds members of a group with the consumer protocol. */
   readonly consumerGroups?: boolean
+  /** Runs after the random faults, once the cluster is whole. See `aimed-faults.ts`. */
+  readonly aimedFault?: AimedFault
 }
+
+/** Leaves every node running. `topic` is the first of the scenario. */
+export type AimedFault = (world: ClusterWorld, topic: SimulatedTopic, operator: Operator) => Promise<void>
 
 export interface ClusterRunResult extends Partial<ConsumerGroupWorkload['counts']> {
   /** Empty without `recordTrace`, like the lines. */
@@ -114,7 +120,10 @@ export async function runCluster(options: ClusterRunOptions): Promise<ClusterRun
   const nemesis = new ClusterNemesis(world, operator, clientHosts)
   const topics: SimulatedTopic[] = []
   const committers: OffsetCommitter[] = []
-  const faults = zookeeper === undefined ? nemesis.run() : Promise.all([nemesis.run(), zookeeper.disturb(world)])
+  const { aimedFault } = options
+  const made =
+    aimedFault === undefined ? nemesis.run() : nemesis.run().then(() => aim(aimedFault, world, topics, operator))
+  const faults = zookeeper === undefined ? made : Promise.all([made, zookeeper.disturb(world)])
   const clients = runClients(world, zookeeper ? undefined : operator, topics, committers, transactional, unfinished)
   const all = Promise.all([faults, clients, ...(consumerGroup ? [runAll(groupMembers, unfinished)] : [])])
   all.catch(() => {}) // whoever fails first ends the run; the others must not be unhandled meanwhile
@@ -153,6 +162,18 @@ export async function runCluster(options: ClusterRunOptions): Promise<ClusterRun
     zombies: transactions.filter(({ isZombie }) => isZombie).length,
     ...consumerGroup?.counts,
   }
+}
+
+async function aim(
+  fault: AimedFault,
+  world: ClusterWorld,
+  topics: readonly SimulatedTopic[],
+  operator: Operator,
+): Promise<void> {
+  const hasRecords = () => world.history.count('batch-acked') >= 5
+  while (!hasRecords()) await sleep(world.timers, 50)
+  await untilWhole(world)
+  await fault(world, topics[0]!, operator)
 }
 
 /** Creates the topics, then lets everybody loose. Adds to `unfinished` who is still at work. */
