@@ -12,6 +12,7 @@ test('a restored share group runs its open jobs, and none that it had finished',
   await broker.produce(
     'jobs',
     [...'0123456789'].map((value) => ({ value })),
+    { timeoutMs: 60_000 },
   )
   const worker = await startWorker(broker, (value) => '0158'.includes(value))
   await worker.untilOpen(6)

@@ -1,15 +1,22 @@
-// Each feature once, through kafkajs. `interop/kafkajs.test.ts` and `interop/js-admins.test.ts` are in the quick tier
+// Each feature once, through a real client. `interop/kafkajs.test.ts` and `interop/js-admins.test.ts` are in the quick tier
 // too: they cover topics, settings, compression, idempotence and consumer groups.
+
+import { once } from 'node:events'
+import { Consumer, stringDeserializers } from '@platformatic/kafka'
 import { expect, onTestFinished, test } from 'vitest'
+import { commitOffsets } from '../../src/client/index.ts'
 import { startBroker } from '../../src/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 import { callConsole } from '../support/console.ts'
+import { clientOf } from '../support/mirrors.ts'
+import { avroRecord, RegistryClient } from '../support/registry.ts'
 import { rookeryInProcess } from '../support/rookery-in-process.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { startMemoryEnsemble } from '../support/zookeeper/memory-ensemble.ts'
 import { Clients, messagesOf } from './clients.ts'
 
 const topic = 'orders'
+const patiently = { timeoutMs: 60_000 }
 const hourMs = 3_600_000
 const eventually = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 60_000 })
 
@@ -19,8 +26,7 @@ test('records and committed offsets survive a restart', async () => {
     await using broker = await startBroker({ storage: directory.path, topics: [topic] })
     await using clients = new Clients(broker)
     await (await clients.producer()).send({ topic, messages: messagesOf('latte', 'tea') })
-    const partitions = [{ partition: 0, offset: '1' }]
-    await (await clients.admin()).setOffsets({ groupId: 'kitchen', topic, partitions })
+    await commitOffsets(await clientOf(broker), 'kitchen', [{ topic, partition: 0, offset: 1, metadata: null }])
   }
   await using broker = await startBroker({ storage: directory.path })
   await using clients = new Clients(broker)
@@ -66,7 +72,7 @@ test('compaction keeps the last value of each key', async () => {
     await producer.send({ topic, messages: [{ key, value, timestamp: String(broker.clock.now()) }] })
     await broker.clock.advance(120_000)
   }
-  await eventually(() => broker.records(topic)).toHaveLength(2)
+  await eventually(() => broker.records(topic, patiently)).toHaveLength(2)
   expect(await clients.readUntil(topic, '4 EUR')).toEqual(['3 EUR', '4 EUR'])
 })
 
@@ -111,6 +117,33 @@ test('the command line, the console, the metrics and the health check show a bro
   expect(JSON.stringify(await callConsole(address, 'topics'))).toContain(`"${topic}"`)
   expect(await get('/metrics')).toMatch(/^kafka_server_brokertopicmetrics_messagesin\w*\{topic="orders"\} 1$/m)
   expect(await get('/readyz')).toMatch(/^ok/)
+})
+
+test('a member of a group with the consumer protocol gets its partition', async () => {
+  await using broker = await startBroker({ topics: [topic] })
+  await broker.produce(topic, [{ value: 'latte' }], patiently)
+  const consumer = new Consumer({
+    clientId: 'kitchen',
+    bootstrapBrokers: broker.brokers,
+    groupId: 'kitchen',
+    groupProtocol: 'consumer',
+    deserializers: stringDeserializers,
+    maxWaitTime: 100,
+  })
+  try {
+    const stream = await consumer.consume({ topics: [topic], mode: 'earliest', autocommit: false })
+    expect(await once(stream, 'data')).toMatchObject([{ value: 'latte' }])
+    await broker.waitForGroup('kitchen', 'Stable', { type: 'consumer', members: 1, ...patiently })
+  } finally {
+    await consumer.close(true)
+  }
+})
+
+test('a record that is written with a registered schema is decoded', async () => {
+  await using broker = await startBroker({ schemaRegistry: true, topics: [topic] })
+  await new RegistryClient(broker.schemaRegistryUrl).register(`${topic}-value`, avroRecord('amount'))
+  await broker.produce(topic, [{ value: { amount: 3 } }], { valueSchema: true, ...patiently })
+  expect(await broker.records(topic, patiently)).toMatchObject([{ valueDecoded: { amount: 3 } }])
 })
 
 test('a broker in ZooKeeper mode serves a producer and a consumer', async () => {

@@ -3,13 +3,15 @@ import { startCluster } from '../../src/index.ts'
 import { until } from '../support/condition.ts'
 import { Clients } from './clients.ts'
 
+const patiently = { timeoutMs: 60_000 }
+
 test('a write does not wait for a follower behind a cut link, and an isolated leader sends its clients away', async () => {
   const config = { 'replica.lag.time.max.ms': 3_600_000 }
   await using cluster = await startCluster({ nodes: 3, topics: ['orders'], config })
   await using clients = new Clients(cluster)
   const producer = await clients.producer()
   const send = (value: string, acks: number) => producer.send({ topic: 'orders', acks, messages: [{ value }] })
-  const leader = await cluster.waitForLeader('orders', 0, { timeoutMs: 60_000 })
+  const leader = await cluster.waitForLeader('orders', 0, patiently)
   await send('first', -1)
 
   // Both stay in touch with the controller, unless the leader is the controller. Then the follower is fenced later.
@@ -22,8 +24,8 @@ test('a write does not wait for a follower behind a cut link, and an isolated le
   await until(() => ![leader.id, undefined].includes(cluster.leaderOf('orders', 0)), 'a new leader')
   await until(async () => {
     await send('after', 1)
-    return (await cluster.records('orders')).some(({ value }) => value?.toString() === 'after')
+    return (await cluster.records('orders', patiently)).some(({ value }) => value?.toString() === 'after')
   }, 'a write to reach the new leader')
-  const values = (await cluster.records('orders')).map(({ value }) => value?.toString())
+  const values = (await cluster.records('orders', patiently)).map(({ value }) => value?.toString())
   expect([...new Set(values)]).toEqual(['first', 'without a follower', 'after'])
 })

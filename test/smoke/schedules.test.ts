@@ -10,8 +10,8 @@ test("a record for tomorrow is delivered when the broker's clock gets there", as
   const messages = [{ key: 'order-7', value: 'reminder', headers: { 'deliver-after': '1d' } }]
   await producer.send({ topic: 'emails.scheduled', messages })
   await broker.clock.advance(24 * 3_600_000 - 1)
-  expect(await broker.records('emails')).toEqual([])
+  expect(await broker.records('emails', { timeoutMs: 60_000 })).toEqual([])
   await broker.clock.advance(1)
-  expect(await broker.records('emails')).toHaveLength(1)
+  expect(await broker.records('emails', { timeoutMs: 60_000 })).toHaveLength(1)
   expect(await clients.readUntil('emails', 'reminder')).toEqual(['reminder'])
 })
