@@ -1,17 +1,25 @@
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { LongestFirst } from './test/support/longest-first.ts'
 import { RunningTests } from './test/support/running-tests.ts'
 import { SkippedTests } from './test/support/skipped-tests.ts'
 import { canShareProcess, testFilesOf, tiers } from './test/tiers.ts'
 
+// Workers and the programs that they start share compiled code. `rookery` turns on this same cache itself, but only after
+// its first files and a test's `--import` have loaded Node's TypeScript parser.
+process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
+
 /** Where `.ci/run` wants a report for programs, beside the one on the terminal. */
 const report = process.env.ROOKERY_TEST_REPORT
 const reporters = ['default', new SkippedTests()]
-const setupFiles = process.env.ROOKERY_TEST_THREADS ? ['test/support/test-threads.ts'] : []
+const setupFiles = ['test/support/buffer-equality.ts']
+if (process.env.ROOKERY_TEST_THREADS) setupFiles.push('test/support/test-threads.ts')
 
 function project(name: string, include: string[], isolate = true): TestProjectInlineConfiguration {
   // What takes 3 s here takes ten times as long where four nodes share a processor that is busy already; only what hangs takes this long.
-  return { test: { name, include, isolate, setupFiles, pool: 'forks', testTimeout: 120_000, hookTimeout: 120_000 } }
+  const patience = { testTimeout: 120_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } }
+  return { test: { name, include, isolate, setupFiles, pool: 'forks', ...patience } }
 }
 
 const { quick, ...slowTiers } = tiers

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { expect } from 'vitest'
-import { builtApps } from '../support/peers.ts'
+import { builtApps, quickJvmFlags } from '../support/peers.ts'
 import { type RunningProgram, runProgram, startProgram } from '../support/programs.ts'
 
 /** Limit of one wait. A starved machine needs minutes to start a framework. */
@@ -23,9 +23,7 @@ export async function kill(program: RunningProgram): Promise<void> {
 export function startJava(name: string, folder: string, args: readonly string[]): App {
   return start('java', [
     '-Xmx512m',
-    '-XX:TieredStopAtLevel=1',
-    '-XX:+UseSerialGC',
-    '-XX:-UsePerfData',
+    ...quickJvmFlags,
     `-Djava.io.tmpdir=${folder}`,
     '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn',
     '-cp',

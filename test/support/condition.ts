@@ -5,17 +5,18 @@ export function turn(): Promise<void> {
 
 /**
  * Waits until `isTrue` holds; throws with `what` when it doesn't within `timeoutMs`, which has to leave room for a machine that does
- * nothing for several seconds.
+ * nothing for several seconds. Without `intervalMs` it looks less often the longer it waits: a look may be a login or a process.
  */
 export async function until(
   isTrue: () => boolean | Promise<boolean>,
   what: string,
   timeoutMs = 60_000,
-  intervalMs = 5,
+  intervalMs?: number,
 ): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs
+  const startMs = performance.now()
   while (!(await isTrue())) {
-    if (performance.now() > deadlineMs) throw new Error(`Waited ${timeoutMs} ms in vain: ${what}`)
-    await new Promise((resolve) => setTimeout(resolve, intervalMs))
+    const waitedMs = performance.now() - startMs
+    if (waitedMs > timeoutMs) throw new Error(`Waited ${timeoutMs} ms in vain: ${what}`)
+    await new Promise((resolve) => setTimeout(resolve, intervalMs ?? Math.min(50, 5 + waitedMs / 20)))
   }
 }

@@ -45,6 +45,15 @@ export const kafkaJars = join(import.meta.dirname, `../../node_modules/.cache/ka
 /** Output of scripts/build-apps.sh: one folder for each folder of test/apps. */
 export const builtApps = join(import.meta.dirname, '../../node_modules/.cache/apps')
 
+/** A test's JVM spends most of its life on loading classes. These flags do not suit a benchmark. */
+export const quickJvmFlags = [
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '-XX:-UsePerfData',
+  '-XX:+UnlockDiagnosticVMOptions',
+  '-XX:-BytecodeVerificationRemote',
+]
+
 /** Looks for a peer on this machine. */
 export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
   if (name === 'namespaces') return findNamespaces()
@@ -73,7 +82,7 @@ export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
   if (name === 'kafka-compiled' && !starts('javac', '-version')) {
     return { missing: 'the Java compiler', remedy: 'apt-get install default-jdk-headless' }
   }
-  return { command: 'java', args: ['-Xmx256m', '-XX:TieredStopAtLevel=1', '-cp', join(jars, '*')] }
+  return { command: 'java', args: ['-Xmx256m', ...quickJvmFlags, '-cp', join(jars, '*')] }
 }
 
 /**

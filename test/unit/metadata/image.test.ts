@@ -10,6 +10,7 @@ import {
   snapshotDelta,
   snapshotRecords,
 } from '../../../src/metadata/index.ts'
+import { shortestMs } from '../../support/timing.ts'
 import {
   brokerEpoch,
   brokerId,
@@ -104,19 +105,21 @@ describe('the image', () => {
     expect(step(base, [{ type: 'NoOp' }]).image.topics).toBe(base.topics)
   })
 
-  test('one change among 20,000 topics takes far less than a copy of them', () => {
+  test('one change among 20,000 topics takes far less than a copy of them', async () => {
     const records = []
     for (let i = 0; i < 20_000; i++) records.push(...topicRecords(`topic-${i}`, uuid(i), [[1]]))
     let image = imageOf(registration(1), ...records)
     const changes = 2000
-    const started = performance.now()
-    for (let i = 0; i < changes; i++) {
-      image = step(image, [{ type: 'PartitionChange', topicId: uuid(i), partition: 0, leader: brokerId(1) }]).image
-    }
-    const perChangeMs = (performance.now() - started) / changes
     const copyStarted = performance.now()
     for (let i = 0; i < 10; i++) new Map([...image.topics.all()].map((topic) => [topic.topicId, topic]))
     const perCopyMs = (performance.now() - copyStarted) / 10
+    const perChangeMs = await shortestMs(perCopyMs, async () => {
+      const started = performance.now()
+      for (let i = 0; i < changes; i++) {
+        image = step(image, [{ type: 'PartitionChange', topicId: uuid(i), partition: 0, leader: brokerId(1) }]).image
+      }
+      return (performance.now() - started) / changes
+    })
     expect(perChangeMs).toBeLessThan(perCopyMs)
   })
 

@@ -53,7 +53,7 @@ async function twoDirectories({ isFullOnSecondThread = false } = {}) {
   onTestFinished(() => node.stop())
   const probed = async () => {
     const before = probeCount
-    await expect.poll(() => probeCount, { timeout: 10_000 }).toBeGreaterThan(before + 3)
+    await expect.poll(() => probeCount).toBeGreaterThan(before + 3)
   }
   const isOnline = () =>
     managers.map((logs) => logs.directories().find(({ path }) => path === '/b')!.error === undefined)
@@ -71,7 +71,7 @@ test('a full directory returns on all data threads, unless one has reported a la
   const full = new StorageError('No room', '/b', { cause: diskFull() })
   managers[0]!.failDirectory('/b', full)
   await probed()
-  await expect.poll(isOnline, { timeout: 10_000 }).toEqual([true, true])
+  await expect.poll(isOnline).toEqual([true, true])
 
   managers[0]!.failDirectory('/b', full)
   managers[0]!.failDirectory('/b', new StorageError('Broken', '/b', { cause: new FileError('write', '/b', 'EIO') }))
