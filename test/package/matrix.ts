@@ -13,7 +13,10 @@ interface Workspace {
 }
 
 /** Each install from git builds the package. `npm run test:installs` tries it with every package manager. */
-const gitManagers = process.env.ROOKERY_ALL_INSTALLS === '1' ? otherManagers : []
+const triesAll = process.env.ROOKERY_ALL_INSTALLS === '1'
+const gitManagers = triesAll ? otherManagers : []
+/** Yarn 1 takes as long as the other managers together. */
+const tarballManagers = otherManagers.filter(({ name }) => triesAll || name !== 'yarn-1')
 
 const testTools = [
   'jest@30.5.2',
@@ -48,7 +51,7 @@ export function describeInstallMatrix(workspace: () => Workspace | undefined): v
       const found = workspace()
       if (found === undefined) return
       tarball = found.tarball
-      const managers = otherManagers.flatMap(({ tool }) => tool?.spec ?? [])
+      const managers = tarballManagers.flatMap(({ tool }) => tool?.spec ?? [])
       projects = await Projects.open(found.folder, [...managers, ...nodes, `${deno}@2.9.6`])
       project = await projects.install(npm, tarball, testTools)
       await symlink(join(root, 'node_modules/vitest'), join(project, 'node_modules/vitest'))
@@ -63,7 +66,7 @@ export function describeInstallMatrix(workspace: () => Workspace | undefined): v
 
     test('npm installs the tarball', () => expectWorking(npm, project))
 
-    for (const manager of otherManagers) {
+    for (const manager of tarballManagers) {
       test(`${manager.name} installs the tarball`, async () => {
         await expectWorking(manager, await projects.install(manager, tarball))
       })

@@ -5,7 +5,7 @@ import { type RunOptions, type RunResult, runNode } from './node/run.ts'
 import { threadBugs } from './node/thread-bugs.ts'
 import { hasThreads } from './node/threads.ts'
 
-/** Seeds with all kinds of faults, from 1 on; CI runs more. */
+/** Seeds with all kinds of faults, from 1 on; `npm run test:crashes` runs more. */
 const seedCount = Number(process.env.ROOKERY_NODE_SEEDS ?? 8)
 /** Power losses in all, in seeds that have no other faults. */
 const powerLossCount = Number(process.env.ROOKERY_POWER_LOSSES ?? 50)

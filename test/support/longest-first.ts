@@ -9,8 +9,11 @@ const order = ['system', 'simulation', 'interop', 'integration', 'quick-isolated
  */
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const rankOf = ({ project, moduleId }: TestSpecification) =>
-      order.indexOf(project.name) + (moduleId.includes('/test/unit/') ? order.length : 0)
+    const rankOf = ({ project, moduleId }: TestSpecification) => {
+      // The longest file of all. It mostly waits for a registry, which leaves the processors to the simulations.
+      if (moduleId.endsWith('/package.test.ts')) return -1
+      return order.indexOf(project.name) + (moduleId.includes('/test/unit/') ? order.length : 0)
+    }
     return (await super.sort(files)).toSorted((a, b) => rankOf(a) - rankOf(b))
   }
 }
