@@ -502,7 +502,8 @@ export class LocalLog implements PartitionLog {
     const store = this.#store
     // A cleaning needs the segments, and retention follows it.
     if (!store.hasFiles || !this.isReadable || this.#cleaning.isTaken) return
-    if (this.#config.remoteStorageEnable) return await this.tiering.enforceLocalRetention(nowMs)
+    if (this.#config.remoteStorageEnable || this.usedTiering?.hasHistory)
+      return await this.tiering.enforceLocalRetention(nowMs)
     const steps = {
       store,
       files: this.#environment.platform.files,

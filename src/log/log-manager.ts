@@ -246,7 +246,8 @@ export class DirectoryLogManager implements LogManager {
         // Another directory reports its own fault, which doesn't affect this log.
         await this.#discardOthers(name, spec).catch(() => {})
         await this.#integrity.configure(present, spec.config)
-        if (present.usedTiering?.hasHistory && !spec.config.remoteStorageEnable) await present.tiering.detachRemote()
+        if (present.usedTiering?.hasHistory && !spec.config.remoteStorageEnable)
+          await present.tiering.detachRemote(spec.config.tieringGeneration)
         this.#configured.add(present)
         if (assignedId !== undefined) await dropNotes(name, this.#directories, assignedId)
         await this.#moves.resume(name, present, holder)

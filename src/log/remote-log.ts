@@ -60,9 +60,10 @@ export interface TierableLog {
   startAtState(state: LogStartState): Promise<void>
   /**
    * Reads below the local start go to `remote`. The log stores `generation` before it deletes a segment above its log start.
-   * With another generation than the stored one, the log first starts at its local start. Throws `StorageError`.
+   * With a later generation than the stored one, the log first starts at its local start. With an earlier one nothing
+   * changes, and the result is false. Throws `StorageError`.
    */
-  attachRemote(remote: RemoteLog, generation: number): Promise<void>
-  /** For a topic that is not tiered: the log starts at its local start. Does nothing for a log that was never tiered. */
-  detachRemote(): Promise<void>
+  attachRemote(remote: RemoteLog, generation: number): Promise<boolean>
+  /** For a topic whose tiering ended in `generation`: the log starts at its local start, unless it has a later generation. */
+  detachRemote(generation: number): Promise<void>
 }

@@ -103,23 +103,39 @@ export class LogTiering implements TierableLog {
     return this.reads.readRemote(options)
   }
 
-  async attachRemote(remote: RemoteLog, generation: number): Promise<void> {
+  async attachRemote(remote: RemoteLog, generation: number): Promise<boolean> {
     const changeCount = ++this.#changeCount
     const { log, exclusive } = this.#parts
     this.#remote = undefined
-    await exclusive(async () => {
+    const isCurrent = await exclusive(async () => {
+      if (this.#isOutdated(generation)) return false
       if (generation !== (this.#generation ?? generation)) await this.#forgetHistory()
       const isMarkerLost = this.#hasMarker && this.#generation === undefined
       this.#generation = generation
       if (isMarkerLost && log.isOnline) await this.#writeMarker(log.logStartOffset, log.localStartOffset)
+      return true
     })
-    if (changeCount === this.#changeCount) this.#remote = remote
+    if (isCurrent && changeCount === this.#changeCount) this.#remote = remote
+    return isCurrent
   }
 
-  async detachRemote(): Promise<void> {
+  async detachRemote(generation: number): Promise<void> {
     this.#changeCount++
     this.#remote = undefined
-    await this.#parts.exclusive(() => this.#forgetHistory())
+    await this.#parts.exclusive(async () => {
+      if (!this.#isOutdated(generation)) await this.#forgetHistory()
+    })
+  }
+
+  /** Settings from before the stored generation say nothing about its records. */
+  #isOutdated(generation: number): boolean {
+    if (!this.#hasMarker || generation >= (this.#generation ?? generation)) return false
+    const fields = { directory: this.#parts.store.directory, generation, stored: this.#generation }
+    this.#parts.environment.logger.warn(
+      fields,
+      "tiered log is newer than its topic's settings, and keeps its log start",
+    )
+    return true
   }
 
   async #forgetHistory(): Promise<void> {

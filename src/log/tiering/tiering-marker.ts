@@ -10,7 +10,7 @@ import type { LeaderEpoch, Offset } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
 import { damagedLine, readLines, writeLines } from '../checkpoint-files.ts'
 import type { EpochEntry } from '../epoch-cache.ts'
-import { ForeignFormatError, StorageError } from '../errors.ts'
+import { isDamage } from '../errors.ts'
 import type { LoadOptions } from '../load-options.ts'
 import { type Remover, removeOwnFile } from '../own-files.ts'
 
@@ -62,7 +62,7 @@ export async function loadMarker({ environment, directory }: LoadOptions): Promi
     })
     return { generation, logStartOffset, localStartOffset, epochs }
   } catch (error) {
-    if (!(error instanceof StorageError) || error instanceof ForeignFormatError) throw error
+    if (!isDamage(error, environment.isInCluster)) throw error
     environment.logger.warn({ directory, error: error.message }, 'tiering checkpoint is damaged')
     return 'damaged'
   }

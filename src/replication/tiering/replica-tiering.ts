@@ -67,8 +67,8 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     this.generation = options.config().tieringGeneration
     this.remote = options.storage.open(this)
     this.#attached = this.log.tiering.attachRemote(this.remote, this.generation).then(
-      () => {
-        this.#isAttached = true
+      (isAttached) => {
+        this.#isAttached = isAttached
         if (!this.#isClosed) this.remote.wake()
       },
       () => {},
@@ -199,7 +199,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
   async #takeOver(isRequired: boolean, signal: AbortSignal): Promise<void> {
     const { timers, logger } = this.#options
     await this.#attached
-    for (let failures = 0; !signal.aborted; failures++) {
+    for (let failures = 0; this.#isAttached && !signal.aborted; failures++) {
       try {
         await this.#starting
         const found = this.remote.recordsBeyondLog()

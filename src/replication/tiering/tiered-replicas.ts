@@ -54,7 +54,7 @@ export class TieredReplicas {
       })
     } else if (!remoteStorageEnable && (before !== undefined || log.localStartOffset > log.logStartOffset)) {
       // A log that fails reports that itself.
-      log.tiering.detachRemote().catch(() => {})
+      log.tiering.detachRemote(tieringGeneration).catch(() => {})
     }
     // A new leader may have been waiting for the store. Its log may still be starting at a state.
     if (before !== undefined) void before.whenIdle().then(applyRole)

@@ -220,13 +220,27 @@ describe('the log start of a tiered log', () => {
   })
 
   test.each([
-    ['is no longer tiered', untiered, false],
+    ['is no longer tiered', { ...untiered, 'remote.storage.generation': 1 }, false],
     ['has a new generation', { ...tiered, 'remote.storage.generation': 2 }, true],
   ])('rises to the local start if the topic %s', async (_case, keys, isAttached) => {
     const { host, run, open, openShortened } = node()
     await run((await openShortened()).logs.close())
     const { log } = await open(keys, isAttached)
     expect([log.logStartOffset, host.disk.find(`${folder}/tiering-checkpoint`)]).toEqual([30, undefined])
+  })
+
+  test.each([
+    ['was not tiered yet', { ...untiered, 'retention.bytes': 1 }, false],
+    ['had an earlier generation', { ...tiered, 'remote.storage.generation': 0 }, true],
+  ])('stays under outdated settings, in which the topic %s', async (_case, keys, isAttached) => {
+    const { run, open, openShortened, expectWhole } = node()
+    await run((await openShortened()).logs.close())
+    const { logs } = await open(keys, isAttached)
+    await run(logs.enforceRetention())
+    await run(logs.close())
+    const { log } = await open(keepsLittle)
+    expect([log.logStartOffset, log.localStartOffset]).toEqual([0, 30])
+    await expectWhole(log)
   })
 
   test('stays when the log is truncated below its local start', async () => {
