@@ -99,6 +99,10 @@ export class FetchAttempt implements FetchAnswer {
     this.#nowMs = sources.platform.clock.monotonic()
   }
 
+  get isDownloading(): boolean {
+    return this.downloads !== undefined
+  }
+
   async readAll(): Promise<this> {
     const count = this.partitions.length
     for (let next = 0; next < count + this.throttledIndexes.length; next++) {

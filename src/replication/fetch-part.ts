@@ -5,7 +5,10 @@ import type { FetchRequest } from './service.ts'
 export type PartRead = Pick<
   FetchAttempt,
   'partitions' | 'sizeBytes' | 'throttledIndexes' | 'throttledBytes' | 'throttledMs' | 'mustAnswer'
->
+> & {
+  /** A partition waits for a download from tiered storage. */
+  readonly isDownloading?: boolean | undefined
+}
 
 /**
  * The partitions of one fetch, or those of them that are on one thread. `longPoll` drives it, and so the request's times and sizes

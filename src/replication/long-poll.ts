@@ -3,6 +3,9 @@ import type { FetchPart, PartRead } from './fetch-part.ts'
 import type { ReplicationQuota } from './replication-quota.ts'
 import type { FetchAnswer, FetchRequest } from './service.ts'
 
+/** A fetch with nothing but downloads waits this long even if it asks for no wait, as with Kafka's `remote.fetch.max.wait.ms`. */
+const minDownloadWaitMs = 500
+
 /**
  * Reads until a fetch has enough bytes, an error or no time left. `open` is called again whenever idle partitions of the
  * request's session have changed, with those added.
@@ -27,8 +30,11 @@ export async function longPoll(
       } finally {
         loan?.giveBack()
       }
-      const missingBytes = Math.min(request.minBytes, limitBytes) - read.sizeBytes
-      const leftMs = request.maxWaitMs - (time.clock.monotonic() - startedMs)
+      const awaitsDownload = read.isDownloading === true && read.sizeBytes === 0
+      const minBytes = awaitsDownload ? Math.max(1, request.minBytes) : request.minBytes
+      const maxWaitMs = awaitsDownload ? Math.max(minDownloadWaitMs, request.maxWaitMs) : request.maxWaitMs
+      const missingBytes = Math.min(minBytes, limitBytes) - read.sizeBytes
+      const leftMs = maxWaitMs - (time.clock.monotonic() - startedMs)
       const hasNothingToWaitFor = partitions.length === 0 && changes === undefined
       if (missingBytes <= 0 || leftMs <= 0 || read.mustAnswer || hasNothingToWaitFor || signal?.aborted) {
         quota.record(read.throttledBytes)

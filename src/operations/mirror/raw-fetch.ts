@@ -1,7 +1,7 @@
 /** Fetches whose batches stay as they are. */
 import { type Offset, type Uuid, zeroUuid } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { expectNoError, type Place, placeName } from '../../client/index.ts'
+import { expectNoError, type Place, placeName, RequestRefusedError } from '../../client/index.ts'
 import { apis, BatchView, checkBatchShape, ErrorCode, type FetchResponse } from '../../protocol/index.ts'
 
 export interface RawPosition extends Place {
@@ -21,7 +21,7 @@ export interface RawLimits {
   readonly isolationLevel?: 0 | 1
 }
 
-const versions = { lastFetchedEpoch: 12, topicIds: 13 }
+const versions = { lastFetchedEpoch: 12, topicIds: 13, earliestLocal: 8 }
 
 /** By `placeName`. A throttled response leaves partitions out. */
 export async function fetchRaw(
@@ -62,7 +62,24 @@ export async function batchAt(cluster: Cluster, position: RawPosition): Promise<
   const fetched = (await fetchRaw(leader, [position], { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 })).get(name)
   expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
   const records = fetched?.records ?? noBytes
+  if (records.length === 0 && position.fetchOffset < (await localStartOf(leader, position))) {
+    throw new RequestRefusedError(
+      `Fetch of ${name}`,
+      ErrorCode.OFFSET_NOT_AVAILABLE,
+      'The records are being downloaded',
+    )
+  }
   return checkBatchShape(records, 0, records.length) === 'ok' ? Buffer.from(new BatchView(records).bytes) : undefined
+}
+
+/** A fetch below this offset may be empty only because tiered storage is slow. -1 if the broker does not say. */
+async function localStartOf(leader: BrokerConnection, { topic, partition }: Place): Promise<Offset> {
+  if ((leader.served.get(apis.ListOffsets.key)?.max ?? 0) < versions.earliestLocal) return -1
+  const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: -4n }] }]
+  const response = await leader.callVersion(apis.ListOffsets, versions.earliestLocal, { replicaId: -1, topics })
+  const { errorCode, offset } = response.topics[0]!.partitions[0]!
+  expectNoError(`Offset of ${placeName({ topic, partition })}`, errorCode)
+  return offset
 }
 
 export const noBytes: Buffer = Buffer.alloc(0)

@@ -71,7 +71,7 @@ export function receivedFetch({ reader, topics }: SentFetch, watches: ServedWatc
 
 /** Copies the records into `piece`, which lies in the arena. Without one they go into the message. */
 export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
-  const { sizeBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer } = read
+  const { sizeBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer, isDownloading } = read
   const target = piece ?? (sizeBytes === 0 ? undefined : Buffer.allocUnsafeSlow(sizeBytes))
   const numbers: number[] = []
   let rare: Map<number, Rare> | undefined
@@ -86,7 +86,7 @@ export function sentRead(read: PartRead, piece: Buffer | undefined): SentRead {
     if (fetched.sizeBytes > 0) filled = copyChunks(fetched.chunks, target!, filled)
   }
   const records = piece?.byteOffset ?? target ?? 0
-  return { sizeBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer, numbers, rare, records }
+  return { sizeBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer, isDownloading, numbers, rare, records }
 }
 
 const served = { ok: true } as const
@@ -102,6 +102,7 @@ export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead
     throttledBytes,
     throttledMs,
     mustAnswer,
+    isDownloading,
   } = sent
   const bytes = typeof records === 'number' ? Buffer.from(arena, records, allBytes) : asBuffer(records)
   const partitions: FetchedPartition[] = []
@@ -121,5 +122,5 @@ export function receivedRead(sent: SentRead, arena: SharedArrayBuffer): PartRead
     })
     position += sizeBytes
   }
-  return { partitions, sizeBytes: allBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer }
+  return { partitions, sizeBytes: allBytes, throttledIndexes, throttledBytes, throttledMs, mustAnswer, isDownloading }
 }

@@ -72,6 +72,7 @@ function merged(
     throttledBytes: sizeBytes - unthrottledBytes,
     throttledMs: Math.max(...reads.map((read) => read.throttledMs)),
     mustAnswer: reads.some((read) => read.mustAnswer),
+    isDownloading: reads.some((read) => read.isDownloading),
   }
 }
 

@@ -3,7 +3,7 @@ import { parseConfig } from '../../../src/config/index.ts'
 import { KafkaClient } from '../../../src/network/index.ts'
 import { type RunningNode, startNode } from '../../../src/node/index.ts'
 import { loadDataThreads } from '../../../src/node/threads-loading.ts'
-import { inlineThreads, pause } from '../../../src/platform/index.ts'
+import { inlineThreads, type ObjectStore, type Platform, pause } from '../../../src/platform/index.ts'
 import { apis, ErrorCode, type FetchResponse } from '../../../src/protocol/index.ts'
 import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
@@ -20,13 +20,15 @@ interface QuietClusterOptions {
   /** The time that a message between two threads takes. */
   readonly threadDelayMs?: number
   readonly settingsOf?: (nodeId: number) => readonly string[]
+  /** The store of tiered topics, as one process sees it. */
+  readonly storeOf?: (platform: Platform) => ObjectStore
 }
 
 export type QuietCluster = Awaited<ReturnType<typeof startQuietCluster>>
 
 /** Three simulated nodes without faults, and a client of node 1. Call its functions inside `simulation.run`. */
 export async function startQuietCluster(options: QuietClusterOptions = {}) {
-  const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [] } = options
+  const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [], storeOf } = options
   const messages = await loadNodeMessages()
   await loadDataThreads()
   const simulation = createSimulation({ seed: 1 })
@@ -42,13 +44,18 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
       'controller.listener.names=CONTROLLER',
       ...settingsOf(id),
     ]
+    const shared = storeOf === undefined ? {} : { openTieredStore: () => Promise.resolve(storeOf(platform)) }
     return startNode({
+      ...shared,
       config: parseConfig({ overrides }),
       platform,
       logger: silentLogger,
       loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
       openRaftStorage: openSimulatedRaftStorage,
-      dataThreads: { count: threads[id - 1]!, threads: inlineThreads(platform, { delayMs: () => threadDelayMs }) },
+      dataThreads: {
+        count: threads[id - 1]!,
+        threads: inlineThreads(platform, { delayMs: () => threadDelayMs, shared }),
+      },
     })
   }
   await simulation.run(Promise.all(ids.map(start)))
@@ -72,7 +79,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const produce = (topic: string, partition: number, value = Buffer.from('tea'), through = client) =>
     produceBatch(through, topic, partition, { records: [{ key: null, value, timestamp: platform.clock.now() }] })
 
-  return { simulation, client, connect, sleep, createTopic, produce }
+  return { simulation, start, client, connect, sleep, createTopic, produce }
 }
 
 /** A consumer with one fetch session over all partitions of its topics. Every batch has to be one record. */
