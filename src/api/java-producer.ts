@@ -17,6 +17,7 @@ const metadataVersion = 13
 const minProduceVersion = 12
 /** A producer with a shorter `request.timeout.ms` recovers sooner by itself. */
 const minTimeoutMs = 15_000
+/** Counted from the first empty response: the refusal that starts it all waits for the producer's next record. */
 const withholdMs = 2000
 
 /**
@@ -34,9 +35,7 @@ const withholdMs = 2000
 export class JavaProducer {
   /** False if closing its connections could duplicate records, or would not help. */
   readonly mayRebootstrap: boolean
-  #response:
-    | { readonly errorCode: ErrorCode; readonly untilMs: number; readonly topics: ReadonlySet<string> }
-    | undefined
+  #response: { readonly errorCode: ErrorCode; untilMs: number; readonly topics: ReadonlySet<string> } | undefined
 
   /** Takes the first Produce request of the connection. */
   constructor(request: ProduceRequest, apiVersion: number) {
@@ -46,9 +45,8 @@ export class JavaProducer {
   /** Returns the monotonic time until which a Produce is to be refused once; undefined if none is. */
   onNotice(hasBootstrappedHere: boolean, topics: ReadonlySet<string>, nowMs: number): number | undefined {
     if (!this.mayRebootstrap || topics.size === 0) return undefined
-    this.#response = hasBootstrappedHere
-      ? { errorCode: ErrorCode.REBOOTSTRAP_REQUIRED, untilMs: nowMs + minTimeoutMs, topics }
-      : { errorCode: ErrorCode.NONE, untilMs: nowMs + withholdMs, topics }
+    const errorCode = hasBootstrappedHere ? ErrorCode.REBOOTSTRAP_REQUIRED : ErrorCode.NONE
+    this.#response = { errorCode, untilMs: nowMs + minTimeoutMs, topics }
     return hasBootstrappedHere ? this.#response.untilMs : undefined
   }
 
@@ -59,6 +57,7 @@ export class JavaProducer {
     const { errorCode, topics } = this.#response
     if (!asksForAny(frame, topics)) return undefined
     if (errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) this.#response = undefined
+    else this.#response.untilMs = Math.min(this.#response.untilMs, nowMs + withholdMs)
     const body = { errorCode, brokers: [], topics: [] }
     return { chunks: encodeResponse(apis.Metadata.response, metadataVersion, frame.readInt32BE(4), body) }
   }

@@ -239,8 +239,11 @@ describe('a notice', () => {
     notify()
     const metadata = () => producer.ask(apis.Metadata, 13, ordersMetadata)
     expect(await producer.produce(numbered(1))).toBe(NONE)
+    time.advance(5000)
     expect(await metadata()).toMatchObject({ errorCode: NONE, brokers: [] })
-    time.advance(2000)
+    time.advance(1999)
+    expect((await metadata())!.brokers).toEqual([])
+    time.advance(1)
     expect((await metadata())!.brokers).toHaveLength(1)
   })
 
