@@ -22,13 +22,15 @@ import { acceptedDifferences } from '../test/oracle/accepted-differences.ts'
 
 const comparisonFolder = join(import.meta.dirname, '../bench/results/failover-comparison')
 const comparison = summaryIn(comparisonFolder)
+const clientsFolder = join(import.meta.dirname, '../bench/results/failover-applications')
+const clients = summaryIn(clientsFolder)
 const speed = {
   ...applicationTables(readApplicationCells(join(import.meta.dirname, '../bench/results/applications.json'))),
   ...throughputTables(readCells(join(import.meta.dirname, '../bench/results/throughput.json'))),
 }
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
-  'README.md': { ...speedTables('applications-short', 'ratios'), ...comparisonTables('headline') },
+  'README.md': { ...speedTables('applications-short', 'ratios'), headline: () => `${tablesOf(clients).headline}\n` },
   'docs/internals/benchmarks.md': { ...speedTables('counts'), ...comparisonTables('requests', 'totals') },
   'docs/internals/protocol-differences.md': { differences },
   'docs/reference/api.md': {
@@ -44,6 +46,7 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'docs/reference/benchmarks.md': {
     ...speedTables('applications', 'rates', 'loads', 'origin'),
     cores,
+    clients: () => `${tablesOf(clients).machine}\n\n${tablesOf(clients).applications}\n`,
     ...comparisonTables('machine', 'producers', 'consumers'),
   },
   'docs/reference/commands.md': { commands },
@@ -208,6 +211,7 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 if (import.meta.main) {
   const files = filesOf(comparison)
   for (const [name, text] of Object.entries(files)) await writeFile(join(comparisonFolder, name), text)
+  await writeFile(join(clientsFolder, 'report.md'), filesOf(clients)['report.md'])
   await writeFile(join(import.meta.dirname, '../docs/images/failover-phases.svg'), files['phases.svg'])
   for (const document of Object.keys(parts)) {
     const path = join(import.meta.dirname, '..', document)

@@ -14,8 +14,8 @@ import {
 
 type Row = readonly string[]
 
-/** The systems in README's table. */
-const headlineSystems = ['rookery-raft', 'kafka-kraft', 'kafka-zookeeper']
+/** The systems in README's table, with their names there. */
+const headlineSystems: Readonly<Record<string, string>> = { 'rookery-raft': 'Rookery', 'kafka-kraft': 'Kafka 4.4' }
 
 /** The Markdown tables of a comparison, by name. A table without results is empty. */
 export function tablesOf(summary: Summary) {
@@ -47,15 +47,17 @@ export function tablesOf(summary: Summary) {
   return {
     machine: `Measured on ${summary.dates.join(' and ')} with ${summary.machines.join('; ')}.`,
     headline: table(
-      ['', 'Dead process', 'Dead machine'],
-      shown
-        .filter(({ id }) => headlineSystems.includes(id))
-        .map((system) => [
-          system.name,
-          ...['kill-leader', 'gone-leader'].map((id) =>
-            text(system, id, ({ waitMs }) => `${seconds(waitMs.median)} s`),
-          ),
-        ]),
+      ['Producer', ...applied.map(({ name }) => name)],
+      applicationIds.flatMap((id, i) =>
+        shown
+          .filter((system) => system.id in headlineSystems)
+          .map((system) => [
+            `${applications[id]}, ${headlineSystems[system.id]}`,
+            ...applied.map((scenario) =>
+              text(system, scenario.id, (cell) => applicationSeconds(cell.applications?.[i]?.writeMs.median ?? null)),
+            ),
+          ]),
+      ),
     ),
     producers: sections(bySetup, producing, (scenario) => [
       row(scenario.name, scenario, ({ waitMs }) => spread(waitMs, seconds)),

@@ -7,7 +7,7 @@ import { audit } from '../../../bench/compare/audit.ts'
 import { chartOf } from '../../../bench/compare/chart.ts'
 import { GroupTally } from '../../../bench/compare/groups.ts'
 import { marksIn } from '../../../bench/compare/log-marks.ts'
-import { lanesOf, scenarios } from '../../../bench/compare/plan.ts'
+import { applicationIds, lanesOf, scenarios } from '../../../bench/compare/plan.ts'
 import { Pulse } from '../../../bench/compare/pulse.ts'
 import { reportOf, tablesOf } from '../../../bench/compare/report.ts'
 import {
@@ -159,6 +159,21 @@ describe('the report', () => {
 
   test('gives median and worst, and marks capped and missing runs', () => {
     expect(tablesOf(summary).producers).toContain('| SIGKILL of a leader | 0.09 (0.09), n=1 | 9.0 (>60) |')
+  })
+
+  test("gives README each client's own wait, not the probe's", () => {
+    const applications = applicationIds.map((id, i) => ({
+      id,
+      writeMs: [1500, 61_000, null][i]!,
+      readMs: 1,
+      errors: 0,
+    }))
+    const { headline } = tablesOf(summarize([{ ...attempt(1, 9000, { applications }), scenario: 'app-gone' }]))
+    expect(headline.split('\n').slice(2)).toEqual([
+      '| Java, Kafka 4.4 | 1.5 |',
+      '| librdkafka, Kafka 4.4 | 61.0 |',
+      '| kafkajs, Kafka 4.4 | >65 |',
+    ])
   })
 
   test('names failed attempts and lost records', () => {
