@@ -486,6 +486,7 @@ export class LocalLog implements PartitionLog {
    */
   async #moveLogStart(offset: Offset): Promise<void> {
     if (offset <= this.#logStartOffset) return
+    if (this.localStartOffset > this.#logStartOffset) await this.tiering.storeLogStart(offset)
     this.#nextLogStart = offset
     try {
       if (this.#store.hasFiles) await this.#host.saveLogStarts()

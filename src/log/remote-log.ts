@@ -48,8 +48,8 @@ export interface TierableLog {
   /** The local bytes from `offset` to the log end, exact to an index interval. Throws `StorageError`. */
   bytesFrom(offset: Offset): Promise<number>
   /**
-   * The end of the segments that `retention.*` would delete if they were the whole log; the local start if there are none.
-   * Throws `StorageError`.
+   * The end of the segments that `retention.*` would delete if they were the whole log; the log start if there are none,
+   * or if they are not the whole log. Throws `StorageError`.
    */
   expiredOffset(nowMs: number): Promise<Offset>
   /** The leader epochs from the log start on, oldest first. */

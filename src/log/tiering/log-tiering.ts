@@ -147,6 +147,12 @@ export class LogTiering implements TierableLog {
     this.#awaitedUploadOffset = this.#spaceOffset = -1
   }
 
+  /** Call it before the checkpoint gets a new log start. See `loadedTiering`. A full disk must still let the log start move. */
+  async storeLogStart(offset: Offset): Promise<void> {
+    const { log } = this.#parts
+    if (this.#generation !== undefined && log.isOnline) await this.#writeMarker(offset, log.localStartOffset)
+  }
+
   async #writeMarker(logStartOffset: Offset, localStartOffset: Offset, allEpochs = this.leaderEpochs()): Promise<void> {
     const { environment, store } = this.#parts
     const generation = this.#generation
@@ -220,6 +226,8 @@ export class LogTiering implements TierableLog {
   expiredOffset(nowMs: number): Promise<Offset> {
     const { log, exclusive } = this.#parts
     return exclusive(async () => {
+      // Local retention may have run since the caller looked. The older records in the store have not expired then.
+      if (log.localStartOffset > log.logStartOffset) return log.logStartOffset
       const endOffsets = this.segments.map(({ endOffset }) => endOffset)
       const count = await this.#countExpired(nowMs, log.config)
       return Math.max(log.localStartOffset, endOffsets[count - 1] ?? 0)

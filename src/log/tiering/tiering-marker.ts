@@ -19,7 +19,7 @@ const version = 1
 
 export interface TieringMarker {
   readonly generation: number
-  /** As of the write. It counts only if the directory's checkpoint has no log start. */
+  /** It counts only if the directory's checkpoint has no log start, or may have got it from an older release. */
   readonly logStartOffset: Offset
   /** Durable before the segments below it are removed, so a start removes those that a crash has left. */
   readonly localStartOffset: Offset
@@ -79,7 +79,9 @@ export function loadedTiering(
   firstSegmentOffset: Offset,
 ): LoadedTiering | undefined {
   if (typeof marker === 'object') {
-    const logStartOffset = storedLogStart < 0 ? marker.logStartOffset : storedLogStart
+    // An older release loads the logs before it refuses the cluster, and stores their first segments as the log starts.
+    const isUnusable = storedLogStart < 0 || storedLogStart === marker.localStartOffset
+    const logStartOffset = isUnusable ? marker.logStartOffset : storedLogStart
     return { generation: marker.generation, logStartOffset }
   }
   const epochsStart = storedEpochs[0]?.startOffset

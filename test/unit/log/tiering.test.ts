@@ -92,7 +92,26 @@ function node(seed = 1, brokerKeys: Keys = {}) {
   return { simulation, host, remote, run, open, fill, openShortened, expectWhole }
 }
 
+test.each([12, 30])('a log start that has moved to %i, at most the local start, outlasts a restart', async (offset) => {
+  const { open, openShortened, run } = node()
+  const { logs, log } = await openShortened()
+  await run(log.deleteRecordsBefore(offset, 40))
+  await run(logs.close())
+  expect((await open(keepsLittle)).log.logStartOffset).toBe(offset)
+})
+
 describe('local retention', () => {
+  test('does not make the uploaded records look expired to a check that began before it ended', async () => {
+    const { open, fill, remote, run } = node()
+    const { log } = await open(tiered)
+    await fill(log, 40)
+    remote.uploadedEndOffset = 40
+    const removal = log.tiering.removeUploaded()
+    expect(log.localStartOffset).toBe(0)
+    const [expiredOffset] = await run(Promise.all([log.tiering.expiredOffset(firstMs), removal]))
+    expect([log.localStartOffset, expiredOffset]).toEqual([40, 0])
+  })
+
   test('keeps a segment until it is uploaded, and removes it within seconds afterwards', async () => {
     const { simulation, remote, run, open, fill, expectWhole } = node()
     const { logs, log } = await open({ ...keepsLittle, 'retention.bytes': 600 })
