@@ -3,6 +3,8 @@ import type { BrokerId } from '../../src/base/index.ts'
 import { parseConfig } from '../../src/config/index.ts'
 import type { Coordination } from '../../src/control-plane/index.ts'
 import { type RunningNode, startNode } from '../../src/node/index.ts'
+import { loadTiering } from '../../src/node/tiering-loading.ts'
+import { DirectoryStore } from '../../src/platform/directory-store.ts'
 import { loadNodeMessages } from '../../src/rpc/index.ts'
 import { silentLogger } from '../../src/telemetry/index.ts'
 import { aclOf } from '../support/acls.ts'
@@ -32,6 +34,7 @@ async function startBrokers(count = 3) {
         logger: silentLogger,
         openRaftStorage: openSimulatedRaftStorage,
         loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
+        openTieredStore: async () => new DirectoryStore(platform.files, platform.random, '/store'),
         onAssembled: ({ coordination }) => {
           views[id] = coordination
         },
@@ -64,6 +67,7 @@ async function startBrokers(count = 3) {
 
 test('a tiered topic raises the layout, and its feature outlasts the controller', async () => {
   const { simulation, ensemble, start, stop, view } = await startBrokers(0)
+  await loadTiering()
   const store = ['remote.log.storage.system.enable=true', 'remote.log.storage.url=/store']
   const layout = () => JSON.parse(String(ensemble.znodes().get('/rookery')!.data)).version
   await start(1, store)

@@ -16,8 +16,8 @@ interface Options {
   readonly logger: Logger
 }
 
-/** Later sweeps find the marks of brokers that were slow, and what a failed node has left. Each is one listing. */
-const sweepIntervalMs = 3_600_000
+/** The pause between sweeps doubles up to this. Later sweeps find the marks of slow brokers, and what a failed node has left. */
+const maxSweepPauseMs = 3_600_000
 
 /** Removes the objects of deleted topics, and of topics whose tiering was switched off. Every broker marks; one sweeps. */
 export class DeletedGenerations {
@@ -64,18 +64,16 @@ export class DeletedGenerations {
     if (this.#isStopped) return
     this.#timer?.cancel()
     this.#isSweepNear = isNear
-    this.#timer = this.#options.timers.set(Math.min(delayMs, maxTimerMs), () => void this.#sweep())
+    this.#timer = this.#options.timers.set(Math.min(delayMs, maxTimerMs), () => void this.#sweep(delayMs))
   }
 
-  async #sweep(): Promise<void> {
-    const { storage, logger, delayMs } = this.#options
-    this.#schedule(sweepIntervalMs, false)
+  async #sweep(pauseMs: number): Promise<void> {
+    const { storage, logger } = this.#options
+    this.#schedule(Math.min(2 * pauseMs, maxSweepPauseMs), false)
     try {
       if (this.#isSweeper()) await storage.emptyDeleted()
     } catch (error) {
-      if (this.#isStopped) return
-      logger.warn({ error: messageOf(error) }, 'objects of deleted topics not removed yet')
-      this.#schedule(delayMs, true)
+      if (!this.#isStopped) logger.warn({ error: messageOf(error) }, 'objects of deleted topics not removed yet')
     }
   }
 

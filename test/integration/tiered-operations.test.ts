@@ -1,0 +1,217 @@
+import { cp, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import { type Broker, startBroker, startCluster } from '../../src/index.ts'
+import { BrokerProcess } from '../support/broker-process.ts'
+import { callConsole, write } from '../support/console.ts'
+import { freePorts } from '../support/free-ports.ts'
+import { releasedCheckout } from '../support/released.ts'
+import { rookeryInProcess } from '../support/rookery-in-process.ts'
+import { Scraped } from '../support/scraped.ts'
+import { temporaryFolder } from '../support/temporary-folder.ts'
+import { filesIn, storeSettings, tiered } from '../support/tiered-topics.ts'
+
+type Target = Pick<Broker, 'bootstrapServers'>
+
+const topics = [{ name: 'orders', configs: tiered }]
+const quick = { 'remote.log.manager.task.interval.ms': 20 }
+const patient = { timeoutMs: 30_000 }
+const eventually = <T>(read: () => Promise<T>) => expect.poll(read, { timeout: 30_000 })
+const slicesIn = (store: { path: string }) => filesIn(store.path, /\.slice$/)
+const rookery = ({ bootstrapServers }: Target, line: string) =>
+  rookeryInProcess(...line.split(' '), '-b', bootstrapServers)
+
+async function succeeds(target: Target, line: string): Promise<string> {
+  const { code, stdout, stderr } = await rookery(target, line)
+  expect(code, stderr).toBe(0)
+  return stdout
+}
+
+async function fill(broker: Pick<Broker, 'produce' | 'tier'>, ...values: string[]): Promise<void> {
+  await broker.produce(
+    'orders',
+    values.map((value) => ({ value })),
+    patient,
+  )
+  await broker.tier('orders', patient)
+}
+
+async function valuesOf(broker: Pick<Broker, 'records'>): Promise<string[]> {
+  return (await broker.records('orders', patient)).map(({ value }) => String(value))
+}
+
+async function tieringFindings(target: Target): Promise<{ status: string; message: string }[]> {
+  const findings = JSON.parse((await rookery(target, 'doctor --json')).stdout)
+  return findings.filter(({ check }: { check: string }) => check === 'tiering')
+}
+
+describe('switching tiering on', () => {
+  test('is refused by a broker without a store', async () => {
+    await using broker = await startBroker({ topics: ['orders'] })
+    const { stderr } = await rookery(broker, 'topics alter orders --config remote.storage.enable=true')
+    expect(stderr).toContain('every broker needs remote.log.storage.system.enable=true')
+    await expect(broker.tier('orders')).rejects.toThrow('Topic orders is not tiered')
+    expect(await tieringFindings(broker)).toEqual([])
+  })
+
+  test('names a store that cannot be written, and changes nothing', async () => {
+    await using folder = await temporaryFolder()
+    const path = join(folder.path, 'file')
+    await writeFile(path, '')
+    await using broker = await startBroker({ tieredStorage: path, topics: ['orders'] })
+    for (const command of ['create new', 'alter orders']) {
+      const { code, stderr } = await rookery(broker, `topics ${command} --config remote.storage.enable=true`)
+      expect([code, stderr]).toEqual([1, expect.stringContaining(path)])
+    }
+    expect(await succeeds(broker, 'topics describe')).not.toMatch(/remote|new/)
+  })
+})
+
+test('the objects of a topic go when its tiering is switched off, and when it is deleted', async () => {
+  await using store = await temporaryFolder()
+  await using broker = await startBroker({ tieredStorage: store.path, topics, config: quick })
+  await fill(broker, 'first')
+  expect(await slicesIn(store)).toEqual([expect.stringMatching(/\/0\/1\//)])
+  await succeeds(
+    broker,
+    'topics alter orders --config remote.storage.enable=false --config remote.log.delete.on.disable=true',
+  )
+  await eventually(() => slicesIn(store)).toEqual([])
+  await succeeds(broker, 'topics alter orders --config remote.storage.enable=true')
+  await fill(broker, 'second')
+  expect([await valuesOf(broker), await slicesIn(store)]).toEqual([['second'], [expect.stringMatching(/\/0\/2\//)]])
+  await succeeds(broker, 'topics delete orders --yes')
+  await eventually(() => filesIn(store.path, /\.(slice|state)$/)).toEqual([])
+})
+
+test('after a reset, a cluster reads none of the records that it had uploaded at the same offsets', async () => {
+  await using cluster = await startCluster({ tieredStorage: 'memory', topics })
+  await fill(cluster, 'old', 'older', 'oldest')
+  await cluster.reset()
+  await fill(cluster, 'new')
+  await (await cluster.waitForLeader('orders', 0, patient)).kill()
+  await cluster.waitForLeader('orders', 0, patient)
+  expect(await valuesOf(cluster)).toEqual(['new'])
+})
+
+test('describe, the console and the doctor report the sizes, and objects of an unknown topic', async () => {
+  await using store = await temporaryFolder()
+  await using broker = await startBroker({ tieredStorage: store.path, topics, config: quick })
+  await fill(broker, 'x'.repeat(5000))
+  const [described] = JSON.parse(await succeeds(broker, 'topics describe orders --json'))
+  expect([described.sizeBytes, described.remoteSizeBytes > 5000]).toEqual([0, true])
+  expect(await succeeds(broker, 'topics describe orders')).toMatch(/0 B local, 5\.\d KiB remote\n[\s\S]*LOCAL +REMOTE/)
+  const { partitions } = await callConsole(await broker.console(), 'topic', { topic: 'orders' })
+  expect(partitions).toMatchObject([{ bytes: 0, remoteBytes: described.remoteSizeBytes }])
+  expect(await tieringFindings(broker)).toMatchObject([{ status: 'ok' }])
+
+  const partition = join(store.path, dirname((await slicesIn(store))[0]!), '..')
+  const unknownId = 'AAAAAAAAAAAAAAAAAAAAAg'
+  await cp(partition, join(partition, '../..', unknownId, '0'), { recursive: true })
+  expect(await tieringFindings(broker)).toMatchObject([{ status: 'warn', message: expect.stringContaining(unknownId) }])
+})
+
+test('the doctor fails for uploads that have stopped, until the store is back', async () => {
+  await using folder = await temporaryFolder()
+  const path = join(folder.path, 'store')
+  const config = { 'remote.log.copy.interval.ms': 1000 }
+  await using broker = await startBroker({ tieredStorage: path, topics, config, clock: 'manual' })
+  await fill(broker, 'uploaded')
+  await rename(path, `${path}-away`)
+  await writeFile(path, '')
+  await broker.produce('orders', [{ value: 'waits' }])
+  const later = () => broker.clock.advance(120_000).then(() => tieringFindings(broker))
+  const message = expect.stringMatching(new RegExp(`^Uploads of orders-0 on broker 1 are .* overdue.*${path}`))
+  await eventually(later).toContainEqual(expect.objectContaining({ status: 'fail', message }))
+  await rm(path)
+  await rename(`${path}-away`, path)
+  await eventually(later).toMatchObject([{ status: 'ok' }])
+})
+
+test('a plan counts a tiered replica as one segment', async () => {
+  const configs = { ...tiered, 'internal.segment.bytes': '2000', 'local.retention.ms': '3600000' }
+  const config = { ...quick, 'remote.log.copy.interval.ms': 1 }
+  await using cluster = await startCluster({
+    tieredStorage: 'memory',
+    topics: [{ name: 'orders', replicationFactor: 1, configs }],
+    config,
+  })
+  for (let i = 0; i < 10; i++) await cluster.produce('orders', [{ value: 'x'.repeat(1500) }], patient)
+  const plan = () => succeeds(cluster, `brokers drain ${cluster.leaderOf('orders', 0)} --json`)
+  await eventually(async () => JSON.parse(await plan()).moves).toMatchObject([{ topic: 'orders', bytes: 2000 }])
+})
+
+test('a backup in the same store has the uploaded records, and the target decides whether they are tiered', async () => {
+  await using store = await temporaryFolder()
+  await using broker = await startBroker({ tieredStorage: store.path, topics })
+  await fill(broker, 'old', 'older')
+  const slices = await filesIn(store.path, /^tiered.*\.slice$/)
+  await succeeds(broker, `backup --to ${store.path} --keep 1s`)
+  expect(await filesIn(store.path, /^tiered.*\.slice$/)).toEqual(slices)
+
+  await using plain = await startBroker({ restore: store.path })
+  expect(await valuesOf(plain)).toEqual(['old', 'older'])
+  const config = { 'remote.log.storage.new.topics': true }
+  await using target = await startBroker({ restore: store.path, tieredStorage: store.path, config })
+  await target.tier('orders', patient)
+  expect([await valuesOf(target), await valuesOf(broker)]).toEqual(Array(2).fill(['old', 'older']))
+})
+
+test('a broker with data threads reports the metrics of a tiered topic until it is deleted', async () => {
+  await using folder = await temporaryFolder()
+  const [port] = await freePorts(1)
+  const store = { ...storeSettings(join(folder.path, 'store')), ...quick, 'remote.log.copy.interval.ms': 1 }
+  const config = { ...store, 'http.host': '127.0.0.1', 'http.port': port! }
+  await using broker = await BrokerProcess.start({
+    folder: join(folder.path, 'data'),
+    config,
+    args: ['--threads', '2'],
+  })
+  await succeeds(broker, 'topics create orders --partitions 2 --config remote.storage.enable=true')
+  await write(
+    broker,
+    'orders',
+    [0, 1].map((partition) => ({ partition, value: 'x'.repeat(1000) })),
+  )
+  const metric = async (name: string) => (await Scraped.from(`127.0.0.1:${port}`)).sum(name, { topic: 'orders' })
+  const ofKafka = (name: string) => metric(`kafka_server_brokertopicmetrics_remote${name}`)
+  await eventually(() => ofKafka('logsizebytes')).toBeGreaterThan(2000)
+  expect(await ofKafka('copybytespersec_total')).toBeGreaterThan(2000)
+  expect([await ofKafka('copylagbytes'), await metric('rookery_remote_copy_overdue_seconds')]).toEqual([0, 0])
+  const [described] = JSON.parse(await succeeds(broker, 'topics describe orders --json'))
+  expect(described.remoteSizeBytes).toBe(await ofKafka('logsizebytes'))
+  await succeeds(broker, 'topics delete orders --yes')
+  await eventually(() => ofKafka('logsizebytes')).toBeNaN()
+})
+
+test('earlier releases and a broker without the store refuse tiered topics by name, and delete nothing', async () => {
+  await using folder = await temporaryFolder()
+  const [storage, tieredStorage] = [join(folder.path, 'data'), join(folder.path, 'store')]
+  await mkdir(tieredStorage)
+  {
+    await using broker = await startBroker({ storage, tieredStorage, topics })
+    await fill(broker, 'old', 'older')
+    await broker.produce('orders', [{ value: 'new' }])
+  }
+  const contents = async () => {
+    const paths = await filesIn(folder.path, /\.(slice|state)$|orders-0\/.*\.log$/)
+    return await Promise.all(paths.map(async (path) => [path, await readFile(join(folder.path, path))]))
+  }
+  const before = await contents()
+  for (const [release, reason] of [
+    ['01d13cab', 'metadata.version 5 is newer'],
+    ['df0724bb', 'tiered.storage.version'],
+  ] as const) {
+    await using released = new BrokerProcess({ folder: storage, checkout: await releasedCheckout(release) })
+    const { exitCode, output } = await released.program.ended()
+    expect([exitCode, output]).toEqual([1, expect.stringContaining(reason)])
+  }
+  await expect(startBroker({ storage })).rejects.toThrow('The cluster has tiered topics')
+  expect(await contents()).toEqual(before)
+  {
+    await using broker = await startBroker({ storage, tieredStorage })
+    expect(await valuesOf(broker)).toEqual(['old', 'older', 'new'])
+    await succeeds(broker, 'topics delete orders --yes')
+  }
+  await using _plain = await BrokerProcess.start({ folder: storage, checkout: await releasedCheckout('df0724bb') })
+})
