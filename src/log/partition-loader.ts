@@ -238,7 +238,9 @@ async function checkNoneLost(
   epochs: EpochCache,
 ): Promise<void> {
   const { environment, directory, recoveryPoint, logStartOffset } = options
-  const isInLog = (base: Offset) => base < recoveryPoint && (bases.find((next) => next > base) ?? -1) > logStartOffset
+  // Recovery finds a hole above the recovery point, unless it comes before the first segment.
+  const checkedBelow = Math.max(recoveryPoint, bases[0] ?? 0)
+  const isInLog = (base: Offset) => base < checkedBelow && (bases.find((next) => next > base) ?? -1) > logStartOffset
   const lost = Math.min(...orphans.map((name) => Number.parseInt(name, 10)).filter(isInLog))
   if (lost === Number.POSITIVE_INFINITY) return
   const path = join(directory, segmentFileName(lost, 'log'))

@@ -196,8 +196,10 @@ export class SegmentStore {
       return
     }
     const old = this.active
-    // These two steps may fail. Only the active segment has bytes behind.
+    // These steps may fail. Only the active segment has bytes behind.
     old.log.writeBehindSync()
+    // Without an index file, the loss of the first segment would look like retention.
+    if (this.#segments.length === 1 && this.#environment.isInCluster) old.createIndexFile()
     const next = this.#createSegment(baseOffset)
     old.noteLargestTimestamp()
     this.#rolled.push({ segment: old, snapshotOffset: baseOffset, snapshot })

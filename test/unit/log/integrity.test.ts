@@ -180,6 +180,17 @@ describe('recovery', () => {
     expect(await simulation.run(logs.getOrCreate(spec))).toMatchObject({ logEndOffset: 3, latestEpoch: 1 })
   })
 
+  test('finds a lost first segment whose roll was not synced yet', async () => {
+    await startInSync()
+    await fill(5)
+    appended(log, batchOf(1, 'v'.repeat(1000)))
+    crash('kill')
+    for (const path of host.disk.filesUnder(directory)) if (path.includes('sync-notes')) host.disk.loseFile(path)
+    host.disk.loseFile(firstLog)
+    await start()
+    expect(logs.faultOf('orders', 0)?.message).toBe(`Segment ${firstLog} is missing`)
+  })
+
   test('raises doubt for a lost newest segment that no checkpoint or note names', async () => {
     await startInSync()
     await fill(5)
