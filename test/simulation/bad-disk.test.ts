@@ -99,7 +99,7 @@ class Run {
   async #append(log: PartitionLog, isLarge = this.#draw(3) === 0): Promise<void> {
     const text = `${this.#count++}`.padEnd(isLarge ? 1000 : 10, '.')
     const result = await append(log, batchOf(1, text))
-    assert(result.ok, 'a batch is appended')
+    assert(result.ok, `a batch is appended: ${JSON.stringify(result)}`)
     await log.whenStored()
     this.#acknowledged[log.partition]!.set(result.baseOffset, `${text}-0`)
   }

@@ -27,7 +27,7 @@ export async function checkAgainstMetadata(
   const { gapOffset } = directory.marks.get(name)
   directory.marks.set(name, { gapOffset: undefined })
   // Epochs and gaps decide only between replicas, so they are no reason to take the only copy offline.
-  if (log?.topicId !== spec.topicId || spec.isOnlyCopy === true) return
+  if (log?.topicId !== spec.topicId || spec.isOnlyCopy === true || !environment.isInCluster) return
   if (hasFutureEpoch(log, spec)) {
     const cause = `it has leader epoch ${log.latestEpoch}, but the partition is at ${spec.leaderEpoch}`
     await hold(directory, name, log.endOffsetForEpoch(spec.leaderEpoch!).endOffset, cause)
