@@ -78,6 +78,9 @@ export class DamagedLogError extends StorageError {
   }
 }
 
+/** A batch and `leader-epoch-checkpoint` name different epochs. Either may be the damaged one. */
+export class EpochMismatchError extends DamagedLogError {}
+
 /** A log may lack records of a damaged journal. It stays as it is until it can copy them, or an operator gives them up. */
 export class JournalLossError extends StorageError {
   constructor(logDirectory: string, name: string) {

@@ -3,12 +3,12 @@ import type { LeaderEpoch, Offset } from '../../base/index.ts'
 import type { FileHandle } from '../../platform/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { EpochCache } from '../epoch-cache.ts'
-import { DamagedLogError } from '../errors.ts'
+import { DamagedLogError, EpochMismatchError } from '../errors.ts'
 import type { LoadOptions } from '../load-options.ts'
 import { countingDown } from '../probe.ts'
 import { snapshotName } from '../producer-replay.ts'
 import { maxRelativeOffset, type Segment } from '../segments/segment.ts'
-import { type CheckedSegment, checkSegment } from './segment-check.ts'
+import { type CheckedSegment, checkSegment, epochFault } from './segment-check.ts'
 
 const chunkBytes = 1024 * 1024
 
@@ -145,7 +145,8 @@ function damaged(options: LoadOptions, segment: Segment, found: CheckedSegment, 
   const path = fault === undefined ? options.directory : segment.log.path
   const lastOffset: Offset = endOffset - 1
   const leaderEpoch = found.leaderEpoch < 0 ? epochs.epochAt(lastOffset) : found.leaderEpoch
-  return new DamagedLogError(
+  const Damage = fault === epochFault ? EpochMismatchError : DamagedLogError
+  return new Damage(
     `Log ${path} is damaged at offset ${endOffset}${fault === undefined ? '' : ` (${fault})`}, although everything ` +
       `below offset ${options.recoveryPoint} had been synced`,
     path,

@@ -1,4 +1,4 @@
-import { basename } from 'node:path'
+import { basename, join } from 'node:path'
 import {
   type LeaderEpoch,
   type Offset,
@@ -8,12 +8,19 @@ import {
   zeroUuid,
 } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
+import { leaderEpochFile } from '../checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
-import { DamagedLogError, type DamagedSegmentError, JournalLossError, type StorageError } from '../errors.ts'
+import {
+  DamagedLogError,
+  type DamagedSegmentError,
+  EpochMismatchError,
+  JournalLossError,
+  type StorageError,
+} from '../errors.ts'
 import type { LocalLog } from '../local-log.ts'
 import type { LogDirectory } from '../log-directory.ts'
 import type { DamagedPartition, DirectoryIntegrity, LogDamage, LogSpec } from '../manager-types.ts'
-import { parsePartitionName } from '../own-files.ts'
+import { parsePartitionName, removeOwnFile } from '../own-files.ts'
 import { cutPartition, releaseDamaged } from './cut-records.ts'
 import { checkAgainstMetadata, mayContradictMetadata } from './metadata-check.ts'
 
@@ -228,6 +235,8 @@ export class ReplicaIntegrity {
     await directory.guard(() =>
       directory.reloadCut(name, end, async (path) => {
         const keptIn = await cutPartition(this.#environment, path, end, 'damaged')
+        // The load rebuilds the file from the batches.
+        if (error instanceof EpochMismatchError) await removeOwnFile(this.#environment, join(path, leaderEpochFile))
         const fields = { partition: name, logEndOffset: end?.endOffset ?? 0, keptIn, error: error.message }
         this.#environment.logger.warn(fields, 'damaged log truncated, to be copied from its leader')
       }),

@@ -180,6 +180,16 @@ describe('recovery', () => {
     expect(await simulation.run(logs.getOrCreate(spec))).toMatchObject({ logEndOffset: 3, latestEpoch: 1 })
   })
 
+  test('rebuilds the leader epochs in a repair, if they contradict a batch', async () => {
+    await startInSync()
+    await fill(12)
+    crash('kill')
+    host.disk.flipBit(`${directory}/orders-0/leader-epoch-checkpoint`, '0\n1\n'.length, 2)
+    await start()
+    await simulation.run(logs.repair('orders', 0))
+    expect(await simulation.run(openLog(logs, small))).toMatchObject({ logEndOffset: 10, latestEpoch: 1 })
+  })
+
   test('finds a lost first segment whose roll was not synced yet', async () => {
     await startInSync()
     await fill(5)
