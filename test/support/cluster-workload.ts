@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { ClientSecurity, KafkaClient } from '../../src/network/index.ts'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
 import { until } from './condition.ts'
@@ -27,6 +28,9 @@ const isRetriable: ExpectedErrors = (errorCode) => retriable.has(errorCode)
 const requestTimeoutMs = 3000
 /** Where none is asked in its place. */
 const patientMs = 60_000
+const burstMs = 200
+const restMs = 100
+const isAlwaysFull = process.env.ROOKERY_FULL_LOAD === '1'
 
 export interface WorkloadOptions {
   /** Where nodes listen, also those that don't run. */
@@ -38,13 +42,19 @@ export interface WorkloadOptions {
   readonly security?: ClientSecurity | undefined
 }
 
-/** Idempotent producers with acks=all, one a partition, and a group that commits, which follow their leaders through a cluster. */
+/**
+ * Idempotent producers with acks=all, one a partition, and a group that commits, which follow their leaders through a cluster.
+ *
+ * They run at full speed during `untilAllProgress` and for a moment after it, which is when a test makes its next fault.
+ * Otherwise they rest between rounds: full speed takes two cores, and starves the nodes that are starting.
+ */
 export class ClusterWorkload {
   readonly #options: WorkloadOptions
   readonly #producers: readonly SurvivingProducer[]
   readonly #member: SurvivingMember
   readonly #clients = new Set<KafkaClient>()
   #isStopping = false
+  #fullSpeedUntilMs = 0
   #running: Promise<unknown> = Promise.resolve()
 
   /** At work, each producer and the member. */
@@ -90,21 +100,26 @@ export class ClusterWorkload {
       ...this.#producers.map((producer) =>
         this.#work(
           () => this.#leader(producer.partition),
-          (client) => producer.run(client),
+          (client) => producer.run(client, this.#rest),
         ),
       ),
       this.#work(
         () => this.#coordinator(),
-        (client) => this.#member.run(client),
+        (client) => this.#member.run(client, this.#rest),
       ),
     ])
   }
+
+  readonly #rest = () => (isAlwaysFull || performance.now() < this.#fullSpeedUntilMs ? undefined : sleep(restMs))
 
   /** Waits until everybody got an answer to what was asked after this call. */
   async untilAllProgress(): Promise<void> {
     const before = this.progress()
     // What was under way may be answered: two more are not.
-    const isAhead = () => this.progress().every((count, index) => count >= before[index]! + 20)
+    const isAhead = () => {
+      this.#fullSpeedUntilMs = performance.now() + burstMs
+      return this.progress().every((count, index) => count >= before[index]! + 20)
+    }
     await until(isAhead, 'every producer and the group go on').catch((error: unknown) => {
       const refusals = [...this.#producers, this.#member]
         .map(({ refusal }) => refusal)

@@ -10,6 +10,9 @@ const maxInFlight = 5
 /** Which error codes a workload meets without being wrong. */
 export type ExpectedErrors = (errorCode: number) => boolean
 
+/** Awaited between two rounds of requests. */
+type Rest = () => Promise<void> | undefined
+
 const noErrors: ExpectedErrors = () => false
 
 interface SentBatch {
@@ -54,14 +57,15 @@ export class SurvivingProducer {
   }
 
   /** Sends until the connection ends, or an error comes. */
-  async run(client: KafkaClient): Promise<void> {
+  async run(client: KafkaClient, rest?: Rest): Promise<void> {
     if (this.#isIdempotent) this.#identity ??= await initProducerId(client).catch(() => undefined)
     if (this.#isIdempotent && this.#identity === undefined) return
     const again = [...this.#unacknowledged]
     const inFlight: Promise<boolean>[] = []
-    for (;;) {
+    for (let count = 1; ; count++) {
       while (inFlight.length < maxInFlight) inFlight.push(this.#send(client, again.shift() ?? this.#nextBatch()))
       if (!(await inFlight.shift())) break
+      if (count % maxInFlight === 0) await rest?.()
     }
     await Promise.all(inFlight)
   }
@@ -172,8 +176,8 @@ export class SurvivingMember {
   }
 
   /** Commits until the connection ends, or an error comes. */
-  async run(client: KafkaClient): Promise<void> {
-    while (client.isOpen && this.#refusal === undefined) {
+  async run(client: KafkaClient, rest?: Rest): Promise<void> {
+    for (; client.isOpen && this.#refusal === undefined; await rest?.()) {
       this.#sent++
       const committedOffset = this.#sent
       const partitions = [{ partitionIndex: 0, committedOffset, committedMetadata: `commit ${committedOffset}` }]

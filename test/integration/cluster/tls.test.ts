@@ -135,7 +135,7 @@ describeWithPeer('openssl', 'a cluster whose nodes talk over TLS', () => {
     await workload.untilAllProgress()
     await workload.stop()
     await workload.verify()
-  }, 180_000)
+  }, 300_000)
 
   test('refuses to start with a certificate that cannot be used, and names the key', async () => {
     await using cluster = await ClusterProcesses.prepare({ nodeCount: 1 })
