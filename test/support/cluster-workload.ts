@@ -45,7 +45,7 @@ export interface WorkloadOptions {
 /**
  * Idempotent producers with acks=all, one a partition, and a group that commits, which follow their leaders through a cluster.
  *
- * They run at full speed during `untilAllProgress` and for a moment after it, which is when a test makes its next fault.
+ * They run at full speed during `untilAllProgress` and for a moment after it, so call it right before a fault.
  * Otherwise they rest between rounds: full speed takes two cores, and starves the nodes that are starting.
  */
 export class ClusterWorkload {

@@ -76,17 +76,20 @@ describe('a cluster of three processes', () => {
     await cluster.untilInSync([topic])
     const workload = await startWorkload(cluster)
     for (const id of cluster.ids) {
+      await workload.untilAllProgress()
       await cluster.node(id).kill()
       await workload.untilAllProgress()
       await cluster.launch(id).whenServing()
       await cluster.untilInSync([topic, '__consumer_offsets'])
 
+      await workload.untilAllProgress()
       const { exitCode, output } = await cluster.node(id).stop()
       expect(exitCode, output).toBe(0)
       await workload.untilAllProgress()
       await cluster.launch(id).whenServing()
       await cluster.untilInSync([topic, '__consumer_offsets'])
 
+      await workload.untilAllProgress()
       cluster.node(id).program.kill('SIGSTOP')
       await workload.untilAllProgress()
       cluster.node(id).program.kill('SIGCONT')

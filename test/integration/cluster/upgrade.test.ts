@@ -20,6 +20,7 @@ test('a cluster of 01d13cab is upgraded node by node under load, and gets over a
   const untilInSync = () => cluster.untilInSync([topic, '__consumer_offsets'])
   const upgrade = async (id: number) => {
     await untilInSync()
+    await workload.untilAllProgress()
     await cluster.upgrade(id)
     await workload.untilAllProgress()
     await untilInSync()

@@ -79,6 +79,7 @@ describeWithPeer('openssl', 'a cluster of 0.2.0 with SASL_SSL and ACLs', () => {
       await cluster.untilInSync([topic, '__consumer_offsets'])
       // Old nodes have nothing but their certificates.
       expect(await withCertificate(1)).toBe('admitted')
+      await workload.untilAllProgress()
       await cluster.upgrade(id, stores[id - 1])
       await workload.untilAllProgress()
     }
