@@ -34,7 +34,7 @@ interface Notice {
 
 /**
  * A Java client has opened a connection. That later carries a request that no bootstrap connection would ('used'), or closes
- * without any. 'producing' is the first Produce on a connection, if `JavaProducer` can steer that producer.
+ * without any. 'producing' is the first Produce on a connection, if `JavaProducer` can steer it to another broker.
  */
 export type BootstrapEvent = 'opened' | 'used' | 'closed' | 'producing'
 
@@ -229,7 +229,8 @@ export class SteeredClient {
       this.#inspectsProduce = false
       this.#javaProducer = new JavaProducer(request as ProduceRequest, context.apiVersion)
       this.#noticeUntilMs = undefined
-      if (this.#javaProducer.mayRebootstrap) this.#steering.options.onBootstrap(this.#name, 'producing')
+      const { image, onBootstrap } = this.#steering.options
+      if (this.#javaProducer.mayRebootstrap && image().cluster.size > 1) onBootstrap(this.#name, 'producing')
     }
     const verdict = this.#judge(request as ProduceRequest)
     if (verdict === 'append') return handle()

@@ -215,7 +215,8 @@ describe('a notice', () => {
   })
 
   test("needs the bootstrap connection of Java's producer closed, and closes no other", async () => {
-    const { connect, time, notify } = setUp()
+    const { connect, time, notify, coordination } = setUp()
+    coordination.brokers.push(brokerImage(2))
     const [bootstrap, producer, member] = [await connect(java), await connect(java), await connect(java)]
     const stranger = await connect(java, { clientId: 'other' })
     await bootstrap.metadata()
@@ -228,6 +229,14 @@ describe('a notice', () => {
     time.advance(1)
     const all = [bootstrap, producer, member, stranger, newcomer]
     expect(all.map(({ state }) => state.isClosed)).toEqual([true, false, false, false, false])
+  })
+
+  test('keeps bootstrap connections open on the only broker', async () => {
+    const { connect, time } = setUp()
+    const [bootstrap, producer] = [await connect(java), await connect(java)]
+    await producer.produce(numbered(0))
+    time.advance(5000)
+    expect(bootstrap.state.isClosed).toBe(false)
   })
 
   test("makes Java's producer ask elsewhere for 2 s if it did not bootstrap here, and refuses nothing", async () => {
@@ -248,7 +257,8 @@ describe('a notice', () => {
   })
 
   test("leaves Java's producer alone if it has no idempotence, or a short timeout", async () => {
-    const { connect, notify, time } = setUp()
+    const { connect, notify, time, coordination } = setUp()
+    coordination.brokers.push(brokerImage(2))
     const bootstrap = await connect(java)
     const [unnumbered, tuned] = [await connect(java), await connect(java)]
     const produce = async () => [
