@@ -182,6 +182,10 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
         const { copy } = await import('./copy.ts')
         return await copy({ directory, gigabytes: options.gigabytes, runs, rows, results })
       }
+      case 'tiered': {
+        const { tieredStorage } = await import('./tiered.ts')
+        return await tieredStorage({ directory, gigabytes: options.gigabytes, seconds: seconds(20), rows })
+      }
       case 'micro': {
         const { micro } = await import('./micro.ts')
         return await micro({ directory, seconds: seconds(0.4), rows })

@@ -25,6 +25,7 @@ npm run bench -- partitions [options]      thousands of replicated partitions on
 npm run bench -- schedules [options]       the lateness of scheduled records, and the cost of a million pending ones
 npm run bench -- drain [options]           the time of a plan, and producers' latency while a broker is drained
 npm run bench -- copy [options]            a mirror, a backup and a restore: MB/s and memory; the time of a planned move
+npm run bench -- tiered [options]          tiered storage on SeaweedFS; rows: drain, small disk, restore, read, produce, idle
 npm run bench -- micro [options]           parts of the hot path by themselves
 npm run bench -- compaction [options]      a log is compacted: how fast, and how long the event loop is held
 npm run bench -- scrubber [options]        producers' p99 with and without the scrubber
@@ -42,7 +43,7 @@ npm run bench -- scrubber [options]        producers' p99 with and without the s
   --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (throughput, failover);
                      measure that build too (applications)
   --peer-runs N      of each event with peers, whose runs take longer (failover); 3 when left out, 5 with --save
-  --gigabytes N      the data to copy (copy); 1 when left out
+  --gigabytes N      the data to copy (copy), or the history (tiered); 1 when left out
   --seconds N        measured seconds for each row
   --warm-up N        the longest warm-up for a row, in seconds (throughput, cores: 120; applications: 60); the least for Kafka, of which
                      Rookery gets a quarter (transactions, queues, groups: 40)
@@ -110,6 +111,7 @@ const optionsOf = {
   schedules: ['seconds', 'profile'],
   drain: ['runs', 'save', 'seconds'],
   copy: ['runs', 'save', 'gigabytes', 'rows'],
+  tiered: ['gigabytes', 'seconds', 'rows'],
   micro: ['seconds', 'rows'],
   compaction: ['full'],
   scrubber: ['runs', 'save', 'seconds'],
