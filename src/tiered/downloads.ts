@@ -7,8 +7,8 @@ import type { PartitionKeys, SliceObject, StateObject } from './keys.ts'
 import { type Block, checkedBlock, decodeTable, tablePositionOf } from './slice-file.ts'
 import { decodeState } from './state-file.ts'
 
-/** The first download of a slice. It holds the table unless hundreds of transactions were aborted. */
-const tailBytes = 16 * 1024
+/** The first download of a slice. It holds the table unless a hundred transactions were aborted. */
+const tailBytes = 4 * 1024
 
 interface DownloadListener {
   onDownloaded(): void

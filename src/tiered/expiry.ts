@@ -33,7 +33,11 @@ export class Expiry {
     if (this.#catalog.isListed)
       await expireBefore(Math.max(this.#deletedEndOffset(), await this.#expiredEndOffset(nowMs)))
     // Records that were never uploaded expire too, when no older ones are left.
-    if (log.logStartOffset === log.localStartOffset) await expireBefore(await log.tiering.expiredOffset(nowMs))
+    const isAllLocal = () => log.logStartOffset === log.localStartOffset
+    if (!isAllLocal()) return
+    const expiredOffset = await log.tiering.expiredOffset(nowMs)
+    // Local retention may have removed uploaded segments meanwhile.
+    if (isAllLocal()) await expireBefore(expiredOffset)
   }
 
   /** Deletes some of the objects that no replica needs. True if more are left. */

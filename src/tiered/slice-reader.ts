@@ -32,6 +32,8 @@ export class SliceReader {
   readonly #downloads: Downloads
   /** The number of reads in a row that have led to an offset. A single look at old records reads nothing ahead. */
   readonly #runs = new Map<Offset, number>()
+  /** The table of the block that a reader waits for. With many partitions the cache would drop it meanwhile. */
+  #held: { readonly key: string; readonly table: CachedTable } | undefined
 
   constructor(environment: TieredEnvironment, catalog: Catalog, downloads: Downloads) {
     this.#environment = environment
@@ -79,15 +81,21 @@ export class SliceReader {
     const extent = this.#catalog.extentAt(offset)
     if (extent === undefined) return undefined
     const tableDownload = this.#downloads.table(extent.slice)
-    const table = mode === 'demand' ? tables.demand(tableDownload) : tables.peek(tableDownload.key)
+    const held = this.#held?.key === tableDownload.key ? this.#held.table : undefined
+    const table = held ?? (mode === 'demand' ? tables.demand(tableDownload) : tables.peek(tableDownload.key))
     if (table === undefined || 'pending' in table)
       return table && { pending: table.pending.then(() => this.#whenLoaded(offset)) }
+    tables.noteRead(tableDownload.key, 0)
+    // A download that has failed throws, and its table may be the cause.
+    if (mode === 'demand') this.#held = undefined
     const block = table.blocks.find(({ endOffset }) => endOffset > offset)!
     const download = this.#downloads.block(extent.slice, table, block)
     const bytes = mode === 'demand' ? blocks.demand(download) : blocks.peek(download.key)
-    if (bytes === undefined || 'pending' in bytes) return bytes
-    // Not earlier: a table must outlast the wait for its block.
-    tables.noteRead(tableDownload.key, 0)
+    if (bytes === undefined) return undefined
+    if ('pending' in bytes) {
+      this.#held = { key: tableDownload.key, table }
+      return bytes
+    }
     return { extent, table, block, key: download.key, bytes }
   }
 

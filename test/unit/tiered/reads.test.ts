@@ -1,3 +1,5 @@
+import { globSync, readFileSync } from 'node:fs'
+import { join, sep } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import type { TieredPartition } from '../../../src/tiered/index.ts'
 import type { Objects } from '../../simulation/copies/faulty-store.ts'
@@ -44,13 +46,13 @@ describe('a read', () => {
     expect(calls).toHaveLength(1 + 5 + 8)
   })
 
-  test('of more partitions than the cache holds serves them in turn, within the bound', async () => {
+  test('of more partitions than the cache holds serves them in turn, and downloads a block once', async () => {
     const { simulation, tiered, counts } = setUp({ sliceBytes: 40 * batchBytes, cacheBytes: 16 * batchBytes })
-    const readers: { partition: TieredPartition; offset: number }[] = []
+    const readers: { partition: TieredPartition; offset: number; servedIn: number }[] = []
     for (let partition = 0; partition < 20; partition++) {
-      readers.push({ partition: await tiered(Object.assign(new FakeReplica().append(40), { partition })), offset: 0 })
+      readers.push({ partition: await tiered(Object.assign(new FakeReplica().append(40), { partition })), offset: 0, servedIn: 0 })
     }
-    let [servedBytes, maxLead] = [0, 0]
+    let [servedBytes, maxWaitedRounds] = [0, 0]
     for (let round = 0; readers.some(({ offset }) => offset < 80); round++) {
       expect(round, `${readers.map(({ offset }) => offset)}`).toBeLessThan(1000)
       for (const reader of readers) {
@@ -63,12 +65,13 @@ describe('a read', () => {
         if ('pending' in read || read.sizeBytes === 0) continue
         reader.offset = endOffsetOf(read.chunks.at(-1)!)
         servedBytes += read.sizeBytes
+        maxWaitedRounds = Math.max(maxWaitedRounds, round - reader.servedIn)
+        reader.servedIn = round
       }
-      const offsets = readers.map(({ offset }) => offset)
-      maxLead = Math.max(maxLead, Math.max(...offsets) - Math.min(...offsets))
       await simulation.runFor(20)
     }
-    expect(maxLead).toBeLessThanOrEqual(24)
+    // The cache holds seven blocks, so one turn of all readers takes at least three rounds.
+    expect(maxWaitedRounds).toBeLessThanOrEqual(10)
     expect(counts.fetchedBytes / servedBytes).toBeLessThan(1.2)
   })
 
@@ -226,5 +229,29 @@ describe('a replica that lacks records', () => {
     for (const replica of [newest.follower(), newest.follower(22).elect(3).append(1)]) {
       expect(await run(storage.open(Object.assign(replica, { isLeader: false })).recordsBeyondLog())).toBeUndefined()
     }
+  })
+})
+
+test('the objects of slice format 2 and state format 1 are read', async () => {
+  const cwd = join(import.meta.dirname, '../../fixtures/tiered-1')
+  const objects: Objects = new Map()
+  for (const path of globSync('**/*.{slice,state,start}', { cwd })) {
+    objects.set(path.replaceAll(sep, '/'), { content: readFileSync(join(cwd, path)), modifiedMs: 0 })
+  }
+  const { simulation, storage, run } = setUp({}, objects)
+  const replica = new FakeReplica().append(1).elect(1).append(1, { producerId: 7 }).elect(2).append(1)
+  const partition = storage.open(Object.assign(replica, { localStartOffset: 6 }))
+  await simulation.runFor(1000)
+  expect([replica.logStartOffset, await run(readsBack(partition, replica))]).toEqual([2, true])
+  const { abortedTransactions } = await run(readOnce(partition, { fetchOffset: 2, withAborted: true }))
+  expect(abortedTransactions).toMatchObject([{ producerId: 7, firstOffset: 2, lastOffset: 5 }])
+  const [state] = await run(all(partition.states()))
+  expect(state).toMatchObject({
+    offset: 4,
+    logStartOffset: 0,
+    epochs: [
+      { epoch: 0, startOffset: 0 },
+      { epoch: 1, startOffset: 2 },
+    ],
   })
 })

@@ -169,6 +169,18 @@ describe('retention', () => {
     expect(replica.logStartOffset).toBe(52)
   })
 
+  test('does not take segments that leave the disk during its check for expired', async () => {
+    const { simulation, storage } = setUp()
+    const replica = new FakeReplica().append(8)
+    replica.expiredOffset = async () => {
+      replica.localStartOffset = 16
+      return 16
+    }
+    storage.open(replica)
+    await simulation.runFor(60_000)
+    expect([replica.logStartOffset, replica.localStartOffset]).toEqual([0, 16])
+  })
+
   test('of a replaced leader leaves the slices of a later epoch', async () => {
     const { simulation, storage, tiered, names } = setUp()
     const old = new FakeReplica().append(8)
