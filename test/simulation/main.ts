@@ -1,7 +1,7 @@
 /**
  * Runs simulated nodes, or clusters of them, from seeds until one breaks a promise, or all are done.
  *
- *     npm run simulate -- --seeds 1000 --from 1 [--cluster [--separate-roles] [--transactions] [--compaction] [--consumer-groups] [--zookeeper]] [--queues] [--schedules] [--bad-disks] [--threads] [--power-losses] [--keep-going] [--state FILE] [--twice] [--log]
+ *     npm run simulate -- --seeds 1000 --from 1 [--cluster [--separate-roles] [--transactions] [--compaction] [--consumer-groups] [--zookeeper]] [--queues] [--schedules] [--bad-disks] [--tiered] [--threads] [--power-losses] [--keep-going] [--state FILE] [--twice] [--log]
  *
  * `--cluster`: three nodes, and in a tenth of the seeds three brokers and three controllers; `--separate-roles`: in all. `--power-losses`: every fault is a
  * power loss (of one node). `--keep-going`: doesn't end at the first failure. `--state`: how far it came is kept there, and the same command
@@ -13,6 +13,7 @@
  * `--threads` gives each start of a broker 1 to 4 data threads, with late messages between them.
  * `--queues` runs a cluster whose only clients are those of a share group.
  * `--bad-disks` runs short scenarios of three brokers whose disks fail.
+ * `--tiered` runs short scenarios of a tiered topic whose store fails.
  * `--schedules` runs one whose only clients schedule, replace and cancel records.
  * `--zookeeper` also implies it, and runs ZooKeeper mode with faults of the ensemble.
  */
@@ -25,6 +26,7 @@ import { runNode } from './node/run.ts'
 import { addUp, progressLine, resumed, save, summary } from './progress.ts'
 import { runSchedules } from './schedules/run.ts'
 import { runQueue } from './share/run.ts'
+import { runTiered } from './tiered/run.ts'
 
 const { values } = parseArgs({
   options: {
@@ -38,6 +40,7 @@ const { values } = parseArgs({
     'consumer-groups': { type: 'boolean', default: false },
     zookeeper: { type: 'boolean', default: false },
     'bad-disks': { type: 'boolean', default: false },
+    tiered: { type: 'boolean', default: false },
     queues: { type: 'boolean', default: false },
     schedules: { type: 'boolean', default: false },
     threads: { type: 'boolean', default: false },
@@ -73,6 +76,7 @@ const flags = [
   'zookeeper',
   'queues',
   'bad-disks',
+  'tiered',
   'schedules',
   'threads',
   'power-losses',
@@ -125,6 +129,8 @@ async function run(seed: number): Promise<Result> {
     createLogger({ level: 'info', destination: process.stdout, format: 'human', name, clock }).child({ node: name })
   if (values['bad-disks'])
     return await runBadDisks({ seed, threads, recordTrace, ...(values.log ? { createLogger: logger } : {}) })
+  if (values.tiered)
+    return await runTiered({ seed, threads, recordTrace, ...(values.log ? { createLogger: logger } : {}) })
   if (values.queues)
     return await runQueue({ seed, threads, recordTrace, ...(values.log ? { createLogger: logger } : {}) })
   if (values.schedules) {

@@ -1,8 +1,9 @@
 import { messageOf } from '../../../src/base/index.ts'
 import { type ParsedConfig, parseConfig } from '../../../src/config/index.ts'
-import { type LogManagerOptions, openLogManager } from '../../../src/log/index.ts'
+import { type LogManager, type LogManagerOptions, openLogManager } from '../../../src/log/index.ts'
 import type { MetadataImage } from '../../../src/metadata/index.ts'
 import { type NodeOptions, type RunningNode, startNode } from '../../../src/node/index.ts'
+import type { ObjectStore, Platform } from '../../../src/platform/index.ts'
 import type { Logger } from '../../../src/telemetry/index.ts'
 import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
 import { smallJournal } from '../../support/small-journal.ts'
@@ -22,6 +23,8 @@ interface MachineOptions {
   readonly threads: ThreadDraws | undefined
   /** The hosts that are cut off. All machines share it. */
   readonly silent: Set<string>
+  /** Called for each data thread of a broker with tiered storage. */
+  readonly tieredStoreOf?: (platform: Platform) => ObjectStore
 }
 
 /** A node on its host. A machine without power is silent: it refuses no connection. */
@@ -30,6 +33,8 @@ export class Machine {
   readonly host: SimulatedHost
   /** Set when the last start failed, or the node ended by itself. */
   failure: string | undefined
+  /** One for each data thread of the last start. */
+  logManagers: LogManager[] = []
   readonly #options: MachineOptions
   readonly #config: ParsedConfig
   #node: RunningNode | undefined
@@ -52,21 +57,32 @@ export class Machine {
   }
 
   start(): void {
-    const { logger, messages, threads } = this.#options
+    const { logger, messages, threads, tieredStoreOf } = this.#options
     const platform = this.host.isUp ? this.host.platform : this.host.restart()
     this.setSilent(false)
     this.failure = undefined
     // A run writes too little to reach a checkpoint with the default limits.
     const journal = { ...smallJournal, directSyncBytes: 4000, directWriteBytes: 4000 }
-    const openLogs = (options: LogManagerOptions) => openLogManager({ ...options, settings: { journal } })
+    const logManagers: LogManager[] = []
+    this.logManagers = logManagers
+    const openLogs = (options: LogManagerOptions) => {
+      const opened = openLogManager({ ...options, settings: { journal } })
+      opened.then(
+        (logs) => logManagers.push(logs),
+        () => undefined,
+      )
+      return opened
+    }
+    const openTieredStore = tieredStoreOf && (async () => tieredStoreOf(platform))
     const isCurrent = () => this.host.isUp && this.host.platform === platform
     startNode({
       config: this.#config,
       platform,
       logger,
       openLogs,
+      openTieredStore,
       waitsForQuorum: true,
-      dataThreads: threads?.next(platform, { openLogs }),
+      dataThreads: threads?.next(platform, { openLogs, openTieredStore }),
       openRaftStorage: openSimulatedRaftStorage,
       loadPeerServices: () => Promise.resolve({ network: createSocketRpc(platform), messages }),
     })

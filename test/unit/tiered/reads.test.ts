@@ -50,7 +50,11 @@ describe('a read', () => {
     const { simulation, tiered, counts } = setUp({ sliceBytes: 40 * batchBytes, cacheBytes: 16 * batchBytes })
     const readers: { partition: TieredPartition; offset: number; servedIn: number }[] = []
     for (let partition = 0; partition < 20; partition++) {
-      readers.push({ partition: await tiered(Object.assign(new FakeReplica().append(40), { partition })), offset: 0, servedIn: 0 })
+      readers.push({
+        partition: await tiered(Object.assign(new FakeReplica().append(40), { partition })),
+        offset: 0,
+        servedIn: 0,
+      })
     }
     let [servedBytes, maxWaitedRounds] = [0, 0]
     for (let round = 0; readers.some(({ offset }) => offset < 80); round++) {

@@ -1,0 +1,62 @@
+import { ReplicaTiering } from '../../../src/replication/tiering/replica-tiering.ts'
+import { Catalog } from '../../../src/tiered/catalog.ts'
+
+import { UploadedPartition } from '../../../src/tiered/uploaded-partition.ts'
+import { Uploader } from '../../../src/tiered/uploader.ts'
+import { replacing } from '../cluster/replacing.ts'
+import type { TieredStep } from './run.ts'
+import { invariants } from './watch.ts'
+
+interface TieredBug {
+  readonly steps: readonly TieredStep[]
+  readonly property: string
+  /** Makes every node of the process wrong. The result makes them right again. */
+  install(): () => void
+}
+
+export const tieredBugs: Readonly<Record<string, TieredBug>> = {
+  'a leader uploads to the end of its log': {
+    steps: ['crash'],
+    property: invariants.committed,
+    install: () => replacing(Uploader, 'stableOffset', { call: () => Number.MAX_SAFE_INTEGER }),
+  },
+
+  'a slice counts beyond the end of its epoch': {
+    steps: ['lateUpload'],
+    property: invariants.history,
+    install: () =>
+      replacing(Catalog, 'endOfEpoch', {
+        call: (endOf, [epoch]) => (endOf(epoch) < 0 ? -1 : Number.POSITIVE_INFINITY),
+      }),
+  },
+
+  'a replica takes its committed records for uploaded': {
+    steps: ['outage'],
+    property: invariants.covered,
+    install: () => replacing(UploadedPartition, 'uploadedEndOffset', { get: () => Number.MAX_SAFE_INTEGER }),
+  },
+
+  'a leader deletes slices without waiting for its followers': {
+    steps: ['deleteRecords', 'deleteRecords'],
+    property: invariants.needed,
+    install: () => replacing(ReplicaTiering, 'lowWatermark', { get: ({ log }) => log.logStartOffset }),
+  },
+
+  'a read goes on behind an offset that has failed': {
+    steps: ['outage', 'outage'],
+    property: invariants.outage,
+    install: () => {
+      const failed = new Set<number>()
+      return replacing(UploadedPartition, 'read', {
+        call: (read, [options]) => {
+          try {
+            return read({ ...options, fetchOffset: options.fetchOffset + (failed.has(options.fetchOffset) ? 5 : 0) })
+          } catch (error) {
+            failed.add(options.fetchOffset)
+            throw error
+          }
+        },
+      })
+    },
+  },
+}
