@@ -2,9 +2,9 @@ import { Deque } from '../../base/index.ts'
 import type { Timer, Timers } from '../../platform/index.ts'
 import type { TailCache } from '../tail-cache.ts'
 
-/** A batch stays in memory for a millisecond for each log that waits, within these limits. That bounds the rate of writes. */
-const minAgeMs = 20
-const maxAgeMs = 1000
+/** Each tick writes the oldest log, or as many as give every waiting log its turn within about a second. */
+const tickMs = 20
+const ticksPerRound = 50
 /** A write needs a turn of the event loop to end, so a busy node needs many in flight. */
 const maxConcurrentWrites = 32
 
@@ -22,13 +22,16 @@ interface Queued {
 
 /**
  * Decides when the logs of a node write the batches that they keep in the tail cache. Late writes are large, and so cheap.
- * A log writes by age, or when half of the cache has been filled since, so that its memory is free in time.
+ * Logs take turns at an even pace, because a burst of writes delays commits. A log also writes when half of the cache has
+ * been filled since its first byte, so that its memory is free in time.
  */
 export class WriteBehind {
   readonly #cache: TailCache
   readonly #timers: Timers
   readonly #queue = new Deque<Queued>()
-  /** Logs at the front of the queue that are due by their age. */
+  /** Since the queue was last empty. It sets the pace, so that the end of a burst is written as fast as its start. */
+  #longestLength = 0
+  /** Logs at the front of the queue whose turn has come. */
   #overdueCount = 0
   #writeCount = 0
   #timer: Timer | undefined
@@ -42,20 +45,17 @@ export class WriteBehind {
   /** Calls `log.writeBehind` once, later. */
   add(log: LogWithBytesBehind): void {
     this.#queue.pushBack({ log, arenaNumber: this.#cache.arenaNumber })
-    if (this.#timer === undefined) this.#writeAfter(0, minAgeMs)
+    this.#longestLength = Math.max(this.#longestLength, this.#queue.length)
+    this.#timer ??= this.#timers.set(tickMs, this.#onTick)
   }
 
-  #writeAfter(waitedMs: number, ageMs: number): void {
-    this.#timer = this.#timers.set(ageMs - waitedMs, () => {
-      const dueMs = Math.min(this.#queue.length, maxAgeMs)
-      if (ageMs < dueMs) {
-        this.#writeAfter(ageMs, dueMs)
-        return
-      }
-      this.#timer = undefined
-      this.#overdueCount = this.#queue.length
-      this.#writeDue()
-    })
+  readonly #onTick = (): void => {
+    const { length } = this.#queue
+    this.#overdueCount = Math.min(length, this.#overdueCount + Math.ceil(this.#longestLength / ticksPerRound))
+    this.#writeDue()
+    const isDone = this.#queue.length === 0
+    if (isDone) this.#longestLength = 0
+    this.#timer = isDone ? undefined : this.#timers.set(tickMs, this.#onTick)
   }
 
   stop(): void {
