@@ -11,11 +11,13 @@ import { together } from './cluster/push-bugs.ts'
 import { type QuietCluster, SessionConsumer, startQuietCluster } from './cluster/quiet-cluster.ts'
 import { replacing } from './cluster/replacing.ts'
 
+/** The window is 4 unless a test sets another, so that several responses are on their way. */
 async function withCluster<T>(
   options: Parameters<typeof startQuietCluster>[0],
   work: (cluster: QuietCluster) => Promise<T>,
 ): Promise<T> {
-  const cluster = await startQuietCluster(options)
+  const settingsOf = (id: number) => ['replica.push.window=4', ...(options?.settingsOf?.(id) ?? [])]
+  const cluster = await startQuietCluster({ ...options, settingsOf })
   return await cluster.simulation.run(work(cluster), { maxVirtualMs: 200_000 })
 }
 
