@@ -33,11 +33,6 @@ test('a burst over 1,000 logs is written evenly within about a second', async ()
   const timesMs = await writeTimesOf(1000, false)
   expect(timesMs).toHaveLength(1000)
   expect(timesMs.at(-1)).toBeLessThan(1100)
-  expect(
-    Math.max(
-      ...Map.groupBy(timesMs, (ms) => ms)
-        .values()
-        .map(({ length }) => length),
-    ),
-  ).toBe(20)
+  const ticks = [...Map.groupBy(timesMs, (ms) => ms).values()]
+  expect(Math.max(...ticks.map(({ length }) => length))).toBe(20)
 })
