@@ -109,6 +109,8 @@ export async function countExpired(
     if (!isBelowStart && !isExcess) {
       if (!cleanupPolicy.delete || retentionMs === Number.POSITIVE_INFINITY) break
       if (nowMs - (await writtenMs(segment, files)) <= retentionMs) break
+      // A flipped bit in the time index must not delete records.
+      if ((await segment.correctLargestTimestamp()) && nowMs - (await writtenMs(segment, files)) <= retentionMs) break
     }
     excessBytes -= segment.sizeBytes
     count++

@@ -87,6 +87,8 @@ export class Segment {
   readonly #uncheckedTo: number
   /** Largest timestamp, with the last offset of its batch; undefined when it isn't known yet. */
   #largest: TimeIndexEntry | undefined
+  /** `#largest` may come from the time index, which has no checksum. */
+  #isLargestUnconfirmed = false
   /** Timestamp of the first batch, from which the segment's age counts; undefined when it isn't known yet. */
   #firstTimestamp: number | undefined
   readonly createdMs: number
@@ -326,8 +328,28 @@ export class Segment {
     if (this.#largest === undefined) {
       const { times } = await this.loadIndexes()
       this.#largest ??= times.last ?? { timestamp: -1, offset: this.baseOffset }
+      this.#isLargestUnconfirmed = true
     }
     return this.#largest
+  }
+
+  /** Compares a largest timestamp from the time index with its batch. Returns true if it was too low, and is raised. */
+  async correctLargestTimestamp(): Promise<boolean> {
+    if (!this.#isLargestUnconfirmed) return false
+    const { offset } = await this.largestTimestamp()
+    const { offsets } = await this.loadIndexes()
+    let timestamp = -1
+    await this.scan(offsets.lookup(offset), (view) => {
+      if (view.lastOffset === offset) timestamp = largestTimestampOf(view)
+      return view.lastOffset < offset
+    }).catch((error: unknown) => {
+      // A damaged segment must still expire.
+      if (!(error instanceof DamagedSegmentError)) throw error
+    })
+    this.#isLargestUnconfirmed = false
+    if (timestamp <= (this.#largest?.timestamp ?? -1)) return false
+    this.#largest = { timestamp, offset }
+    return true
   }
 
   /** Timestamp of the first batch; -1 when it has none, or there is no batch. */
@@ -394,6 +416,7 @@ export class Segment {
   resume(endOffset: Offset, largest: TimeIndexEntry): void {
     this.endOffset = endOffset
     this.#largest = largest
+    this.#isLargestUnconfirmed = true
     this.#bytesSinceEntry = this.sizeBytes - this.#requireIndexes().offsets.lastPosition
   }
 

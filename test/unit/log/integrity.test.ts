@@ -446,6 +446,22 @@ describe.each([
   })
 })
 
+test('retention deletes no segment for a flipped bit in its time index', async () => {
+  await startInSync()
+  await fill(12)
+  await simulation.run(logs.close())
+  host.disk.flipBit(firstLog.replace(/log$/, 'timeindex'), 3, 4)
+  await start()
+  await simulation.run(log.flush())
+  log.setHighWatermark(12)
+  await simulation.run(logs.enforceRetention())
+  expect(log.logStartOffset).toBe(0)
+  logs.updateTopicConfigs(new Map([['orders', topicConfig({ 'retention.ms': 1 })]]))
+  await simulation.runFor(10)
+  await simulation.run(logs.enforceRetention())
+  expect(log.logStartOffset).toBe(12)
+})
+
 test('truncateKeeping() saves the batches that it drops', async () => {
   await startInSync()
   await fill(12)
