@@ -164,8 +164,9 @@ class Run {
     model.log = await this.#logs.getOrCreate({ topic: 'orders', topicId, partition, config })
   }
 
+  /** The number comes twice, because an id that is one bit from another counts as a damaged copy of it. */
   #newTopicId(): Uuid {
-    return uuidFromBytes(Buffer.from(`topic ${++this.#count}`.padEnd(16, '.')))
+    return uuidFromBytes(Buffer.from(`${++this.#count} ${this.#count}`.padEnd(16, '.')))
   }
 
   #logOf({ log, isBusy }: Model): PartitionLog | undefined {

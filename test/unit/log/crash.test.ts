@@ -16,8 +16,9 @@ interface Mutation {
   mutate(platform: Platform): { readonly platform: Platform; readonly handles?: HandlePool }
 }
 
+/** The generation comes twice, because an id that is one bit from another counts as a damaged copy of it. */
 function topicIdOf(partition: number, generation: number): Uuid {
-  return uuidFromBytes(Buffer.from(`${partition}/${generation}`.padEnd(16, '.')))
+  return uuidFromBytes(Buffer.from(`${partition}/${generation}/${generation}`.padEnd(16, '.')))
 }
 
 async function runSeed(seed: number, mutation?: Mutation): Promise<void> {

@@ -35,7 +35,8 @@ async function runSeed(seed: number): Promise<Outcome> {
   const disarms: (() => void)[] = []
 
   const recreate = () => {
-    topicId = `AAAAAAAAAAAAAAAAAAAA${String.fromCharCode(65 + topics++)}Q` as Uuid
+    // Two characters differ, because an id that is one bit from another counts as a damaged copy of it.
+    topicId = `AAAAAAAAAAAAAAAAAAA${String.fromCharCode(65 + topics++).repeat(2)}Q` as Uuid
     known = zeroUuid
     batches = []
     durable = 0
