@@ -1,7 +1,10 @@
 import { expect, test } from 'vitest'
 import { startBroker, startCluster } from '../../../src/index.ts'
+import { createAuthority } from '../../support/certificates.ts'
 import { callConsole, write } from '../../support/console.ts'
+import { describeWithPeer } from '../../support/peers.ts'
 import { avroRecord } from '../../support/registry.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const patiently = { timeout: 60_000 }
 const as = (user: string) => ({ user, password: `${user}-secret` })
@@ -121,4 +124,18 @@ test('without logins, the console changes ACLs only if ANONYMOUS may', async () 
   await expect(callConsole(await broker.console(), 'changeAcls', { add: [acl] })).rejects.toThrow(
     '403 User:ANONYMOUS needs Alter on the cluster',
   )
+})
+
+describeWithPeer('openssl', 'a broker that requires client certificates', () => {
+  test('lets the console change no schema and no ACL', async () => {
+    await using folder = await temporaryFolder()
+    const authority = createAuthority(folder.path, 'ca')
+    const { certificateFile: certificate, keyFile: key } = authority.issue('broker')
+    const tls = { certificate, key, certificateAuthority: authority.file, clientCertificates: 'required' } as const
+    await using broker = await startBroker({ schemaRegistry: true, security: { tls } })
+    const url = await broker.console()
+    const refusal = /^403 The listener \S+ requires client certificates/
+    await expect(callConsole(url, 'changeAcls', { add: [acl] })).rejects.toThrow(refusal)
+    await expect(callConsole(url, 'deleteSchema', { subject: 'a' })).rejects.toThrow(refusal)
+  })
 })

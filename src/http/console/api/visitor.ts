@@ -1,5 +1,5 @@
 import { RookeryError } from '../../../base/index.ts'
-import { shortened } from '../../../config/index.ts'
+import { type ParsedConfig, shortened } from '../../../config/index.ts'
 import { pause } from '../../../platform/index.ts'
 import { anonymous, CredentialCheck, type Principal } from '../../../security/index.ts'
 import type { CallContext } from './call.ts'
@@ -32,7 +32,7 @@ export async function visitorOf(input: Input, { node, platform, logger, address 
   const { clientChecks } = node
   if (clientChecks === undefined) throw new CallRefusedError(503, 'This node is not serving clients at the moment')
   const check = new CredentialCheck(clientChecks.authenticators)
-  if (!check.needsLogin) return anonymous
+  if (!check.needsLogin) return anonymousVisitor(node.config)
   const [username, password] = [input.text('user', ''), input.text('password', '')]
   if (password === '') throw new CallRefusedError(403, 'Enter the name and the password of a Kafka user')
   const credentials = username === '' ? { token: password } : { username, password }
@@ -46,6 +46,14 @@ export async function visitorOf(input: Input, { node, platform, logger, address 
   await pause(platform.timers, check.failureDelayMs)
   // Not 401, which would make the browser forget the console's own password.
   throw new CallRefusedError(403, reason)
+}
+
+/** The console must not be a way around client certificates. */
+function anonymousVisitor({ listeners, listenerTls }: ParsedConfig): Principal {
+  const certified = listeners.find(({ name }) => listenerTls.get(name)?.config.clientAuth === 'required')
+  if (certified === undefined) return anonymous
+  const reason = `The listener ${certified.name} requires client certificates, and the console cannot check yours`
+  throw new CallRefusedError(403, `${reason}. Use rookery acls or rookery schemas`)
 }
 
 /** Kafka asks for this permission before it changes an ACL. */
