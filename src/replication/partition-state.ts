@@ -1,4 +1,5 @@
 import type { BrokerId, Offset } from '../base/index.ts'
+import type { PartitionImage } from '../metadata/index.ts'
 
 /** Input of the high watermark rule. */
 export interface HighWatermarkInput {
@@ -35,4 +36,9 @@ export function highWatermarkAfter(input: HighWatermarkInput): Offset {
 /** min.insync.replicas, but never more than there are replicas: a topic of one replica can always be written. */
 export function effectiveMinIsr(minInSyncReplicas: number, replicaCount: number): number {
   return Math.min(minInSyncReplicas, replicaCount)
+}
+
+/** A replica that a reassignment adds is no copy until it has been in sync. */
+export function isOnlyCopy({ replicas, addingReplicas, isr, elr }: PartitionImage, localId: BrokerId): boolean {
+  return replicas.every((id) => id === localId || (addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id)))
 }

@@ -30,6 +30,7 @@ import { type AskForIsrs, IsrChanges } from './isr-changes.ts'
 import type { LedReplica, LedReplicas } from './led-replica.ts'
 import { type Found, Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
+import { isOnlyCopy } from './partition-state.ts'
 import { appendOne, PendingAppends } from './pending-appends.ts'
 import { ReplicaProbe } from './probe.ts'
 import { PushSender } from './push/push-sender.ts'
@@ -288,7 +289,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     try {
       await before
       if (this.#hosted.get(name) !== hosted) return // deleted or moved away before its turn came
-      const replica = { isNew, directoryId: directoryOf(image, localId), isOnlyCopy: image.replicas.length === 1 }
+      const replica = { isNew, directoryId: directoryOf(image, localId), isOnlyCopy: isOnlyCopy(image, localId) }
       const { partition, leaderEpoch } = image
       const log = await logs.getOrCreate({ topic, topicId, partition, leaderEpoch, config, ...replica })
       this.#onOpened(name, hosted, log)

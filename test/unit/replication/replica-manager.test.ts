@@ -157,8 +157,11 @@ test('ReplicaManager tells its logs which partitions have no other replica', asy
   })
   const first = orders.partitions[0]!
   const second = { ...first, partition: 1, replicas: [...first.replicas, 9 as BrokerId], leader: -1 as BrokerId }
-  manager.applyDelta({ ...delta({}), isSnapshot: true }, imageOfTopics([{ ...orders, partitions: [first, second] }]))
-  await expect.poll(() => asked).toEqual([true, false])
+  const moving = { ...second, partition: 2, addingReplicas: [9 as BrokerId] }
+  const moved = { ...moving, partition: 3, isr: second.replicas }
+  const partitions = [first, second, moving, moved]
+  manager.applyDelta({ ...delta({}), isSnapshot: true }, imageOfTopics([{ ...orders, partitions }]))
+  await expect.poll(() => asked).toEqual([true, false, true, false])
   manager.stop()
 })
 
