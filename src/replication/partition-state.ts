@@ -40,5 +40,7 @@ export function effectiveMinIsr(minInSyncReplicas: number, replicaCount: number)
 
 /** A replica that a reassignment adds is no copy until it has been in sync. */
 export function isOnlyCopy({ replicas, addingReplicas, isr, elr }: PartitionImage, localId: BrokerId): boolean {
-  return replicas.every((id) => id === localId || (addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id)))
+  return replicas.every(
+    (id) => id === localId || (addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id)),
+  )
 }
