@@ -17,7 +17,7 @@ import { type Remover, removeOwnFile } from '../own-files.ts'
 export const tieringMarkerFile = 'tiering-checkpoint'
 const version = 1
 
-export interface TieringMarker {
+interface TieringMarker {
   readonly generation: number
   /** It counts only if the directory's checkpoint has no log start, or may have got it from an older release. */
   readonly logStartOffset: Offset

@@ -1,6 +1,6 @@
 import { type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
-import { type LogStartState, type PartitionLog, StorageError } from '../../log/index.ts'
+import type { LogStartState, PartitionLog } from '../../log/index.ts'
 import { noLeader, type PartitionImage } from '../../metadata/index.ts'
 import { pauseUnlessAborted, type Timers } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
@@ -16,7 +16,7 @@ import type { Partition } from '../partition.ts'
 import type { PartitionTiering, StateLeader } from './partition-tiering.ts'
 import { within } from './within.ts'
 
-export interface ReplicaTieringOptions {
+interface ReplicaTieringOptions {
   readonly partition: Partition
   readonly storage: TieredStorage
   readonly localId: BrokerId
@@ -210,8 +210,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
         await this.#restore(history, signal)
         break
       } catch (error) {
-        // A log that has failed is opened again, and begins anew.
-        if (signal.aborted || (error instanceof StorageError && !this.log.isOnline)) break
+        if (signal.aborted || !this.log.isOnline) break
         const message = isRequired
           ? 'partition has no leader until tiered storage responds'
           : 'leading without a check of tiered storage'
@@ -220,7 +219,8 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
         await pauseUnlessAborted(timers, Math.min(firstRetryMs * 2 ** failures, maxRetryMs), signal)
       }
     }
-    if (signal.aborted) return
+    // A failed log begins anew when it is opened again. As a leader it would tell the controller that it has recovered.
+    if (signal.aborted || !this.log.isOnline) return
     this.#takeover = undefined
     this.#isTakeoverDone = true
     this.#options.onRestored()
