@@ -77,7 +77,7 @@ export interface TieredReplicaInfo {
 }
 
 /** The tiered storage of a broker. */
-export interface TieringService {
+interface TieringService {
   readonly url: string
   /** Those of all threads. */
   replicas(): Promise<readonly TieredReplicaInfo[]>

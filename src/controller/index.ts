@@ -9,6 +9,7 @@
  * `ControllerActivation` (its periodic work), `LengthElections` (elects the longest log, from `ReplicaReports`).
  *
  * Invariants:
+ * - `tiered.storage.version` is on exactly while a topic is tiered, and a topic's generation never falls (`TieredTopics`).
  * - A decision is a pure function of the head image, the request and a context; it reads no clock and draws nothing at
  *   random.
  * - A client's request is one entry (`maxRecordsPerRequest`), so it happens whole or not; elections, each of which

@@ -6,7 +6,7 @@ import type { BrokerOptions } from './broker-types.ts'
 
 type Settings = Readonly<Record<string, SettingValue>>
 
-export interface TieringPlan {
+interface TieringPlan {
   /** The user's settings, with those of the option `tieredStorage`. */
   readonly config: Settings
   /** All nodes share it. */

@@ -6,6 +6,7 @@
  *   replicas.ts           the replica manager of one thread, with its quotas and log directories
  *   node-threads.ts       the node's event loops behind one interface; `single-thread.ts` is the usual case
  *   threads/              data threads; loaded only if there are several. Read `data-threads.ts` first
+ *   tiering/              the store of tiered topics, its metrics and deletions; loaded only on a broker with a store
  *   coordinators.ts       the coordinators, each with its internal topic
  *   listeners.ts          the Kafka listeners, which can be paused
  *   schema-registry.ts    the ports to the schema registry, and the mark on its topic
