@@ -21,7 +21,7 @@ export interface StateObject {
 }
 
 /** An empty object. It says that slices below `offset` were deleted on purpose. */
-export interface StartObject {
+interface StartObject {
   readonly kind: 'start'
   readonly offset: Offset
 }
