@@ -65,6 +65,16 @@ test('restore --until brings back a deleted topic as it was at that time', async
   await expect(target.records('other')).rejects.toMatchObject({ code: 'UNKNOWN_TOPIC' })
 })
 
+test('restore --until says so if it takes a later snapshot', async () => {
+  const { source, target, backUp, restore } = await setUp()
+  await source.produce('orders', { value: 'a', timestamp: 1000 }, inTime)
+  await write(source, 'b')
+  await backUp()
+  const restored = await restore('--until', new Date(2000).toISOString())
+  expect(restored).toMatchObject({ code: 0, stderr: expect.stringContaining('No snapshot is as old as --until') })
+  expect(await contents(target)).toEqual(['0 a'])
+})
+
 test('a restore changes nothing if the backup is missing, damaged, incomplete or newer, or the target has other data', async () => {
   const { source, target, path, backUp, restore, files } = await setUp({ topics: ['a', 'orders'] })
   const errorOf = async () => (await restore()).stderr

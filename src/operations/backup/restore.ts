@@ -69,6 +69,9 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   const isWhole = options.topics.length === 0
   await checkSelection(options, backup)
   await checkTarget(target)
+  if (snapshot.timeMs > (options.untilMs ?? Number.POSITIVE_INFINITY)) {
+    options.onNotice(`No snapshot is as old as --until. Settings and groups are those of ${isoTime(snapshot.timeMs)}`)
+  }
   const sourceOf = ({ topicId }: SnapshotTopic) => `${snapshot.clusterId}/${topicId}`
   const existing = await existingTopics(target, backup.topics)
   await checkWritable(
