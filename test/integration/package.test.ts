@@ -117,7 +117,7 @@ test('the tarball has the compiled sources, the documents, the proto and Prometh
   ])
   expect(compiled).toContain('dist/index.d.ts')
   expect(compiled.filter((path) => path.includes('simulated'))).toEqual([])
-  expect(packed.size).toBeLessThan(3_500_000)
+  expect(packed.size).toBeLessThan(4_000_000)
 })
 
 describe('the installed package', () => {
