@@ -51,22 +51,23 @@ describe.each([
         const order: string[] = []
         const start = clock.monotonic()
         await new Promise<void>((resolve) => {
-          timers.set(30, () => {
-            order.push('30')
+          // The process may pause between two calls, so only a much later timer is set out of order.
+          timers.set(1000, () => {
+            order.push('1000')
             resolve()
           })
-          timers.set(5, () => order.push('5'))
-          const cancelled = timers.set(10, () => order.push('cancelled'))
           timers.set(0, () => {
             order.push('0')
             cancelled.cancel()
             cancelled.cancel()
           })
+          timers.set(5, () => order.push('5'))
+          const cancelled = timers.set(10, () => order.push('cancelled'))
           timers.defer(() => order.push('deferred'))
         })
-        expect(order.filter((name) => name !== 'deferred')).toEqual(['0', '5', '30'])
+        expect(order.filter((name) => name !== 'deferred')).toEqual(['0', '5', '1000'])
         expect(order).toContain('deferred')
-        expect(clock.monotonic() - start).toBeGreaterThanOrEqual(29.9)
+        expect(clock.monotonic() - start).toBeGreaterThanOrEqual(999.9)
       }))
 
     test('a deferred callback runs after the promises of this turn', () =>

@@ -45,7 +45,10 @@ export async function startS3Server(weed: Peer) {
       200,
     )
     const probe = new PutObjectCommand({ Bucket: bucket, Key: 'other/file', Body: 'x'.repeat(10_000) })
-    await until(() => succeeds(client.send(probe)), 'the server takes objects', 90_000, 200)
+    // A new server can take 20 s for its second object, which is longer than a broker waits for its check of the store.
+    for (const nth of ['first', 'second']) {
+      await until(() => succeeds(client.send(probe)), `the server takes a ${nth} object`, 90_000, 200)
+    }
   } catch (error) {
     await stop()
     throw new Error(`SeaweedFS did not start:\n${program.stderr}`, { cause: error })
