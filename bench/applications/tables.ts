@@ -7,7 +7,6 @@ const nothingStored = 'No run is stored.'
 /** The Markdown that `npm run docs` puts into the manual. */
 export function applicationTables(cells: readonly Cell[]) {
   return {
-    'applications-short': table(cells.filter(({ side }) => side !== 'before')),
     applications: cells.length === 0 ? nothingStored : `${table(cells)}\n\n${originText(cells)}`,
     counts: countsTable(cells),
   }

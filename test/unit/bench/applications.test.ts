@@ -36,7 +36,6 @@ test("the table of applications' loads shows medians, and names missing and cold
     '',
     '† Still warming up at the time limit.',
   ])
-  expect(tables['applications-short']).not.toContain('abc1234')
   expect(tables.counts.split('\n').slice(2)).toEqual([`| ${light} | 6 |`, '| … Rookery at abc1234 | 8 |'])
 })
 
