@@ -97,7 +97,9 @@ export class Intake implements FetchGate {
   #wakeAt(dueMs: number, nowMs: number): void {
     if (this.#timer !== undefined && this.#timer.dueMs <= dueMs) return
     this.close()
-    const timer = this.#platform.timers.set(Math.min(maxPauseMs, Math.ceil(dueMs - nowMs)), () => {
+    // A token that lacks only a rounding error is due now, but the clock must move for it to be whole.
+    const delayMs = Math.min(maxPauseMs, Math.max(1, Math.ceil(dueMs - nowMs)))
+    const timer = this.#platform.timers.set(delayMs, () => {
       this.#timer = undefined
       this.#onOpen()
     })
