@@ -3,7 +3,7 @@ import { scheduleBugs } from './schedules/bugs.ts'
 import { runSchedules } from './schedules/run.ts'
 
 const seedCount = Number(process.env.ROOKERY_SCHEDULE_SEEDS ?? 1)
-const seedsForABug = 20
+const seedsForABug = 40
 const timeout = 3_600_000
 
 test.each(['', 'threads', 'zookeeper'] as const)(

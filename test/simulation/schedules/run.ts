@@ -75,10 +75,10 @@ async function loseTail(world: ClusterWorld): Promise<void> {
   }
   await untilWhole(world)
   pace.refresh()
-  await sleep(timers, 1000)
+  await sleep(timers, 300)
   simulation.network.cut(leader, follower)
   simulation.network.cut(follower, leader)
-  await sleep(timers, 250)
+  await sleep(timers, 500)
   const server = servers.find(({ host }) => host.name === leader)!
   server.end(false)
   simulation.network.healAll()
