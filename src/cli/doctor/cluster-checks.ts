@@ -246,7 +246,7 @@ function damageFinding(brokerId: number, damage: { name: string; message: string
   return fail(
     'disk',
     `${damage.name} of broker ${brokerId} is ${state}: ${damage.message}`,
-    'It repairs itself once another replica leads. If there is no other, stop the node and see what `rookery log repair` would cut',
+    'It repairs itself once another replica leads. If no other has these records, stop the node and see what `rookery log repair` would cut',
   )
 }
 

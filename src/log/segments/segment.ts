@@ -298,13 +298,19 @@ export class Segment {
 
   /** Visits the headers of the batches from `position` on, until `visit` answers false. Damage is a `StorageError`. */
   async scan(position: number, visit: (view: BatchView, position: number) => boolean): Promise<void> {
+    let nextOffset = this.baseOffset
     const found = await scanBatches({
       file: this.log,
       buffers: this.#files.buffers,
       from: position,
       to: this.sizeBytes,
       verifyCrc: false,
-      visit,
+      visit: (view, at) => {
+        // Indexes and producer state rely on rising offsets, and the CRC doesn't cover the base offset.
+        if (view.baseOffset < nextOffset) throw this.#damage(at, 'offset goes back')
+        nextOffset = view.lastOffset + 1
+        return visit(view, at)
+      },
     })
     if (found.fault !== undefined) throw this.#damage(found.endPosition, found.fault)
   }
@@ -546,6 +552,7 @@ export class Segment {
       indexes: { offsets: new OffsetIndex(this.baseOffset), times: new TimeIndex(this.baseOffset) },
     })
     const isWhole = await this.scanUntilDamage((view, position) => {
+      if (view.lastOffset >= this.endOffset) throw this.#damage(position, 'offset jumps')
       rebuilt.noteBatch(view, position, { segmentIndexBytes: maxIndexFileBytes, indexIntervalBytes: 4096 })
     })
     rebuilt.sizeBytes = this.sizeBytes

@@ -5,9 +5,12 @@
  * lost, and the others return to the ISR without an operator. That replica's machine is the keeper. A rollback leaves
  * no trace, so it gets a weaker promise: no committed record is dropped silently.
  */
+import { executeRepair } from '../../../src/log/index.ts'
+import { silentLogger } from '../../../src/telemetry/index.ts'
 import { damage, hasText } from './damage.ts'
-import type { Machine } from './machine.ts'
+import { logDirectory, type Machine } from './machine.ts'
 import { Stage, type StageOptions } from './stage.ts'
+import { topic } from './workload.ts'
 
 const scenarios = {
   damageAtPowerLoss,
@@ -95,7 +98,8 @@ async function allInDoubt(stage: Stage): Promise<void> {
   const [keeper, ...others] = stage.shuffled(stage.brokers) as [Machine, Machine, Machine]
   const stopWriting = workload.keepWriting(20)
   await stage.wait(50, 200)
-  if (random.chance(0.4)) await depose(stage, others[0])
+  const isDeposed = random.chance(0.4)
+  if (isDeposed) await depose(stage, others[0])
   const isKept = isEligible(stage, keeper)
   for (const machine of isKept ? [keeper] : stage.brokers) machine.writeBack()
   losePower(stage)
@@ -103,6 +107,7 @@ async function allInDoubt(stage: Stage): Promise<void> {
   await stage.startAll(stage.machines)
   await stage.finish('writers end', stopWriting())
   await replaceRefusedDisks(stage, others)
+  if (isDeposed) await repairOnlyCopy(stage, others[0])
   await expectNoLoss(stage)
 }
 
@@ -279,6 +284,25 @@ async function replaceRefusedDisks(stage: Stage, damaged: readonly Machine[]): P
     for (const path of machine.host.disk.filesUnder('/data')) machine.host.disk.loseFile(path)
     machine.start()
   }
+}
+
+/**
+ * The uncommitted tail of a deposed leader can win an election by length. Damage in that tail is in the only copy, and
+ * no follower gets past it. Then an operator follows the runbook.
+ */
+async function repairOnlyCopy(stage: Stage, deposed: Machine): Promise<void> {
+  const isStuck = () =>
+    stage.partitions.some(({ leader, isr }) => leader === deposed.id && isr.length === 1) &&
+    deposed.logManagers.some((logs) => logs.directories().some(({ damaged }) => damaged.length > 0))
+  await stage.until('every replica returns to the ISR without an operator', () => stage.isWhole || isStuck())
+  if (!stage.isWhole) await stage.wait(5000, 5000)
+  if (!isStuck()) return
+  stage.tell(`an operator repairs the logs of n${deposed.id}`)
+  await deposed.stop()
+  const names = stage.partitions.map(({ partition }) => `${topic}-${partition}`)
+  const environment = { platform: deposed.host.restart(), logger: silentLogger }
+  await stage.finish('a repair ends', executeRepair(environment, logDirectory, names))
+  deposed.start()
 }
 
 async function expectNoLoss(stage: Stage): Promise<void> {

@@ -97,13 +97,17 @@ export class Stage {
     await this.finish('a new topic takes writes', this.workload.writeToAll())
   }
 
-  /** Waits until every broker runs and is in every ISR, by metadata that has its current run. */
-  async untilWhole(): Promise<void> {
-    const isWhole = () =>
+  /** Every broker runs and is in every ISR, by metadata that has its current run. */
+  get isWhole(): boolean {
+    return (
       this.brokers.every(({ node }) => node !== undefined) &&
       this.partitions.length > 0 &&
       this.partitions.every(({ isr, leader }) => leader >= 0 && isr.length === 3)
-    await this.until('every replica returns to the ISR without an operator', isWhole)
+    )
+  }
+
+  async untilWhole(): Promise<void> {
+    await this.until('every replica returns to the ISR without an operator', () => this.isWhole)
   }
 
   async until(property: string, condition: () => boolean, maxVirtualMs = 20_000): Promise<void> {

@@ -446,6 +446,25 @@ describe.each([
   })
 })
 
+test('a rebuild of lost indexes stops no log, whichever byte of a batch header is damaged', async () => {
+  await startInSync({})
+  for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 + i }))
+  await simulation.run(logs.close())
+  for (const name of ['index', 'timeindex']) host.disk.loseFile(firstLog.replace(/log$/, name))
+  const sound = host.disk.snapshot()
+  for (let byte = 0; byte < 61; byte++) {
+    for (const bit of [0, 7]) {
+      host.disk.flipBit(firstLog, 4 * batchBytes + byte, bit)
+      await start({})
+      expect((await simulation.run(read(log, 0))).length, `byte ${byte}, bit ${bit}`).toBeGreaterThanOrEqual(batchBytes)
+      expect(await simulation.run(readAll(log, 5))).toHaveLength(7)
+      host.crash()
+      host.disk.rollBack(sound)
+      host.restart()
+    }
+  }
+})
+
 test('retention deletes no segment for a flipped bit in its time index', async () => {
   await startInSync()
   await fill(12)
