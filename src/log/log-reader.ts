@@ -1,9 +1,11 @@
 import type { Offset } from '../base/index.ts'
+import { BatchView } from '../protocol/index.ts'
 import type { LogEnvironment } from './environment.ts'
 import { DamagedSegmentError } from './errors.ts'
+import { epochFault } from './integrity/segment-check.ts'
 import { type SegmentReader, type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
 import type { LogHealth } from './log-health.ts'
-import type { SegmentRead } from './segments/segment.ts'
+import type { Segment, SegmentRead } from './segments/segment.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
 import type { LogTail } from './tail-cache.ts'
 import { findMaxTimestamp, findTimestamp, type SearchedLog } from './timestamp-search.ts'
@@ -24,6 +26,7 @@ interface ReadLog {
   readonly logStartOffset: Offset
   readonly localStartOffset: Offset
   readonly logEndOffset: Offset
+  epochForOffset(offset: Offset): number
 }
 
 /**
@@ -75,12 +78,12 @@ export class LogReader {
     if (fetchOffset >= active.baseOffset && maxBytes <= maxSyncReadBytes && active.bytesFrom(fetchOffset) <= hotBytes) {
       try {
         const found = active.readSync(fetchOffset, endOffset, maxBytes, minOneBatch)
-        if (found !== null) return found === undefined ? nothingRead : this.#result(found)
+        if (found !== null) return found === undefined ? nothingRead : this.#result(this.#checked(options, active, found))
       } catch (error) {
         throw this.#fault(error)
       }
     }
-    return this.#readFiles({ fetchOffset, endOffset, maxBytes, minOneBatch })
+    return this.#readFiles({ ...options, endOffset })
   }
 
   async #readFiles(options: ReadOptions): Promise<ReadResult | OffsetOutOfRange> {
@@ -105,7 +108,13 @@ export class LogReader {
       }
       store.touchIndexes(segment)
       // Undefined: the segment's last batches, up to the next segment, were compacted away.
-      if (found !== undefined) return this.#result(found)
+      if (found !== undefined) {
+        try {
+          return this.#result(this.#checked(options, segment, found))
+        } catch (error) {
+          throw this.#fault(error)
+        }
+      }
       // Retention may have removed segments meanwhile, which shifts the rest.
       if (fetchOffset < this.#log.localStartOffset) return this.read(options)
       segment = store.segments[store.segments.indexOf(segment) + 1]
@@ -131,6 +140,21 @@ export class LogReader {
     }
     if (error instanceof DamagedSegmentError) this.#onDamage(error)
     return this.#health.failRead(error)
+  }
+
+  /** With `checksEpochs`, ends a read before the first batch with a wrong epoch. Throws if that leaves no batch. */
+  #checked({ checksEpochs }: ReadOptions, segment: Segment, found: SegmentRead): SegmentRead {
+    const { bytes, position } = found
+    if (checksEpochs !== true) return found
+    const view = new BatchView(bytes)
+    for (let at = 0; at < bytes.length; at += view.sizeBytes) {
+      const stored = this.#log.epochForOffset(view.moveTo(bytes, at).baseOffset)
+      if (stored < 0 || stored === view.leaderEpoch) continue
+      if (at > 0) return { ...found, bytes: bytes.subarray(0, at) }
+      found.release()
+      throw new DamagedSegmentError(segment.log.path, position, epochFault)
+    }
+    return found
   }
 
   #result(found: SegmentRead): ReadResult {

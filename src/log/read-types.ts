@@ -12,6 +12,8 @@ export interface ReadOptions {
   readonly withAborted?: boolean
   /** An offset below the local start is out of range. Otherwise the read waits for its download. */
   readonly isLocalOnly?: boolean
+  /** A batch whose leader epoch contradicts the log's is damage. No CRC covers the epoch, and a follower would keep it. */
+  readonly checksEpochs?: boolean
 }
 
 export interface AbortedTransaction {

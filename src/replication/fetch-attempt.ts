@@ -221,7 +221,8 @@ export class FetchAttempt implements FetchAnswer {
       if (maxBytes > 0 || minOneBatch) {
         const { fetchOffset } = asked
         const withAborted = this.#reader.limit === 'stable'
-        const options = { fetchOffset, endOffset, maxBytes, minOneBatch, withAborted, isLocalOnly: true }
+        const checksEpochs = this.#request.follower !== undefined
+        const options = { fetchOffset, endOffset, maxBytes, minOneBatch, withAborted, isLocalOnly: true, checksEpochs }
         const { log } = partition
         const result = fetchOffset < log.localStartOffset ? this.#readRemote(partition, options) : log.read(options)
         if (result instanceof Promise) {

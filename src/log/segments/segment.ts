@@ -54,6 +54,8 @@ export interface SegmentEnd {
 /** Whole batches out of a file; `bytes` is a view of a buffer on loan. */
 export interface SegmentRead {
   readonly bytes: Buffer
+  /** Of the first byte in the file. */
+  readonly position: number
   release(): void
 }
 
@@ -643,7 +645,8 @@ export class Segment {
       end = at
     }
     if (start < 0) return { kind: 'none' }
-    return { kind: 'found', read: { bytes: bytes.subarray(start, end), release: buffer.release } }
+    const read = { bytes: bytes.subarray(start, end), position: position + start, release: buffer.release }
+    return { kind: 'found', read }
   }
 }
 

@@ -352,7 +352,8 @@ export class PushSender implements PushStream, Subscriber {
     subscription.isReading = true
     let read: ReturnType<typeof log.read>
     try {
-      read = log.read({ fetchOffset, endOffset: log.logEndOffset, maxBytes, minOneBatch: true, isLocalOnly: true })
+      const endOffset = log.logEndOffset
+      read = log.read({ fetchOffset, endOffset, maxBytes, minOneBatch: true, isLocalOnly: true, checksEpochs: true })
     } catch (error) {
       this.#end(subscription, partition.refusalOf(error).reason)
       return

@@ -465,6 +465,19 @@ test('a rebuild of lost indexes stops no log, whichever byte of a batch header i
   }
 })
 
+test('a follower gets no batch with a flipped bit in its leader epoch, and the log is held as damaged', async () => {
+  await startInSync()
+  await fill(12)
+  host.disk.flipBit(firstLog, 2 * batchBytes + 13)
+  const options = { endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, checksEpochs: true }
+  const readAt = async (fetchOffset) => await log.read({ ...options, fetchOffset })
+  expect(await simulation.run(readAt(0))).toMatchObject({ sizeBytes: 2 * batchBytes })
+  expect(await simulation.run(read(log, 2))).toHaveLength(3 * batchBytes)
+  await expect(simulation.run(readAt(2))).rejects.toThrow('leader epoch')
+  await simulation.runUntil(() => held.length > 0)
+  expect(held).toMatchObject([{ endOffset: 2 }])
+})
+
 test('retention deletes no segment for a flipped bit in its time index', async () => {
   await startInSync()
   await fill(12)
