@@ -54,6 +54,8 @@ export interface TopicPartition {
 }
 
 /** A map key for a topic's partition, and its name in logs and on disk: `orders-0`. */
-export function partitionName(topic: string, partition: number): string {
-  return `${topic}-${partition}`
+export function partitionName(topic: string, partition: number): string
+export function partitionName(topicPartition: TopicPartition): string
+export function partitionName(topic: string | TopicPartition, partition?: number): string {
+  return typeof topic === 'string' ? `${topic}-${partition}` : `${topic.topic}-${topic.partition}`
 }

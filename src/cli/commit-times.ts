@@ -1,12 +1,10 @@
-import { RookeryError } from '../base/index.ts'
+import { partitionName, RookeryError, type TopicPartition } from '../base/index.ts'
 import {
   type Cluster,
   type FetchedRecord,
   Fetcher,
   type GroupDescription,
   type GroupOffset,
-  type Place,
-  placeName,
   rangesFromEnd,
   startingOffsets,
 } from '../client/index.ts'
@@ -47,7 +45,7 @@ export async function findCommitTimes(
 
 async function search(
   cluster: Cluster,
-  place: Place,
+  place: TopicPartition,
   groups: readonly GroupDescription[],
   maxRecords: number,
 ): Promise<ReadonlyMap<GroupOffset, number>> {
@@ -76,6 +74,6 @@ async function search(
   return times
 }
 
-function commitName(groupId: string, place: Place, offset: number): string {
-  return `${placeName(place)} ${offset} ${groupId}`
+function commitName(groupId: string, place: TopicPartition, offset: number): string {
+  return `${partitionName(place)} ${offset} ${groupId}`
 }

@@ -2,8 +2,8 @@
 import { once } from 'node:events'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { addressText, messageOf } from '../base/index.ts'
-import { type Address, type Place, placeName } from '../client/index.ts'
+import { addressText, messageOf, partitionName, type TopicPartition } from '../base/index.ts'
+import type { Address } from '../client/index.ts'
 import { contentType, labelText } from '../http/metrics/index.ts'
 import type { Follower } from '../operations/mirror/index.ts'
 import { endSignals, UsageError } from './exit.ts'
@@ -17,7 +17,7 @@ export interface CopyJob {
   /** The numbers of problems that need an operator, by kind. */
   readonly problems: () => Readonly<Record<string, number>>
   /** For a mirror: partitions that cannot be copied, and that the follower doesn't have. */
-  readonly blocked?: () => readonly Place[]
+  readonly blocked?: () => readonly TopicPartition[]
   /** For a backup: the time of its newest snapshot. */
   readonly snapshotTimeMs?: () => number | undefined
 }
@@ -55,7 +55,7 @@ const stoppedOf = (partitions: readonly Partition[]) => partitions.filter(({ sto
 
 export function progressOf(
   { partitions, copiedBytes }: Follower,
-  blocked: readonly Place[] = [],
+  blocked: readonly TopicPartition[] = [],
 ): {
   lag: number
   copiedBytes: number
@@ -64,7 +64,7 @@ export function progressOf(
   return {
     lag: lagOf(partitions),
     copiedBytes,
-    stoppedPartitions: [...stoppedOf(partitions), ...blocked].map(placeName),
+    stoppedPartitions: [...stoppedOf(partitions), ...blocked].map(partitionName),
   }
 }
 

@@ -1,5 +1,6 @@
 /** The texts of `rookery mirror`, some of which `backup` and `restore` share. */
-import { parseFrom, placeName } from '../client/index.ts'
+import { partitionName } from '../base/index.ts'
+import { parseFrom } from '../client/index.ts'
 import { type MirrorStatus, type Promotion, resumeCommand, type WayBack } from '../operations/mirror/index.ts'
 import { UsageError } from './exit.ts'
 import { counted, table } from './output.ts'
@@ -68,7 +69,7 @@ export function promotionText(promotion: Promotion, verb: 'promoted' | 'copied')
     ...listed('Groups with their offsets', groups?.copied ?? null),
     ...listed('Groups that had members here, and keep their own offsets', groups?.leftAlone ?? null),
     ...abortedTransactions.map(
-      (each) => `Aborted a transaction that was open in ${placeName(each)} from offset ${each.startOffset}`,
+      (each) => `Aborted a transaction that was open in ${partitionName(each)} from offset ${each.startOffset}`,
     ),
     ...leftOut,
     ...pausedLines(pausedTopics),
@@ -81,7 +82,7 @@ export function backText({ partitions, groups, otherTopics, pausedTopics, leftOu
   return linesOf([
     `The former cluster has the ${counted(records, 'record')} since the promotion`,
     ...listed('Groups that go on at the same records', groups),
-    ...differing.map((each) => `Offsets differ in ${placeName(each)} from ${each.differsFrom} on`),
+    ...differing.map((each) => `Offsets differ in ${partitionName(each)} from ${each.differsFrom} on`),
     ...listed('Topics that were not promoted from there, and are not copied', otherTopics),
     ...leftOut,
     ...pausedLines(pausedTopics, ' in the former cluster'),

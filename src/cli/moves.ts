@@ -1,6 +1,6 @@
 /** Shows and runs the plans of `rebalance`, `brokers drain` and `topics alter --replication-factor`. */
-import { listText, RookeryError } from '../base/index.ts'
-import { type Cluster, placeName } from '../client/index.ts'
+import { listText, partitionName, RookeryError } from '../base/index.ts'
+import type { Cluster } from '../client/index.ts'
 import {
   addedReplicas,
   type BrokerChange,
@@ -104,7 +104,7 @@ function planText({ brokers, moves }: MovePlan, { throttle }: MoveOptions): stri
   if (moves.length === 0) return `${brokerTable}\nNothing to move\n`
   const moveTable = table(
     [
-      { title: 'PARTITION', value: placeName },
+      { title: 'PARTITION', value: partitionName },
       { title: 'FROM', value: ({ from }: Move) => from.join(',') },
       { title: 'TO', value: ({ to }) => to.join(',') },
       sizeColumn('COPIES', (move: Move) => (addedReplicas(move).length > 0 ? bytesToCopy([move]) : null)),

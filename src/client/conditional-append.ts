@@ -1,7 +1,7 @@
+import { partitionName, type TopicPartition } from '../base/index.ts'
 import { apis, ErrorCode } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
-import { type Place, placeName } from './offsets.ts'
 
 /**
  * Appends one batch with acks=all if the partition's log ends at `expectedEndOffset`. It tries once: after an exception
@@ -9,7 +9,7 @@ import { type Place, placeName } from './offsets.ts'
  */
 export async function appendIfEndsAt(
   cluster: Cluster,
-  place: Place,
+  place: TopicPartition,
   expectedEndOffset: number,
   records: Buffer,
 ): Promise<{ readonly ok: true } | { readonly ok: false; readonly logEndOffset: number }> {
@@ -20,6 +20,6 @@ export async function appendIfEndsAt(
   const { responses } = await connection.call(apis.Produce, { acks: -1, timeoutMs, topicData })
   const response = responses[0]?.partitionResponses[0]
   if (response?.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return { ok: false, logEndOffset: response.baseOffset }
-  expectNoError(`Records to ${placeName(place)}`, response?.errorCode ?? -1, response?.errorMessage)
+  expectNoError(`Records to ${partitionName(place)}`, response?.errorCode ?? -1, response?.errorMessage)
   return { ok: true }
 }

@@ -1,3 +1,4 @@
+import { partitionName, type TopicPartition } from '../base/index.ts'
 import {
   apis,
   BatchView,
@@ -13,7 +14,7 @@ import {
 import type { Cluster } from './cluster.ts'
 import type { BrokerConnection } from './connection.ts'
 import { expectNoError } from './errors.ts'
-import { earliest, groupByLeader, groupByTopic, listOffsets, type Place, placeName } from './offsets.ts'
+import { earliest, groupByLeader, groupByTopic, listOffsets } from './offsets.ts'
 import type { RetryState } from './retry-state.ts'
 
 export interface FetchedRecord extends KafkaRecord {
@@ -29,19 +30,19 @@ export interface FetcherHandlers {
    */
   onRecords(records: readonly FetchedRecord[]): Promise<number>
   /** The offset that was to be read is gone, or never was; reading goes on at `resumeOffset`. */
-  onOutOfRange(place: Place, fetchOffset: number, resumeOffset: number): void
+  onOutOfRange(place: TopicPartition, fetchOffset: number, resumeOffset: number): void
   /** Set by a caller that shares its event loop. Records are then decoded and handed over a few at a time. */
   readonly slicing?: Slicing
 }
 
 interface Slicing {
   /** Undefined leaves the batch out. */
-  unpack(batch: BatchView, place: Place): Promise<Buffer | undefined>
+  unpack(batch: BatchView, place: TopicPartition): Promise<Buffer | undefined>
   /** Awaited after each slice. */
   pause(): Promise<void>
 }
 
-interface Position extends Place {
+interface Position extends TopicPartition {
   /** The next to be read. */
   nextOffset: number
   /** Reading ends here, exclusive. */
@@ -64,7 +65,7 @@ export class Fetcher {
   /** `endOffset`: exclusive; Infinity reads until `stop`. */
   constructor(
     cluster: Cluster,
-    starts: readonly (Place & { readonly nextOffset: number; readonly endOffset: number })[],
+    starts: readonly (TopicPartition & { readonly nextOffset: number; readonly endOffset: number })[],
     handlers: FetcherHandlers,
   ) {
     this.#cluster = cluster
@@ -73,7 +74,7 @@ export class Fetcher {
   }
 
   /** For each partition, the offset after the last accepted record. */
-  get positions(): readonly (Place & { readonly nextOffset: number })[] {
+  get positions(): readonly (TopicPartition & { readonly nextOffset: number })[] {
     return this.#positions
   }
 
@@ -133,12 +134,12 @@ export class Fetcher {
 
   async #fetchOnce(connection: BrokerConnection, led: readonly Position[]): Promise<void> {
     const wanted = led.filter((position) => position.nextOffset < position.endOffset)
-    const byPlace = new Map(wanted.map((position) => [placeName(position), position]))
+    const byPlace = new Map(wanted.map((position) => [partitionName(position), position]))
     const topics = groupByTopic(wanted).map(([topic, partitions]) => ({
       topic,
       partitions: partitions.map((partition) => ({
         partition,
-        fetchOffset: byPlace.get(placeName({ topic, partition }))!.nextOffset,
+        fetchOffset: byPlace.get(partitionName({ topic, partition }))!.nextOffset,
         partitionMaxBytes,
       })),
     }))
@@ -149,11 +150,11 @@ export class Fetcher {
     for (const topic of answer.responses) {
       for (const { partitionIndex: partition, errorCode, records, abortedTransactions } of topic.partitions) {
         if (this.#isStopped) return
-        const position = byPlace.get(placeName({ topic: topic.topic, partition }))
+        const position = byPlace.get(partitionName({ topic: topic.topic, partition }))
         if (position === undefined) continue
         if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) await this.#resume(position)
         else {
-          expectNoError(`Fetch of ${placeName(position)}`, errorCode)
+          expectNoError(`Fetch of ${partitionName(position)}`, errorCode)
           if (records !== null && records.length > 0) await this.#handOver(position, records, abortedTransactions)
         }
       }
@@ -183,7 +184,7 @@ export class Fetcher {
 
   async #resume(position: Position): Promise<void> {
     const places = [position]
-    const firstOffset = (await listOffsets(this.#cluster, places, earliest)).get(placeName(position)) ?? 0
+    const firstOffset = (await listOffsets(this.#cluster, places, earliest)).get(partitionName(position)) ?? 0
     this.#handlers.onOutOfRange(position, position.nextOffset, firstOffset)
     position.nextOffset = firstOffset
   }
@@ -199,7 +200,7 @@ interface Slice {
 }
 
 /** The records of fetched bytes, without markers and aborted records. The last batch may be cut short: it comes again. */
-export function recordsOf(bytes: Buffer, place: Place, aborted: AbortedTransactions = null): Slice {
+export function recordsOf(bytes: Buffer, place: TopicPartition, aborted: AbortedTransactions = null): Slice {
   const records: FetchedRecord[] = []
   let nextOffset = 0
   for (const { batch, isVisible } of batchesOf(bytes, place, aborted)) {
@@ -213,7 +214,7 @@ export function recordsOf(bytes: Buffer, place: Place, aborted: AbortedTransacti
 /** `recordsOf` in small parts. */
 async function* slicesOf(
   bytes: Buffer,
-  place: Place,
+  place: TopicPartition,
   aborted: AbortedTransactions,
   { unpack }: Slicing,
 ): AsyncGenerator<Slice> {
@@ -234,7 +235,7 @@ async function* slicesOf(
 
 export function located(
   { offset, timestamp, key, value, headers }: KafkaRecord,
-  { topic, partition }: Place,
+  { topic, partition }: TopicPartition,
   { hasLogAppendTime }: BatchView,
 ): FetchedRecord {
   return { offset, timestamp, key, value, headers, topic, partition, hasLogAppendTime }
@@ -243,7 +244,7 @@ export function located(
 /** The whole batches of fetched bytes. Markers and aborted batches are not visible. */
 function* batchesOf(
   bytes: Buffer,
-  place: Place,
+  place: TopicPartition,
   aborted: AbortedTransactions,
 ): Generator<{ readonly batch: BatchView; readonly isVisible: boolean }> {
   const ahead = (aborted ?? []).toSorted((left, right) => right.firstOffset - left.firstOffset)
@@ -253,7 +254,7 @@ function* batchesOf(
   while (bytes.length - position >= batchPrefixBytes) {
     const check = checkBatch(bytes, position, bytes.length)
     if (check === 'truncated') break
-    if (check !== 'ok') throw new CorruptBatchError(`A batch of ${placeName(place)} is damaged (${check})`)
+    if (check !== 'ok') throw new CorruptBatchError(`A batch of ${partitionName(place)} is damaged (${check})`)
     const batch = new BatchView(bytes, position)
     while (ahead.length > 0 && ahead.at(-1)!.firstOffset <= batch.lastOffset) aborting.add(ahead.pop()!.producerId)
     if (batch.isControl) aborting.delete(batch.producerId)

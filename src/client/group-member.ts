@@ -1,3 +1,4 @@
+import type { TopicPartition } from '../base/index.ts'
 import {
   apis,
   ConsumerProtocolAssignment,
@@ -11,7 +12,7 @@ import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
 import { assignedPartitions } from './membership.ts'
 import { commitTopicsOf } from './offset-commit.ts'
-import { groupByTopic, type Place } from './offsets.ts'
+import { groupByTopic } from './offsets.ts'
 import { assignRanges } from './range-assignor.ts'
 
 const protocolName = 'range'
@@ -45,7 +46,7 @@ export class GroupMember {
   }
 
   /** The partitions that are this member's now; waits for the other members. Throws `RequestRefusedError`. */
-  async join(): Promise<readonly Place[]> {
+  async join(): Promise<readonly TopicPartition[]> {
     for (;;) {
       const joined = await this.#cluster.retrying(() => this.#join())
       if (joined === 'again') continue
@@ -63,7 +64,9 @@ export class GroupMember {
   }
 
   /** Each offset is the next one to read. Returns 'gone' if some partitions do not exist; the fetcher notices that too. */
-  async commit(offsets: readonly (Place & { readonly nextOffset: number })[]): Promise<'ok' | 'gone' | 'rejoin'> {
+  async commit(
+    offsets: readonly (TopicPartition & { readonly nextOffset: number })[],
+  ): Promise<'ok' | 'gone' | 'rejoin'> {
     if (offsets.length === 0) return 'ok'
     const { groupId, generationId, memberId } = this.#identity()
     const topics = commitTopicsOf(offsets.map((each) => ({ ...each, offset: each.nextOffset, metadata: null })))

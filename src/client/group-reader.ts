@@ -1,10 +1,9 @@
-import { deferred } from '../base/index.ts'
+import { deferred, partitionName, type TopicPartition } from '../base/index.ts'
 import { pause } from '../platform/index.ts'
 import { fetchCommitted } from './admin/groups.ts'
 import type { Cluster } from './cluster.ts'
 import { Fetcher, type FetcherHandlers } from './fetcher.ts'
 import { GroupMember } from './group-member.ts'
-import { type Place, placeName } from './offsets.ts'
 import { type From, startingOffsets } from './starting-offsets.ts'
 
 export interface GroupReaderOptions {
@@ -62,13 +61,13 @@ export class GroupReader {
   }
 
   /** One generation of the group. */
-  async #read(places: readonly Place[]): Promise<'end' | 'rejoin'> {
+  async #read(places: readonly TopicPartition[]): Promise<'end' | 'rejoin'> {
     const { untilEnd, handlers } = this.#options
     const ranges = await this.#ranges(places)
     const starts = ranges.map((range) => (untilEnd ? range : { ...range, endOffset: Number.POSITIVE_INFINITY }))
     const fetcher = new Fetcher(this.#cluster, starts, handlers)
     this.#fetcher = fetcher
-    const committed = new Map(ranges.map((range) => [placeName(range), range.committedOffset]))
+    const committed = new Map(ranges.map((range) => [partitionName(range), range.committedOffset]))
     let state: 'reading' | 'end' | 'rejoin' = 'reading'
     const reading = fetcher.run().then(
       () => {
@@ -105,19 +104,19 @@ export class GroupReader {
     if (!this.#options.commits) return 'ok'
     const moved = fetcher.positions
       .map(({ topic, partition, nextOffset }) => ({ topic, partition, nextOffset }))
-      .filter((position) => committed.get(placeName(position)) !== position.nextOffset)
+      .filter((position) => committed.get(partitionName(position)) !== position.nextOffset)
     const outcome = await this.#member.commit(moved)
-    if (outcome === 'ok') for (const position of moved) committed.set(placeName(position), position.nextOffset)
+    if (outcome === 'ok') for (const position of moved) committed.set(partitionName(position), position.nextOffset)
     return outcome
   }
 
   /** The offsets to read in each partition. `committedOffset` is -1 if the group has committed none. */
-  async #ranges(places: readonly Place[]) {
+  async #ranges(places: readonly TopicPartition[]) {
     const { groupId, from } = this.#options
-    const known = new Map((await fetchCommitted(this.#cluster, groupId)).map((each) => [placeName(each), each]))
+    const known = new Map((await fetchCommitted(this.#cluster, groupId)).map((each) => [partitionName(each), each]))
     const ranges = await startingOffsets(this.#cluster, places, from)
     return ranges.map((range) => {
-      const committedOffset = known.get(placeName(range))?.committedOffset ?? -1
+      const committedOffset = known.get(partitionName(range))?.committedOffset ?? -1
       return { ...range, committedOffset, nextOffset: committedOffset < 0 ? range.nextOffset : committedOffset }
     })
   }

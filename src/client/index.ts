@@ -60,7 +60,6 @@ export {
   findUnderReplicated,
   listReassignments,
   type OngoingReassignment,
-  type PartitionName,
   type PartitionOutcome,
   type Placement,
   type ReassignmentChange,
@@ -123,8 +122,6 @@ export {
   latest,
   listOffsets,
   type OffsetAnswer,
-  type Place,
-  placeName,
   probeOffsets,
 } from './offsets.ts'
 export { partitionOfKey } from './partitioner.ts'

@@ -1,7 +1,7 @@
+import type { TopicPartition } from '../base/index.ts'
 import { apis, ConsumerProtocolAssignment, decodeVersioned, ErrorCode } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
-import type { Place } from './offsets.ts'
 
 /** The state and members of a group of any type. */
 export interface Membership {
@@ -21,11 +21,11 @@ export interface DescribedMember {
   readonly memberId: string
   readonly clientId: string
   readonly host: string
-  readonly partitions: readonly Place[]
+  readonly partitions: readonly TopicPartition[]
   /** Null in a classic group. */
   readonly memberEpoch: number | null
   /** The partitions that it will have after the rebalance. Null unless the group's type is `consumer`. */
-  readonly targetPartitions: readonly Place[] | null
+  readonly targetPartitions: readonly TopicPartition[] | null
   /** The member has not moved to the assignment epoch: it has partitions to release, or has sent no heartbeat since. */
   readonly holdsUpRebalance: boolean
   /** The member speaks the classic protocol, which it can also do in a group of the type `consumer`. */
@@ -127,14 +127,14 @@ function identityOf({ memberId, clientId, clientHost }: Record<'memberId' | 'cli
   return { memberId, clientId, host: clientHost.replace(/^\//, '') }
 }
 
-function placesOf({ topicPartitions }: Assignment): Place[] {
+function placesOf({ topicPartitions }: Assignment): TopicPartition[] {
   return topicPartitions.flatMap(({ topicName: topic, partitions }) =>
     partitions.map((partition) => ({ topic, partition })),
   )
 }
 
 /** The partitions that a member's assignment names, in the format of Kafka's consumers. */
-export function assignedPartitions(assignment: Buffer): readonly Place[] {
+export function assignedPartitions(assignment: Buffer): readonly TopicPartition[] {
   if (assignment.length === 0) return []
   const { assignedPartitions: topics } = decodeVersioned(ConsumerProtocolAssignment, assignment, {
     newerAsNewest: true,

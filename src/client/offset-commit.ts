@@ -1,8 +1,7 @@
-import type { TopicPartition } from '../base/index.ts'
+import { partitionName, type TopicPartition } from '../base/index.ts'
 import { apis, ErrorCode } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
-import { placeName } from './offsets.ts'
 
 export interface Commit extends TopicPartition {
   /** The next offset to read. */
@@ -32,7 +31,7 @@ export async function commitOffsets(cluster: Cluster, groupId: string, commits: 
     for (const { name: topic, partitions } of response.topics) {
       for (const { partitionIndex: partition, errorCode } of partitions) {
         if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return false
-        expectNoError(`Offset of group ${groupId} in ${placeName({ topic, partition })}`, errorCode)
+        expectNoError(`Offset of group ${groupId} in ${partitionName({ topic, partition })}`, errorCode)
       }
     }
     return true

@@ -1,13 +1,9 @@
+import { partitionName, type TopicPartition } from '../base/index.ts'
 import { pause } from '../platform/index.ts'
 import { apis, ErrorCode } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { RequestRefusedError, UnknownTopicError } from './errors.ts'
 import { type ConnectionFault, isConnectionFault } from './retry-state.ts'
-
-export interface Place {
-  readonly topic: string
-  readonly partition: number
-}
 
 /** Special timestamps of ListOffsets: the partition's end (exclusive) and its first offset. */
 export const latest = -1n
@@ -15,11 +11,11 @@ export const earliest = -2n
 
 /**
  * For each place the offset that `timestamp` means: `latest`, `earliest`, or of the first record at or after that many
- * milliseconds since 1970; -1 when there is none. By `placeName`. Asks each leader once.
+ * milliseconds since 1970; -1 when there is none. By `partitionName`. Asks each leader once.
  */
 export async function listOffsets(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly TopicPartition[],
   timestamp: bigint,
 ): Promise<ReadonlyMap<string, number>> {
   return await cluster.retrying(async () => {
@@ -38,7 +34,7 @@ const probeMs = 2000
 /** Like `listOffsets`, but returns an offset or an error for each partition. A topic that is deleted meanwhile is left out. */
 export async function probeOffsets(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly TopicPartition[],
   timestamp: bigint,
   isolationLevel = cluster.isolationLevel,
 ): Promise<ReadonlyMap<string, OffsetAnswer>> {
@@ -46,7 +42,7 @@ export async function probeOffsets(
   const startMs = clock.monotonic()
   const answers = new Map<string, OffsetAnswer>()
   for (let left = places; left.length > 0; ) {
-    const byLeader = new Map<number, Place[]>()
+    const byLeader = new Map<number, TopicPartition[]>()
     for (const place of left) {
       try {
         const leaderId = await cluster.leaderIdOf(place.topic, place.partition)
@@ -54,13 +50,13 @@ export async function probeOffsets(
         if (led === undefined) byLeader.set(leaderId, [place])
         else led.push(place)
       } catch (error) {
-        if (error instanceof RequestRefusedError) answers.set(placeName(place), error)
+        if (error instanceof RequestRefusedError) answers.set(partitionName(place), error)
         else if (!(error instanceof UnknownTopicError)) throw error
       }
     }
     for (const [name, answer] of await askLeaders(cluster, byLeader, timestamp, isolationLevel))
       answers.set(name, answer)
-    left = left.filter((place) => mayHeal(answers.get(placeName(place))))
+    left = left.filter((place) => mayHeal(answers.get(partitionName(place))))
     if (left.length === 0 || clock.monotonic() - startMs > probeMs) break
     await pause(cluster.platform.timers, 100, { keepsAlive: true })
     cluster.forgetTopics()
@@ -86,7 +82,7 @@ function isGone(answer: OffsetAnswer): boolean {
 /** One answer for each place. */
 async function askLeaders(
   cluster: Cluster,
-  byLeader: ReadonlyMap<number, readonly Place[]>,
+  byLeader: ReadonlyMap<number, readonly TopicPartition[]>,
   timestamp: bigint,
   isolationLevel = cluster.isolationLevel,
 ): Promise<ReadonlyMap<string, OffsetAnswer>> {
@@ -106,20 +102,20 @@ async function askLeaders(
         })
         for (const topic of answer.topics) {
           for (const { partitionIndex: partition, errorCode, offset } of topic.partitions) {
-            const name = placeName({ topic: topic.name, partition })
+            const name = partitionName({ topic: topic.name, partition })
             answers.set(name, errorCode === 0 ? offset : new RequestRefusedError(`Offset of ${name}`, errorCode))
           }
         }
       } catch (error) {
         if (!isConnectionFault(error) && !(error instanceof RequestRefusedError)) throw error
-        for (const place of led) answers.set(placeName(place), error)
+        for (const place of led) answers.set(partitionName(place), error)
       }
     }),
   )
   return answers
 }
 
-export async function groupByLeader<P extends Place>(
+export async function groupByLeader<P extends TopicPartition>(
   cluster: Cluster,
   places: readonly P[],
 ): Promise<ReadonlyMap<number, readonly P[]>> {
@@ -133,18 +129,13 @@ export async function groupByLeader<P extends Place>(
   return byLeader
 }
 
-export function groupByTopic(places: readonly Place[]): readonly (readonly [string, readonly number[]])[] {
+export function groupByTopic(places: readonly TopicPartition[]): readonly (readonly [string, readonly number[]])[] {
   return [...Map.groupBy(places, ({ topic }) => topic)].map(([topic, each]) => [
     topic,
     each.map(({ partition }) => partition),
   ])
 }
 
-export function byTopicAndPartition(left: Place, right: Place): number {
+export function byTopicAndPartition(left: TopicPartition, right: TopicPartition): number {
   return left.topic === right.topic ? left.partition - right.partition : left.topic < right.topic ? -1 : 1
-}
-
-/** `orders-0` */
-export function placeName({ topic, partition }: Place): string {
-  return `${topic}-${partition}`
 }

@@ -1,4 +1,4 @@
-import type { Place } from './offsets.ts'
+import type { TopicPartition } from '../base/index.ts'
 
 export interface Subscription {
   readonly memberId: string
@@ -12,8 +12,8 @@ export interface Subscription {
 export function assignRanges(
   subscriptions: readonly Subscription[],
   partitionCounts: ReadonlyMap<string, number>,
-): ReadonlyMap<string, readonly Place[]> {
-  const assigned = new Map<string, Place[]>(subscriptions.map(({ memberId }) => [memberId, []]))
+): ReadonlyMap<string, readonly TopicPartition[]> {
+  const assigned = new Map<string, TopicPartition[]>(subscriptions.map(({ memberId }) => [memberId, []]))
   for (const [topic, count] of partitionCounts) {
     const members = subscriptions
       .filter(({ topics }) => topics.includes(topic))

@@ -1,6 +1,6 @@
-import { parseDuration } from '../base/index.ts'
+import { parseDuration, partitionName, type TopicPartition } from '../base/index.ts'
 import type { Cluster } from './cluster.ts'
-import { earliest, latest, listOffsets, type Place, placeName } from './offsets.ts'
+import { earliest, latest, listOffsets } from './offsets.ts'
 
 /** A starting point for reading. */
 export type From =
@@ -65,7 +65,7 @@ export function missingText(topic: string, partition: number, partitionCount: nu
  */
 export function beyondEndText(
   froms: Froms,
-  ranges: readonly (Place & { readonly endOffset: number })[],
+  ranges: readonly (TopicPartition & { readonly endOffset: number })[],
 ): string | undefined {
   const beyond = ranges.flatMap((range) => {
     const from = fromOf(froms, range.partition)
@@ -73,7 +73,7 @@ export function beyondEndText(
   })
   const [first] = beyond
   if (first === undefined) return undefined
-  const ends = beyond.slice(0, 5).map((each) => `${placeName(each)} (END is ${each.endOffset})`)
+  const ends = beyond.slice(0, 5).map((each) => `${partitionName(each)} (END is ${each.endOffset})`)
   const more = beyond.length > 5 ? ` and ${beyond.length - 5} more` : ''
   return `Offset ${first.offset} is beyond the end of ${ends.join(', ')}${more}; if you meant a time, write it as ${timeOf(first.offset)}`
 }
@@ -86,8 +86,12 @@ function timeOf(number: number): string {
 }
 
 /** Like `startingOffsets`, with a starting point for each partition. Partitions without one are left out. */
-export async function startingOffsetsEach(cluster: Cluster, places: readonly Place[], froms: Froms): Promise<Range[]> {
-  const alike = new Map<string, { readonly from: From; readonly places: Place[] }>()
+export async function startingOffsetsEach(
+  cluster: Cluster,
+  places: readonly TopicPartition[],
+  froms: Froms,
+): Promise<Range[]> {
+  const alike = new Map<string, { readonly from: From; readonly places: TopicPartition[] }>()
   for (const place of places) {
     const from = fromOf(froms, place.partition)
     if (from === undefined) continue
@@ -101,23 +105,27 @@ export async function startingOffsetsEach(cluster: Cluster, places: readonly Pla
   return ranges
 }
 
-export interface Range extends Place {
+export interface Range extends TopicPartition {
   readonly nextOffset: number
   /** Exclusive: the partition's end when it was asked for. */
   readonly endOffset: number
 }
 
 /** For each place the offset that `from` means now. */
-export async function startingOffsets(cluster: Cluster, places: readonly Place[], from: From): Promise<Range[]> {
+export async function startingOffsets(
+  cluster: Cluster,
+  places: readonly TopicPartition[],
+  from: From,
+): Promise<Range[]> {
   const [firsts, ends] = await Promise.all([
     listOffsets(cluster, places, earliest),
     listOffsets(cluster, places, latest),
   ])
   const atTime = from.kind === 'time' ? await listOffsets(cluster, places, BigInt(from.timestamp)) : undefined
   return places.map((place) => {
-    const firstOffset = firsts.get(placeName(place)) ?? 0
-    const endOffset = ends.get(placeName(place)) ?? 0
-    const found = atTime?.get(placeName(place)) ?? -1
+    const firstOffset = firsts.get(partitionName(place)) ?? 0
+    const endOffset = ends.get(partitionName(place)) ?? 0
+    const found = atTime?.get(partitionName(place)) ?? -1
     return { ...place, nextOffset: startOf(from, firstOffset, endOffset, found), endOffset }
   })
 }

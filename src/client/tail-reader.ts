@@ -1,6 +1,6 @@
+import { partitionName } from '../base/index.ts'
 import type { Cluster } from './cluster.ts'
 import { Fetcher, type FetcherHandlers } from './fetcher.ts'
-import { placeName } from './offsets.ts'
 import { type Range, rangesFromEnd } from './starting-offsets.ts'
 
 /**
@@ -14,11 +14,11 @@ export function tailReader(
   handlers: FetcherHandlers,
 ): Pick<Fetcher, 'run' | 'stop'> {
   const tails = new Map(
-    ranges.map((range) => [placeName(range), { parts: rangesFromEnd(range, count), missing: count }]),
+    ranges.map((range) => [partitionName(range), { parts: rangesFromEnd(range, count), missing: count }]),
   )
   const counting: FetcherHandlers = {
     onRecords(records) {
-      tails.get(placeName(records[0]!))!.missing -= records.length
+      tails.get(partitionName(records[0]!))!.missing -= records.length
       return handlers.onRecords(records)
     },
     onOutOfRange: (...args) => handlers.onOutOfRange(...args),

@@ -1,4 +1,4 @@
-import { RookeryError, type Uuid, unlessAborted } from '../base/index.ts'
+import { partitionName, RookeryError, type Uuid, unlessAborted } from '../base/index.ts'
 import {
   appendIfEndsAt,
   Cluster,
@@ -6,7 +6,6 @@ import {
   isPermissionFault,
   latest,
   listOffsets,
-  placeName,
   RequestRefusedError,
 } from '../client/index.ts'
 import { isUnpromotedCopy, schemasTopic } from '../config/index.ts'
@@ -206,7 +205,7 @@ export class SchemaStore {
       listOffsets(client, [place], latest),
       confirmLeader(client, topic.partitions[0]!, config.nodeId),
     ])
-    const endOffset = endOffsets.get(placeName(place))!
+    const endOffset = endOffsets.get(partitionName(place))!
     const isUsable =
       this.#copy.topicId === topic.topicId &&
       knownEndOffset <= endOffset && // false after an unclean election

@@ -6,11 +6,13 @@
  * - `released` in the share group, for every tenth record at its first delivery, and `handled` for the others
  * - `accepted` once the broker has confirmed the acknowledgement. `rookery/queue` does not report confirmations.
  */
+
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
+import { partitionName } from '../../src/base/index.ts'
 import { fetchCommitted } from '../../src/client/admin/groups.ts'
-import { expectNoError, latest, listOffsets, Producer, placeName } from '../../src/client/index.ts'
+import { expectNoError, latest, listOffsets, Producer } from '../../src/client/index.ts'
 import { apis } from '../../src/protocol/index.ts'
 import { ClusterProcesses } from '../support/cluster-processes.ts'
 import { until } from '../support/condition.ts'
@@ -188,7 +190,7 @@ async function startLoad({ cluster }: QueueAdmin): Promise<AsyncDisposable> {
 async function endOffsets({ cluster }: QueueAdmin): Promise<number[]> {
   const places = partitions.map((partition) => ({ topic: 'events', partition }))
   const offsets = await listOffsets(cluster, places, latest)
-  return places.map((place) => offsets.get(placeName(place))!)
+  return places.map((place) => offsets.get(partitionName(place))!)
 }
 
 async function committedOffsets({ cluster }: QueueAdmin): Promise<(number | undefined)[]> {

@@ -1,4 +1,5 @@
-import { type Address, placeName } from '../../client/index.ts'
+import { partitionName } from '../../base/index.ts'
+import type { Address } from '../../client/index.ts'
 import {
   Backup,
   type BackupResult,
@@ -148,7 +149,7 @@ function restorationText(restoration: Restoration): string {
   if (partitions.length === 0) return linesOf(['Nothing was left to be restored', ...remarks])
   const rows = table(
     [
-      { title: 'PARTITION', value: placeName },
+      { title: 'PARTITION', value: partitionName },
       { title: 'FIRST OFFSET', value: (each) => each.startOffset },
       { title: 'END OFFSET', value: (each) => each.endOffset },
       { title: 'LAST RECORD', value: ({ lastTimeMs }) => (lastTimeMs === null ? null : timeText(lastTimeMs)) },
@@ -158,7 +159,7 @@ function restorationText(restoration: Restoration): string {
   return `${rows}\n${linesOf([
     'Partitions end at different moments, so a transaction near the end may be restored in part',
     ...abortedTransactions.map(
-      (each) => `Aborted a transaction that was open in ${placeName(each)} from offset ${each.startOffset}`,
+      (each) => `Aborted a transaction that was open in ${partitionName(each)} from offset ${each.startOffset}`,
     ),
     ...listed('Groups with their offsets', groups.copied),
     ...listed('Groups that had members here, and keep their own offsets', groups.leftAlone),

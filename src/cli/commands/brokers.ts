@@ -1,9 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { zeroUuid } from '../../base/index.ts'
+import { partitionName, zeroUuid } from '../../base/index.ts'
 import {
   type Cluster,
   describeQuorum,
-  placeName,
   RequestRefusedError,
   registeredBrokers,
   removeVoter,
@@ -104,7 +103,7 @@ async function expectNoReplicas(cluster: Cluster, ids: readonly number[]): Promi
   )
   if (held.length === 0) return
   const holders = ids.filter((id) => held.some(({ replicas }) => replicas.includes(id)))
-  const sole = held.filter(({ isr }) => isr.every((id) => ids.includes(id))).map(placeName)
+  const sole = held.filter(({ isr }) => isr.every((id) => ids.includes(id))).map(partitionName)
   const loss = sole.length === 0 ? '' : ` No other broker has all records of ${someOf(sole)}.`
   throw new UnsafeOperationError(
     `Replicas of ${counted(held.length, 'partition')} are still on ${brokersText(holders)}.${loss} ` +

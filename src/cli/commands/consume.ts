@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util'
-import { parseExactJson } from '../../base/index.ts'
+import { parseExactJson, partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   beyondEndText,
   type Cluster,
@@ -11,9 +11,7 @@ import {
   GroupReader,
   matchingTopics,
   missingText,
-  type Place,
   parseFroms,
-  placeName,
   placesAllowed,
   type Range,
   startingOffsets,
@@ -179,10 +177,10 @@ async function createReading(
   const beyond = beyondEndText(from, ranges)
   if (beyond !== undefined) note(`rookery: ${beyond}`)
   const ends = until === undefined ? undefined : await startingOffsetsEach(cluster, places, until)
-  const endBy = new Map(ends?.map((range) => [placeName(range), range.nextOffset]))
+  const endBy = new Map(ends?.map((range) => [partitionName(range), range.nextOffset]))
   const starts = ranges.map((range): Range => {
     const endOffset = untilEnd || until !== undefined ? range.endOffset : Number.POSITIVE_INFINITY
-    return { ...range, endOffset: Math.min(endOffset, endBy.get(placeName(range)) ?? endOffset) }
+    return { ...range, endOffset: Math.min(endOffset, endBy.get(partitionName(range)) ?? endOffset) }
   })
   return new Fetcher(cluster, starts, handlers)
 }
@@ -193,8 +191,8 @@ async function wantedPlaces(
   topics: readonly string[],
   from: Froms,
   options: ConsumeOptions,
-): Promise<readonly Place[]> {
-  const places: Place[] = []
+): Promise<readonly TopicPartition[]> {
+  const places: TopicPartition[] = []
   for (const topic of topics) {
     const { partitions } = await cluster.topic(topic)
     const named = [...(options.partition ?? []), ...('all' in from ? [] : from.byPartition.keys())]
@@ -274,8 +272,8 @@ class Printer implements FetcherHandlers {
     return taken
   }
 
-  onOutOfRange(place: Place, fetchOffset: number, resumeOffset: number): void {
-    note(`rookery: Offset ${fetchOffset} is out of range for ${placeName(place)}: resuming from ${resumeOffset}`)
+  onOutOfRange(place: TopicPartition, fetchOffset: number, resumeOffset: number): void {
+    note(`rookery: Offset ${fetchOffset} is out of range for ${partitionName(place)}: resuming from ${resumeOffset}`)
   }
 
   /** Call after the last record. */

@@ -1,3 +1,4 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   beyondEndText,
   type Cluster,
@@ -7,9 +8,7 @@ import {
   listOffsets,
   missingPartition,
   missingText,
-  type Place,
   parseFroms,
-  placeName,
   placesAllowed,
   startingOffsetsEach,
 } from '../../client/index.ts'
@@ -24,7 +23,7 @@ export interface DeleteRecordsOptions extends ClusterCommandOptions {
   readonly execute?: boolean
 }
 
-interface Deletion extends Place {
+interface Deletion extends TopicPartition {
   readonly firstOffset: number
   readonly newFirstOffset: number
   readonly endOffset: number
@@ -66,7 +65,7 @@ async function planDeletions(
   before: Froms,
   only: readonly number[] | undefined,
 ): Promise<Deletion[]> {
-  const places: Place[] = []
+  const places: TopicPartition[] = []
   for (const topic of new Set(topics)) {
     const { partitions } = await cluster.topic(topic)
     const missing = missingPartition(before, partitions.length) ?? only?.find((each) => each >= partitions.length)
@@ -79,7 +78,7 @@ async function planDeletions(
   const beyond = beyondEndText(before, ranges)
   if (beyond !== undefined) throw new UsageError(beyond)
   return ranges.map(({ nextOffset, endOffset, ...place }) => {
-    const firstOffset = firsts.get(placeName(place)) ?? 0
+    const firstOffset = firsts.get(partitionName(place)) ?? 0
     return { ...place, firstOffset, newFirstOffset: Math.max(firstOffset, nextOffset), endOffset }
   })
 }

@@ -1,3 +1,4 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   type DescribedMember,
   deleteGroup,
@@ -8,8 +9,6 @@ import {
   groupByTopic,
   listGroupLags,
   listGroups,
-  type Place,
-  placeName,
   RequestRefusedError,
 } from '../../client/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
@@ -179,14 +178,14 @@ function membersText({ type, members }: GroupDescription): string {
 }
 
 function waitText({ memberId, clientId, host, partitions, targetPartitions }: DescribedMember): string {
-  const kept = new Set(targetPartitions?.map(placeName))
-  const held = partitionsText(partitions.filter((place) => !kept.has(placeName(place))))
+  const kept = new Set(targetPartitions?.map(partitionName))
+  const held = partitionsText(partitions.filter((place) => !kept.has(partitionName(place))))
   const action = held === null ? 'send a heartbeat' : `release ${held}`
   return `${printable(`The rebalance waits for member ${memberId} (${clientId}@${host}) to ${action}`)}\n`
 }
 
 /** `orders:0,1 refunds:2` */
-function partitionsText(places: readonly Place[]): string | null {
+function partitionsText(places: readonly TopicPartition[]): string | null {
   const topics = groupByTopic(places).map(([topic, numbers]) => `${topic}:${numbers}`)
   return topics.join(' ') || null
 }

@@ -1,4 +1,5 @@
-import { electLeaders, matchingTopics, type PartitionName } from '../../client/index.ts'
+import type { TopicPartition } from '../../base/index.ts'
+import { electLeaders, matchingTopics } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { confirmed, note } from '../output.ts'
@@ -20,7 +21,7 @@ export async function elect(patterns: readonly string[], options: ElectOptions):
   const question = 'Elect out-of-sync replicas as leaders? Acknowledged records that they lack will be lost'
   if (unclean && !yes && !(await confirmed(`${question}.`))) return
   await withCluster(options, async (cluster) => {
-    const named: PartitionName[] = []
+    const named: TopicPartition[] = []
     for (const topic of await matchingTopics(cluster, patterns)) {
       const { partitions } = await cluster.topic(topic)
       const wanted = only ?? partitions.map(({ partition }) => partition)

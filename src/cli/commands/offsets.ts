@@ -1,3 +1,4 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   beyondEndText,
   earliest,
@@ -5,9 +6,7 @@ import {
   listOffsets,
   missingPartition,
   missingText,
-  type Place,
   parseFroms,
-  placeName,
   placesAllowed,
   startingOffsetsEach,
 } from '../../client/index.ts'
@@ -20,7 +19,7 @@ export interface OffsetsOptions extends ClusterCommandOptions {
   readonly at?: string
 }
 
-interface PartitionOffsets extends Place {
+interface PartitionOffsets extends TopicPartition {
   readonly firstOffset: number
   /** Exclusive. */
   readonly endOffset: number
@@ -44,8 +43,8 @@ export async function offsets(topic: string, options: OffsetsOptions): Promise<v
     const ranges = at === undefined ? [] : await startingOffsetsEach(cluster, places, at)
     const offsetBy = new Map(ranges.map((range) => [range.partition, range.nextOffset]))
     const rows = places.map(({ partition }): PartitionOffsets => {
-      const firstOffset = firsts.get(placeName({ topic, partition })) ?? 0
-      const endOffset = ends.get(placeName({ topic, partition })) ?? 0
+      const firstOffset = firsts.get(partitionName({ topic, partition })) ?? 0
+      const endOffset = ends.get(partitionName({ topic, partition })) ?? 0
       const offset = offsetBy.get(partition) ?? null
       return { topic, partition, firstOffset, endOffset, ...(at === undefined ? {} : { offset }) }
     })

@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { decodeTextFile, messageOf } from '../../base/index.ts'
+import { decodeTextFile, messageOf, type TopicPartition } from '../../base/index.ts'
 import {
   alterReassignments,
   type Cluster,
@@ -12,7 +12,6 @@ import {
   moveToFolders,
   notInFolders,
   type OngoingReassignment,
-  type PartitionName,
   type Placement,
   type ReassignmentChange,
   type ReplicaFolder,
@@ -188,7 +187,7 @@ export async function cancel(path: string | undefined, options: CancelOptions): 
   if (options.removeThrottle === true && options.all !== true) throw new UsageError('--remove-throttle needs --all')
   const planned = path === undefined ? undefined : (await readPlan(path)).placements
   await withCluster(options, async (cluster) => {
-    const named: readonly PartitionName[] = planned ?? (await listReassignments(cluster))
+    const named: readonly TopicPartition[] = planned ?? (await listReassignments(cluster))
     const changes = named.map(({ topic, partition }): ReassignmentChange => ({ topic, partition, replicas: null }))
     const outcomes = changes.length === 0 ? [] : await alterReassignments(cluster, changes)
     await showPartitionOutcomes(options, outcomes, (name) => `Partition ${name}: reassignment cancelled`)
@@ -198,7 +197,7 @@ export async function cancel(path: string | undefined, options: CancelOptions): 
   })
 }
 
-function nameOf({ topic, partition }: PartitionName): string {
+function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}-${partition}`
 }
 

@@ -1,4 +1,5 @@
-import { matchingTopics, placeName } from '../../client/index.ts'
+import { partitionName } from '../../base/index.ts'
+import { matchingTopics } from '../../client/index.ts'
 import {
   type ClusterLayout,
   expectAllTopicsVisible,
@@ -56,7 +57,9 @@ export async function drain(leaving: readonly number[], options: MoveOptions): P
       const obstacle = isOffline ? offlineAdvice : obstacleOf(next)
       if (obstacle !== undefined || round === maxDrainRounds) {
         const reason = obstacle ?? 'Run the command again'
-        throw new UnsafeOperationError(`Still on ${brokersText(leaving)}: ${someOf(left.map(placeName))}. ${reason}`)
+        throw new UnsafeOperationError(
+          `Still on ${brokersText(leaving)}: ${someOf(left.map(partitionName))}. ${reason}`,
+        )
       }
       if (!(await runPlan(cluster, next, options))) return
     }
@@ -97,7 +100,7 @@ export async function changeReplicationFactor(
       ({ leaderId, replicas }) => leaderId < 0 && replicas.length !== replicationFactor,
     )
     if (unchanged.length > 0)
-      throw new UnsafeOperationError(`Not changed: ${someOf(unchanged.map(placeName))}. ${offlineAdvice}`)
+      throw new UnsafeOperationError(`Not changed: ${someOf(unchanged.map(partitionName))}. ${offlineAdvice}`)
   })
 }
 
@@ -111,7 +114,7 @@ function expectBrokers({ brokers, partitions }: ClusterLayout, ids: readonly num
 /** A plan takes over the running reassignments of its own topics. It would take the throttle away from the others. */
 function expectNoOtherReassignments({ partitions, reassignments }: ClusterLayout): void {
   const topics = new Set(partitions.map(({ topic }) => topic))
-  const others = reassignments.filter(({ topic }) => !topics.has(topic)).map(placeName)
+  const others = reassignments.filter(({ topic }) => !topics.has(topic)).map(partitionName)
   if (others.length === 0) return
   const advice = 'Wait for them, or use `rookery reassign cancel --all`'
   throw new UnsafeOperationError(`Other partitions are being reassigned: ${someOf(others)}. ${advice}`)

@@ -1,3 +1,4 @@
+import { partitionName } from '../../base/index.ts'
 import {
   abortHanging,
   type Cluster,
@@ -6,7 +7,6 @@ import {
   findHanging,
   listTransactions,
   type OpenTransaction,
-  placeName,
   type TransactionDescription,
 } from '../../client/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
@@ -59,7 +59,7 @@ export async function describe(ids: readonly string[], options: ClusterCommandOp
           { title: 'EPOCH', value: (each) => each.producerEpoch },
           { title: 'STARTED', value: (each) => agoText(each.startTimestamp) },
           { title: 'TIMEOUT', value: (each) => durationText(each.timeoutMs) },
-          { title: 'PARTITIONS', value: (each) => each.partitions.map(placeName).join(',') || null, isWhole: true },
+          { title: 'PARTITIONS', value: (each) => each.partitions.map(partitionName).join(',') || null, isWhole: true },
         ],
         described,
       )
@@ -141,7 +141,7 @@ function hangingText(hanging: readonly OpenTransaction[], { idle }: ListOptions)
     return `No hanging transactions${idle > 0 ? ` that are idle for ${idle} min (--idle)` : ''}\n`
   return table(
     [
-      { title: 'PARTITION', value: (each) => placeName(each) },
+      { title: 'PARTITION', value: (each) => partitionName(each) },
       { title: 'PRODUCER', value: (each) => each.producerId },
       { title: 'EPOCH', value: (each) => each.producerEpoch },
       { title: 'START OFFSET', value: (each) => each.startOffset },

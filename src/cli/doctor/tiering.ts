@@ -1,5 +1,5 @@
-import { listText } from '../../base/index.ts'
-import { type Cluster, describeTiering, placeName, type TieringDescription } from '../../client/index.ts'
+import { listText, partitionName } from '../../base/index.ts'
+import { type Cluster, describeTiering, type TieringDescription } from '../../client/index.ts'
 import { counted, durationText, sizeText } from '../output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 
@@ -43,7 +43,7 @@ function uploadFindings(brokerId: number, replicas: TieringDescription['tieredRe
   const troubled = replicas.filter(({ overdueMs, error }) => overdueMs > maxOverdueMs || error !== '')
   const [worst] = troubled.toSorted((left, right) => right.overdueMs - left.overdueMs)
   if (worst === undefined) return []
-  const subject = `${placeName(worst)}${troubled.length > 1 ? ` and ${troubled.length - 1} more` : ''}`
+  const subject = `${partitionName(worst)}${troubled.length > 1 ? ` and ${troubled.length - 1} more` : ''}`
   const cause = worst.error === '' ? '' : `: ${worst.error}`
   if (worst.overdueMs <= maxOverdueMs) {
     const message = `Broker ${brokerId} had an error of the store for ${subject}${cause}`

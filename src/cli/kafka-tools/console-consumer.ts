@@ -1,13 +1,12 @@
 import { type Command, Option } from 'commander'
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   type Cluster,
   type FetchedRecord,
   Fetcher,
   type FetcherHandlers,
   GroupReader,
-  type Place,
   parseFrom,
-  placeName,
   startingOffsets,
 } from '../../client/index.ts'
 import { endSignals, UsageError } from '../exit.ts'
@@ -90,7 +89,7 @@ async function consume(cluster: Cluster, client: Properties, options: Options): 
   }
   const reader = await createReader(cluster, client, options, {
     onOutOfRange: (place, offset, next) =>
-      note(`Offset ${offset} is out of range for ${placeName(place)}: reading from ${next}`),
+      note(`Offset ${offset} is out of range for ${partitionName(place)}: reading from ${next}`),
     onRecords: async (records) => {
       const taken = records.slice(0, maxCount - count)
       count += taken.length
@@ -135,7 +134,7 @@ async function createReader(
       handlers,
     })
   }
-  const places: Place[] = topics
+  const places: TopicPartition[] = topics
     .flatMap(({ name, partitions }) => partitions.map(({ partition }) => ({ topic: name, partition })))
     .filter(({ partition }) => partition === (options.partition ?? partition))
   if (places.length === 0) throw new UsageError(`${options.topic} has no partition ${options.partition}`)

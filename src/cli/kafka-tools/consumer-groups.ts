@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { addressText } from '../../base/index.ts'
+import { addressText, type TopicPartition } from '../../base/index.ts'
 import {
   type Cluster,
   deleteGroup,
@@ -7,7 +7,6 @@ import {
   type GroupDescription,
   groupByTopic,
   listGroups,
-  type Place,
   RequestRefusedError,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
@@ -139,7 +138,7 @@ async function printMembers(
   if (verbose) titles.push('CURRENT-EPOCH', 'CURRENT-ASSIGNMENT', 'TARGET-EPOCH', 'TARGET-ASSIGNMENT')
   const showsProtocols = verbose && new Set(members.map(({ isClassic }) => isClassic)).size > 1
   if (showsProtocols) titles.push('UPGRADED')
-  const textOf = (places: readonly Place[]) =>
+  const textOf = (places: readonly TopicPartition[]) =>
     groupByTopic(places)
       .map(([topic, numbers]) => `${topic}:${numbers}`)
       .join(';')

@@ -1,4 +1,5 @@
 import { InvalidArgumentError } from 'commander'
+import { partitionName } from '../../base/index.ts'
 import {
   applyReset,
   type Cluster,
@@ -6,7 +7,6 @@ import {
   expectNoError,
   type From,
   type OffsetReset,
-  placeName,
   planReset,
   shiftedReset,
 } from '../../client/index.ts'
@@ -103,7 +103,7 @@ function targetOf({ toLatest, toOffset, toDatetime, byDuration }: OffsetOptions,
 
 function shifted(toBeginning: OffsetReset, count: number): OffsetReset {
   if (toBeginning.committedOffset === null && count !== 0) {
-    throw new UsageError(`Cannot shift the offset of ${placeName(toBeginning)}: none is committed`)
+    throw new UsageError(`Cannot shift the offset of ${partitionName(toBeginning)}: none is committed`)
   }
   return shiftedReset(toBeginning, count)
 }

@@ -1,9 +1,9 @@
-import { listText, metadataTopic, type Uuid, zeroUuid } from '../../base/index.ts'
+import { listText, metadataTopic, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
 import { apis, type DescribeQuorumResponse, ErrorCode, errorByCode, errorName } from '../../protocol/index.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { ClusterUnreachableError, connectionFaultText, RequestRefusedError } from '../errors.ts'
-import { latest, type Place, probeOffsets } from '../offsets.ts'
+import { latest, probeOffsets } from '../offsets.ts'
 import { isConnectionFault } from '../retry-state.ts'
 import { featuresOf } from './features.ts'
 import { findFencedFullDisks } from './full-disks.ts'
@@ -186,7 +186,7 @@ export async function registeredBrokers(cluster: Cluster): Promise<readonly { id
 export async function describeHealth(cluster: Cluster, topics: readonly TopicMetadata[]): Promise<PartitionHealth> {
   const offline: string[] = []
   const usersFirst = topics.toSorted((left, right) => Number(left.isInternal) - Number(right.isInternal))
-  const led: Place[] = []
+  const led: TopicPartition[] = []
   let count = 0
   for (const { name, partitions } of usersFirst) {
     count += partitions.length

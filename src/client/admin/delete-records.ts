@@ -1,7 +1,8 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
-import { groupByLeader, type Place, placeName } from '../offsets.ts'
+import { groupByLeader } from '../offsets.ts'
 
 /**
  * Deletes the records below an offset in each partition. Nothing is deleted unless every partition has a leader. Throws
@@ -9,7 +10,7 @@ import { groupByLeader, type Place, placeName } from '../offsets.ts'
  */
 export async function deleteRecords(
   cluster: Cluster,
-  cuts: readonly (Place & { readonly beforeOffset: number })[],
+  cuts: readonly (TopicPartition & { readonly beforeOffset: number })[],
 ): Promise<void> {
   const { timeoutMs } = cluster
   await cluster.retrying(async () => {
@@ -23,7 +24,7 @@ export async function deleteRecords(
       for (const { name: topic, partitions } of response.topics) {
         for (const { partitionIndex: partition, errorCode } of partitions) {
           const reason = errorCode === ErrorCode.POLICY_VIOLATION ? compactedText : undefined
-          expectNoError(`Records of ${placeName({ topic, partition })}`, errorCode, reason)
+          expectNoError(`Records of ${partitionName({ topic, partition })}`, errorCode, reason)
         }
       }
     }

@@ -1,9 +1,9 @@
-import { RookeryError } from '../../base/index.ts'
+import { partitionName, RookeryError, type TopicPartition } from '../../base/index.ts'
 import { nextTurn } from '../../platform/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
-import { latest, type Place, placeName, probeOffsets } from '../offsets.ts'
+import { latest, probeOffsets } from '../offsets.ts'
 import { allPartitionsOf, type GroupListing, listGroups, listingOf } from './groups.ts'
 import { askShareOffsets } from './share-offsets.ts'
 
@@ -90,13 +90,13 @@ export async function groupLags(
   )
   const places = await allPartitionsOf(cluster, commits.partitions)
   const ends = await probeOffsets(cluster, places, latest)
-  const hasRecords = (place: Place) => (ends.get(placeName(place)) ?? 0) !== 0
+  const hasRecords = (place: TopicPartition) => (ends.get(partitionName(place)) ?? 0) !== 0
   const withRecords = Map.groupBy(places.filter(hasRecords), ({ topic }) => topic)
   for (const row of rows) {
     for (const topic of row.topics) row.uncommittedPartitions += withRecords.get(topic)?.length ?? 0
   }
   for (const partition of commits.partitions) {
-    const end = ends.get(placeName(partition))
+    const end = ends.get(partitionName(partition))
     const isCounted = hasRecords(partition)
     partition.rows.forEach((row, index) => {
       if (isCounted) row.uncommittedPartitions--
@@ -192,7 +192,7 @@ async function readCommits(
 }
 
 /** The groups that read a partition, and at the same index the offset of each. */
-interface PartitionCommits extends Place {
+interface PartitionCommits extends TopicPartition {
   readonly rows: Row[]
   readonly offsets: number[]
 }

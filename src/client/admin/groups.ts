@@ -1,9 +1,9 @@
-import { addressText } from '../../base/index.ts'
+import { addressText, partitionName, type TopicPartition } from '../../base/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { describeMembership, type Membership } from '../membership.ts'
-import { byTopicAndPartition, latest, type Place, placeName, probeOffsets } from '../offsets.ts'
+import { byTopicAndPartition, latest, probeOffsets } from '../offsets.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
 
 export interface GroupListing {
@@ -54,7 +54,7 @@ export interface GroupDescription extends Membership {
   readonly uncommittedPartitions: number
 }
 
-export interface GroupOffset extends Place {
+export interface GroupOffset extends TopicPartition {
   /** The next to be read, or a share group's start offset; null when nothing is committed. */
   readonly committedOffset: number | null
   /** Exclusive; null for a partition that isn't there any more, or can't be asked. */
@@ -85,7 +85,7 @@ export async function deleteGroup(cluster: Cluster, groupId: string): Promise<vo
   })
 }
 
-/** The group's committed offsets, by `placeName`. */
+/** The group's committed offsets, by `partitionName`. */
 export async function fetchCommitted(cluster: Cluster, groupId: string): Promise<readonly CommittedOffset[]> {
   return await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)
@@ -104,7 +104,7 @@ export async function fetchCommitted(cluster: Cluster, groupId: string): Promise
   })
 }
 
-export interface CommittedOffset extends Place {
+export interface CommittedOffset extends TopicPartition {
   readonly committedOffset: number
   /** Text that the consumer stored with the offset. */
   readonly metadata: string | null
@@ -124,14 +124,14 @@ async function groupOffsets(
   const shared = type === 'share' ? await fetchShareOffsets(cluster, groupId) : undefined
   const committed =
     shared?.map((each) => ({ ...each, committedOffset: each.startOffset })) ?? (await fetchCommitted(cluster, groupId))
-  const shareLags = new Map(shared?.map((each) => [placeName(each), each.lag]))
-  const committedBy = new Map(committed.map((each) => [placeName(each), each.committedOffset]))
+  const shareLags = new Map(shared?.map((each) => [partitionName(each), each.lag]))
+  const committedBy = new Map(committed.map((each) => [partitionName(each), each.committedOffset]))
   const memberBy = new Map(
-    members.flatMap(({ memberId, partitions }) => partitions.map((p) => [placeName(p), memberId])),
+    members.flatMap(({ memberId, partitions }) => partitions.map((p) => [partitionName(p), memberId])),
   )
-  const places = new Map<string, Place>()
+  const places = new Map<string, TopicPartition>()
   for (const place of [...committed, ...members.flatMap(({ partitions }) => partitions)]) {
-    places.set(placeName(place), { topic: place.topic, partition: place.partition })
+    places.set(partitionName(place), { topic: place.topic, partition: place.partition })
   }
   const ends = await probeOffsets(cluster, await allPartitionsOf(cluster, [...places.values()]), latest)
   const offsets = [...places].map(([name, place]): GroupOffset => {
@@ -150,7 +150,10 @@ async function groupOffsets(
 }
 
 /** Every partition of the topics that `places` name. A deleted topic has none. */
-export async function allPartitionsOf(cluster: Cluster, places: readonly Place[]): Promise<readonly Place[]> {
+export async function allPartitionsOf(
+  cluster: Cluster,
+  places: readonly TopicPartition[],
+): Promise<readonly TopicPartition[]> {
   if (places.length === 0) return places
   const names = new Set(places.map(({ topic }) => topic))
   const { topics } = await cluster.refresh([...names])

@@ -1,11 +1,12 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
-import { groupByLeader, groupByTopic, type Place, placeName } from '../offsets.ts'
+import { groupByLeader, groupByTopic } from '../offsets.ts'
 import { describeTransaction, listTransactions } from './transactions.ts'
 
 /** A transaction as the leader of one partition sees it. */
-export interface OpenTransaction extends Place {
+export interface OpenTransaction extends TopicPartition {
   readonly producerId: number
   readonly producerEpoch: number
   readonly coordinatorEpoch: number
@@ -20,7 +21,7 @@ export interface OpenTransaction extends Place {
  */
 export async function findHanging(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly TopicPartition[],
   minIdleMs: number,
 ): Promise<readonly OpenTransaction[]> {
   const nowMs = cluster.platform.clock.now()
@@ -28,7 +29,7 @@ export async function findHanging(
   const idle = open.filter(({ lastTimestamp }) => Math.max(0, nowMs - lastTimestamp) >= minIdleMs)
   if (idle.length === 0) return []
   const coordinated = await coordinatedPartitions(cluster, [...new Set(idle.map(({ producerId }) => producerId))])
-  const orphans = idle.filter((each) => coordinated.get(each.producerId)?.has(placeName(each)) !== true)
+  const orphans = idle.filter((each) => coordinated.get(each.producerId)?.has(partitionName(each)) !== true)
   // A transaction that ended between the two questions looks orphaned too.
   return await stillOpen(cluster, orphans)
 }
@@ -52,7 +53,7 @@ export async function abortHanging(cluster: Cluster, transaction: OpenTransactio
     }
     const { markers } = await leader.call(apis.WriteTxnMarkers, { markers: [marker] })
     const errorCode = markers[0]?.topics[0]?.partitions[0]?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
-    expectNoError(`Abort of producer ${producerId} in ${placeName(transaction)}`, errorCode)
+    expectNoError(`Abort of producer ${producerId} in ${partitionName(transaction)}`, errorCode)
     return true
   })
 }
@@ -78,7 +79,7 @@ async function coordinatedPartitions(
   const coordinated = new Map<number, ReadonlySet<string>>()
   for (const { transactionalId, producerId } of listed) {
     const described = await describeTransaction(cluster, transactionalId)
-    coordinated.set(producerId, new Set(described?.partitions.map(placeName)))
+    coordinated.set(producerId, new Set(described?.partitions.map(partitionName)))
   }
   return coordinated
 }
@@ -91,7 +92,7 @@ async function stillOpen(cluster: Cluster, known: readonly OpenTransaction[]): P
 /** All transactions that are open in the partitions, hanging or not. */
 export async function openTransactions(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly TopicPartition[],
 ): Promise<readonly OpenTransaction[]> {
   return await cluster.retrying(async () => {
     const byLeader = [...(await groupByLeader(cluster, places))]
@@ -99,7 +100,11 @@ export async function openTransactions(
   })
 }
 
-async function askLeader(cluster: Cluster, leaderId: number, places: readonly Place[]): Promise<OpenTransaction[]> {
+async function askLeader(
+  cluster: Cluster,
+  leaderId: number,
+  places: readonly TopicPartition[],
+): Promise<OpenTransaction[]> {
   const leader = await cluster.broker(leaderId)
   const topics = groupByTopic(places).map(([name, partitionIndexes]) => ({ name, partitionIndexes }))
   const answer = await leader.call(apis.DescribeProducers, { topics })

@@ -1,9 +1,9 @@
-import { chunksOf, messageOf, UsageError } from '../../base/index.ts'
+import { chunksOf, messageOf, partitionName, UsageError } from '../../base/index.ts'
 import type { RecordInput } from '../../protocol/index.ts'
 import { BatchingProducer } from '../batching-producer.ts'
 import type { Cluster } from '../cluster.ts'
 import type { FetchedRecord } from '../fetcher.ts'
-import { latest, listOffsets, placeName } from '../offsets.ts'
+import { latest, listOffsets } from '../offsets.ts'
 import { deadLetterPrefix } from '../queue-topics.ts'
 import { type FailedJob, headerOf, readRanges, retriedHeader } from './queue-records.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
@@ -74,7 +74,7 @@ async function contentOf(cluster: Cluster, job: FailedJob): Promise<Omit<RecordI
 
 async function originalOf(cluster: Cluster, job: FailedJob): Promise<FetchedRecord | undefined> {
   const { topic, partition, offset, letter } = job
-  if (offset >= ((await listOffsets(cluster, [job], latest)).get(placeName(job)) ?? 0)) return undefined
+  if (offset >= ((await listOffsets(cluster, [job], latest)).get(partitionName(job)) ?? 0)) return undefined
   const found: FetchedRecord[] = []
   await readRanges(cluster, [{ topic, partition, nextOffset: offset, endOffset: offset + 1 }], (each) =>
     found.push(each),

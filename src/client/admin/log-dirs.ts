@@ -1,7 +1,8 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
-import { groupByTopic, type Place, placeName } from '../offsets.ts'
+import { groupByTopic } from '../offsets.ts'
 
 export interface LogDir {
   readonly path: string
@@ -12,7 +13,7 @@ export interface LogDir {
   /** Size and free space of its disk; null if the broker does not report them. */
   readonly totalBytes: number | null
   readonly freeBytes: number | null
-  readonly replicas: readonly (Place & { readonly bytes: number; readonly tiering?: TieredSizes })[]
+  readonly replicas: readonly (TopicPartition & { readonly bytes: number; readonly tiering?: TieredSizes })[]
 }
 
 interface TieredSizes {
@@ -26,14 +27,14 @@ interface TieredSizes {
 export async function describeLogDirs(
   cluster: Cluster,
   brokerId: number,
-  places: readonly Place[] | null,
+  places: readonly TopicPartition[] | null,
 ): Promise<readonly LogDir[]> {
   const topics = places && groupByTopic(places).map(([topic, partitions]) => ({ topic, partitions }))
   const response = await (await cluster.broker(brokerId)).call(apis.DescribeLogDirs, { topics })
   expectNoError(`Log directories of broker ${brokerId}`, response.errorCode)
   const tiered = new Map(
     response.tieredReplicas.map((each) => [
-      placeName(each),
+      partitionName(each),
       { tiering: { remoteBytes: each.remoteSize, newReplicaBytes: each.newReplicaSize } },
     ]),
   )
@@ -50,7 +51,7 @@ export async function describeLogDirs(
           topic,
           partition,
           bytes,
-          ...tiered.get(placeName({ topic, partition })),
+          ...tiered.get(partitionName({ topic, partition })),
         })),
     ),
   }))

@@ -1,5 +1,6 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { earliest, latest, listOffsets, type Place, placeName } from '../offsets.ts'
+import { earliest, latest, listOffsets } from '../offsets.ts'
 import { fetchCommitted } from './groups.ts'
 import type { OffsetReset } from './offset-reset.ts'
 
@@ -26,19 +27,19 @@ export async function planImport(
 ): Promise<ImportPlan> {
   const partitionCounts = new Map((await cluster.allTopics()).map(({ name, partitions }) => [name, partitions.length]))
   const plan: ImportPlan = { offsets: [], skipped: [] }
-  const valid: (Place & { readonly source: StoredOffset })[] = []
+  const valid: (TopicPartition & { readonly source: StoredOffset })[] = []
   for (const source of stored) {
     const reason = problemOf(source, partitionCounts.get(source.topic))
     if (reason === undefined) valid.push({ topic: source.topic, partition: Number(source.partition), source })
     else plan.skipped.push({ ...source, reason })
   }
   const committed = new Map(
-    (await fetchCommitted(cluster, groupId)).map((each) => [placeName(each), each.committedOffset]),
+    (await fetchCommitted(cluster, groupId)).map((each) => [partitionName(each), each.committedOffset]),
   )
   const firsts = await listOffsets(cluster, valid, earliest)
   const ends = await listOffsets(cluster, valid, latest)
   for (const { source, ...place } of valid) {
-    const name = placeName(place)
+    const name = partitionName(place)
     const zookeeperOffset = Number(source.text)
     const endOffset = ends.get(name) ?? 0
     // Such an offset belongs to another log. Moving it to the end would skip records that the group never read.

@@ -1,14 +1,14 @@
-import { UsageError } from '../../base/index.ts'
+import { partitionName, type TopicPartition, UsageError } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { isShareGroup } from '../membership.ts'
 import { commitOffsets } from '../offset-commit.ts'
-import { byTopicAndPartition, earliest, latest, listOffsets, type Place, placeName } from '../offsets.ts'
+import { byTopicAndPartition, earliest, latest, listOffsets } from '../offsets.ts'
 import { type Froms, missingPartition, startingOffsetsEach } from '../starting-offsets.ts'
 import { type CommittedOffset, fetchCommitted } from './groups.ts'
 import { activeGroupError, alterShareOffsets, fetchShareOffsets } from './share-offsets.ts'
 
-export interface OffsetReset extends Place {
+export interface OffsetReset extends TopicPartition {
   /** Null: nothing is committed. */
   readonly committedOffset: number | null
   /** Within the partition: between its first offset and its end. */
@@ -30,12 +30,12 @@ export async function planReset(
   to: Froms,
 ): Promise<readonly OffsetReset[]> {
   const committed = await fetchPositions(cluster, groupId)
-  const committedBy = new Map(committed.map((each) => [placeName(each), each.committedOffset]))
-  const places: Place[] = []
+  const committedBy = new Map(committed.map((each) => [partitionName(each), each.committedOffset]))
+  const places: TopicPartition[] = []
   for (const topic of new Set(topics.length > 0 ? topics : committed.map((each) => each.topic))) {
     const { partitions } = await cluster.topic(topic)
     for (const { partition } of partitions) {
-      const isWanted = topics.length > 0 || committedBy.has(placeName({ topic, partition }))
+      const isWanted = topics.length > 0 || committedBy.has(partitionName({ topic, partition }))
       if (isWanted) places.push({ topic, partition })
     }
   }
@@ -47,7 +47,7 @@ export async function planReset(
   const firsts = await listOffsets(cluster, places, earliest)
   const ranges = await startingOffsetsEach(cluster, places, to)
   return ranges.map(({ topic, partition, nextOffset, endOffset }) => {
-    const name = placeName({ topic, partition })
+    const name = partitionName({ topic, partition })
     const newOffset = Math.min(Math.max(nextOffset, firsts.get(name) ?? 0), endOffset)
     return { topic, partition, committedOffset: committedBy.get(name) ?? null, newOffset, lag: endOffset - newOffset }
   })
@@ -74,13 +74,15 @@ export async function planCopy(
   const copied = (await fetchPositions(cluster, source))
     .filter(({ topic }) => topics.length === 0 || topics.includes(topic))
     .sort(byTopicAndPartition)
-  const before = new Map((await fetchPositions(cluster, target)).map((each) => [placeName(each), each.committedOffset]))
+  const before = new Map(
+    (await fetchPositions(cluster, target)).map((each) => [partitionName(each), each.committedOffset]),
+  )
   const ends = await listOffsets(cluster, copied, latest)
   return copied.map(({ committedOffset: newOffset, metadata, ...place }) => ({
     ...place,
-    committedOffset: before.get(placeName(place)) ?? null,
+    committedOffset: before.get(partitionName(place)) ?? null,
     newOffset,
-    lag: Math.max(0, (ends.get(placeName(place)) ?? 0) - newOffset),
+    lag: Math.max(0, (ends.get(partitionName(place)) ?? 0) - newOffset),
     metadata,
   }))
 }
@@ -90,7 +92,7 @@ async function fetchPositions(cluster: Cluster, groupId: string): Promise<readon
   if (!(await isShareGroup(cluster, groupId))) return await fetchCommitted(cluster, groupId)
   return (await fetchShareOffsets(cluster, groupId)).flatMap(({ topic, partition, startOffset, errorCode }) => {
     if (startOffset !== null) return [{ topic, partition, committedOffset: startOffset, metadata: null }]
-    expectNoError(`Offset of group ${groupId} in ${placeName({ topic, partition })}`, errorCode)
+    expectNoError(`Offset of group ${groupId} in ${partitionName({ topic, partition })}`, errorCode)
     return []
   })
 }
@@ -99,7 +101,7 @@ async function fetchPositions(cluster: Cluster, groupId: string): Promise<readon
 export async function applyReset(
   cluster: Cluster,
   groupId: string,
-  resets: readonly (Place & Pick<OffsetReset, 'newOffset' | 'metadata'>)[],
+  resets: readonly (TopicPartition & Pick<OffsetReset, 'newOffset' | 'metadata'>)[],
 ): Promise<void> {
   if (await isShareGroup(cluster, groupId)) return await alterShareOffsets(cluster, groupId, resets)
   const commits = resets.map(({ topic, partition, newOffset: offset, metadata = '' }) => ({

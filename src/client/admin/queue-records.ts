@@ -1,7 +1,7 @@
-import { scheduleHeaders, statedDueTime } from '../../base/index.ts'
+import { partitionName, scheduleHeaders, statedDueTime } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { type FetchedRecord, Fetcher } from '../fetcher.ts'
-import { earliest, latest, listOffsets, placeName } from '../offsets.ts'
+import { earliest, latest, listOffsets } from '../offsets.ts'
 import { deadLetterPrefix, jobIdHeader } from '../queue-topics.ts'
 
 /**
@@ -44,8 +44,8 @@ export function wholeTopicScan(cluster: Cluster): TopicScan {
     const ends = await listOffsets(cluster, partitions, latest)
     const ranges = partitions.map((each) => ({
       ...each,
-      nextOffset: firsts.get(placeName(each)) ?? 0,
-      endOffset: ends.get(placeName(each)) ?? 0,
+      nextOffset: firsts.get(partitionName(each)) ?? 0,
+      endOffset: ends.get(partitionName(each)) ?? 0,
     }))
     await readRanges(cluster, ranges, take)
     return true

@@ -1,9 +1,9 @@
-import { RookeryError, scheduleSuffix, UsageError } from '../../base/index.ts'
+import { RookeryError, scheduleSuffix, type TopicPartition, UsageError } from '../../base/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { connectionFaultText, UnknownTopicError } from '../errors.ts'
 import { describeMembership } from '../membership.ts'
-import { groupByLeader, type Place } from '../offsets.ts'
+import { groupByLeader } from '../offsets.ts'
 import { deadLetterTopicKey, groupSettingsOf } from '../queue-topics.ts'
 import { describeConfigs } from './configs.ts'
 import { type FailedJob, type ScheduledJob, scanFailed, scanScheduled, type TopicScan } from './queue-records.ts'
@@ -132,7 +132,7 @@ export class QueueSurvey {
   }
 
   /** Only a partition's leader knows its locks. */
-  async #countRunning(groupId: string, partitions: readonly Place[]): Promise<number | null> {
+  async #countRunning(groupId: string, partitions: readonly TopicPartition[]): Promise<number | null> {
     let count = 0
     for (const [leaderId, led] of await groupByLeader(this.#cluster, partitions)) {
       const topics = [{ topicName: led[0]!.topic, partitions: led.map(({ partition }) => partition) }]

@@ -1,31 +1,26 @@
-import { isUnderReplicated, partitionName } from '../../base/index.ts'
+import { isUnderReplicated, partitionName, type TopicPartition } from '../../base/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
 import { isConnectionFault } from '../retry-state.ts'
 
-export interface PartitionName {
-  readonly topic: string
-  readonly partition: number
-}
-
 /** Replicas that a partition has, or is to have, the preferred leader first. */
-export interface Placement extends PartitionName {
+export interface Placement extends TopicPartition {
   readonly replicas: readonly number[]
 }
 
-export interface ReassignmentChange extends PartitionName {
+export interface ReassignmentChange extends TopicPartition {
   /** Null cancels the running reassignment. */
   readonly replicas: readonly number[] | null
 }
 
 /** The result for one partition. */
-export interface PartitionOutcome extends PartitionName {
+export interface PartitionOutcome extends TopicPartition {
   readonly error: RequestRefusedError | undefined
 }
 
 /** A reassignment that runs. */
-export interface OngoingReassignment extends PartitionName {
+export interface OngoingReassignment extends TopicPartition {
   readonly replicas: readonly number[]
   readonly adding: readonly number[]
   readonly removing: readonly number[]
@@ -111,7 +106,7 @@ export async function findUnderReplicated(cluster: Cluster, topics: readonly Top
 export async function electLeaders(
   cluster: Cluster,
   electionType: 'preferred' | 'unclean',
-  partitions: readonly PartitionName[] | null,
+  partitions: readonly TopicPartition[] | null,
 ): Promise<readonly PartitionOutcome[]> {
   const connection = await cluster.controller()
   const topicPartitions =
@@ -131,7 +126,7 @@ export async function electLeaders(
   )
 }
 
-function grouped<Named extends PartitionName>(partitions: readonly Named[]): Map<string, Named[]> {
+function grouped<Named extends TopicPartition>(partitions: readonly Named[]): Map<string, Named[]> {
   const topics = new Map<string, Named[]>()
   for (const each of partitions) {
     const known = topics.get(each.topic)
@@ -141,7 +136,7 @@ function grouped<Named extends PartitionName>(partitions: readonly Named[]): Map
   return topics
 }
 
-function outcome(name: PartitionName, errorCode: number, message: string | null): PartitionOutcome {
+function outcome(name: TopicPartition, errorCode: number, message: string | null): PartitionOutcome {
   const what = `Partition ${name.topic}-${name.partition}`
   return { ...name, error: errorCode === 0 ? undefined : new RequestRefusedError(what, errorCode, message) }
 }

@@ -1,10 +1,10 @@
+import type { TopicPartition } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { RequestRefusedError, UnknownBrokerError } from '../errors.ts'
-import type { PartitionName } from './reassignments.ts'
 
 /** The target folder of a replica on its broker. */
-export interface ReplicaFolder extends PartitionName {
+export interface ReplicaFolder extends TopicPartition {
   readonly broker: number
   /** Absolute. */
   readonly path: string

@@ -1,6 +1,5 @@
-import { RookeryError } from '../../base/index.ts'
+import { partitionName, RookeryError, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { type Place, placeName } from '../offsets.ts'
 import { describeLogDirs, type LogDir } from './log-dirs.ts'
 import type { OngoingReassignment } from './reassignments.ts'
 
@@ -8,16 +7,16 @@ import type { OngoingReassignment } from './reassignments.ts'
 export class ReplicaSizes {
   /** By broker id. A broker that did not respond is missing. */
   readonly logDirs: ReadonlyMap<number, readonly LogDir[]>
-  /** By `placeName`, then by broker id. */
+  /** By `partitionName`, then by broker id. */
   readonly #bytes = new Map<string, Map<number, number>>()
-  /** By `placeName`; only partitions of tiered topics. */
+  /** By `partitionName`; only partitions of tiered topics. */
   readonly #tiered = new Map<string, { readonly remoteBytes: number; readonly newReplicaBytes: number }>()
 
   constructor(logDirs: ReadonlyMap<number, readonly LogDir[]>) {
     this.logDirs = logDirs
     for (const [brokerId, directories] of logDirs) {
       for (const replica of directories.flatMap(({ replicas }) => replicas)) {
-        const name = placeName(replica)
+        const name = partitionName(replica)
         this.#bytes.set(name, (this.#bytes.get(name) ?? new Map()).set(brokerId, replica.bytes))
         if (replica.tiering === undefined) continue
         const known = this.#tiered.get(name) ?? replica.tiering
@@ -29,24 +28,24 @@ export class ReplicaSizes {
     }
   }
 
-  ofReplica(place: Place, brokerId: number): number | null {
-    return this.#bytes.get(placeName(place))?.get(brokerId) ?? null
+  ofReplica(place: TopicPartition, brokerId: number): number | null {
+    return this.#bytes.get(partitionName(place))?.get(brokerId) ?? null
   }
 
   /** The size of the partition's largest replica. */
-  ofPartition(place: Place): number | null {
-    const replicas = this.#bytes.get(placeName(place))
+  ofPartition(place: TopicPartition): number | null {
+    const replicas = this.#bytes.get(partitionName(place))
     return replicas === undefined ? null : Math.max(...replicas.values())
   }
 
   /** The bytes of the partition in the object store; undefined unless it is tiered. */
-  inStore(place: Place): number | undefined {
-    return this.#tiered.get(placeName(place))?.remoteBytes
+  inStore(place: TopicPartition): number | undefined {
+    return this.#tiered.get(partitionName(place))?.remoteBytes
   }
 
   /** The bytes that a new replica copies. For a tiered partition that is about one segment. */
-  ofNewReplica(place: Place): number | null {
-    return this.#tiered.get(placeName(place))?.newReplicaBytes ?? this.ofPartition(place)
+  ofNewReplica(place: TopicPartition): number | null {
+    return this.#tiered.get(partitionName(place))?.newReplicaBytes ?? this.ofPartition(place)
   }
 }
 
@@ -54,7 +53,7 @@ export class ReplicaSizes {
  * Asks every live broker for the sizes of `places`, or of all partitions for null. A broker that fails, or denies this user
  * the permission, is left out.
  */
-export async function replicaSizes(cluster: Cluster, places: readonly Place[] | null): Promise<ReplicaSizes> {
+export async function replicaSizes(cluster: Cluster, places: readonly TopicPartition[] | null): Promise<ReplicaSizes> {
   const logDirs = new Map<number, readonly LogDir[]>()
   const request = async (brokerId: number) => {
     try {
@@ -71,7 +70,7 @@ export async function replicaSizes(cluster: Cluster, places: readonly Place[] | 
 const listingTimeoutMs = 3000
 
 /** Like `replicaSizes`, with a short timeout. */
-export function sizesForListing(cluster: Cluster, places: readonly Place[] | null): Promise<ReplicaSizes> {
+export function sizesForListing(cluster: Cluster, places: readonly TopicPartition[] | null): Promise<ReplicaSizes> {
   return cluster.withTimeout(listingTimeoutMs, (impatient) => replicaSizes(impatient, places))
 }
 
@@ -83,7 +82,7 @@ export function totalBytes(sizes: readonly (number | null)[]): number | null {
 /** Bytes that the new replicas have, and bytes that they need. Brokers that are down count as empty. */
 export async function copiedBytes(
   cluster: Cluster,
-  moves: readonly (Place & Pick<OngoingReassignment, 'adding'>)[],
+  moves: readonly (TopicPartition & Pick<OngoingReassignment, 'adding'>)[],
 ): Promise<{ readonly copied: number; readonly total: number }> {
   await cluster.refresh([])
   const sizes = await replicaSizes(cluster, moves)

@@ -1,11 +1,11 @@
+import type { TopicPartition } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
-import type { Place } from '../offsets.ts'
 
 /** A share group's progress in one partition. */
-export interface ShareOffset extends Place {
+export interface ShareOffset extends TopicPartition {
   /** All records before it are finished. Null if the group has not read the partition, or its state cannot be read. */
   readonly startOffset: number | null
   /** The unfinished records. Null if unknown. */
@@ -46,7 +46,7 @@ export function fetchShareOffsets(cluster: Cluster, groupId: string): Promise<re
 export async function alterShareOffsets(
   cluster: Cluster,
   groupId: string,
-  resets: readonly (Place & { readonly newOffset: number })[],
+  resets: readonly (TopicPartition & { readonly newOffset: number })[],
 ): Promise<void> {
   const topics = [...Map.groupBy(resets, ({ topic }) => topic)].map(([topicName, own]) => ({
     topicName,

@@ -1,7 +1,8 @@
+import { partitionName } from '../../base/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { connectionFaultText, RequestRefusedError, UnknownTopicError } from '../errors.ts'
-import { earliest, latest, placeName, probeOffsets } from '../offsets.ts'
+import { earliest, latest, probeOffsets } from '../offsets.ts'
 import { type ConfigEntrySource, describeConfigs } from './configs.ts'
 import { findUnderReplicated } from './reassignments.ts'
 
@@ -145,15 +146,15 @@ export async function describeTopic(
   return {
     name,
     partitions: partitions.map(({ partition, leaderId, replicas, isr }) => {
-      const firstAnswer = first.get(placeName({ topic: name, partition })) ?? null
-      const endAnswer = end.get(placeName({ topic: name, partition })) ?? null
+      const firstAnswer = first.get(partitionName({ topic: name, partition })) ?? null
+      const endAnswer = end.get(partitionName({ topic: name, partition })) ?? null
       const failure = [endAnswer, firstAnswer].find((answer) => answer instanceof Error)
       return {
         partition,
         leader: leaderId,
         replicas,
         isr,
-        isUnderReplicated: underReplicated.has(placeName({ topic: name, partition })),
+        isUnderReplicated: underReplicated.has(partitionName({ topic: name, partition })),
         firstOffset: typeof firstAnswer === 'number' ? firstAnswer : null,
         endOffset: typeof endAnswer === 'number' ? endAnswer : null,
         error: failure === undefined ? null : connectionFaultText(failure),

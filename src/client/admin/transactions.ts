@@ -1,8 +1,7 @@
-import { RookeryError } from '../../base/index.ts'
+import { RookeryError, type TopicPartition } from '../../base/index.ts'
 import { apis, type DescribeTransactionsResponse, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
-import type { Place } from '../offsets.ts'
 
 export interface TransactionListing {
   readonly transactionalId: string
@@ -18,7 +17,7 @@ export interface TransactionDescription extends Omit<TransactionListing, 'coordi
   /** Milliseconds since 1970; null before the first transaction. */
   readonly startTimestamp: number | null
   /** Partitions of the transaction that have no marker yet. */
-  readonly partitions: readonly Place[]
+  readonly partitions: readonly TopicPartition[]
 }
 
 /** Lists the transactional ids of all brokers, sorted. An empty filter matches every producer. */

@@ -1,3 +1,4 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   BatchTooLargeError,
   BatchView,
@@ -9,7 +10,6 @@ import {
   readRecords,
 } from '../../protocol/index.ts'
 import { type FetchedRecord, located } from '../fetcher.ts'
-import { type Place, placeName } from '../offsets.ts'
 
 /** Both ends are included. */
 export interface OffsetRange {
@@ -30,13 +30,17 @@ export interface AcquiredRecords {
 }
 
 /** A broker sends whole batches, which may hold records of other members. Those are skipped. */
-export function acquiredRecordsOf(bytes: Buffer, place: Place, acquired: readonly AcquiredRange[]): AcquiredRecords {
+export function acquiredRecordsOf(
+  bytes: Buffer,
+  place: TopicPartition,
+  acquired: readonly AcquiredRange[],
+): AcquiredRecords {
   const ranges = acquired.toSorted((left, right) => left.firstOffset - right.firstOffset)
   const endOffset = (ranges.at(-1)?.lastOffset ?? -1) + 1
   const records: AcquiredRecords['records'][number][] = []
   let damage: CorruptBatchError | undefined
   const report = (offset: number, problem: string) => {
-    damage ??= new CorruptBatchError(`The batch near ${placeName(place)}@${offset} cannot be read: ${problem}`)
+    damage ??= new CorruptBatchError(`The batch near ${partitionName(place)}@${offset} cannot be read: ${problem}`)
   }
   let index = 0
   let nextOffset = ranges[0]?.firstOffset ?? 0

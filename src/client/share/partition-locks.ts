@@ -1,11 +1,10 @@
-import { messageOf, type Uuid } from '../../base/index.ts'
+import { messageOf, type TopicPartition, type Uuid } from '../../base/index.ts'
 import { acknowledgeTypes } from '../../protocol/index.ts'
 import type { FetchedRecord } from '../fetcher.ts'
-import type { Place } from '../offsets.ts'
 import type { OffsetRange } from './acquired-records.ts'
 import { Delivery, LockLostError, type Outcome } from './delivery.ts'
 
-export interface SharePartition extends Place {
+export interface SharePartition extends TopicPartition {
   readonly topicId: Uuid
 }
 

@@ -4,7 +4,6 @@ import { apis, ErrorCode, type ShareFetchResponse, shareAcquireModes } from '../
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { expectNoError, isPermissionFault, RequestRefusedError } from '../errors.ts'
-import { placeName } from '../offsets.ts'
 import { acquiredRecordsOf } from './acquired-records.ts'
 import { Alarm } from './alarm.ts'
 import type { Delivery } from './delivery.ts'
@@ -228,7 +227,7 @@ export class ShareSession {
         const partition = this.#registered.get(key)
         if (partition === undefined) continue
         if (errorCode !== ErrorCode.NONE) {
-          const error = new RequestRefusedError(`Fetch of ${placeName(partition)}`, errorCode, errorMessage)
+          const error = new RequestRefusedError(`Fetch of ${partitionName(partition)}`, errorCode, errorMessage)
           if (notLeaderCodes.has(errorCode)) this.#locks.get(key)?.loseAll(error)
           if (!isPermissionFault(failure)) failure = error
         }
@@ -309,7 +308,7 @@ export class ShareSession {
         locks.confirm(sent, nowMs, this.#lockDurationMs)
         continue
       }
-      const error = new RequestRefusedError(`Partition ${placeName(partition)}`, errorCode, result?.errorMessage)
+      const error = new RequestRefusedError(`Partition ${partitionName(partition)}`, errorCode, result?.errorMessage)
       if (errorCode === ErrorCode.INVALID_RECORD_STATE || errorCode === ErrorCode.INVALID_REQUEST) {
         locks.reject(sent, error)
         continue

@@ -1,8 +1,7 @@
-import { RookeryError } from '../../base/index.ts'
+import { partitionName, RookeryError, type TopicPartition } from '../../base/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { askShareOffsets } from '../admin/share-offsets.ts'
 import type { Cluster } from '../cluster.ts'
-import { type Place, placeName } from '../offsets.ts'
 
 /** Kafka chooses a start offset at the first fetch, but reports none before the first acknowledgement. */
 const unreportedMs = 1000
@@ -11,7 +10,7 @@ const unreportedMs = 1000
 export class StartOffsets {
   readonly #cluster: Cluster
   readonly #groupId: string
-  /** The time of the first successful fetch, by `placeName`. */
+  /** The time of the first successful fetch, by `partitionName`. */
   readonly #fetchedAtMs = new Map<string, number>()
 
   constructor(cluster: Cluster, groupId: string) {
@@ -19,19 +18,20 @@ export class StartOffsets {
     this.#groupId = groupId
   }
 
-  onFetched(partitions: Iterable<Place>): void {
+  onFetched(partitions: Iterable<TopicPartition>): void {
     const nowMs = this.#cluster.platform.clock.monotonic()
-    for (const name of [...partitions].map(placeName)) this.#fetchedAtMs.set(name, this.#fetchedAtMs.get(name) ?? nowMs)
+    for (const name of [...partitions].map(partitionName))
+      this.#fetchedAtMs.set(name, this.#fetchedAtMs.get(name) ?? nowMs)
   }
 
   /** False too if the coordinator cannot tell. */
-  async areFixed(partitions: readonly Place[]): Promise<boolean> {
+  async areFixed(partitions: readonly TopicPartition[]): Promise<boolean> {
     const nowMs = this.#cluster.platform.clock.monotonic()
     try {
       const [group] = await askShareOffsets(await this.#cluster.coordinatorOf(this.#groupId), [this.#groupId])
       if (group?.errorCode !== ErrorCode.NONE) return false
-      const reported = new Map(group.offsets.map((each) => [placeName(each), each]))
-      return partitions.map(placeName).every((name) => {
+      const reported = new Map(group.offsets.map((each) => [partitionName(each), each]))
+      return partitions.map(partitionName).every((name) => {
         const { startOffset = null, errorCode = ErrorCode.NONE } = reported.get(name) ?? {}
         if (startOffset !== null) return true
         return errorCode === ErrorCode.NONE && nowMs - (this.#fetchedAtMs.get(name) ?? nowMs) >= unreportedMs

@@ -1,6 +1,6 @@
 /** Writes the slices of a backup to the partitions of the target. */
-import { forEachBounded, freeBuffer, type Offset } from '../../base/index.ts'
-import { type Cluster, type Place, placeName } from '../../client/index.ts'
+import { forEachBounded, freeBuffer, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
 import { BatchView } from '../../protocol/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
 import { endOffsets } from '../mirror/quiet.ts'
@@ -9,7 +9,7 @@ import type { TargetLog } from '../mirror/target-log.ts'
 import type { Archive } from './archive.ts'
 import { bytesOf, concurrencyFor, type StoredPartition } from './stored-backup.ts'
 
-export interface RestoredPartition extends Place {
+export interface RestoredPartition extends TopicPartition {
   readonly startOffset: Offset
   readonly endOffset: Offset
   /** The newest timestamp of its records; null without any. */
@@ -38,7 +38,7 @@ export async function fill(
     onProgress(doneBytes, totalBytes)
   }
   await forEachBounded(stored, concurrencyFor(slices), async (partition) => {
-    const writer = new PartitionWriter(options.target, options.log, partition, ends.get(placeName(partition))!)
+    const writer = new PartitionWriter(options.target, options.log, partition, ends.get(partitionName(partition))!)
     restored.set(partition, await fillPartition(options.archive, partition, writer, options.untilMs, onSlice))
   })
   return stored.map((partition) => restored.get(partition)!)
@@ -107,9 +107,9 @@ class PartitionWriter {
     let attempts = 0
     await this.#target.retrying(async () => {
       attempts++
-      if (isUnknown) this.endOffset = (await endOffsets(this.#target, [place])).get(placeName(place))!
+      if (isUnknown) this.endOffset = (await endOffsets(this.#target, [place])).get(partitionName(place))!
       if (this.endOffset < acknowledged)
-        throw new MirrorError(`${placeName(place)} has lost restored records. Run this again`)
+        throw new MirrorError(`${partitionName(place)} has lost restored records. Run this again`)
       if (this.endOffset >= endOffset) return
       const view = new BatchView(batches)
       const nextOffset = Math.max(this.endOffset, startOffset)

@@ -1,6 +1,6 @@
-import type { Offset } from '../../base/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { describeLogDirs, groupByLeader, type Place, placeName } from '../../client/index.ts'
+import { describeLogDirs, groupByLeader } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { readIfAllowed } from '../mirror/cluster-state.ts'
 import { isTransient } from '../mirror/errors.ts'
@@ -46,7 +46,7 @@ export class RecordCopier {
     this.#notices = notices
     this.#scrubber = new Scrubber(archive, source.platform.random.int(2 ** 30))
     this.#sink = new SliceSink(archive, (place, reason) =>
-      notices.always(`${placeName(place)} is copied anew. ${reason}`),
+      notices.always(`${partitionName(place)} is copied anew. ${reason}`),
     )
     this.follower = new Follower({ source, sink: this.#sink, onStopped: (place, stop) => this.#onStopped(place, stop) })
   }
@@ -89,12 +89,13 @@ export class RecordCopier {
           ({ place, stream, range }) =>
             // A generation that began meanwhile is not complete.
             this.#sink.streamOf(place) !== stream ||
-            range.endOffset < ends.get(placeName(place))! ||
+            range.endOffset < ends.get(partitionName(place))! ||
             !this.#checkStored(place, range, inventory),
         )
       if (unsound.length > 0 && round < maxRounds) continue
-      for (const { place } of unsound) failed.set(place.topic, `The store keeps losing slices of ${placeName(place)}`)
-      const ranges = new Map(copied.map(({ place, range }) => [placeName(place), range]))
+      for (const { place } of unsound)
+        failed.set(place.topic, `The store keeps losing slices of ${partitionName(place)}`)
+      const ranges = new Map(copied.map(({ place, range }) => [partitionName(place), range]))
       const saved = without(topics, failed).map((topic) => ({
         name: topic.name,
         topicId: topic.topicId,
@@ -102,7 +103,7 @@ export class RecordCopier {
         settings: Object.fromEntries(topic.settings),
         skippedSettings: topic.skippedSettings,
         replicationFactor: topic.replicationFactor,
-        partitions: placesOf([topic]).map((place) => ranges.get(placeName(place))!),
+        partitions: placesOf([topic]).map((place) => ranges.get(partitionName(place))!),
       }))
       return { saved, failed, inventory }
     }
@@ -137,19 +138,19 @@ export class RecordCopier {
     }
   }
 
-  #onStopped(place: Place, { cause, reason }: Stop): void {
+  #onStopped(place: TopicPartition, { cause, reason }: Stop): void {
     if (cause === 'old-format' || cause === 'refused') return
-    this.#notices.always(`${placeName(place)} is copied anew. ${reason}`)
+    this.#notices.always(`${partitionName(place)} is copied anew. ${reason}`)
     this.#copyAnew(place)
   }
 
-  #copyAnew(place: Place): void {
+  #copyAnew(place: TopicPartition): void {
     this.#sink.beginGeneration(place)
     this.follower.restart(place)
   }
 
   /** False if the listing cannot restore `range`. The partition's copy then goes on from what the listing has. */
-  #checkStored(place: Place, range: PartitionRange, inventory: Inventory): boolean {
+  #checkStored(place: TopicPartition, range: PartitionRange, inventory: Inventory): boolean {
     const { topicId } = this.#sink.streamOf(place)!
     const all = inventory.of(topicId, place.partition)
     // Another job has begun a generation, and this one will expire.
@@ -163,16 +164,16 @@ export class RecordCopier {
     const intact = all.filter(({ key }) => !damagedSlices.has(key))
     if (coveredEnd(intact, range) >= range.endOffset) return true
     const { key } = slicesFrom(all, range.generation, range.startOffset).find((each) => damagedSlices.has(each.key))!
-    this.#notices.always(`${placeName(place)} is copied anew. ${damagedSlices.get(key)}`)
+    this.#notices.always(`${partitionName(place)} is copied anew. ${damagedSlices.get(key)}`)
     this.#copyAnew(place)
     return false
   }
 
   /** True if the listing lacks a slice of `range`. */
-  #reportLoss(place: Place, range: PartitionRange, inventory: Inventory): boolean {
+  #reportLoss(place: TopicPartition, range: PartitionRange, inventory: Inventory): boolean {
     const end = coveredEnd(inventory.of(this.#sink.streamOf(place)!.topicId, place.partition), range)
     if (end >= range.endOffset) return false
-    const lost = `The store has lost the slice of ${placeName(place)} with offset ${end}`
+    const lost = `The store has lost the slice of ${partitionName(place)} with offset ${end}`
     this.#notices.always(`${lost}. The records that the cluster still has are copied again`)
     return true
   }
@@ -189,7 +190,7 @@ export class RecordCopier {
   /** Slices are never compacted, so a partition whose slices have twice its size is copied anew. */
   async #rewriteCompacted(topics: readonly SourceTopic[]): Promise<void> {
     const source = this.#source
-    const storedBytesOf = (place: Place) => this.#sink.streamOf(place)!.storedBytes
+    const storedBytesOf = (place: TopicPartition) => this.#sink.streamOf(place)!.storedBytes
     const compacted = placesOf(topics.filter(({ settings }) => policiesOf(settings).isCompacted))
     const large = compacted.filter((place) => storedBytesOf(place) >= minRewriteBytes)
     try {

@@ -1,8 +1,8 @@
 /** Restores the parts of a snapshot that have no slices. Each function names what it cannot bring back. */
-import type { Offset } from '../../base/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import { createAcls } from '../../client/admin/acls/index.ts'
-import type { Cluster, EntityQuotas, Place } from '../../client/index.ts'
-import { alterQuotas, listUsers, placeName, RequestRefusedError } from '../../client/index.ts'
+import type { Cluster, EntityQuotas } from '../../client/index.ts'
+import { alterQuotas, listUsers, RequestRefusedError } from '../../client/index.ts'
 import type { Acl } from '../../metadata/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { readBrokerSettingKeys, readIfAllowed } from '../mirror/cluster-state.ts'
@@ -30,15 +30,15 @@ export async function checkNoWorkers(
   )
 }
 
-/** `ends` has the restored partitions, by `placeName`. */
+/** `ends` has the restored partitions, by `partitionName`. */
 export async function restoreGroups(
   target: Cluster,
   snapshot: Snapshot,
   ends: ReadonlyMap<string, Offset>,
   onLeftOut: OnLeftOut,
 ): Promise<CopiedGroups> {
-  const endOf = (place: Place) => ends.get(placeName(place))
-  const isRestored = (place: Place) => ends.has(placeName(place))
+  const endOf = (place: TopicPartition) => ends.get(partitionName(place))
+  const isRestored = (place: TopicPartition) => ends.has(partitionName(place))
   const consumers = snapshot.groups.filter(({ commits }) => commits.some(isRestored))
   const shared = snapshot.shareGroups.filter(({ positions }) => positions.some(isRestored))
   const shareGroups = await new ShareGroupCopier(target, onLeftOut).copy(shared, endOf)

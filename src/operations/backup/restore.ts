@@ -1,6 +1,6 @@
-import { UsageError } from '../../base/index.ts'
+import { partitionName, UsageError } from '../../base/index.ts'
 import type { Cluster, OpenTransaction } from '../../client/index.ts'
-import { placeName, RequestRefusedError } from '../../client/index.ts'
+import { RequestRefusedError } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
 import type { CopiedGroups } from '../mirror/group-offsets.ts'
@@ -109,7 +109,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
     ...topics.flatMap((topic, index) => lostSettingsOf(topic, copies[index]!)),
   ]
   const onLeftOut = (text: string) => void leftOut.push(text)
-  const ends = new Map(partitions.map((each) => [placeName(each), each.endOffset]))
+  const ends = new Map(partitions.map((each) => [partitionName(each), each.endOffset]))
   const groups = await restoreGroups(target, snapshot, ends, onLeftOut)
   const hasClusterParts = isWhole && (topics.length > 0 || backup.topics.length === 0)
   await restoreGroupSettings(
@@ -166,7 +166,7 @@ async function planSlices(
 ): Promise<StoredPartition[]> {
   const planner = new SlicePlanner(archive)
   const done = await endOffsets(target, placesOf(topics.flatMap(({ name }) => existing.get(name) ?? [])))
-  const doneOffsetOf = (place: Parameters<typeof placeName>[0]) => done.get(placeName(place)) ?? 0
+  const doneOffsetOf = (place: Parameters<typeof partitionName>[0]) => done.get(partitionName(place)) ?? 0
   const report = (doneBytes: number, totalBytes: number) => onProgress?.('verified', doneBytes, totalBytes)
   const stored =
     verifies || skipsDamaged === true
@@ -181,7 +181,7 @@ async function planSlices(
 const settingsOf = ({ settings }: SnapshotTopic) => new Map(Object.entries(settings))
 
 function lostOffsetsOf(partition: StoredPartition): string[] {
-  const lacks = `${placeName(partition)} lacks the damaged or missing offsets`
+  const lacks = `${partitionName(partition)} lacks the damaged or missing offsets`
   return partition.gaps.map(({ firstOffset, endOffset }) => `${lacks} ${firstOffset} to ${endOffset - 1}`)
 }
 

@@ -1,5 +1,12 @@
-import { forEachBounded, freeBuffer, messageOf, type Offset, ownCopy } from '../../base/index.ts'
-import { type Place, placeName } from '../../client/index.ts'
+import {
+  forEachBounded,
+  freeBuffer,
+  messageOf,
+  type Offset,
+  ownCopy,
+  partitionName,
+  type TopicPartition,
+} from '../../base/index.ts'
 import { ObjectStoreError } from '../../platform/index.ts'
 import { BatchView, checkBatch } from '../../protocol/index.ts'
 import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../mirror/batch-sink.ts'
@@ -57,24 +64,29 @@ export class SliceSink implements BatchSink {
   /** Bytes that were written. */
   storedBytes = 0
   readonly #archive: Archive
-  readonly #onDamaged: (place: Place, reason: string) => void
+  readonly #onDamaged: (place: TopicPartition, reason: string) => void
   readonly #streams = new Map<string, Stream>()
   /** Replaced streams with chunks in memory. They hold the last records before a mistake, which a restore may want most. */
   readonly #retired = new Set<Stream>()
   #draining: Promise<void> | undefined
 
   /** `onDamaged` is called when a partition begins a new generation, because its last slice cannot be continued. */
-  constructor(archive: Archive, onDamaged: (place: Place, reason: string) => void) {
+  constructor(archive: Archive, onDamaged: (place: TopicPartition, reason: string) => void) {
     this.#archive = archive
     this.#onDamaged = onDamaged
   }
 
-  streamOf(place: Place): Stream | undefined {
-    return this.#streams.get(placeName(place))
+  streamOf(place: TopicPartition): Stream | undefined {
+    return this.#streams.get(partitionName(place))
   }
 
   /** Goes on after the partition's newest slices. `known` is its entry in the newest snapshot. */
-  open(place: Place, topicId: string, inventory: Inventory, known?: { generation: number; startOffset: Offset }): void {
+  open(
+    place: TopicPartition,
+    topicId: string,
+    inventory: Inventory,
+    known?: { generation: number; startOffset: Offset },
+  ): void {
     const all = inventory.of(topicId, place.partition)
     const generation = all.reduce((newest, slice) => Math.max(newest, slice.generation), known?.generation ?? 0)
     const own = all.filter((slice) => slice.generation === generation)
@@ -94,10 +106,10 @@ export class SliceSink implements BatchSink {
     this.#replace(place, stream)
   }
 
-  #replace(place: Place, stream: Stream): void {
+  #replace(place: TopicPartition, stream: Stream): void {
     const old = this.streamOf(place)
     if (old !== undefined && old.chunks.length > 0) this.#retired.add(old)
-    this.#streams.set(placeName(place), stream)
+    this.#streams.set(partitionName(place), stream)
   }
 
   /** Forgets the partitions of all other topics, once their chunks are written. */
@@ -110,26 +122,26 @@ export class SliceSink implements BatchSink {
   }
 
   /** The partition is copied anew. */
-  beginGeneration(place: Place): void {
+  beginGeneration(place: TopicPartition): void {
     const { topicId, generation } = this.streamOf(place)!
     this.#replace(place, emptyStream(topicId, place.partition, generation + 1))
   }
 
-  async locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
+  async locate(places: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
     const positions = new Map<string, SinkPosition | Error>()
     await forEachBounded(places, maxConcurrentWrites, async (place) => {
       const stream = this.streamOf(place)
       if (stream === undefined) return
       const { startOffset, endOffset } = stream
       try {
-        positions.set(placeName(place), { startOffset, endOffset, lastBatch: await this.#lastBatchOf(stream) })
+        positions.set(partitionName(place), { startOffset, endOffset, lastBatch: await this.#lastBatchOf(stream) })
       } catch (error) {
         if (!(error instanceof ObjectStoreError || error instanceof ArchiveError)) throw error
-        if (!(error instanceof DamagedObjectError)) return void positions.set(placeName(place), error)
+        if (!(error instanceof DamagedObjectError)) return void positions.set(partitionName(place), error)
         if (this.streamOf(place) !== stream) return
         this.beginGeneration(place)
         this.#onDamaged(place, error.message)
-        positions.set(placeName(place), { startOffset: 0, endOffset: 0, lastBatch: undefined })
+        positions.set(partitionName(place), { startOffset: 0, endOffset: 0, lastBatch: undefined })
       }
     })
     return positions
@@ -216,7 +228,7 @@ export class SliceSink implements BatchSink {
     return { ok: true }
   }
 
-  async deleteBefore(cuts: readonly (Place & { readonly beforeOffset: Offset })[]): Promise<void> {
+  async deleteBefore(cuts: readonly (TopicPartition & { readonly beforeOffset: Offset })[]): Promise<void> {
     for (const cut of cuts) {
       const stream = this.streamOf(cut)
       if (stream === undefined) continue

@@ -1,7 +1,6 @@
 /** Finds a backup in a store, and the slices of each of its partitions. */
 
-import { forEachBounded, type Offset, UsageError } from '../../base/index.ts'
-import { type Place, placeName } from '../../client/index.ts'
+import { forEachBounded, type Offset, partitionName, type TopicPartition, UsageError } from '../../base/index.ts'
 import type { ObjectStore, Timers } from '../../platform/index.ts'
 import { selectorOf } from '../mirror/source-topics.ts'
 import { Archive, isoTime, noBackupError, unlessDamaged } from './archive.ts'
@@ -39,7 +38,7 @@ export interface StoredBackup {
 }
 
 /** The offsets of one generation of a partition that a restore needs. */
-export interface NeededRange extends Place, PartitionRange {
+export interface NeededRange extends TopicPartition, PartitionRange {
   readonly topicId: string
 }
 
@@ -137,7 +136,7 @@ export class SlicePlanner {
     ranges: readonly NeededRange[],
     options: {
       readonly untilMs?: number | undefined
-      readonly doneOffsetOf?: (place: Place) => Offset
+      readonly doneOffsetOf?: (place: TopicPartition) => Offset
       readonly onProgress?: ((doneBytes: number, totalBytes: number) => void) | undefined
     },
   ): Promise<StoredPartition[]> {
@@ -178,7 +177,7 @@ export class SlicePlanner {
 
 export function gapText(clusterId: string, range: NeededRange, { firstOffset, endOffset }: Gap): string {
   const directory = `${clusterId}/${range.topicId}/${range.partition}/${range.generation}/`
-  return `The backup of ${placeName(range)} is incomplete: no slice in ${directory} has offsets ${firstOffset} to ${endOffset - 1}`
+  return `The backup of ${partitionName(range)} is incomplete: no slice in ${directory} has offsets ${firstOffset} to ${endOffset - 1}`
 }
 
 export function bytesOf(slices: readonly Slice[]): number {

@@ -1,5 +1,12 @@
 /** The way back to a cluster that cannot be told offsets: the records since the promotion are produced there. */
-import { forEachBounded, type Offset, parseDelay, scheduleHeaders } from '../../base/index.ts'
+import {
+  forEachBounded,
+  type Offset,
+  parseDelay,
+  partitionName,
+  scheduleHeaders,
+  type TopicPartition,
+} from '../../base/index.ts'
 import {
   type Cluster,
   type Commit,
@@ -8,9 +15,7 @@ import {
   expectNoError,
   type FetchedRecord,
   listOffsets,
-  type Place,
   Producer,
-  placeName,
   RequestRefusedError,
   recordsOf,
 } from '../../client/index.ts'
@@ -39,7 +44,7 @@ export interface BackOptions {
 }
 
 export interface WayBack {
-  readonly partitions: readonly (Place & {
+  readonly partitions: readonly (TopicPartition & {
     /** Committed records since the promotion, with those that an earlier call has written. */
     readonly records: number
     /** The first offset whose record has another offset in the former cluster; null if all are equal. */
@@ -100,10 +105,10 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
     await listOffsets(former, places, earliest),
   ]
   const formerEnds = await endOffsets(former, places)
-  const commits = Map.groupBy([...groups.flatMap((group) => group.commits), ...shareStarts.values()], placeName)
+  const commits = Map.groupBy([...groups.flatMap((group) => group.commits), ...shareStarts.values()], partitionName)
   const returns = pairs.flatMap(({ source, target, settings }) =>
     placesOf([target!]).map((place) => {
-      const name = placeName(place)
+      const name = partitionName(place)
       const promoted = settings!.promotedOffsets[place.partition] ?? 0
       const here = { cluster: current, from: Math.max(promoted, starts.get(name)!), end: ends.get(name)! }
       const there = { cluster: former, from: Math.max(promoted, formerStarts.get(name)!), end: formerEnds.get(name)! }
@@ -128,9 +133,9 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
     )
     if (!isTaken) throw new MirrorError(`Group ${groupId} has members in the cluster of --to: stop them`)
   }
-  const byPlace = new Map(returns.map((each) => [placeName(each.place), each]))
+  const byPlace = new Map(returns.map((each) => [partitionName(each.place), each]))
   const movedPosition = (groupId: string, position: SharePosition): SharePosition => {
-    const differsFrom = byPlace.get(placeName(position))?.differsFrom ?? Number.POSITIVE_INFINITY
+    const differsFrom = byPlace.get(partitionName(position))?.differsFrom ?? Number.POSITIVE_INFINITY
     const states = position.states.filter(({ lastOffset }) => lastOffset < differsFrom)
     if (states.length < position.states.length)
       onLeftOut(`Share group ${groupId}: some finished jobs run again, since their offsets differ`)
@@ -142,9 +147,11 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   const { copied, leftAlone } = await new ShareGroupCopier(former, onLeftOut).copy(
     (hasShareGroups ? shared : []).map(({ groupId, positions }) => ({
       groupId,
-      positions: positions.filter((each) => byPlace.has(placeName(each))).map((each) => movedPosition(groupId, each)),
+      positions: positions
+        .filter((each) => byPlace.has(partitionName(each)))
+        .map((each) => movedPosition(groupId, each)),
     })),
-    (place) => byPlace.get(placeName(place))?.formerEndOffset,
+    (place) => byPlace.get(partitionName(place))?.formerEndOffset,
   )
   if (leftAlone.length > 0) throw new MirrorError(`Group ${leftAlone[0]} has members in the cluster of --to: stop them`)
   const { topics: selected } = await describeTopics(current, isSelected)
@@ -199,7 +206,7 @@ interface FormerRange extends Range {
 
 /** The records of one partition since its promotion, and the offsets that they get in the former cluster. */
 class PartitionReturn {
-  readonly place: Place
+  readonly place: TopicPartition
   readonly movedCommits = new Map<Commit, Offset>()
   records = 0
   differsFrom: Offset | null = null
@@ -211,7 +218,13 @@ class PartitionReturn {
   readonly #waiting: Commit[]
   #nextOffset: Offset
 
-  constructor(place: Place, promotedOffset: Offset, here: Range, there: FormerRange, commits: readonly Commit[]) {
+  constructor(
+    place: TopicPartition,
+    promotedOffset: Offset,
+    here: Range,
+    there: FormerRange,
+    commits: readonly Commit[],
+  ) {
     this.place = place
     this.#here = here
     this.#there = there
@@ -230,7 +243,7 @@ class PartitionReturn {
     for await (const theirs of committedRecords(this.place, this.#there)) {
       const { value: record } = await ours.next()
       if (record === undefined || !hasSameContent(record, theirs)) {
-        const where = `${placeName(this.place)} has a record at offset ${theirs.offset} in the cluster of --to`
+        const where = `${partitionName(this.place)} has a record at offset ${theirs.offset} in the cluster of --to`
         throw new MirrorError(`${where} that this cluster lacks. Both were written after the promotion`)
       }
       this.#note(record, theirs.offset)
@@ -255,7 +268,7 @@ class PartitionReturn {
     }
     await producer?.flush()
     if (producer !== undefined && producer.produced[0]!.lastOffset !== offset - 1) {
-      throw new MirrorError(`Another producer writes to ${placeName(this.place)} in the cluster of --to`)
+      throw new MirrorError(`Another producer writes to ${partitionName(this.place)} in the cluster of --to`)
     }
     this.#nextOffset = this.#here.end
     this.formerEndOffset = offset
@@ -286,10 +299,10 @@ function withDueTime(record: FetchedRecord): FetchedRecord {
 const readLimits = { maxWaitMs: 100, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20, isolationLevel: 1 } as const
 
 async function* committedRecords(
-  place: Place,
+  place: TopicPartition,
   { cluster, from, end }: Range,
 ): AsyncGenerator<FetchedRecord, undefined> {
-  const name = placeName(place)
+  const name = partitionName(place)
   for (let fetchOffset = from; fetchOffset < end; ) {
     const slice = await cluster.retrying(async () => {
       const leader = await cluster.leaderOf(place.topic, place.partition)

@@ -1,5 +1,4 @@
-import type { Offset } from '../../base/index.ts'
-import type { Place } from '../../client/index.ts'
+import type { Offset, TopicPartition } from '../../base/index.ts'
 
 /** The records that a sink has of one partition. */
 export interface SinkPosition {
@@ -11,7 +10,7 @@ export interface SinkPosition {
 }
 
 /** The source's next batches of one partition. */
-export interface Chunk extends Place {
+export interface Chunk extends TopicPartition {
   /** The sink's end that this chunk continues. */
   readonly fromOffset: Offset
   /** Exclusive. */
@@ -32,9 +31,9 @@ export interface BatchSink {
   /** True if it uses a chunk's memory after `append` has confirmed it. Otherwise the follower frees that memory. */
   readonly keepsBatches: boolean
   /** By `placeName`. A partition that cannot be asked now has an error. */
-  locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>>
+  locate(places: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>>
   /** One result for each chunk. A partition has at most one chunk in flight. */
   append(chunks: readonly Chunk[]): Promise<readonly ChunkResult[]>
   /** The source has deleted the records below these offsets, none of which is beyond the sink's end. */
-  deleteBefore(cuts: readonly (Place & { readonly beforeOffset: Offset })[]): Promise<void>
+  deleteBefore(cuts: readonly (TopicPartition & { readonly beforeOffset: Offset })[]): Promise<void>
 }

@@ -1,5 +1,4 @@
-import { RookeryError } from '../../base/index.ts'
-import type { Place } from '../../client/index.ts'
+import { RookeryError, type TopicPartition } from '../../base/index.ts'
 import {
   ClusterUnreachableError,
   isConnectionFault,
@@ -23,7 +22,7 @@ export function isTransient(error: unknown): boolean {
 }
 
 /** The way out for a partition that has stopped. */
-export function adviceFor({ topic }: Place, { cause }: Stop): string {
+export function adviceFor({ topic }: TopicPartition, { cause }: Stop): string {
   const anew = `delete topic ${topic} in the target, and it is copied anew`
   if (cause === 'overtaken') return `Start the mirror with --skip-deleted to go on without them, or ${anew}`
   if (cause === 'old-format') return 'Use `mirror copy --since`, or wait until retention has removed that batch'

@@ -1,6 +1,6 @@
-import { freeBuffer, type Offset, RookeryError } from '../../base/index.ts'
+import { freeBuffer, type Offset, partitionName, RookeryError, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, type Place, placeName, RequestRefusedError } from '../../client/index.ts'
+import { connectionFaultText, RequestRefusedError } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import type { BatchSink, Chunk } from './batch-sink.ts'
@@ -12,9 +12,9 @@ import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.
 export interface FollowerOptions {
   readonly source: Cluster
   readonly sink: BatchSink
-  readonly onStopped: (place: Place, stop: Stop) => void
+  readonly onStopped: (place: TopicPartition, stop: Stop) => void
   /** Records that the source deleted were passed over, because the topic allows it. `endOffset` is exclusive. */
-  readonly onSkipped?: (place: Place, fromOffset: Offset, endOffset: Offset) => void
+  readonly onSkipped?: (place: TopicPartition, fromOffset: Offset, endOffset: Offset) => void
 }
 
 type PartitionProgress = Readonly<
@@ -72,18 +72,18 @@ export class Follower {
     }
     for (const topic of topics) {
       for (let partition = 0; partition < topic.partitionCount; partition++) {
-        const name = placeName({ topic: topic.name, partition })
+        const name = partitionName({ topic: topic.name, partition })
         if (!this.#partitions.has(name)) this.#partitions.set(name, new FollowedPartition(topic, partition))
       }
     }
   }
 
   /** Forgets the partition's position, and the reason why it has stopped. */
-  restart(place: Place): void {
-    const old = this.#partitions.get(placeName(place))
+  restart(place: TopicPartition): void {
+    const old = this.#partitions.get(partitionName(place))
     if (old === undefined) return
     old.cursor = undefined
-    this.#partitions.set(placeName(place), new FollowedPartition(old.of, old.partition))
+    this.#partitions.set(partitionName(place), new FollowedPartition(old.of, old.partition))
   }
 
   /** Copies while `work` runs. No chunk is in flight afterwards. Only one call is allowed. */
@@ -107,7 +107,7 @@ export class Follower {
     if (this.#isStopped) throw new MirrorError('The command was interrupted. Run it again to go on from here')
   }
 
-  /** Resolves when the copies have reached the offsets, by `placeName`. Throws if one stops, or nothing moves for a timeout. */
+  /** Resolves when the copies have reached the offsets, by `partitionName`. Throws if one stops, or nothing moves for a timeout. */
   async catchUp(ends: ReadonlyMap<string, Offset>): Promise<void> {
     await this.#waitFor(ends, (_topic, reason) => {
       throw new MirrorError(reason)
@@ -125,23 +125,24 @@ export class Follower {
   ): Promise<ReadonlyMap<string, string>> {
     const { platform, timeoutMs } = this.#options.source
     const failed = new Map<string, string>()
-    const fail = ({ topic }: Place, reason: string) => {
+    const fail = ({ topic }: TopicPartition, reason: string) => {
       onFailed(topic, reason)
       if (!failed.has(topic)) failed.set(topic, reason)
     }
     let moved = { sum: -1, atMs: 0 }
     for (;;) {
       this.requireRunning()
-      const awaited = this.partitions.filter((each) => ends.has(placeName(each)) && !failed.has(each.topic))
-      for (const each of awaited) if (each.stop) fail(each, `${placeName(each)} cannot be copied: ${each.stop.reason}`)
-      const behind = awaited.filter((each) => !each.stop && (each.copiedOffset ?? -1) < ends.get(placeName(each))!)
+      const awaited = this.partitions.filter((each) => ends.has(partitionName(each)) && !failed.has(each.topic))
+      for (const each of awaited)
+        if (each.stop) fail(each, `${partitionName(each)} cannot be copied: ${each.stop.reason}`)
+      const behind = awaited.filter((each) => !each.stop && (each.copiedOffset ?? -1) < ends.get(partitionName(each))!)
       if (behind.length === 0) break
       // Only these count: a busy partition that has caught up must not hide one that stands still.
       const sum = behind.reduce((total, { copiedOffset = -1 }) => total + copiedOffset + 2, 0)
       if (sum !== moved.sum) moved = { sum, atMs: platform.clock.monotonic() }
       if (platform.clock.monotonic() - moved.atMs > timeoutMs) {
         const reason = this.waitingFor ?? 'no records arrive'
-        for (const each of behind) fail(each, `The copy of ${placeName(each)} has stalled: ${reason}`)
+        for (const each of behind) fail(each, `The copy of ${partitionName(each)} has stalled: ${reason}`)
       }
       await pause(platform.timers, pollMs, { keepsAlive: true })
     }
@@ -205,9 +206,9 @@ export class Follower {
     this.waitingFor = undefined
     for (const each of idle) {
       try {
-        const point = points?.get(placeName(each))
+        const point = points?.get(partitionName(each))
         if (point instanceof Error) throw point
-        if (this.#partitions.get(placeName(each)) !== each) continue
+        if (this.#partitions.get(partitionName(each)) !== each) continue
         if (point !== undefined && 'cause' in point) {
           this.#halt(each, point)
           continue
@@ -288,11 +289,11 @@ export class Follower {
     const nowMs = this.#options.source.platform.clock.now()
     const chunks = new Map<FollowedPartition, Chunk>()
     for (const [each, cursor] of asked) {
-      const response = fetched.get(placeName(each))
+      const response = fetched.get(partitionName(each))
       if (response === undefined || each.cursor !== cursor || each.stop !== undefined || this.#isStopped) continue
       if (response.errorCode !== ErrorCode.NONE) {
         if (response.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) each.cursor = undefined
-        else this.#fail(each, new RequestRefusedError(`Fetch of ${placeName(each)}`, response.errorCode))
+        else this.#fail(each, new RequestRefusedError(`Fetch of ${partitionName(each)}`, response.errorCode))
         members.delete(each)
         this.#release(each)
         continue

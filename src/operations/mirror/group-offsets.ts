@@ -1,5 +1,5 @@
 /** The committed offsets of groups, with their metadata. */
-import { forEachBounded, type Offset } from '../../base/index.ts'
+import { forEachBounded, type Offset, type TopicPartition } from '../../base/index.ts'
 import {
   type Cluster,
   type Commit,
@@ -7,7 +7,6 @@ import {
   expectNoError,
   isPermissionFault,
   listGroups,
-  type Place,
   RequestRefusedError,
 } from '../../client/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
@@ -125,7 +124,10 @@ export class GroupCopier {
   }
 
   /** No offset is committed beyond `endOf`. A partition without an end is left out. */
-  async copy(groups: readonly GroupCommits[], endOf: (place: Place) => Offset | undefined): Promise<CopiedGroups> {
+  async copy(
+    groups: readonly GroupCommits[],
+    endOf: (place: TopicPartition) => Offset | undefined,
+  ): Promise<CopiedGroups> {
     const target = this.#target
     if (groups.length === 0) return { copied: [], leftAlone: [] }
     const here = await target.retrying(() => listGroups(target))

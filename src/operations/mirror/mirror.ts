@@ -1,12 +1,6 @@
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import {
-  connectionFaultText,
-  latest,
-  listOffsets,
-  type Place,
-  placeName,
-  RequestRefusedError,
-} from '../../client/index.ts'
+import { connectionFaultText, latest, listOffsets, RequestRefusedError } from '../../client/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
@@ -97,9 +91,9 @@ export class Mirror {
       source,
       sink: this.#log,
       onStopped: (place, stop) =>
-        this.#notices.once(`${placeName(place)} has stopped. ${stop.reason}. ${adviceFor(place, stop)}`),
+        this.#notices.once(`${partitionName(place)} has stopped. ${stop.reason}. ${adviceFor(place, stop)}`),
       onSkipped: (place, fromOffset, endOffset) =>
-        options.onNotice(`${placeName(place)}: the source deleted offsets ${fromOffset} to ${endOffset - 1} first`),
+        options.onNotice(`${partitionName(place)}: the source deleted offsets ${fromOffset} to ${endOffset - 1} first`),
     })
   }
 
@@ -123,7 +117,7 @@ export class Mirror {
   }
 
   /** The partitions of `blocked`, and those of a source that has lost all of its topics. */
-  get blockedPartitions(): readonly Place[] {
+  get blockedPartitions(): readonly TopicPartition[] {
     const lost = this.pairs.some(isFollowing) ? [] : this.#orphans
     const countOf = (name: string) => this.#pairs.get(name)?.source.partitionCount ?? 1
     return placesOf([...[...this.#blocked.keys()].map((name) => ({ name, partitionCount: countOf(name) })), ...lost])
@@ -199,8 +193,8 @@ export class Mirror {
   /** `settings` copies the groups' settings too. `final` also writes the offsets that seem unchanged. */
   async copyGroups(groups: SourceGroups, depth: 'offsets' | 'settings' | 'final'): Promise<CopiedGroups> {
     if (groups.topics.size === 0) return { copied: [], leftAlone: [] }
-    const ends = new Map(this.follower.partitions.map((each) => [placeName(each), each.copiedOffset]))
-    const result = await this.#groups.copy(groups, (place) => ends.get(placeName(place)), depth === 'final')
+    const ends = new Map(this.follower.partitions.map((each) => [partitionName(each), each.copiedOffset]))
+    const result = await this.#groups.copy(groups, (place) => ends.get(partitionName(place)), depth === 'final')
     const ids = this.#options.topics.length === 0 ? undefined : new Set([...result.copied, ...result.leftAlone])
     if (depth !== 'offsets') await this.#groups.copySettings(ids)
     return result
@@ -373,7 +367,7 @@ export class Mirror {
     if (copy.partitionCount > pair.source.partitionCount) {
       return `Topic ${name} has ${copy.partitionCount} partitions in the target and ${pair.source.partitionCount} in the source. ${remedy}`
     }
-    const places: Place[] = placesOf([copy])
+    const places: TopicPartition[] = placesOf([copy])
     if ([...(await listOffsets(target, places, latest)).values()].every((end) => end === 0)) return undefined
     if (adopts !== true) {
       return `Topic ${name} of the target has records of its own. ${remedy}, or use --adopt if the source continues them`

@@ -1,5 +1,5 @@
-import type { Offset } from '../../base/index.ts'
-import type { Cluster, Place } from '../../client/index.ts'
+import type { Offset, TopicPartition } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
 import { deleteGroup, expectNoError, isPermissionFault } from '../../client/index.ts'
 import { apis } from '../../protocol/index.ts'
 import { type CopiedGroups, GroupCopier, isActive, joinGroups, listAllGroups, readGroups } from './group-offsets.ts'
@@ -47,7 +47,7 @@ export class MirroredGroups {
   /** `isFinal` writes also the offsets that seem unchanged, since another mirror may have written older ones. */
   async copy(
     groups: SourceGroups,
-    endOf: (place: Place) => Offset | undefined,
+    endOf: (place: TopicPartition) => Offset | undefined,
     isFinal: boolean,
   ): Promise<CopiedGroups> {
     const { ledger, notices } = this.#options

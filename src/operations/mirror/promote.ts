@@ -1,14 +1,7 @@
 /** Ends a mirror: the copies become ordinary topics. */
-import type { Offset } from '../../base/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import {
-  type OpenTransaction,
-  openTransactions,
-  type Place,
-  placeName,
-  RequestRefusedError,
-  UnknownTopicError,
-} from '../../client/index.ts'
+import { type OpenTransaction, openTransactions, RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
 import { closingWriterOf } from '../../config/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
@@ -201,14 +194,14 @@ export async function openCopies(
   const settle = async (): Promise<ReadonlyMap<string, Offset>> => {
     const ends = await endOffsets(target, places)
     // A leader that confirms this has stopped taking a mirror's batches.
-    await log.appendOrThrow(places.map((place) => barrierAt(place, ends.get(placeName(place))!)))
+    await log.appendOrThrow(places.map((place) => barrierAt(place, ends.get(partitionName(place))!)))
     return ends
   }
   await setMirrorState(target, [...writers.keys()], 'closing')
   const copiedEnds = await target.retrying(settle)
   const topics = copies.map((topic) => {
     const saved = mirrorSettingsOf(topic)!.promotedOffsets
-    const ends = placesOf([topic]).map((place) => copiedEnds.get(placeName(place))!)
+    const ends = placesOf([topic]).map((place) => copiedEnds.get(partitionName(place))!)
     return { name: topic.name, endOffsets: saved.length > 0 ? saved : ends }
   })
   const isPaused = (topic: DescribedTopic) =>
@@ -230,7 +223,7 @@ export async function openCopies(
     await save('closing') // the markers move the ends
     await target.retrying(async () => {
       const ends = await settle()
-      const open = Map.groupBy(await openTransactions(target, places), placeName)
+      const open = Map.groupBy(await openTransactions(target, places), partitionName)
       await log.appendOrThrow([...open].map(([name, own]) => abortChunk(own[0]!, own, ends.get(name)!)))
     })
   }
@@ -238,7 +231,7 @@ export async function openCopies(
   return { topics, abortedTransactions, pausedTopics: copies.filter(isPaused).map(({ name }) => name) }
 }
 
-function abortChunk({ topic, partition }: Place, open: readonly OpenTransaction[], fromOffset: Offset): Chunk {
+function abortChunk({ topic, partition }: TopicPartition, open: readonly OpenTransaction[], fromOffset: Offset): Chunk {
   const batches = Buffer.concat(abortMarkers(open, fromOffset))
   return { topic, partition, fromOffset, endOffset: fromOffset + open.length, batches, followsDeletion: false }
 }

@@ -1,6 +1,6 @@
-import type { Offset } from '../../base/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, latest, type Place, placeName, probeOffsets } from '../../client/index.ts'
+import { connectionFaultText, latest, probeOffsets } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { isTransient } from './errors.ts'
 import { readGroups } from './group-offsets.ts'
@@ -10,19 +10,19 @@ import { readShareGroups } from './share-groups.ts'
 const quietMs = 2000
 const pollMs = 100
 
-/** The end offsets of partitions, by `placeName`. */
+/** The end offsets of partitions, by `partitionName`. */
 export async function endOffsets(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly TopicPartition[],
   isolationLevel: 0 | 1 = 0,
 ): Promise<ReadonlyMap<string, Offset>> {
   return await cluster.retrying(async () => {
     const answers = await probeOffsets(cluster, places, latest, isolationLevel)
     const ends = new Map<string, Offset>()
     for (const place of places) {
-      const answer = answers.get(placeName(place)) ?? (await cluster.unknownTopic(place.topic))
+      const answer = answers.get(partitionName(place)) ?? (await cluster.unknownTopic(place.topic))
       if (typeof answer !== 'number') throw answer
-      ends.set(placeName(place), answer)
+      ends.set(partitionName(place), answer)
     }
     return ends
   })
@@ -31,7 +31,7 @@ export async function endOffsets(
 /** Like `endOffsets`. A topic with a partition that cannot be asked has a reason in `failures`, and no ends. */
 export async function reachableEndOffsets(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly TopicPartition[],
 ): Promise<{ ends: ReadonlyMap<string, Offset>; failures: ReadonlyMap<string, string> }> {
   let answers: Awaited<ReturnType<typeof probeOffsets>> | undefined
   try {
@@ -44,11 +44,12 @@ export async function reachableEndOffsets(
   }
   const [ends, failures] = [new Map<string, Offset>(), new Map<string, string>()]
   for (const place of places) {
-    const answer = answers!.get(placeName(place))
-    if (typeof answer === 'number') ends.set(placeName(place), answer)
-    else failures.set(place.topic, answer === undefined ? `${placeName(place)} is gone` : connectionFaultText(answer))
+    const answer = answers!.get(partitionName(place))
+    if (typeof answer === 'number') ends.set(partitionName(place), answer)
+    else
+      failures.set(place.topic, answer === undefined ? `${partitionName(place)} is gone` : connectionFaultText(answer))
   }
-  for (const place of places) if (failures.has(place.topic)) ends.delete(placeName(place))
+  for (const place of places) if (failures.has(place.topic)) ends.delete(partitionName(place))
   return { ends, failures }
 }
 
@@ -65,7 +66,7 @@ export function firstDifference(
  */
 export async function waitUntilQuiet(
   cluster: Cluster,
-  places: readonly Place[],
+  places: readonly TopicPartition[],
   onBusy: (reason: string) => void,
 ): Promise<ReadonlyMap<string, Offset>> {
   const { clock, timers } = cluster.platform

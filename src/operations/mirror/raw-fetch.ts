@@ -1,10 +1,10 @@
 /** Fetches whose batches stay as they are. */
-import { type Offset, type Uuid, zeroUuid } from '../../base/index.ts'
+import { type Offset, partitionName, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { expectNoError, type Place, placeName, RequestRefusedError } from '../../client/index.ts'
+import { expectNoError, RequestRefusedError } from '../../client/index.ts'
 import { apis, BatchView, checkBatchShape, ErrorCode, type FetchResponse } from '../../protocol/index.ts'
 
-export interface RawPosition extends Place {
+export interface RawPosition extends TopicPartition {
   /** With an id, a topic that was recreated under its name is unknown. */
   readonly topicId?: Uuid | undefined
   readonly fetchOffset: Offset
@@ -23,7 +23,7 @@ export interface RawLimits {
 
 const versions = { lastFetchedEpoch: 12, topicIds: 13, earliestLocal: 8 }
 
-/** By `placeName`. A throttled response leaves partitions out. */
+/** By `partitionName`. A throttled response leaves partitions out. */
 export async function fetchRaw(
   connection: BrokerConnection,
   positions: readonly RawPosition[],
@@ -50,7 +50,7 @@ export async function fetchRaw(
   const fetched = new Map<string, RawPartition>()
   for (const { topic: name, topicId, partitions } of response.responses) {
     const topic = byId ? namesById.get(topicId)! : name
-    for (const each of partitions) fetched.set(placeName({ topic, partition: each.partitionIndex }), each)
+    for (const each of partitions) fetched.set(partitionName({ topic, partition: each.partitionIndex }), each)
   }
   return fetched
 }
@@ -58,7 +58,7 @@ export async function fetchRaw(
 /** The batch that holds the offset, or else the next one. Undefined if there is none, or if it has an old format. */
 export async function batchAt(cluster: Cluster, position: RawPosition): Promise<Buffer | undefined> {
   const leader = await cluster.leaderOf(position.topic, position.partition)
-  const name = placeName(position)
+  const name = partitionName(position)
   const fetched = (await fetchRaw(leader, [position], { maxWaitMs: 0, maxBytes: 1, partitionMaxBytes: 1 })).get(name)
   expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
   const records = fetched?.records ?? noBytes
@@ -73,12 +73,12 @@ export async function batchAt(cluster: Cluster, position: RawPosition): Promise<
 }
 
 /** A fetch below this offset may be empty only because tiered storage is slow. -1 if the broker does not say. */
-async function localStartOf(leader: BrokerConnection, { topic, partition }: Place): Promise<Offset> {
+async function localStartOf(leader: BrokerConnection, { topic, partition }: TopicPartition): Promise<Offset> {
   if ((leader.served.get(apis.ListOffsets.key)?.max ?? 0) < versions.earliestLocal) return -1
   const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: -4n }] }]
   const response = await leader.callVersion(apis.ListOffsets, versions.earliestLocal, { replicaId: -1, topics })
   const { errorCode, offset } = response.topics[0]!.partitions[0]!
-  expectNoError(`Offset of ${placeName({ topic, partition })}`, errorCode)
+  expectNoError(`Offset of ${partitionName({ topic, partition })}`, errorCode)
   return offset
 }
 

@@ -1,12 +1,10 @@
 /** Decides where a copy of a partition goes on, and whether it may. */
-import { forEachBounded, type Offset, type Uuid } from '../../base/index.ts'
+import { forEachBounded, type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import {
   earliest,
   latest,
   type OffsetAnswer,
-  type Place,
-  placeName,
   probeOffsets,
   RequestRefusedError,
   UnknownTopicError,
@@ -41,7 +39,7 @@ export interface FollowedTopic {
   readonly skipsDeleted: boolean
 }
 
-export interface FollowedPlace extends Place {
+export interface FollowedPlace extends TopicPartition {
   readonly of: FollowedTopic
 }
 
@@ -66,7 +64,7 @@ export interface Stop {
 
 const maxConcurrentComparisons = 32
 
-/** By `placeName`. An error is worth a retry, unless it says otherwise. */
+/** By `partitionName`. An error is worth a retry, unless it says otherwise. */
 export async function findResumePoints(
   source: Cluster,
   sink: Pick<BatchSink, 'locate'>,
@@ -79,7 +77,7 @@ export async function findResumePoints(
   const firstsSince = await offsetsSince(source, places)
   const found = new Map<string, ResumePoint | Stop | Error>()
   await forEachBounded(places, maxConcurrentComparisons, async (place) => {
-    const name = placeName(place)
+    const name = partitionName(place)
     try {
       const [position, start, end] = [known(positions, name), known(starts, name), known(ends, name)]
       if (position.endOffset > 0) {
@@ -108,8 +106,8 @@ function known<T>(answers: ReadonlyMap<string, T>, name: string): Exclude<T, Err
  * A leader that is cut off from its cluster doesn't know that it has been replaced, and its log may be shorter than the
  * copy. This throws a retriable error if the broker with the newest metadata names another leader.
  */
-async function confirmedEndOffset(source: Cluster, { topic, partition }: Place): Promise<Offset> {
-  const name = placeName({ topic, partition })
+async function confirmedEndOffset(source: Cluster, { topic, partition }: TopicPartition): Promise<Offset> {
+  const name = partitionName({ topic, partition })
   const viewOf = async (brokerId: number) => {
     const request = { topics: [{ name: topic }], allowAutoTopicCreation: false }
     const { topics } = await (await source.broker(brokerId)).call(apis.Metadata, request)

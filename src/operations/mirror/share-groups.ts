@@ -1,19 +1,17 @@
 /** The progress of share groups. */
-import { forEachBounded, type Offset } from '../../base/index.ts'
+import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   alterShareOffsets,
   type Cluster,
   expectNoError,
   fetchShareOffsets,
-  type Place,
-  placeName,
   RequestRefusedError,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { type CopiedGroups, forEachGroup, type GroupReading, isActive, listAllGroups } from './group-offsets.ts'
 import { type RecordStates, ShareStates } from './share-states.ts'
 
-export interface SharePosition extends Place {
+export interface SharePosition extends TopicPartition {
   /** All records before it are finished. -1 if the group has not read the partition yet. */
   readonly startOffset: Offset
   /** The records from `startOffset` on that are finished or have failed. */
@@ -38,7 +36,7 @@ export async function readShareGroups(
   await forEachGroup(cluster, 'share', reading, async (groupId, hasMembers) => {
     const offsets = await cluster.retrying(async () => {
       const own = (await fetchShareOffsets(cluster, groupId)).filter(({ topic }) => topics.has(topic))
-      for (const each of own) expectNoError(`Offset of group ${groupId} in ${placeName(each)}`, each.errorCode)
+      for (const each of own) expectNoError(`Offset of group ${groupId} in ${partitionName(each)}`, each.errorCode)
       return own
     })
     const positions: SharePosition[] = []
@@ -68,7 +66,7 @@ export async function activeShareGroups(cluster: Cluster): Promise<ReadonlySet<s
 export class ShareGroupCopier {
   readonly #target: Cluster
   readonly #onLeftOut: (text: string) => void
-  /** The position that was written last, by group and `placeName`. */
+  /** The position that was written last, by group and `partitionName`. */
   #last = new Map<string, Map<string, string>>()
   /** Groups that were seen with members in the target. */
   readonly #used = new Set<string>()
@@ -79,7 +77,10 @@ export class ShareGroupCopier {
   }
 
   /** Nothing beyond `endOf` counts as finished, since new records will get those offsets. */
-  async copy(groups: readonly ShareGroup[], endOf: (place: Place) => Offset | undefined): Promise<CopiedGroups> {
+  async copy(
+    groups: readonly ShareGroup[],
+    endOf: (place: TopicPartition) => Offset | undefined,
+  ): Promise<CopiedGroups> {
     if (groups.length === 0) return { copied: [], leftAlone: [] }
     const ids = groups.map(({ groupId }) => groupId)
     const active = await activeShareGroups(this.#target)
@@ -90,13 +91,13 @@ export class ShareGroupCopier {
       const last = this.#last.get(groupId)!
       const changed = positions
         .flatMap((position) => clipped(position, endOf(position)) ?? [])
-        .filter((position) => last.get(placeName(position)) !== JSON.stringify(position))
+        .filter((position) => last.get(partitionName(position)) !== JSON.stringify(position))
       if (this.#used.has(groupId) || changed.length === 0) return
       if (!(await this.#reset(groupId, changed))) return void this.#used.add(groupId)
       for (const position of changed) {
         const isExact = position.states.length === 0 || (await stored.write(groupId, position))
         if (!isExact) this.#onLeftOut(inexactText(groupId, 'target'))
-        last.set(placeName(position), JSON.stringify(position))
+        last.set(partitionName(position), JSON.stringify(position))
       }
     })
     return { copied: ids.filter((id) => !this.#used.has(id)), leftAlone: ids.filter((id) => this.#used.has(id)) }

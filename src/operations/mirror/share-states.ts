@@ -1,6 +1,6 @@
-import type { Offset, Uuid } from '../../base/index.ts'
+import { type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { expectNoError, isPermissionFault, type Place, placeName } from '../../client/index.ts'
+import { expectNoError, isPermissionFault } from '../../client/index.ts'
 import { apis, coordinatorKeyTypes, ErrorCode } from '../../protocol/index.ts'
 
 /** The state of consecutive records in a share group, with Kafka's numbers. Both ends are included. */
@@ -34,7 +34,7 @@ export class ShareStates {
   }
 
   /** Null if the user may not. It reads in the stored leader epoch, which fences nobody and changes nothing. */
-  read(groupId: string, place: Place): Promise<StoredState | null> {
+  read(groupId: string, place: TopicPartition): Promise<StoredState | null> {
     return this.#ask(groupId, place, async (coordinator, request, only) => {
       const summarize = async () =>
         only(await coordinator.call(apis.ReadShareGroupStateSummary, request({ leaderEpoch: -1 })))
@@ -56,7 +56,7 @@ export class ShareStates {
   }
 
   /** Adds the states to a start offset that was just set. Returns false if the user may not. */
-  async write(groupId: string, { startOffset, states, ...place }: Place & StoredState): Promise<boolean> {
+  async write(groupId: string, { startOffset, states, ...place }: TopicPartition & StoredState): Promise<boolean> {
     const deliveryCompleteCount = states
       .filter(({ deliveryState }) => finishedStates.includes(deliveryState))
       .reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
@@ -77,12 +77,12 @@ export class ShareStates {
 
   async #ask<T>(
     groupId: string,
-    { topic, partition }: Place,
+    { topic, partition }: TopicPartition,
     work: (coordinator: BrokerConnection, request: Request, only: Only) => Promise<T>,
   ): Promise<T | null> {
     if (this.#isDenied) return null
     const cluster = this.#cluster
-    const subject = `State of group ${groupId} in ${placeName({ topic, partition })}`
+    const subject = `State of group ${groupId} in ${partitionName({ topic, partition })}`
     const only: Only = ({ results }) => {
       const result = results[0]?.partitions[0]
       expectNoError(subject, result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, result?.errorMessage)
@@ -112,7 +112,7 @@ export class ShareStates {
     }
   }
 
-  async #leaderEpochOf({ topic, partition }: Place): Promise<number> {
+  async #leaderEpochOf({ topic, partition }: TopicPartition): Promise<number> {
     const { topics } = await this.#cluster.refresh([topic])
     return Math.max(0, topics[0]?.partitions.find((each) => each.partitionIndex === partition)?.leaderEpoch ?? 0)
   }

@@ -1,6 +1,6 @@
-import type { Offset } from '../../base/index.ts'
+import { type Offset, partitionName } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, placeName } from '../../client/index.ts'
+import { connectionFaultText } from '../../client/index.ts'
 import { adviceFor } from './errors.ts'
 import { readGroups } from './group-offsets.ts'
 import { clusterDifferences, missingUsers } from './permissions.ts'
@@ -62,13 +62,13 @@ export async function mirrorStatus(
     const problems = [problemOf(pair) ?? []].flat()
     let lag = 0
     for (const place of placesOf([topic])) {
-      const point = points.get(placeName(place))
+      const point = points.get(partitionName(place))
       let copied: Offset = settings?.promotedOffsets[place.partition] ?? 0
-      if (point instanceof Error) problems.push(`${placeName(place)}: ${connectionFaultText(point)}`)
+      if (point instanceof Error) problems.push(`${partitionName(place)}: ${connectionFaultText(point)}`)
       else if (point !== undefined && 'cause' in point) {
-        problems.push(`${placeName(place)} cannot go on. ${point.reason}. ${adviceFor(place, point)}`)
+        problems.push(`${partitionName(place)} cannot go on. ${point.reason}. ${adviceFor(place, point)}`)
       } else if (point !== undefined) copied = point.fetchOffset
-      lag += Math.max(0, sourceEnds.get(placeName(place))! - copied)
+      lag += Math.max(0, sourceEnds.get(partitionName(place))! - copied)
     }
     const isKnown = problems.length === 0 && relation !== 'unrelated' && relation !== 'closing'
     if (isKnown && relation === 'promoted' && lag > 0) {
@@ -116,8 +116,11 @@ async function groupsOf(
   const here = new Map((await groupsIn(target)).map((group) => [group.groupId, group]))
   return (await groupsIn(source)).map(({ groupId, hasMembers, commits }) => {
     const copy = here.get(groupId)
-    const copied = new Map(copy?.commits.map((commit) => [placeName(commit), commit.offset]))
-    const lag = commits.reduce((sum, each) => sum + Math.max(0, each.offset - (copied.get(placeName(each)) ?? 0)), 0)
+    const copied = new Map(copy?.commits.map((commit) => [partitionName(commit), commit.offset]))
+    const lag = commits.reduce(
+      (sum, each) => sum + Math.max(0, each.offset - (copied.get(partitionName(each)) ?? 0)),
+      0,
+    )
     return { groupId, hasMembersInSource: hasMembers, hasMembersInTarget: copy?.hasMembers ?? false, lag }
   })
 }

@@ -1,4 +1,4 @@
-import { forEachBounded, type Offset } from '../../base/index.ts'
+import { forEachBounded, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
 import {
   ClusterUnreachableError,
@@ -8,8 +8,6 @@ import {
   latest,
   type OpenTransaction,
   openTransactions,
-  type Place,
-  placeName,
   probeOffsets,
   RequestRefusedError,
   UnknownTopicError,
@@ -45,7 +43,7 @@ export class TargetLog implements BatchSink {
     this.#topicOf = topicOf
   }
 
-  async locate(places: readonly Place[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
+  async locate(places: readonly TopicPartition[]): Promise<ReadonlyMap<string, SinkPosition | Error>> {
     const cluster = this.#cluster
     cluster.forgetTopics()
     await cluster.refresh([...new Set(places.map(({ topic }) => topic))])
@@ -53,7 +51,7 @@ export class TargetLog implements BatchSink {
     const ends = await probeOffsets(cluster, places, latest, 0)
     const positions = new Map<string, SinkPosition | Error>()
     await forEachBounded(places, maxConcurrentFetches, async ({ topic, partition }) => {
-      const name = placeName({ topic, partition })
+      const name = partitionName({ topic, partition })
       const [startOffset, endOffset] = [starts.get(name), ends.get(name)]
       try {
         if (typeof startOffset !== 'number') throw startOffset ?? new UnknownTopicError(topic, undefined)
@@ -78,11 +76,11 @@ export class TargetLog implements BatchSink {
         if (!byLeader.has(leaderId)) byLeader.set(leaderId, [])
         byLeader.get(leaderId)!.push({ ...chunk, batches: await this.#filled(chunk) })
       } catch (error) {
-        results.set(placeName(chunk), failure(error))
+        results.set(partitionName(chunk), failure(error))
       }
     }
     await Promise.all([...byLeader].map(([leaderId, led]) => this.#appendAt(leaderId, led, results)))
-    return chunks.map((chunk) => results.get(placeName(chunk))!)
+    return chunks.map((chunk) => results.get(partitionName(chunk))!)
   }
 
   /** A failure is thrown in a form that `Cluster.retrying` understands. */
@@ -94,7 +92,7 @@ export class TargetLog implements BatchSink {
     }
   }
 
-  async deleteBefore(cuts: readonly (Place & { readonly beforeOffset: Offset })[]): Promise<void> {
+  async deleteBefore(cuts: readonly (TopicPartition & { readonly beforeOffset: Offset })[]): Promise<void> {
     const allowed = cuts.filter(({ topic }) => this.#topicOf(topic)?.canDeleteRecords === true)
     if (allowed.length > 0) await deleteRecords(this.#cluster, allowed)
   }
@@ -118,7 +116,7 @@ export class TargetLog implements BatchSink {
       // A partition's first failure is the cause. The pieces after it only find another end.
       for (const [name, result] of responses.flat()) if (results.get(name)?.ok !== false) results.set(name, result)
     } catch (error) {
-      for (const chunk of chunks) results.set(placeName(chunk), failure(error))
+      for (const chunk of chunks) results.set(partitionName(chunk), failure(error))
     }
   }
 
@@ -137,7 +135,7 @@ export class TargetLog implements BatchSink {
     const { responses } = await leader.call(apis.Produce, request, { timeoutMs: timeoutMs + 1000 })
     return responses.flatMap(({ name: topic, partitionResponses }) =>
       partitionResponses.map(({ index: partition, errorCode, errorMessage }) => {
-        const name = placeName({ topic, partition })
+        const name = partitionName({ topic, partition })
         const error = errorCode === 0 ? undefined : new RequestRefusedError(`Copy of ${name}`, errorCode, errorMessage)
         return [name, error === undefined ? { ok: true } : failure(error)] as const
       }),
@@ -177,7 +175,7 @@ function failure(error: unknown): ChunkResult {
 }
 
 /** A chunk without batches or a gap. The leader confirms it once all records below `endOffset` are committed. */
-export function barrierAt(place: Place, endOffset: Offset): Chunk {
+export function barrierAt(place: TopicPartition, endOffset: Offset): Chunk {
   return { ...place, fromOffset: endOffset, endOffset, batches: noBytes, followsDeletion: false }
 }
 

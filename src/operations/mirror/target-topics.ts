@@ -1,6 +1,6 @@
 /** The copies of topics in the target, and their `mirror.*` settings. */
-import type { Offset } from '../../base/index.ts'
-import type { Cluster, Place } from '../../client/index.ts'
+import type { Offset, TopicPartition } from '../../base/index.ts'
+import type { Cluster } from '../../client/index.ts'
 import {
   alterTopicSettings,
   createPartitions,
@@ -48,7 +48,7 @@ export function sourceIdOf(clusterId: string, { topicId }: { readonly topicId: s
   return `${clusterId}/${topicId}`
 }
 
-export function placesOf(topics: readonly Pick<DescribedTopic, 'name' | 'partitionCount'>[]): Place[] {
+export function placesOf(topics: readonly Pick<DescribedTopic, 'name' | 'partitionCount'>[]): TopicPartition[] {
   return topics.flatMap(({ name: topic, partitionCount }) =>
     Array.from({ length: partitionCount }, (_, partition) => ({ topic, partition })),
   )

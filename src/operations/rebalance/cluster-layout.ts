@@ -1,10 +1,10 @@
+import { partitionName } from '../../base/index.ts'
 import type { Cluster, TopicMetadata } from '../../client/index.ts'
 import {
   isPermissionFault,
   listReassignments,
   type OngoingReassignment,
   type Placement,
-  placeName,
   type ReplicaSizes,
   RequestRefusedError,
   registeredBrokers,
@@ -46,11 +46,11 @@ export async function readLayout(cluster: Cluster, topics: readonly string[] | n
   const brokers = registered
     .map(({ id, rack }) => ({ id, rack, isDown: !cluster.addresses.has(id) || hasNoDisk(sizes, id) }))
     .sort((left, right) => left.id - right.id)
-  const running = new Map(reassignments.map((each) => [placeName(each), each]))
+  const running = new Map(reassignments.map((each) => [partitionName(each), each]))
   const partitions = metadata.flatMap(({ name: topic, partitions }) =>
     partitions.map(({ partition, leaderId, isr, replicas: known }): PartitionLayout => {
       const place = { topic, partition }
-      const { replicas = known, adding = [], removing = [] } = running.get(placeName(place)) ?? {}
+      const { replicas = known, adding = [], removing = [] } = running.get(partitionName(place)) ?? {}
       return {
         topic,
         partition,
@@ -89,8 +89,8 @@ async function readReplicas(cluster: Cluster, topics: readonly string[] | null) 
     const metadata: TopicMetadata[] = topics === null ? [...all] : []
     for (const name of topics ?? []) metadata.push(await cluster.topic(name))
     const reassignments = await list()
-    const running = new Set(reassignments.map(placeName))
-    if (before.every((each) => running.has(placeName(each)))) return { metadata, reassignments }
+    const running = new Set(reassignments.map(partitionName))
+    if (before.every((each) => running.has(partitionName(each)))) return { metadata, reassignments }
     before = reassignments
   }
 }

@@ -1,9 +1,9 @@
-import { type Place, placeName } from '../../client/index.ts'
+import { partitionName, type TopicPartition } from '../../base/index.ts'
 import type { ClusterLayout, PartitionLayout } from './cluster-layout.ts'
 import { type PlanBroker, planReassignments } from './planner/reassignment-plan.ts'
 
 /** A change of a partition's replicas or of its leader. Both lists have the preferred leader first. */
-export interface Move extends Place {
+export interface Move extends TopicPartition {
   readonly from: readonly number[]
   readonly to: readonly number[]
   /** The size of one replica. */
@@ -56,10 +56,10 @@ export function planMoves(layout: ClusterLayout, goal: MoveGoal): MovePlan {
     .filter(({ id }) => !leaving.includes(id))
     .map((broker) => (excluded.includes(broker.id) ? { ...broker, isDown: true } : broker))
   const rules = replicationFactor === undefined ? {} : { replicaCountOf: () => replicationFactor, keepsReplicas: true }
-  const planned = new Map(planReassignments(online, targets, rules).map((each) => [placeName(each), each.replicas]))
+  const planned = new Map(planReassignments(online, targets, rules).map((each) => [partitionName(each), each.replicas]))
   const rank = ({ isRunning, from }: Move) => (isRunning ? 0 : from.some((id) => leaving.includes(id)) ? 1 : 2)
   const moves = online
-    .flatMap((partition) => moveOf(partition, planned.get(placeName(partition)) ?? partition.replicas) ?? [])
+    .flatMap((partition) => moveOf(partition, planned.get(partitionName(partition)) ?? partition.replicas) ?? [])
     .sort((left, right) => rank(left) - rank(right))
   const brokers = brokerChanges(layout, moves)
   const reassigned = moves.filter(changesReplicas)
@@ -68,7 +68,7 @@ export function planMoves(layout: ClusterLayout, goal: MoveGoal): MovePlan {
   return {
     moves,
     brokers,
-    offline: layout.partitions.filter(({ leaderId }) => leaderId < 0).map(placeName),
+    offline: layout.partitions.filter(({ leaderId }) => leaderId < 0).map(partitionName),
     awaitedBrokers: layout.brokers
       .filter(({ id, isDown }) => isDown === true && reassigned.some(({ to }) => to.includes(id)))
       .map(({ id }) => id),
@@ -120,10 +120,10 @@ function brokerChanges({ brokers, partitions }: ClusterLayout, moves: readonly M
       if (id === leaderId) load.leaders++
     }
   }
-  const targets = new Map(moves.map((move) => [placeName(move), move.to]))
+  const targets = new Map(moves.map((move) => [partitionName(move), move.to]))
   for (const partition of partitions) {
     const { original, replicas, leaderId, bytes } = partition
-    const to = targets.get(placeName(partition))
+    const to = targets.get(partitionName(partition))
     add('before', original, leaderId, bytes)
     add('after', to ?? replicas, to?.[0] ?? leaderId, bytes)
   }

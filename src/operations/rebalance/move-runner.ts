@@ -1,6 +1,6 @@
-import { chunksOf, RookeryError } from '../../base/index.ts'
+import { chunksOf, partitionName, RookeryError } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { alterReassignments, copiedBytes, electLeaders, listReassignments, placeName } from '../../client/index.ts'
+import { alterReassignments, copiedBytes, electLeaders, listReassignments } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { BatchThrottle } from './batch-throttle.ts'
@@ -90,12 +90,15 @@ export function bytesToCopy(moves: readonly Move[]): number {
   return moves.reduce((sum, move) => sum + move.bytes * addedReplicas(move).length, 0)
 }
 
-/** The replicas of the moves' partitions, by `placeName`. A deleted topic has none. */
+/** The replicas of the moves' partitions, by `partitionName`. A deleted topic has none. */
 async function replicasNow(cluster: Cluster, moves: readonly Move[]): Promise<Map<string, readonly number[]>> {
   const { topics } = await cluster.retrying(() => cluster.refresh([...new Set(moves.map(({ topic }) => topic))]))
   return new Map(
     topics.flatMap(({ name, partitions }) =>
-      partitions.map((each) => [placeName({ topic: name ?? '', partition: each.partitionIndex }), each.replicaNodes]),
+      partitions.map((each) => [
+        partitionName({ topic: name ?? '', partition: each.partitionIndex }),
+        each.replicaNodes,
+      ]),
     ),
   )
 }
@@ -104,10 +107,10 @@ async function replicasNow(cluster: Cluster, moves: readonly Move[]): Promise<Ma
 async function stillValid(cluster: Cluster, moves: readonly Move[], skipped: string[]): Promise<Move[]> {
   const now = await replicasNow(cluster, moves)
   return moves.filter((move) => {
-    const replicas = now.get(placeName(move))
+    const replicas = now.get(partitionName(move))
     if (replicas === undefined) return false
     if (move.isRunning || haveSameMembers(replicas, move.from)) return true
-    skipped.push(placeName(move))
+    skipped.push(partitionName(move))
     return false
   })
 }
@@ -130,12 +133,12 @@ async function waitForEnd(
   onCheck: (moving: readonly string[], copiedBytes: number) => void,
 ): Promise<boolean> {
   for (let pollMs = minPollMs; !signal.aborted; pollMs = Math.min(1.5 * pollMs, maxPollMs)) {
-    const running = new Set((await cluster.retrying(() => listReassignments(cluster))).map(placeName))
-    const moving = batch.filter((move) => running.has(placeName(move)))
+    const running = new Set((await cluster.retrying(() => listReassignments(cluster))).map(partitionName))
+    const moving = batch.filter((move) => running.has(partitionName(move)))
     if (moving.length === 0) return true
     const copies = moving.map((move) => ({ ...move, adding: addedReplicas(move) }))
     const { copied } = await cluster.retrying(() => copiedBytes(cluster, copies))
-    onCheck(moving.map(placeName), bytesToCopy(batch) - bytesToCopy(moving) + copied)
+    onCheck(moving.map(partitionName), bytesToCopy(batch) - bytesToCopy(moving) + copied)
     await pause(cluster.platform.timers, pollMs, { keepsAlive: true })
   }
   return false
@@ -150,10 +153,12 @@ async function waitForMetadata(cluster: Cluster, batch: readonly Move[], signal:
   const deadlineMs = clock.monotonic() + cluster.timeoutMs
   while (!signal.aborted) {
     const now = await replicasNow(cluster, batch)
-    const other = batch.find((move) => (now.get(placeName(move)) ?? move.to).join() !== move.to.join())
+    const other = batch.find((move) => (now.get(partitionName(move)) ?? move.to).join() !== move.to.join())
     if (other === undefined) return true
     if (clock.monotonic() > deadlineMs) {
-      throw new MoveCancelledError(`The reassignment of ${placeName(other)} was cancelled or changed by somebody else`)
+      throw new MoveCancelledError(
+        `The reassignment of ${partitionName(other)} was cancelled or changed by somebody else`,
+      )
     }
     await pause(timers, minPollMs, { keepsAlive: true })
   }

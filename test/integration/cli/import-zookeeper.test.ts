@@ -1,9 +1,10 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { partitionName } from '../../../src/base/index.ts'
 import { fetchCommitted } from '../../../src/client/admin/groups.ts'
 import { GroupMember } from '../../../src/client/group-member.ts'
-import { Cluster, placeName } from '../../../src/client/index.ts'
+import { Cluster } from '../../../src/client/index.ts'
 import type { ZooKeeperSession } from '../../../src/control-plane/zookeeper/client/session.ts'
 import { openZooKeeperSession } from '../../../src/control-plane/zookeeper/client/zookeeper-client.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
@@ -74,7 +75,7 @@ const runImport = (group: string, ...flags: string[]) =>
 
 async function committed(group: string): Promise<Record<string, number>> {
   return Object.fromEntries(
-    (await fetchCommitted(cluster, group)).map((each) => [placeName(each), each.committedOffset]),
+    (await fetchCommitted(cluster, group)).map((each) => [partitionName(each), each.committedOffset]),
   )
 }
 

@@ -1,4 +1,4 @@
-import { placeName } from '../../../src/client/offsets.ts'
+import { partitionName } from '../../../src/base/index.ts'
 import { Archive } from '../../../src/operations/backup/archive.ts'
 import { RecordCopier } from '../../../src/operations/backup/record-copier.ts'
 import { Scrubber } from '../../../src/operations/backup/scrubber.ts'
@@ -19,7 +19,7 @@ interface CopyBug {
 async function unconditional(log: TargetLog, chunks: readonly Chunk[]): Promise<Chunk[]> {
   const positions = await log.locate(chunks).catch(() => undefined)
   return chunks.map((chunk) => {
-    const position = positions?.get(placeName(chunk))
+    const position = positions?.get(partitionName(chunk))
     return position === undefined || position instanceof Error ? chunk : { ...chunk, fromOffset: position.endOffset }
   })
 }

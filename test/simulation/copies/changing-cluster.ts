@@ -1,4 +1,5 @@
 /** Changes the topics, groups and queues of a cluster at random, and remembers when each change was acknowledged. */
+import { partitionName } from '../../../src/base/index.ts'
 import {
   alterShareOffsets,
   type Cluster,
@@ -8,7 +9,6 @@ import {
   deleteRecords,
   deleteTopics,
   Producer,
-  placeName,
   recordsOf,
 } from '../../../src/client/index.ts'
 import { readGroups } from '../../../src/operations/mirror/group-offsets.ts'
@@ -122,11 +122,11 @@ export class ChangingCluster {
 async function lossIn(cluster: Cluster, life: Life, timeMs: number, reportedMs: number): Promise<string | undefined> {
   const place = { topic: life.name, partition: 0 }
   const [start, end] = [at(life.starts, reportedMs) ?? 0, at(life.ends, timeMs) ?? 0]
-  const restoredEnd = (await endOffsets(cluster, [place])).get(placeName(place))!
+  const restoredEnd = (await endOffsets(cluster, [place])).get(partitionName(place))!
   if (start < end) {
     const limits = { maxWaitMs: 0, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20 }
     const fetched = await fetchRaw(await cluster.leaderOf(life.name, 0), [{ ...place, fetchOffset: start }], limits)
-    const { records } = recordsOf(fetched.get(placeName(place))!.records ?? noBytes, place, null)
+    const { records } = recordsOf(fetched.get(partitionName(place))!.records ?? noBytes, place, null)
     const values = new Map(records.map(({ offset, value }) => [offset, String(value)]))
     for (let offset = start; offset < end; offset++) {
       if (values.get(offset) !== `${life.id} ${offset}`) return `has "${values.get(offset)}" at offset ${offset}`

@@ -1,6 +1,6 @@
 /** The writers of the source, and a reader for any cluster. */
+import { partitionName } from '../../../src/base/index.ts'
 import { type Cluster, commitOffsets, expectNoError } from '../../../src/client/index.ts'
-import { placeName } from '../../../src/client/offsets.ts'
 import { readGroups } from '../../../src/operations/mirror/group-offsets.ts'
 import { endOffsets } from '../../../src/operations/mirror/quiet.ts'
 import { fetchRaw, noBytes, wholeBatchesOf } from '../../../src/operations/mirror/raw-fetch.ts'
@@ -62,9 +62,9 @@ export async function readContents(cluster: Cluster): Promise<Contents> {
   const batches: string[][] = []
   for (const place of places) {
     const lines: string[] = []
-    for (let fetchOffset = 0; fetchOffset < ends.get(placeName(place))!; ) {
+    for (let fetchOffset = 0; fetchOffset < ends.get(partitionName(place))!; ) {
       const leader = await cluster.leaderOf(topic, place.partition)
-      const fetched = (await fetchRaw(leader, [{ ...place, fetchOffset }], limits)).get(placeName(place))!
+      const fetched = (await fetchRaw(leader, [{ ...place, fetchOffset }], limits)).get(partitionName(place))!
       const { bytes, endOffset } = wholeBatchesOf(fetched.records ?? noBytes, fetchOffset)
       expectNoError('Fetch', bytes.length === 0 ? ErrorCode.OFFSET_NOT_AVAILABLE : fetched.errorCode)
       const view = new BatchView(bytes)

@@ -1,19 +1,10 @@
-import { UsageError } from '../../../base/index.ts'
-import {
-  type Cluster,
-  earliest,
-  latest,
-  missingText,
-  type Place,
-  placeName,
-  probeOffsets,
-  type Range,
-} from '../../../client/index.ts'
+import { partitionName, type TopicPartition, UsageError } from '../../../base/index.ts'
+import { type Cluster, earliest, latest, missingText, probeOffsets, type Range } from '../../../client/index.ts'
 
 interface ReadableRanges {
   readonly ranges: readonly Range[]
   /** Partitions without a leader that answers. */
-  readonly unreadable: readonly Place[]
+  readonly unreadable: readonly TopicPartition[]
   /** Offsets beyond the ranges that an open transaction hides from a `read_committed` client. */
   readonly unstable: number
 }
@@ -24,8 +15,8 @@ export async function readableRanges(
   topics: readonly string[],
   only?: number,
 ): Promise<ReadableRanges> {
-  const led: Place[] = []
-  const unreadable: Place[] = []
+  const led: TopicPartition[] = []
+  const unreadable: TopicPartition[] = []
   for (const topic of topics) {
     const { partitions } = await cluster.topic(topic)
     if (only !== undefined && only >= partitions.length)
@@ -44,7 +35,7 @@ export async function readableRanges(
   let unstable = 0
   const ranges: Range[] = []
   for (const place of led) {
-    const name = placeName(place)
+    const name = partitionName(place)
     const nextOffset = firsts.get(name)
     const endOffset = ends.get(name)
     if (typeof nextOffset !== 'number' || typeof endOffset !== 'number') {

@@ -1,13 +1,5 @@
-import { RookeryError } from '../../../base/index.ts'
-import {
-  type Cluster,
-  describeLogDirs,
-  earliest,
-  latest,
-  type Place,
-  placeName,
-  probeOffsets,
-} from '../../../client/index.ts'
+import { partitionName, RookeryError, type TopicPartition } from '../../../base/index.ts'
+import { type Cluster, describeLogDirs, earliest, latest, probeOffsets } from '../../../client/index.ts'
 import { isTieredTopic } from '../../../config/index.ts'
 import { noLeader, type TopicImage } from '../../../metadata/index.ts'
 import type { NodeView } from '../../../node/index.ts'
@@ -32,7 +24,7 @@ export async function measureOffsets(
   { node, platform, withClient }: CallContext,
 ): Promise<ReadonlyMap<string, Offsets>> {
   const sums = new Map<string, Offsets>()
-  const asked: Place[] = []
+  const asked: TopicPartition[] = []
   await node.instruments.replicas?.refresh?.()
   const pacer = new Pacer(platform)
   for (const { name: topic, partitions } of topics) {
@@ -51,7 +43,7 @@ export async function measureOffsets(
     return await Promise.all([probeOffsets(cluster, asked, earliest), probeOffsets(cluster, asked, latest)])
   })
   for (const place of asked) {
-    const [first, end] = [firsts.get(placeName(place)), ends.get(placeName(place))]
+    const [first, end] = [firsts.get(partitionName(place)), ends.get(partitionName(place))]
     if (typeof first === 'number' && typeof end === 'number') addRange(sums.get(place.topic)!, first, end)
   }
   return sums
@@ -66,7 +58,7 @@ function addRange(sum: Offsets, firstOffset: number, endOffset: number): void {
 /** Bytes of replicas, by topic name, partition and broker id. A replica on a broker that does not respond is missing. */
 export class TopicSizes {
   readonly #byTopic = new Map<string, { readonly brokerId: number; readonly bytes: number }[][]>()
-  /** By `placeName`; only partitions of tiered topics. */
+  /** By `partitionName`; only partitions of tiered topics. */
   readonly #remoteBytes = new Map<string, number>()
 
   /** Measures the replicas of `topics`, whose lists of partitions may be incomplete. */
@@ -76,7 +68,7 @@ export class TopicSizes {
   ): Promise<TopicSizes> {
     const sizes = new TopicSizes()
     const image = imageOf(node)
-    const asked = new Map<number, Place[]>()
+    const asked = new Map<number, TopicPartition[]>()
     await node.instruments.replicas?.refresh?.()
     const pacer = new Pacer(platform)
     for (const { name: topic, partitions } of topics) {
@@ -112,7 +104,7 @@ export class TopicSizes {
 
   /** The bytes in the object store; undefined unless the partition is tiered. */
   inStore(topic: string, partition: number): number | undefined {
-    return this.#remoteBytes.get(placeName({ topic, partition }))
+    return this.#remoteBytes.get(partitionName({ topic, partition }))
   }
 
   /** The size of one copy; null if that of a partition is unknown. */
@@ -131,14 +123,14 @@ export class TopicSizes {
     return (this.#byTopic.get(topic) ?? []).flat().reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  async #ask(cluster: Cluster, brokerId: number, places: readonly Place[]): Promise<void> {
+  async #ask(cluster: Cluster, brokerId: number, places: readonly TopicPartition[]): Promise<void> {
     try {
       for (const { replicas } of await describeLogDirs(cluster, brokerId, places)) {
         for (const { topic, partition, bytes, tiering } of replicas) {
           this.#set(topic, partition, brokerId, bytes)
           if (tiering === undefined) continue
           const largest = Math.max(tiering.remoteBytes, this.inStore(topic, partition) ?? 0)
-          this.#remoteBytes.set(placeName({ topic, partition }), largest)
+          this.#remoteBytes.set(partitionName({ topic, partition }), largest)
         }
       }
     } catch (error) {
