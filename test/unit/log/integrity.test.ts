@@ -470,7 +470,7 @@ test('a follower gets no batch with a flipped bit in its leader epoch, and the l
   await fill(12)
   host.disk.flipBit(firstLog, 2 * batchBytes + 13)
   const options = { endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, checksEpochs: true }
-  const readAt = async (fetchOffset) => await log.read({ ...options, fetchOffset })
+  const readAt = async (fetchOffset: number) => await log.read({ ...options, fetchOffset })
   expect(await simulation.run(readAt(0))).toMatchObject({ sizeBytes: 2 * batchBytes })
   expect(await simulation.run(read(log, 2))).toHaveLength(3 * batchBytes)
   await expect(simulation.run(readAt(2))).rejects.toThrow('leader epoch')
