@@ -1,7 +1,8 @@
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { loadavg } from 'node:os'
 import { dirname } from 'node:path'
 import { commitOf, machineText } from './machine.ts'
+import { UsageError } from './options.ts'
 import { percentile } from './table.ts'
 
 /** A figure is stored only with this many runs. */
@@ -61,4 +62,12 @@ export function writeResults(path: string, results: object): void {
   mkdirSync(dirname(path), { recursive: true })
   writeFileSync(`${path}.tmp`, `${text}\n`)
   renameSync(`${path}.tmp`, path)
+}
+
+/** The list that a file of results has under `key`. Empty if the file doesn't exist. */
+export function readStoredList<T>(path: string, key: string): T[] {
+  if (!existsSync(path)) return []
+  const list = (JSON.parse(readFileSync(path, 'utf8')) as Record<string, T[] | undefined>)[key]
+  if (list !== undefined) return list
+  throw new UsageError(`${path} has results in another format. Remove it, or choose another name`)
 }

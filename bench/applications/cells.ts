@@ -1,6 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { UsageError } from '../options.ts'
-import { writeResults } from '../results.ts'
+import { readStoredList, writeResults } from '../results.ts'
 
 /** The columns of the tables: this checkout, the build of `--against`, and the peer. */
 export const sideNames = ['Rookery', 'before', 'Kafka'] as const
@@ -27,10 +25,7 @@ export interface Cell {
 
 /** No cells if the file doesn't exist. */
 export function readApplicationCells(path: string): Cell[] {
-  if (!existsSync(path)) return []
-  const { applications } = JSON.parse(readFileSync(path, 'utf8')) as { readonly applications?: Cell[] }
-  if (applications !== undefined) return applications
-  throw new UsageError(`${path} has results in another format. Remove it, or choose another name`)
+  return readStoredList(path, 'applications')
 }
 
 /** Replaces the stored cell of the same row and side. */

@@ -1,6 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { UsageError } from '../options.ts'
-import { writeResults } from '../results.ts'
+import { readStoredList, writeResults } from '../results.ts'
 import type { Cell, Runs } from '../throughput/cells.ts'
 
 /** One load, as it is stored. The runs of its brokers were taken in turn. */
@@ -19,10 +17,7 @@ export interface BrokerRuns extends Runs {
 
 /** No rows if the file doesn't exist. */
 export function readCoresRows(path: string): CoresRow[] {
-  if (!existsSync(path)) return []
-  const { coresRows } = JSON.parse(readFileSync(path, 'utf8')) as { readonly coresRows?: CoresRow[] }
-  if (coresRows !== undefined) return coresRows
-  throw new UsageError(`${path} has results in another format. Remove it, or choose another name`)
+  return readStoredList(path, 'coresRows')
 }
 
 /** Adds a row to the file, in place of a stored one of the same load. */

@@ -1,6 +1,4 @@
-import { existsSync, readFileSync } from 'node:fs'
-import { UsageError } from '../options.ts'
-import { writeResults } from '../results.ts'
+import { readStoredList, writeResults } from '../results.ts'
 import type { SyncMode } from '../side-by-side.ts'
 
 export type BrokerName = 'Rookery' | 'Kafka'
@@ -39,11 +37,7 @@ export interface Runs {
 
 /** No cells if the file doesn't exist. */
 export function readCells(path: string): Cell[] {
-  if (!existsSync(path)) return []
-  const { cells } = JSON.parse(readFileSync(path, 'utf8')) as { readonly cells?: Cell[] }
-  if (cells === undefined)
-    throw new UsageError(`${path} has results in another format. Remove it, or choose another name`)
-  return cells
+  return readStoredList(path, 'cells')
 }
 
 /** Adds cells to the file. Each replaces the stored cell of the same row and column. */

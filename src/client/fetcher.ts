@@ -1,6 +1,5 @@
 import { partitionName, type TopicPartition } from '../base/index.ts'
 import {
-  apis,
   BatchView,
   batchPrefixBytes,
   CorruptBatchError,
@@ -14,7 +13,8 @@ import {
 import type { Cluster } from './cluster.ts'
 import type { BrokerConnection } from './connection.ts'
 import { expectNoError } from './errors.ts'
-import { earliest, groupByLeader, groupByTopic, listOffsets } from './offsets.ts'
+import { fetchRaw } from './fetch-request.ts'
+import { earliest, groupByLeader, listOffsets } from './offsets.ts'
 import type { RetryState } from './retry-state.ts'
 
 export interface FetchedRecord extends KafkaRecord {
@@ -134,29 +134,18 @@ export class Fetcher {
 
   async #fetchOnce(connection: BrokerConnection, led: readonly Position[]): Promise<void> {
     const wanted = led.filter((position) => position.nextOffset < position.endOffset)
-    const byPlace = new Map(wanted.map((position) => [partitionName(position), position]))
-    const topics = groupByTopic(wanted).map(([topic, partitions]) => ({
-      topic,
-      partitions: partitions.map((partition) => ({
-        partition,
-        fetchOffset: byPlace.get(partitionName({ topic, partition }))!.nextOffset,
-        partitionMaxBytes,
-      })),
-    }))
+    const byName = new Map(wanted.map((position) => [partitionName(position), position]))
+    const positions = wanted.map(({ topic, partition, nextOffset }) => ({ topic, partition, fetchOffset: nextOffset }))
     const { isolationLevel } = this.#cluster
-    const request = { isolationLevel, maxWaitMs, minBytes: 1, maxBytes: fetchMaxBytes, topics, forgottenTopicsData: [] }
-    const answer = await connection.call(apis.Fetch, request)
-    expectNoError('Fetch', answer.errorCode)
-    for (const topic of answer.responses) {
-      for (const { partitionIndex: partition, errorCode, records, abortedTransactions } of topic.partitions) {
-        if (this.#isStopped) return
-        const position = byPlace.get(partitionName({ topic: topic.topic, partition }))
-        if (position === undefined) continue
-        if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) await this.#resume(position)
-        else {
-          expectNoError(`Fetch of ${partitionName(position)}`, errorCode)
-          if (records !== null && records.length > 0) await this.#handOver(position, records, abortedTransactions)
-        }
+    const limits = { isolationLevel, maxWaitMs, maxBytes: fetchMaxBytes, partitionMaxBytes }
+    for (const [name, { errorCode, records, abortedTransactions }] of await fetchRaw(connection, positions, limits)) {
+      if (this.#isStopped) return
+      const position = byName.get(name)
+      if (position === undefined) continue
+      if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) await this.#resume(position)
+      else {
+        expectNoError(`Fetch of ${name}`, errorCode)
+        if (records !== null && records.length > 0) await this.#handOver(position, records, abortedTransactions)
       }
     }
   }

@@ -111,6 +111,7 @@ export {
   UnknownBrokerError,
   UnknownTopicError,
 } from './errors.ts'
+export { fetchRaw, type RawPartition, type RawPosition } from './fetch-request.ts'
 export { type FetchedRecord, Fetcher, type FetcherHandlers, recordsOf } from './fetcher.ts'
 export { GroupReader } from './group-reader.ts'
 export type { DescribedMember } from './membership.ts'

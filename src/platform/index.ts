@@ -11,7 +11,7 @@
  *   disk-room.ts    whether a disk that was full has room again
  *   replace-file.ts a small file as a whole, over the port
  *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
- *   waiting.ts      pauses and turns of the event loop, over the port
+ *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
  *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`
  *   memory/         files that live as long as the process: `createMemoryFiles`
@@ -93,4 +93,4 @@ export {
   type TrustStoreConfig,
 } from './tls.ts'
 export { tlsText } from './tls-failures.ts'
-export { nextTurn, pause, pauseUnlessAborted } from './waiting.ts'
+export { nextTurn, pause, pauseUnlessAborted, within } from './waiting.ts'

@@ -1,4 +1,4 @@
-import { deferred, unlessAborted } from '../base/index.ts'
+import { deferred, maxTimerMs, unlessAborted } from '../base/index.ts'
 import type { Timers } from './ports.ts'
 
 /** Resolves `delayMs` (0 or more) from now at the earliest. Doesn't keep the process alive. */
@@ -20,4 +20,12 @@ export function pauseUnlessAborted(timers: Timers, delayMs: number, signal: Abor
   const passed = deferred<void>()
   const timer = timers.set(delayMs, () => passed.resolve())
   return unlessAborted(passed.promise, signal).catch(() => timer.cancel())
+}
+
+/** Settles as `work` does, or resolves with 'overdue' after `timeoutMs`. The work goes on. */
+export function within<T>(timers: Timers, timeoutMs: number, work: Promise<T>): Promise<T | 'overdue'> {
+  return new Promise((resolve, reject) => {
+    const timer = timers.set(Math.min(timeoutMs, maxTimerMs), () => resolve('overdue'))
+    work.finally(() => timer.cancel()).then(resolve, reject)
+  })
 }

@@ -1,11 +1,11 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
 import { RemoteStorageError } from '../log/index.ts'
+import { within } from '../platform/index.ts'
 import { type ReadSources, readLimitOf } from './fetch-attempt.ts'
 import { type FetchPart, LocalFetchPart } from './fetch-part.ts'
 import { longPoll } from './long-poll.ts'
 import { Partition } from './partition.ts'
 import type { FetchAnswer, FetchRequest, ListOffsetOutcome, ListOffsetRequest, ReplicaRefused } from './service.ts'
-import { within } from './tiering/within.ts'
 
 /** Serves fetches and offset lookups from the replicas on this broker. */
 export class ReplicaReads {

@@ -8,7 +8,7 @@ import {
   StorageError,
   type TimestampAndOffset,
 } from '../log/index.ts'
-import type { Timer } from '../platform/index.ts'
+import { type Timer, within } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { Catalog, type Extent } from './catalog.ts'
 import { Downloads } from './downloads.ts'
@@ -142,7 +142,7 @@ export class UploadedPartition implements TieredPartition {
   }
 
   /** `find` gets the slices up to the first hole, and the error for that hole. */
-  #search<T>(
+  async #search<T>(
     endOffset: Offset,
     find: (searched: SearchedSlices, hole: RemoteStorageError | undefined) => Promise<T>,
   ): Promise<T> {
@@ -165,15 +165,10 @@ export class UploadedPartition implements TieredPartition {
       return await find(...cover())
     }
     const timeoutMs = environment.settings.listOffsetsTimeoutMs
-    return new Promise((resolve, reject) => {
-      const timer = environment.platform.timers.set(timeoutMs, () => {
-        const message = `A look-up in ${environment.store.url} took more than ${timeoutMs} ms`
-        reject(new RemoteStorageError(message, { isDamage: false, isTimeout: true }))
-      })
-      search()
-        .finally(() => timer.cancel())
-        .then(resolve, reject)
-    })
+    const found = await within(environment.platform.timers, timeoutMs, search())
+    if (found !== 'overdue') return found
+    const message = `A look-up in ${environment.store.url} took more than ${timeoutMs} ms`
+    throw new RemoteStorageError(message, { isDamage: false, isTimeout: true })
   }
 
   #relist(): { readonly done: Promise<void>; readonly hasEnded: boolean; readonly error?: unknown } {

@@ -66,65 +66,71 @@ function viewOf(bytes: Buffer): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
 }
 
+abstract class SegmentIndex {
+  readonly baseOffset: Offset
+  protected readonly entries: EntryList
+
+  constructor(baseOffset: Offset, entries: EntryList) {
+    this.baseOffset = baseOffset
+    this.entries = entries
+  }
+
+  get count(): number {
+    return this.entries.count
+  }
+
+  get stored(): Buffer {
+    return this.entries.stored
+  }
+
+  get capacityBytes(): number {
+    return this.entries.capacityBytes
+  }
+}
+
 /**
  * `.index`: the positions of some of a segment's batches. An entry holds a batch's *last* offset and its position, as
  * Kafka's does.
  */
-export class OffsetIndex {
-  readonly baseOffset: Offset
-  readonly #entries: EntryList
-
+export class OffsetIndex extends SegmentIndex {
   /** `stored`: the file's content; it is kept. */
   constructor(baseOffset: Offset, stored?: Buffer) {
-    this.baseOffset = baseOffset
-    this.#entries = new EntryList(offsetEntryBytes, stored)
-  }
-
-  get count(): number {
-    return this.#entries.count
-  }
-
-  get stored(): Buffer {
-    return this.#entries.stored
-  }
-
-  get capacityBytes(): number {
-    return this.#entries.capacityBytes
+    super(baseOffset, new EntryList(offsetEntryBytes, stored))
   }
 
   append(lastOffset: Offset, position: number): void {
-    const at = this.#entries.grow()
-    this.#entries.view.setInt32(at, lastOffset - this.baseOffset)
-    this.#entries.view.setInt32(at + 4, position)
+    const at = this.entries.grow()
+    this.entries.view.setInt32(at, lastOffset - this.baseOffset)
+    this.entries.view.setInt32(at + 4, position)
   }
 
   /** A position at or before the batch that holds `offset`, the nearest that is known; 0 when there is none. */
   lookup(offset: Offset): number {
-    const { view } = this.#entries
+    const { view } = this.entries
     const relative = offset - this.baseOffset
-    const found = this.#entries.floor((at) => view.getInt32(at) <= relative)
+    const found = this.entries.floor((at) => view.getInt32(at) <= relative)
     return found < 0 ? 0 : view.getInt32(found * offsetEntryBytes + 4)
   }
 
   /** Position of the last entry; 0 when there is none. */
   get lastPosition(): number {
-    return this.count === 0 ? 0 : this.#entries.view.getInt32((this.count - 1) * offsetEntryBytes + 4)
+    return this.count === 0 ? 0 : this.entries.view.getInt32((this.count - 1) * offsetEntryBytes + 4)
   }
 
   /** Offset of the last entry; the base offset when there is none. */
   get lastOffset(): Offset {
-    return this.baseOffset + (this.count === 0 ? 0 : this.#entries.view.getInt32((this.count - 1) * offsetEntryBytes))
+    return this.baseOffset + (this.count === 0 ? 0 : this.entries.view.getInt32((this.count - 1) * offsetEntryBytes))
   }
 
   /** Drops entries at or above `offset`. */
   truncateTo(offset: Offset): void {
-    const { view } = this.#entries
-    this.#entries.count = this.#entries.floor((at) => view.getInt32(at) < offset - this.baseOffset) + 1
+    const { view } = this.entries
+    this.entries.count = this.entries.floor((at) => view.getInt32(at) < offset - this.baseOffset) + 1
   }
 
   /** Both columns grow, and every position lies inside a segment of `sizeBytes`. */
   isSane(sizeBytes: number): boolean {
-    const { view } = this.#entries
+    const { view } = this.entries
     let lastRelative = -1
     let lastPosition = -1
     for (let at = 0; at < this.count * offsetEntryBytes; at += offsetEntryBytes) {
@@ -146,25 +152,9 @@ export interface TimeIndexEntry {
 }
 
 /** `.timeindex`: the largest timestamp so far, and the batch it came with. Timestamps and offsets both grow. */
-export class TimeIndex {
-  readonly baseOffset: Offset
-  readonly #entries: EntryList
-
+export class TimeIndex extends SegmentIndex {
   constructor(baseOffset: Offset, stored?: Buffer) {
-    this.baseOffset = baseOffset
-    this.#entries = new EntryList(timeEntryBytes, stored)
-  }
-
-  get count(): number {
-    return this.#entries.count
-  }
-
-  get stored(): Buffer {
-    return this.#entries.stored
-  }
-
-  get capacityBytes(): number {
-    return this.#entries.capacityBytes
+    super(baseOffset, new EntryList(timeEntryBytes, stored))
   }
 
   /** Adds an entry if `timestamp` is larger than the last one. Ignores -1 (no timestamp). */
@@ -172,15 +162,15 @@ export class TimeIndex {
     const last = this.last
     if (timestamp <= (last?.timestamp ?? -1)) return
     assert(last === undefined || offset > last.offset, 'time index offsets grow')
-    const at = this.#entries.grow()
-    this.#entries.view.setBigInt64(at, BigInt(timestamp))
-    this.#entries.view.setInt32(at + 8, offset - this.baseOffset)
+    const at = this.entries.grow()
+    this.entries.view.setBigInt64(at, BigInt(timestamp))
+    this.entries.view.setInt32(at + 8, offset - this.baseOffset)
   }
 
   entry(index: number): TimeIndexEntry {
     assert(index >= 0 && index < this.count, 'the entry exists')
     const at = index * timeEntryBytes
-    return { timestamp: this.#timestampAt(at), offset: this.baseOffset + this.#entries.view.getInt32(at + 8) }
+    return { timestamp: this.#timestampAt(at), offset: this.baseOffset + this.entries.view.getInt32(at + 8) }
   }
 
   get last(): TimeIndexEntry | undefined {
@@ -189,20 +179,19 @@ export class TimeIndex {
 
   /** The last entry with a timestamp below `timestamp`. All batches up to its offset are older than that. */
   lastBefore(timestamp: number): TimeIndexEntry | undefined {
-    const found = this.#entries.floor((at) => this.#timestampAt(at) < timestamp)
+    const found = this.entries.floor((at) => this.#timestampAt(at) < timestamp)
     return found < 0 ? undefined : this.entry(found)
   }
 
   /** The last entry whose offset is below `offset`. */
   lastBelow(offset: Offset): TimeIndexEntry | undefined {
-    const found = this.#entries.floor((at) => this.#entries.view.getInt32(at + 8) < offset - this.baseOffset)
+    const found = this.entries.floor((at) => this.entries.view.getInt32(at + 8) < offset - this.baseOffset)
     return found < 0 ? undefined : this.entry(found)
   }
 
   /** Drops entries at or above `offset`. */
   truncateTo(offset: Offset): void {
-    this.#entries.count =
-      this.#entries.floor((at) => this.#entries.view.getInt32(at + 8) < offset - this.baseOffset) + 1
+    this.entries.count = this.entries.floor((at) => this.entries.view.getInt32(at + 8) < offset - this.baseOffset) + 1
   }
 
   isSane(): boolean {
@@ -210,7 +199,7 @@ export class TimeIndex {
     let lastRelative = -1
     for (let at = 0; at < this.count * timeEntryBytes; at += timeEntryBytes) {
       const timestamp = this.#timestampAt(at)
-      const relative = this.#entries.view.getInt32(at + 8)
+      const relative = this.entries.view.getInt32(at + 8)
       if (timestamp <= lastTimestamp || relative <= lastRelative) return false
       lastTimestamp = timestamp
       lastRelative = relative
@@ -219,6 +208,6 @@ export class TimeIndex {
   }
 
   #timestampAt(at: number): number {
-    return this.#entries.view.getInt32(at) * 0x1_0000_0000 + this.#entries.view.getUint32(at + 4)
+    return this.entries.view.getInt32(at) * 0x1_0000_0000 + this.entries.view.getUint32(at + 4)
   }
 }

@@ -1,9 +1,9 @@
 import type { TieredReplicaInfo } from '../../api/index.ts'
-import { deferred, UsageError } from '../../base/index.ts'
+import { UsageError } from '../../base/index.ts'
 import { type BrokerValues, ConfigError, type DynamicConfig, type ParsedConfig } from '../../config/index.ts'
 import type { Coordination } from '../../control-plane/index.ts'
 import type { MetadataDelta, MetadataImage } from '../../metadata/index.ts'
-import { type ObjectStore, openObjectStore, type Platform } from '../../platform/index.ts'
+import { type ObjectStore, openObjectStore, type Platform, within } from '../../platform/index.ts'
 import type { ReplicaManager } from '../../replication/index.ts'
 import type { Logger, Metrics } from '../../telemetry/index.ts'
 import { createTieredStorage, type TieredStorage } from '../../tiered/index.ts'
@@ -152,11 +152,9 @@ export class ThreadTiering {
     return { topic, partition, isLeader: replica.isLeader, remoteSize, copyLagBytes, newReplicaSize, overdueMs, error }
   }
 
-  #inTime<T>(call: Promise<T>): Promise<T> {
-    const late = deferred<never>()
-    const timer = this.#options.platform.timers.set(maxOperatorWaitMs, () =>
-      late.reject(new Error(`${this.url} did not respond within ${maxOperatorWaitMs} ms`)),
-    )
-    return Promise.race([call, late.promise]).finally(() => timer.cancel())
+  async #inTime<T>(call: Promise<T>): Promise<T> {
+    const result = await within(this.#options.platform.timers, maxOperatorWaitMs, call)
+    if (result === 'overdue') throw new Error(`${this.url} did not respond within ${maxOperatorWaitMs} ms`)
+    return result
   }
 }

@@ -14,6 +14,7 @@ import {
   earliest,
   expectNoError,
   type FetchedRecord,
+  fetchRaw,
   listOffsets,
   Producer,
   RequestRefusedError,
@@ -24,7 +25,7 @@ import { MirrorError } from './errors.ts'
 import { readGroups } from './group-offsets.ts'
 import { pairTopics, type TopicPair } from './plan.ts'
 import { endOffsets, findActiveGroup, firstDifference, waitUntilQuiet } from './quiet.ts'
-import { fetchRaw, noBytes } from './raw-fetch.ts'
+import { noBytes } from './raw-fetch.ts'
 import { hasSameContent } from './resume-point.ts'
 import { isScheduleTopic, pauseSchedules, resumeCommand } from './schedules.ts'
 import { readShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'

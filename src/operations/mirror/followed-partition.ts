@@ -1,6 +1,7 @@
 import type { Offset } from '../../base/index.ts'
+import type { RawPartition, RawPosition } from '../../client/index.ts'
 import type { Chunk } from './batch-sink.ts'
-import { noBytes, type RawPartition, type RawPosition, wholeBatchesOf } from './raw-fetch.ts'
+import { noBytes, wholeBatchesOf } from './raw-fetch.ts'
 import type { FollowedPlace, FollowedTopic, ResumePoint, Stop } from './resume-point.ts'
 
 /** A partition's position from one `ResumePoint` on. A response that was asked for with an older cursor is dropped. */

@@ -1,12 +1,11 @@
 import { freeBuffer, type Offset, partitionName, RookeryError, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, RequestRefusedError } from '../../client/index.ts'
+import { connectionFaultText, fetchRaw, type RawPartition, RequestRefusedError } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import type { BatchSink, Chunk } from './batch-sink.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import { type Cursor, FollowedPartition } from './followed-partition.ts'
-import { fetchRaw, type RawPartition } from './raw-fetch.ts'
 import { type FollowedTopic, findResumePoints, type Stop } from './resume-point.ts'
 
 export interface FollowerOptions {

@@ -1,59 +1,10 @@
-/** Fetches whose batches stay as they are. */
-import { type Offset, partitionName, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
+/** Fetched batches that are copied as they are. */
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { expectNoError, RequestRefusedError } from '../../client/index.ts'
-import { apis, BatchView, checkBatchShape, ErrorCode, type FetchResponse } from '../../protocol/index.ts'
+import { expectNoError, fetchRaw, type RawPosition, RequestRefusedError } from '../../client/index.ts'
+import { apis, BatchView, checkBatchShape, ErrorCode } from '../../protocol/index.ts'
 
-export interface RawPosition extends TopicPartition {
-  /** With an id, a topic that was recreated under its name is unknown. */
-  readonly topicId?: Uuid | undefined
-  readonly fetchOffset: Offset
-  /** The leader epoch of the batch before `fetchOffset`. The leader then reports a divergence. */
-  readonly lastFetchedEpoch?: number
-}
-
-export type RawPartition = FetchResponse['responses'][number]['partitions'][number]
-
-export interface RawLimits {
-  readonly maxWaitMs: number
-  readonly maxBytes: number
-  readonly partitionMaxBytes: number
-  readonly isolationLevel?: 0 | 1
-}
-
-const versions = { lastFetchedEpoch: 12, topicIds: 13, earliestLocal: 8 }
-
-/** By `partitionName`. A throttled response leaves partitions out. */
-export async function fetchRaw(
-  connection: BrokerConnection,
-  positions: readonly RawPosition[],
-  { partitionMaxBytes, ...limits }: RawLimits,
-): Promise<ReadonlyMap<string, RawPartition>> {
-  const newest = connection.served.get(apis.Fetch.key)?.max ?? 0
-  const topics = [...Map.groupBy(positions, ({ topic }) => topic)].map(([topic, own]) => ({
-    topic,
-    topicId: own[0]!.topicId ?? zeroUuid,
-    partitions: own.map(({ partition, fetchOffset, lastFetchedEpoch = -1 }) => ({
-      partition,
-      fetchOffset,
-      lastFetchedEpoch: newest >= versions.lastFetchedEpoch ? lastFetchedEpoch : -1,
-      partitionMaxBytes,
-    })),
-  }))
-  const request = { ...limits, minBytes: 1, topics, forgottenTopicsData: [] }
-  const byId = newest >= versions.topicIds && topics.every(({ topicId }) => topicId !== zeroUuid)
-  const response = await (byId
-    ? connection.callVersion(apis.Fetch, versions.topicIds, request)
-    : connection.call(apis.Fetch, request))
-  expectNoError('Fetch', response.errorCode)
-  const namesById = new Map(topics.map(({ topic, topicId }) => [topicId, topic]))
-  const fetched = new Map<string, RawPartition>()
-  for (const { topic: name, topicId, partitions } of response.responses) {
-    const topic = byId ? namesById.get(topicId)! : name
-    for (const each of partitions) fetched.set(partitionName({ topic, partition: each.partitionIndex }), each)
-  }
-  return fetched
-}
+const earliestLocalVersion = 8
 
 /** The batch that holds the offset, or else the next one. Undefined if there is none, or if it has an old format. */
 export async function batchAt(cluster: Cluster, position: RawPosition): Promise<Buffer | undefined> {
@@ -74,9 +25,9 @@ export async function batchAt(cluster: Cluster, position: RawPosition): Promise<
 
 /** A fetch below this offset may be empty only because tiered storage is slow. -1 if the broker does not say. */
 async function localStartOf(leader: BrokerConnection, { topic, partition }: TopicPartition): Promise<Offset> {
-  if ((leader.served.get(apis.ListOffsets.key)?.max ?? 0) < versions.earliestLocal) return -1
+  if ((leader.served.get(apis.ListOffsets.key)?.max ?? 0) < earliestLocalVersion) return -1
   const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: -4n }] }]
-  const response = await leader.callVersion(apis.ListOffsets, versions.earliestLocal, { replicaId: -1, topics })
+  const response = await leader.callVersion(apis.ListOffsets, earliestLocalVersion, { replicaId: -1, topics })
   const { errorCode, offset } = response.topics[0]!.partitions[0]!
   expectNoError(`Offset of ${partitionName({ topic, partition })}`, errorCode)
   return offset

@@ -2,7 +2,7 @@ import { type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../../b
 import type { TopicConfig } from '../../config/index.ts'
 import type { LogStartState, PartitionLog } from '../../log/index.ts'
 import { noLeader, type PartitionImage } from '../../metadata/index.ts'
-import { pauseUnlessAborted, type Timers } from '../../platform/index.ts'
+import { pauseUnlessAborted, type Timers, within } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type {
   TieredPartition,
@@ -14,7 +14,6 @@ import type {
 } from '../../tiered/index.ts'
 import type { Partition } from '../partition.ts'
 import type { PartitionTiering, StateLeader } from './partition-tiering.ts'
-import { within } from './within.ts'
 
 interface ReplicaTieringOptions {
   readonly partition: Partition

@@ -1,10 +1,10 @@
 import type { LeaderEpoch, Offset } from '../../base/index.ts'
 import type { KafkaClient } from '../../network/index.ts'
+import { within } from '../../platform/index.ts'
 import { apis, ErrorCode, errorName } from '../../protocol/index.ts'
 import { connectToLeader, type LeaderOptions } from '../leader-connection.ts'
 import type { Partition } from '../partition.ts'
 import type { PartitionTiering } from './partition-tiering.ts'
-import { within } from './within.ts'
 
 /** A follower that can copy the whole log from its leader waits this long for a state. */
 const maxOptionalWaitMs = 3000

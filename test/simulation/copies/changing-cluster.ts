@@ -8,13 +8,14 @@ import {
   createTopics,
   deleteRecords,
   deleteTopics,
+  fetchRaw,
   Producer,
   recordsOf,
 } from '../../../src/client/index.ts'
 import { readGroups } from '../../../src/operations/mirror/group-offsets.ts'
 import { ownSettingsOf, setGroupSettings } from '../../../src/operations/mirror/group-settings.ts'
 import { endOffsets } from '../../../src/operations/mirror/quiet.ts'
-import { fetchRaw, noBytes } from '../../../src/operations/mirror/raw-fetch.ts'
+import { noBytes } from '../../../src/operations/mirror/raw-fetch.ts'
 import { readShareGroups } from '../../../src/operations/mirror/share-groups.ts'
 import { ShareStates } from '../../../src/operations/mirror/share-states.ts'
 
