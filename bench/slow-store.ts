@@ -39,9 +39,12 @@ function serve(target: URL, delayMs: number): void {
     traffic.calls++
     if (hangs) return
     setTimeout(() => {
+      if (outgoing.destroyed) return
       // The Host header is signed, so it stays.
       const { method, url: path, headers } = incoming
       const forwarded = request(target, { agent, method, path, headers }, (response) => {
+        // The caller has gone, and `pipeline` would throw.
+        if (outgoing.destroyed) return void response.destroy()
         outgoing.writeHead(response.statusCode!, response.headers)
         response.on('data', (chunk: Buffer) => {
           traffic.downloadedBytes += chunk.length
