@@ -1,5 +1,5 @@
 import { type Deferred, deferred, type LeaderEpoch, type Offset } from '../base/index.ts'
-import type { ReadResult } from '../log/index.ts'
+import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../log/index.ts'
 import { shareVersion } from '../metadata/index.ts'
 import { nextTurn, pause, type Timer } from '../platform/index.ts'
 import { acknowledgeTypes, type ErrorName } from '../protocol/index.ts'
@@ -64,6 +64,9 @@ export class PartitionLeader {
   #bytesPerRecord = 256
   /** The log had no batch between these offsets. */
   #emptyRead = { fromOffset: -1, endOffset: -1 }
+  /** The last download from tiered storage. The next read at its offset uses it. */
+  #download: { readonly offset: Offset; readonly error: ErrorName | undefined } | undefined
+  #isDownloading = false
   #isReading = false
   #isWriting = false
   #isDeadLettering = false
@@ -124,6 +127,7 @@ export class PartitionLeader {
       const wantedBytes = Math.min(budget.records, this.#settings.sharePartitionMaxRecordLocks) * this.#bytesPerRecord
       const maxBytes = Math.min(Math.max(minReadBytes, Math.ceil(1.25 * wantedBytes)), maxReadBytes, budget.bytes)
       const reading = this.#read(next, maxBytes)
+      this.#download = undefined
       this.#isReading = reading instanceof Promise
       const read = reading instanceof Promise ? await reading : reading
       this.#isReading = false
@@ -182,7 +186,7 @@ export class PartitionLeader {
 
   /** Undefined if nothing at or above `minOffset` can be acquired now. */
   #nextRead(minOffset: Offset): NextRead | undefined {
-    if (this.#isReading) return undefined
+    if (this.#isReading || this.#isDownloading) return undefined
     const { sharePartitionMaxRecordLocks, shareIsolationLevel } = this.#settings
     const isCommittedOnly = shareIsolationLevel === 'read_committed'
     const endOffset = this.#replica.endOffsetFor(isCommittedOnly ? 'stable' : 'committed')
@@ -192,18 +196,42 @@ export class PartitionLeader {
     return { fromOffset, endOffset, isCommittedOnly }
   }
 
-  /** Undefined if the records were deleted meanwhile. */
+  /** Undefined if the records were deleted meanwhile, or have to be downloaded first. */
   #read({ fromOffset, endOffset, isCommittedOnly }: NextRead, maxBytes: number): Read | Promise<Read> {
-    const replica = this.#replica
-    const failed = (error: unknown) => readErrors[replica.refusalOf(error).reason] ?? 'UNKNOWN_SERVER_ERROR'
-    const inRange = (read: ReadResult | { readonly outOfRange: true }) => ('outOfRange' in read ? undefined : read)
-    try {
-      const options = { fetchOffset: fromOffset, endOffset, maxBytes, minOneBatch: true, withAborted: isCommittedOnly }
-      const read = replica.log.read(options)
-      return read instanceof Promise ? read.then(inRange, failed) : inRange(read)
-    } catch (error) {
-      return failed(error)
+    const download = this.#download?.offset === fromOffset ? this.#download : undefined
+    if (download?.error !== undefined) return download.error
+    const options = { fetchOffset: fromOffset, endOffset, maxBytes, minOneBatch: true, withAborted: isCommittedOnly }
+    const inRange = (read: ReadResult | OffsetOutOfRange) => {
+      if (!('outOfRange' in read)) return read
+      if (fromOffset >= read.logStartOffset && fromOffset < read.logEndOffset) void this.#downloadRecords(options)
+      return undefined
     }
+    try {
+      const read = this.#replica.log.read({ ...options, isLocalOnly: download === undefined })
+      return read instanceof Promise ? read.then(inRange, (error: unknown) => this.#errorOf(error)) : inRange(read)
+    } catch (error) {
+      return this.#errorOf(error)
+    }
+  }
+
+  /** Brings records into the cache of tiered storage. No fetch waits for that, because it has other partitions too. */
+  async #downloadRecords(options: ReadOptions): Promise<void> {
+    if (this.#isDownloading) return
+    this.#isDownloading = true
+    let error: ErrorName | undefined
+    try {
+      const read = await this.#replica.log.read(options)
+      if ('release' in read) read.release()
+    } catch (cause) {
+      error = this.#errorOf(cause)
+    }
+    this.#isDownloading = false
+    this.#download = { offset: options.fetchOffset, error }
+    this.onChanged()
+  }
+
+  #errorOf(error: unknown): ErrorName {
+    return readErrors[this.#replica.refusalOf(error).reason] ?? 'UNKNOWN_SERVER_ERROR'
   }
 
   /** Resolves when the acknowledgements are stored. After an error of the write they may still take effect. */

@@ -2,6 +2,7 @@ import { cp, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { type Broker, startBroker, startCluster } from '../../src/index.ts'
+import { work } from '../../src/queue.ts'
 import { BrokerProcess } from '../support/broker-process.ts'
 import { callConsole, write } from '../support/console.ts'
 import { freePorts } from '../support/free-ports.ts'
@@ -155,6 +156,52 @@ test('a backup in the same store has the uploaded records, and the target decide
   await using target = await startBroker({ restore: store.path, tieredStorage: store.path, config })
   await target.tier('orders', patient)
   expect([await valuesOf(target), await valuesOf(broker)]).toEqual(Array(2).fill(['old', 'older']))
+})
+
+test('a mirror copies the uploaded records', async () => {
+  await using source = await startBroker({ tieredStorage: 'memory', topics })
+  await using target = await startBroker()
+  await fill(source, 'old', 'older')
+  await source.produce('orders', [{ value: 'new' }])
+  await succeeds(target, `mirror copy --from ${source.bootstrapServers} orders`)
+  expect(await valuesOf(target)).toEqual(['old', 'older', 'new'])
+})
+
+test('a dead letter from the broker has the value of a record that only the store has', async () => {
+  await using broker = await startBroker({ tieredStorage: 'memory', topics })
+  await fill(broker, 'old', 'older')
+  const key = 'errors.deadletterqueue'
+  await succeeds(broker, `topics create dlq.orders --config ${key}.group.enable=true`)
+  await succeeds(
+    broker,
+    `configs alter group workers --set ${key}.topic.name=dlq.orders --set ${key}.copy.record.enable=true`,
+  )
+  const options = {
+    bootstrapServers: broker.bootstrapServers,
+    topic: 'orders',
+    group: 'workers',
+    from: 'earliest',
+  } as const
+  await using _worker = await work(options, (job) => job.reject('unwanted'))
+  const letters = async () => (await broker.records('dlq.orders', patient)).map(({ value }) => String(value)).sort()
+  await eventually(letters).toEqual(['old', 'older'])
+})
+
+test('log repair cuts a damaged local segment, and keeps the uploaded records', async () => {
+  await using folder = await temporaryFolder()
+  const [storage, tieredStorage] = [join(folder.path, 'data'), join(folder.path, 'store')]
+  await mkdir(tieredStorage)
+  {
+    await using broker = await startBroker({ storage, tieredStorage, topics })
+    await fill(broker, 'old', 'older')
+    await broker.produce('orders', [{ value: 'damaged' }])
+  }
+  const segment = join(storage, (await filesIn(storage, /orders-0\/.*\.log$/))[0]!)
+  await writeFile(segment, (await readFile(segment, 'latin1')).replace('damaged', 'DAMAGED'), 'latin1')
+  expect(await rookeryInProcess('log', 'repair', storage, '--execute')).toMatchObject({ code: 0 })
+  await using broker = await startBroker({ storage, tieredStorage })
+  await broker.produce('orders', [{ value: 'new' }])
+  expect(await valuesOf(broker)).toEqual(['old', 'older', 'new'])
 })
 
 test('a broker with data threads reports the metrics of a tiered topic until it is deleted', async () => {

@@ -20,6 +20,10 @@ test('a tiered topic keeps its records under a store that fails', { timeout }, a
   for (const [key, total] of Object.entries(totals)) expect(total, key).toBeGreaterThan(0)
 })
 
+test('a share fetch does not wait for a store that hangs', { timeout }, async () => {
+  await expect(runTiered({ seed: 5, steps: ['outage'] })).resolves.toBeDefined()
+})
+
 test.each(Object.entries(tieredBugs))(
   'the simulation of tiered storage finds the bug when %s',
   { timeout },

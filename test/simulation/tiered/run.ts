@@ -167,6 +167,7 @@ async function outage(stage: TieredStage): Promise<void> {
   const kind = stage.pick(['fails', 'hangs'] as const)
   stage.tell(`the store ${kind}`)
   const comeBack = stage.bucket.goDown(kind)
+  await stage.finish(invariants.outage, Promise.all(partitions.map((partition) => workload.pollShared(partition))))
   const leader = stage.brokers[stage.partitions[0]!.leader - 1]!
   await end(stage, leader)
   leader.start()

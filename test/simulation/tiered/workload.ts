@@ -21,7 +21,7 @@ import { invariants } from './watch.ts'
 export const topic = 'orders'
 export const partitions = [0, 1]
 const transactionalId = 'writer'
-const groupId = 'workers'
+const readingGroup = 'workers'
 
 interface Surroundings {
   readonly image: MetadataImage | undefined
@@ -186,8 +186,7 @@ export class Workload {
     return batches
   }
 
-  /** The records that a new share group gets, from the log start to `endOffset`. */
-  async readShared(partition: number, endOffset: number): Promise<Map<number, string>> {
+  async #createShareState(groupId: string, partition: number): Promise<Uuid> {
     const topicId = this.#cluster.image!.topics.byName(topic)!.topicId as Uuid
     await this.retry(async () => {
       await this.#findCoordinator(coordinatorKeyTypes.share, `${groupId}:${topicId}:${partition}`)
@@ -198,10 +197,33 @@ export class Workload {
       const errorCode = response?.results[0]?.partitions[0]?.errorCode
       return errorCode === 0 || this.#noteError('InitializeShareGroupState', errorCode)
     })
+    return topicId
+  }
+
+  /** Fails if a share fetch at the log start outlasts its wait. It would delay the other partitions of its session. */
+  async pollShared(partition: number): Promise<void> {
+    const topicId = await this.#createShareState('polling', partition)
+    const { clock } = this.#platform
+    await this.retry(() =>
+      this.ask(`poll ${partition}`, this.#leaderOf(topic, partition), async (client) => {
+        const member = new ShareMember(client, 'polling', 'member', topicId, partition)
+        const startedMs = clock.monotonic()
+        const { error } = await member.fetch({ maxWaitMs: 200, maxRecords: 1 }, all('accept', [])).finally(() => {
+          // The state of a share partition may load for a second.
+          if (clock.monotonic() - startedMs > 1400) this.#cluster.fail(invariants.outage, 'A share fetch waits')
+        })
+        return error === 'NONE' || error === 'KAFKA_STORAGE_ERROR'
+      }),
+    )
+  }
+
+  /** The records that a new share group gets, from the log start to `endOffset`. */
+  async readShared(partition: number, endOffset: number): Promise<Map<number, string>> {
+    const topicId = await this.#createShareState(readingGroup, partition)
     const values = new Map<number, string>()
     await this.retry(async () => {
       return await this.ask(`share ${partition}`, this.#leaderOf(topic, partition), async (client) => {
-        const member = new ShareMember(client, groupId, `member${partition}`, topicId, partition)
+        const member = new ShareMember(client, readingGroup, `member${partition}`, topicId, partition)
         for (let verdicts = all('accept', []); !values.has(endOffset - 1); ) {
           const { error, records } = await member.fetch({ maxWaitMs: 200, maxRecords: 200 }, verdicts)
           this.lastError = `ShareFetch of partition ${partition}: ${error}, with ${values.size} records`
