@@ -213,7 +213,9 @@ export class LogDirectory implements LogHost {
     // A deleted partition's line would be applied to a later partition of the same name.
     const isKnown = (name: string) => this.holds(name) || !isOwn(name)
     if (![...recoveryPoints.keys()].every(isKnown)) await this.saveRecoveryPoints()
-    if (![...logStarts.keys()].every(isKnown)) await this.saveLogStarts()
+    // An older release stores too high a start for a tiered log, and only this load can recognize it.
+    const isTooHigh = ([name, offset]: [string, Offset]) => offset > (this.logs.get(name)?.logStartOffset ?? offset)
+    if (![...logStarts.keys()].every(isKnown) || [...logStarts].some(isTooHigh)) await this.saveLogStarts()
     if (![...highWatermarks.keys()].every(isKnown)) await this.saveHighWatermarks()
     if (![...cleanedOffsets.keys()].every(isKnown)) await this.saveCleanedOffsets()
     if (this.logs.size > 0) this.#logger.info({ partitions: this.logs.size, clean: isClean }, 'logs loaded')

@@ -77,7 +77,9 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   const localOptions = { ...options, logStartOffset: Math.max(options.logStartOffset, sound?.localStartOffset ?? -1) }
   let segments = await findSegments(localOptions, names, wasCompacting ? undefined : epochs)
   opened.push(...segments)
-  let tiering = segments[0] && loadedTiering(marker, options.logStartOffset, storedEpochs, segments[0].baseOffset)
+  const foundOffset = baseOffsetsIn(names)[0] ?? -1
+  let tiering =
+    segments[0] && loadedTiering(marker, options.logStartOffset, storedEpochs, segments[0].baseOffset, foundOffset)
   if (segments.length === 0 && recoveryPoint > Math.max(0, options.logStartOffset)) {
     const message = `Log ${directory} has no segment, although everything below offset ${recoveryPoint} had been synced`
     throw new DamagedLogError(message, directory, undefined)
@@ -189,6 +191,11 @@ async function removeLeftovers({ environment, directory }: LoadOptions) {
   return { names, wasCompacting }
 }
 
+function baseOffsetsIn(names: readonly string[]): Offset[] {
+  const bases = names.filter((name) => /^\d{20}\.log$/.test(name)).map((name) => Number.parseInt(name, 10))
+  return bases.sort((a, b) => a - b)
+}
+
 /**
  * The segments that the folder holds, without those that lie below the log start. Lost ones are looked for only if
  * `epochs` is given.
@@ -200,8 +207,7 @@ async function findSegments(
 ): Promise<Segment[]> {
   const { environment, directory } = options
   const { files, clock } = environment.platform
-  const bases = names.filter((name) => /^\d{20}\.log$/.test(name)).map((name) => Number.parseInt(name, 10))
-  bases.sort((a, b) => a - b)
+  const bases = baseOffsetsIn(names)
   // A crash came between the removal of a segment's log and that of its indexes.
   const indexes = names.filter((name) => /^\d{20}\.(index|timeindex|txnindex)$/.test(name))
   const orphans = indexes.filter((name) => !bases.includes(Number.parseInt(name, 10)))

@@ -71,16 +71,19 @@ export async function loadMarker({ environment, directory }: LoadOptions): Promi
 /**
  * Undefined for a log that starts in its segments. Without a marker, stored epochs below the first segment keep the log start
  * until the topic's settings are known. A log start that was raised on a guess would delete the uploaded records.
+ * `foundOffset` is that of the first segment before this start removed any.
  */
 export function loadedTiering(
   marker: TieringMarker | 'damaged' | undefined,
   storedLogStart: Offset | -1,
   storedEpochs: readonly EpochEntry[],
   firstSegmentOffset: Offset,
+  foundOffset: Offset,
 ): LoadedTiering | undefined {
   if (typeof marker === 'object') {
     // An older release loads the logs before it refuses the cluster, and stores their first segments as the log starts.
-    const isUnusable = storedLogStart < 0 || storedLogStart === marker.localStartOffset
+    const isUnusable =
+      storedLogStart < 0 || storedLogStart === marker.localStartOffset || storedLogStart === foundOffset
     const logStartOffset = isUnusable ? marker.logStartOffset : storedLogStart
     return { generation: marker.generation, logStartOffset }
   }

@@ -1,6 +1,8 @@
+import { basename } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { deferred, type LeaderEpoch, type Offset } from '../../../src/base/index.ts'
 import { type PartitionLog, type ReadOptions, type RemoteLog, RemoteStorageError } from '../../../src/log/index.ts'
+import { replaceFile } from '../../../src/platform/index.ts'
 import { buildBatch } from '../../../src/protocol/index.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
 import {
@@ -235,6 +237,27 @@ describe('the log start of a tiered log', () => {
       expect([reopened.log.logStartOffset, reopened.log.localStartOffset]).toEqual([3, 30])
       await expectWhole(reopened.log)
       await run(reopened.logs.close())
+    }
+  })
+
+  test('stays if an earlier release has stored a segment that a crash kept from its removal', async () => {
+    const { host, remote, run, open, fill, expectWhole } = node()
+    const { logs, log } = await open(keepsLittle)
+    await fill(log, 40)
+    const path = `${folder}/${'25'.padStart(20, '0')}.log`
+    const { files } = host.platform
+    const segment = await run(files.readFile(path, 1 << 20))
+    remote.uploadedEndOffset = 40
+    await run(logs.enforceRetention())
+    await run(logs.close())
+    await run(replaceFile(files, folder, basename(path), segment!))
+    await run(replaceFile(files, directory, 'log-start-offset-checkpoint', Buffer.from('0\n1\norders 0 25\n')))
+    for (let start = 0; start < 2; start++) {
+      const reopened = await open(keepsLittle)
+      expect([reopened.log.logStartOffset, reopened.log.localStartOffset]).toEqual([0, 30])
+      await expectWhole(reopened.log)
+      host.kill()
+      host.restart()
     }
   })
 
