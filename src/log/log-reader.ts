@@ -4,6 +4,7 @@ import type { LogEnvironment } from './environment.ts'
 import { DamagedSegmentError } from './errors.ts'
 import { epochFault } from './integrity/segment-check.ts'
 import { type SegmentReader, type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
+import { hasWrongEpoch } from './integrity/wrong-epochs.ts'
 import type { LogHealth } from './log-health.ts'
 import type { Segment, SegmentRead } from './segments/segment.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
@@ -78,7 +79,8 @@ export class LogReader {
     if (fetchOffset >= active.baseOffset && maxBytes <= maxSyncReadBytes && active.bytesFrom(fetchOffset) <= hotBytes) {
       try {
         const found = active.readSync(fetchOffset, endOffset, maxBytes, minOneBatch)
-        if (found !== null) return found === undefined ? nothingRead : this.#result(this.#checked(options, active, found))
+        if (found !== null)
+          return found === undefined ? nothingRead : this.#result(this.#checked(options, active, found))
       } catch (error) {
         throw this.#fault(error)
       }
@@ -147,9 +149,9 @@ export class LogReader {
     const { bytes, position } = found
     if (checksEpochs !== true) return found
     const view = new BatchView(bytes)
+    const epochs = { epochAt: (offset: Offset) => this.#log.epochForOffset(offset) }
     for (let at = 0; at < bytes.length; at += view.sizeBytes) {
-      const stored = this.#log.epochForOffset(view.moveTo(bytes, at).baseOffset)
-      if (stored < 0 || stored === view.leaderEpoch) continue
+      if (!hasWrongEpoch(view.moveTo(bytes, at), epochs)) continue
       if (at > 0) return { ...found, bytes: bytes.subarray(0, at) }
       found.release()
       throw new DamagedSegmentError(segment.log.path, position, epochFault)

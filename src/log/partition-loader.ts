@@ -1,12 +1,15 @@
 import { basename, join } from 'node:path'
 import type { Offset } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
+import type { BatchView } from '../protocol/index.ts'
 import { partitionMetadataFile, readEpochs, writeEpochs } from './checkpoint-files.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
 import { DamagedLogError, DamagedSegmentError, isDamage } from './errors.ts'
 import { checkPartitionEntries } from './foreign-entries.ts'
 import { minIdleBytes } from './integrity/idle-logs.ts'
 import { recoverSegments, rewrite } from './integrity/recovery.ts'
+import { epochFault } from './integrity/segment-check.ts'
+import { hasWrongEpoch } from './integrity/wrong-epochs.ts'
 import type { LoadOptions } from './load-options.ts'
 import { isLeftoverFile, removeOwnFile } from './own-files.ts'
 import { replayProducers, snapshotName, snapshotsIn } from './producer-replay.ts'
@@ -260,6 +263,9 @@ async function checkNoneLost(
   throw new DamagedLogError(`Segment ${path} is missing`, path, segment === undefined ? undefined : { segment, ...end })
 }
 
+/** Throws `DamagedSegmentError`. */
+type EpochCheck = (segment: Segment, view: BatchView, position: number) => void
+
 /** Finds the end of the log, by a look at the last batches if that is enough. Returns the remaining segments. */
 async function resumeOrRecover(
   options: LoadOptions,
@@ -278,12 +284,27 @@ async function resumeOrRecover(
       return await recoverSegments(0, options, segments, epochs)
     }
   }
+  const checkEpoch: EpochCheck = (segment, view, position) => {
+    const isCovered = options.environment.isInCluster && view.lastOffset < recoveryPoint
+    if (isCovered && hasWrongEpoch(view, epochs)) throw new DamagedSegmentError(segment.log.path, position, epochFault)
+  }
+  // Elections trust the last stored epoch, and the segment that is checked next may have no sound batch to confirm it.
+  const checkEpochBefore = async (index: number) => {
+    const segment = segments[index - 1]
+    if (segment === undefined || !options.environment.isInCluster || options.checkFrom !== undefined) return
+    await segment.scan((await segment.loadIndexes()).offsets.lastPosition, (view, position) => {
+      checkEpoch(segment, view, position)
+      return true
+    })
+    options.environment.indexCache.touch(segment)
+  }
+  if (options.isClean && active.sizeBytes === 0) await checkEpochBefore(segments.length - 1)
   const wasIdle =
     active.sizeBytes >= minIdleBytes &&
     recoveryPoint > active.baseOffset &&
     [snapshotName(recoveryPoint), ...active.indexNames].every((name) => names.includes(name))
   if (options.checkFrom === undefined && (options.isClean || wasIdle)) {
-    const isResumed = await resumeActive(active, names, config).then(
+    const isResumed = await resumeActive(active, names, config, checkEpoch).then(
       () => true,
       (error: unknown) => {
         if (error instanceof DamagedSegmentError && !options.isClean) return false
@@ -298,6 +319,7 @@ async function resumeOrRecover(
   }
   const from = Math.min(recoveryPoint, options.checkFrom ?? recoveryPoint)
   const first = segments.findLastIndex((segment) => segment.baseOffset <= from)
+  await checkEpochBefore(first)
   return await recoverSegments(Math.max(0, first), options, segments, epochs)
 }
 
@@ -305,10 +327,19 @@ async function resumeOrRecover(
 const shortBytes = 64 * 1024
 
 /** After a clean shutdown: finds the end of the log behind the last index entry. */
-async function resumeActive(active: Segment, names: readonly string[], config: TopicConfig): Promise<void> {
+async function resumeActive(
+  active: Segment,
+  names: readonly string[],
+  config: TopicConfig,
+  checkEpoch: EpochCheck,
+): Promise<void> {
   if (active.sizeBytes <= shortBytes) {
+    const note = (view: BatchView, position: number) => {
+      checkEpoch(active, view, position)
+      active.noteBatch(view, position, config)
+    }
     active.resetIndexes()
-    if (await active.scanUntilDamage((view, position) => active.noteBatch(view, position, config))) {
+    if (await active.scanUntilDamage(note)) {
       active.noteLargestTimestamp()
       if (active.indexNames.every((name) => names.includes(name))) active.noteIndexesStored()
       return
@@ -318,7 +349,8 @@ async function resumeActive(active: Segment, names: readonly string[], config: T
   const { offsets, times } = await active.loadIndexes()
   let endOffset = active.baseOffset
   let largest: TimeIndexEntry = times.last ?? { timestamp: -1, offset: active.baseOffset }
-  await active.scan(offsets.lastPosition, (view) => {
+  await active.scan(offsets.lastPosition, (view, position) => {
+    checkEpoch(active, view, position)
     endOffset = view.lastOffset + 1
     const timestamp = largestTimestampOf(view)
     if (timestamp > largest.timestamp) largest = { timestamp, offset: view.lastOffset }

@@ -65,6 +65,7 @@ function effectText(repair: PartitionRepair, is: string, keptIn: string): string
   if (repair.action === 'none')
     return 'If the partition has other replicas, start the node: it copies them. Otherwise restore that file, or delete the topic'
   if (repair.action === 'remove') return `No records go: only ${repair.files.join(', ')} ${is} removed`
+  if (repair.action === 'correct') return `No records go: the epoch ${is} set to ${repair.leaderEpoch}`
   const endOffset = repair.end?.endOffset ?? 0
   const offsets = `The log ${is} cut at offset ${endOffset}${endOffset < repair.syncedOffset ? ` of ${repair.syncedOffset}` : ''}`
   return repair.cutBytes === 0

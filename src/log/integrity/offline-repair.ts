@@ -27,6 +27,7 @@ import { cutPartition } from './cut-records.ts'
 import { ReplicaMarks, readHeld } from './replica-marks.ts'
 import { checkSegment, epochFault, type SoundEnd } from './segment-check.ts'
 import { readRecoveryPoints } from './sync-notes.ts'
+import { correctEpoch, findOnlyWrongEpoch, type WrongEpoch } from './wrong-epochs.ts'
 
 export interface RepairPlan {
   /** Checkpoints that can't be read. A repair removes them, and the next start checks the logs instead. */
@@ -57,6 +58,8 @@ export type PartitionRepair = { readonly partition: string; readonly cause: stri
     }
   /** Files that contradict the segments are removed. No record goes. */
   | { readonly action: 'remove'; readonly files: readonly string[] }
+  /** The leader epoch of one batch is corrected. No record goes. */
+  | ({ readonly action: 'correct' } & WrongEpoch)
   | { readonly action: 'none' }
 )
 
@@ -105,6 +108,7 @@ export async function executeRepair(
         for (const name of repair.files) await removeOwnFile(environment, join(path, name))
         await files.syncDirectory(path)
       }
+      if (repair.action === 'correct') await correctEpoch(files, path, repair)
       if (repair.action !== 'cut') {
         done.push(repair)
         continue
@@ -168,9 +172,20 @@ async function planPartition(
     try {
       const check = { file, buffers, baseOffset, sizeBytes: sizes[index]!, nextOffset, recoveryPoint }
       let found = await checkSegment({ ...check, epochs })
-      if (found.fault === epochFault && found.endOffset < recoveryPoint) {
+      if (epochs !== undefined && found.fault === epochFault && found.endOffset < recoveryPoint) {
+        const log = { directory, bases: bases.slice(index), recoveryPoint }
+        const wrong = await findOnlyWrongEpoch({ files, buffers }, log, epochs)
         epochs = undefined
-        repairs.push({ partition, action: 'remove', files: [leaderEpochFile], cause: `${name} has other epochs` })
+        repairs.push(
+          wrong === undefined
+            ? { partition, action: 'remove', files: [leaderEpochFile], cause: `${name} has other epochs` }
+            : {
+                partition,
+                action: 'correct',
+                ...wrong,
+                cause: `${name} has a wrong leader epoch at byte ${wrong.position}`,
+              },
+        )
         found = await checkSegment({ ...check, epochs })
       }
       // A start cuts a torn tail by itself. After a damaged journal, that tail had been acknowledged.

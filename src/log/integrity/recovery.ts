@@ -144,7 +144,8 @@ function damaged(options: LoadOptions, segment: Segment, found: CheckedSegment, 
   const { position, endOffset, fault } = found
   const path = fault === undefined ? options.directory : segment.log.path
   const lastOffset: Offset = endOffset - 1
-  const leaderEpoch = found.leaderEpoch < 0 ? epochs.epochAt(lastOffset) : found.leaderEpoch
+  // The stored epochs may be the damaged part, and then must not win an election.
+  const leaderEpoch = found.leaderEpoch < 0 && fault !== epochFault ? epochs.epochAt(lastOffset) : found.leaderEpoch
   const Damage = fault === epochFault ? EpochMismatchError : DamagedLogError
   return new Damage(
     `Log ${path} is damaged at offset ${endOffset}${fault === undefined ? '' : ` (${fault})`}, although everything ` +

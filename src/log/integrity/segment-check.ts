@@ -1,6 +1,7 @@
 import type { LeaderEpoch, Offset } from '../../base/index.ts'
 import type { BatchView } from '../../protocol/index.ts'
 import { type Scan, scanBatches } from '../segments/batch-scan.ts'
+import { hasWrongEpoch } from './wrong-epochs.ts'
 
 /** The end of a log's last sound batch. */
 export interface SoundEnd {
@@ -65,17 +66,17 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
 }
 
 function headerFaultOf(
-  { baseOffset, lastOffset, leaderEpoch }: BatchView,
+  view: BatchView,
   end: Pick<SoundEnd, 'endOffset' | 'leaderEpoch'>,
   { nextOffset, recoveryPoint, epochs }: SegmentCheck,
 ): string | undefined {
+  const { baseOffset, lastOffset, leaderEpoch } = view
   if (baseOffset < end.endOffset) return 'offset goes back'
   const passesRecoveryPoint = end.endOffset < recoveryPoint && lastOffset >= recoveryPoint
   if (lastOffset >= nextOffset || passesRecoveryPoint || !Number.isSafeInteger(lastOffset)) return 'offset jumps'
   if (epochs === undefined) return undefined
   if (lastOffset >= recoveryPoint) return leaderEpoch < end.leaderEpoch ? epochFault : undefined
-  const stored = epochs.epochAt(baseOffset)
-  return stored >= 0 && stored !== leaderEpoch ? epochFault : undefined
+  return hasWrongEpoch(view, epochs) ? epochFault : undefined
 }
 
 export const epochFault = 'leader epoch'

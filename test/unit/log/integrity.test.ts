@@ -187,7 +187,39 @@ describe('recovery', () => {
     host.disk.flipBit(`${directory}/orders-0/leader-epoch-checkpoint`, '0\n1\n'.length, 2)
     await start()
     await simulation.run(logs.repair('orders', 0))
-    expect(await simulation.run(openLog(logs, small))).toMatchObject({ logEndOffset: 10, latestEpoch: 1 })
+    expect(await simulation.run(openLog(logs, small))).toMatchObject({ logEndOffset: 5, latestEpoch: 1 })
+  })
+
+  test.each(['a clean stop', 'a crash that tore the only batch of the last segment'])(
+    'reports no epoch of a damaged checkpoint to an election, after %s',
+    async (end) => {
+      await startInSync()
+      await fill(10)
+      await simulation.runFor(100)
+      if (end === 'a clean stop') await simulation.run(logs.close())
+      else {
+        await fill(1)
+        crash()
+        host.disk.flipBit(firstLog.replace(/00\.log$/, '10.log'), 100)
+      }
+      host.disk.flipBit(`${directory}/orders-0/leader-epoch-checkpoint`, '0\n1\n'.length, 1)
+      await start()
+      expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 5, leaderEpoch: -1 })
+    },
+  )
+
+  test('lets log repair correct the epoch of one batch, without a cut', async () => {
+    await startInSync()
+    await fill(12)
+    await simulation.run(logs.close())
+    host.disk.flipBit(firstLog, 2 * batchBytes + 15, 1)
+    const repairs = executeRepair({ platform: host.platform, logger: silentLogger }, directory, ['orders-0'])
+    expect(await simulation.run(repairs)).toMatchObject([
+      { action: 'correct', position: 2 * batchBytes, leaderEpoch: 1 },
+    ])
+    await start()
+    await simulation.run(logs.scrub())
+    expect([log.logEndOffset, logs.directories()[0]!.damaged]).toEqual([12, []])
   })
 
   test('finds a lost first segment whose roll was not synced yet', async () => {
