@@ -1,5 +1,5 @@
 import { type BrokerId, type LeaderEpoch, messageOf, partitionName, type TopicPartition } from '../base/index.ts'
-import type { LogDamage, LogManager } from '../log/index.ts'
+import type { LogDamage, LogManager, PartitionLog } from '../log/index.ts'
 import { electsByLength, type MetadataImage, noLeader, takesReplicaReports } from '../metadata/index.ts'
 import type { Timer, Timers } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
@@ -12,6 +12,7 @@ import {
   type ReplicaReport,
   type ReportReplicas,
 } from './replica-report.ts'
+import { checkTail } from './tail-check.ts'
 
 export interface ReplicaRepairsOptions {
   readonly localId: BrokerId
@@ -28,8 +29,10 @@ interface Watched extends TopicPartition {
   fetchedEpoch: LeaderEpoch | -1
   /** The partition epoch of the last report. A newer one is reported at once. */
   reportedEpoch: number
-  /** Its log is being cut, or its mark of doubt removed. */
+  /** Its log is being checked or cut, or its mark of doubt removed. */
   isBusy: boolean
+  /** The log whose uncommitted batches were found sound. */
+  checkedLog?: PartitionLog
 }
 
 /** Reports are repeated, because the controller keeps them in memory only. */
@@ -44,7 +47,7 @@ const maxReportsPerRequest = 2000
  *   damaged                  reported until it is out of ISR and ELR and another replica leads; then cut and reopened
  *   in doubt                 its mark is removed once it is in sync
  *   ahead of its leader      reported, so that it replaces the leader
- *   without a leader         its log is reported, for an election by length
+ *   without a leader         its log is checked and reported, for an election by length
  *
  * A damaged log is cut only in a later leader epoch than its last fetch. Otherwise that fetch could still bring the
  * replica into the ISR, with a short log.
@@ -52,6 +55,8 @@ const maxReportsPerRequest = 2000
 export class ReplicaRepairs {
   readonly #options: ReplicaRepairsOptions
   readonly #watched = new Map<string, Watched>()
+  /** Checks of logs run one after the other. Never rejects. */
+  #lastCheck: Promise<unknown> = Promise.resolve()
   #timer: Timer | undefined
   #repeatMs = firstRepeatMs
   #isDue = false
@@ -63,11 +68,12 @@ export class ReplicaRepairs {
     this.#options = options
   }
 
-  /** True if another in-sync replica can serve the partition, and the controller can be told of damage. */
+  /** True if another replica is in sync or may be elected, and the controller can be told of damage. */
   hasOtherReplicas(topic: string, partition: number): boolean {
     const { replicas, localId, image } = this.#options
-    const isr = replicas.hosted(topic, partition)?.image.isr ?? []
-    return isr.some((member) => member !== localId) && takesReplicaReports(image())
+    const state = replicas.hosted(topic, partition)?.image
+    const others = state?.leader === noLeader && electsByLength(image()) ? state.replicas : (state?.isr ?? [])
+    return others.some((member) => member !== localId) && takesReplicaReports(image())
   }
 
   onDamaged({ topic, partition, error }: LogDamage): void {
@@ -158,7 +164,10 @@ export class ReplicaRepairs {
     if (!hasLeader && image.replicas.length > 1) {
       if (!electsByLength(this.#options.image())) return undefined
       if (failure !== undefined || partition?.hasFailed) return offlineReport
-      return partition === undefined || partition.isTruncating ? 'wait' : logReport(partition.log, 'sound')
+      if (partition === undefined || partition.isTruncating) return 'wait'
+      const { log } = partition
+      if (watched.checkedLog === log || log.highWatermark >= log.logEndOffset) return logReport(log, 'sound')
+      return this.#start(watched, 'log cannot be checked for an election', () => this.#check(watched, log))
     }
     if (partition === undefined || partition.hasFailed) return undefined
     // The doubt must outlast a crash while the log is restored.
@@ -166,6 +175,14 @@ export class ReplicaRepairs {
     if (partition.isAhead) return logReport(partition.log, 'ahead')
     if (!hasLeader || !isInSync || !logs.isInDoubt(topic, index)) return undefined
     return this.#start(watched, 'replica cannot be marked as intact', () => logs.clearDoubt(topic, index))
+  }
+
+  async #check(watched: Watched, log: PartitionLog): Promise<void> {
+    const check = this.#lastCheck.then(() => checkTail(log, this.#options.timers))
+    this.#lastCheck = check.catch(() => undefined)
+    await check
+    watched.checkedLog = log
+    this.#runSoon()
   }
 
   #start(watched: Watched, failureMessage: string, work: () => Promise<void>): 'wait' {

@@ -31,6 +31,15 @@ test.each(['restoredCopy', 'fullFollower'] as const)(
   600_000,
 )
 
+test.each([
+  ['a base offset under lost indexes', 40_136],
+  ['a leader epoch that a follower would copy', 41_552],
+  ['the uncommitted tail of the longest log', 42_983],
+  ['the stored leader epochs of a replica in doubt', 50_682],
+])('they get over a flipped bit in %s', async (_, seed) => {
+  await expect(runBadDisks({ seed })).resolves.toBeDefined()
+})
+
 describe('the simulation of failing disks finds the bug when', () => {
   test.each(Object.entries(badDiskBugs))('%s', { timeout: 3_600_000 }, async (_name, bug) => {
     const takeBack = bug.install()

@@ -98,16 +98,15 @@ async function allInDoubt(stage: Stage): Promise<void> {
   const [keeper, ...others] = stage.shuffled(stage.brokers) as [Machine, Machine, Machine]
   const stopWriting = workload.keepWriting(20)
   await stage.wait(50, 200)
-  const isDeposed = random.chance(0.4)
-  if (isDeposed) await depose(stage, others[0])
+  if (random.chance(0.4)) await depose(stage, others[0])
   const isKept = isEligible(stage, keeper)
   for (const machine of isKept ? [keeper] : stage.brokers) machine.writeBack()
   losePower(stage)
   if (isKept && random.chance(0.5)) stage.tell(damage(stage.pick(others), random, 'flip'))
   await stage.startAll(stage.machines)
+  await repairOnlyCopy(stage, keeper)
   await stage.finish('writers end', stopWriting())
   await replaceRefusedDisks(stage, others)
-  if (isDeposed) await repairOnlyCopy(stage, others[0])
   await expectNoLoss(stage)
 }
 
@@ -287,22 +286,26 @@ async function replaceRefusedDisks(stage: Stage, damaged: readonly Machine[]): P
 }
 
 /**
- * The uncommitted tail of a deposed leader can win an election by length. Damage in that tail is in the only copy, and
- * no follower gets past it. Then an operator follows the runbook.
+ * A damaged log with sound records beyond the keeper's may be their only copy, so its partition gets no leader. Then an
+ * operator follows the runbook.
  */
-async function repairOnlyCopy(stage: Stage, deposed: Machine): Promise<void> {
-  const isStuck = () =>
-    stage.partitions.some(({ leader, isr }) => leader === deposed.id && isr.length === 1) &&
-    deposed.logManagers.some((logs) => logs.directories().some(({ damaged }) => damaged.length > 0))
-  await stage.until('every replica returns to the ISR without an operator', () => stage.isWhole || isStuck())
-  if (!stage.isWhole) await stage.wait(5000, 5000)
-  if (!isStuck()) return
-  stage.tell(`an operator repairs the logs of n${deposed.id}`)
-  await deposed.stop()
+async function repairOnlyCopy(stage: Stage, keeper: Machine): Promise<void> {
+  const isOnlyCopy = ({ logManagers }: Machine) =>
+    stage.partitions.some(({ partition, leader }) => {
+      const kept = keeper.logManagers.flatMap((logs) => logs.get(topic, partition) ?? [])[0]
+      const damaged = logManagers.flatMap((logs) => logs.damageOf(topic, partition) ?? [])[0]
+      return leader < 0 && kept !== undefined && damaged !== undefined && damaged.endOffset > kept.logEndOffset
+    })
+  const isSettled = () => stage.isWhole || stage.brokers.some((each) => each.failure ?? (each.node && isOnlyCopy(each)))
+  await stage.until('every replica returns to the ISR without an operator', isSettled)
+  const broker = stage.brokers.find(isOnlyCopy)
+  if (broker?.node === undefined) return
+  stage.tell(`an operator repairs the logs of n${broker.id}`)
+  await broker.stop()
   const names = stage.partitions.map(({ partition }) => `${topic}-${partition}`)
-  const environment = { platform: deposed.host.restart(), logger: silentLogger }
+  const environment = { platform: broker.host.restart(), logger: silentLogger }
   await stage.finish('a repair ends', executeRepair(environment, logDirectory, names))
-  deposed.start()
+  broker.start()
 }
 
 async function expectNoLoss(stage: Stage): Promise<void> {
