@@ -1,5 +1,7 @@
 import { createHash } from 'node:crypto'
 import { Readable } from 'node:stream'
+import { buffer } from 'node:stream/consumers'
+import { finished } from 'node:stream/promises'
 import type * as sdk from '@aws-sdk/client-s3'
 import { messageOf, UsageError, unlessAborted } from '../../base/index.ts'
 import { systemCodeOf } from '../errors.ts'
@@ -117,9 +119,7 @@ class S3Store implements ObjectStore {
     return this.#attempt('read', signal, async (options) => {
       try {
         const { Body, ContentLength } = await this.#client.send(command, options)
-        const bytes = await unlessAborted(Body!.transformToByteArray(), options.abortSignal)
-        if (bytes.length < (ContentLength ?? 0)) throw new Error(`The response for ${key} broke off`)
-        return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+        return await unlessAborted(contentOf(key, Body as Readable, ContentLength), options.abortSignal)
       } catch (error) {
         if (error instanceof this.#sdk.NoSuchKey) return undefined
         throw error
@@ -225,4 +225,17 @@ const explanations: Readonly<Record<string, string>> = {
   SignatureDoesNotMatch: `The secret key is wrong. ${checkKeys}`,
   CredentialsProviderError: `No credentials were found. ${checkKeys}`,
   AbortError: `There was no response within ${timeoutMs / 1000} s`,
+}
+
+/** Copies each piece at once. Pieces that are kept until the end survive young collections, and cause full ones. */
+async function contentOf(key: string, body: Readable, sizeBytes: number | undefined): Promise<Buffer> {
+  if (sizeBytes === undefined) return await buffer(body)
+  const content = Buffer.allocUnsafeSlow(sizeBytes)
+  let at = 0
+  body.on('data', (piece: Buffer) => {
+    at += piece.copy(content, at)
+  })
+  await finished(body)
+  if (at < sizeBytes) throw new Error(`The response for ${key} broke off`)
+  return content
 }
