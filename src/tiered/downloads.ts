@@ -42,7 +42,8 @@ export class Downloads {
       const content = start === 0 ? ownCopy(tail) : undefined
       return { ...decodeTable(key, slice, bytes), content, byteLength: bytes.length + (content?.length ?? 0) }
     }
-    return { key, owner: this, sizeBytes: Math.min(end, tailBytes), load: () => this.#reported(key, load) }
+    const inTurn = () => this.#environment.tableDownloads.run(() => this.#reported(key, load))
+    return { key, owner: this, sizeBytes: Math.min(end, tailBytes), load: inTurn }
   }
 
   block(slice: SliceObject, { content }: CachedTable, block: Block): Download<Buffer> {

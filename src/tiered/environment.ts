@@ -28,6 +28,8 @@ export interface TieredEnvironment {
   readonly blocks: DownloadCache<Buffer>
   /** An upload holds its slice in memory. */
   readonly uploads: Slots
+  /** A fetch of many partitions needs a table for each. Its first block must not wait behind all of them. */
+  readonly tableDownloads: Slots
   /** Listings and deletions that nobody waits for. */
   readonly chores: Slots
   readonly copyThrottle: Throttle

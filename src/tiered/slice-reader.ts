@@ -12,7 +12,8 @@ import type { Downloads } from './downloads.ts'
 import type { CachedTable, TieredEnvironment } from './environment.ts'
 import type { Block } from './slice-file.ts'
 
-const maxBlocksAhead = 8
+/** Enough to wait for the table of the next slice without a pause. */
+const maxBlocksAhead = 20
 /** A block whose reader has stopped inside it stays for this long, for that reader's next fetch. */
 const partlyReadMs = 1000
 const maxTrackedReaders = 16

@@ -35,6 +35,7 @@ export function createTieredStorage(options: TieredStorageOptions): TieredStorag
     tables: new DownloadCache(platform, cacheBytes / 8),
     blocks: new DownloadCache(platform, cacheBytes - cacheBytes / 8),
     uploads: new Slots(2),
+    tableDownloads: new Slots(16),
     chores: new Slots(8),
     copyThrottle: new Throttle(platform, () => settings.copyMaxBytesPerSecond),
     fetchThrottle: new Throttle(platform, () => settings.fetchMaxBytesPerSecond),

@@ -37,13 +37,13 @@ describe('a read', () => {
     ).toHaveLength(2)
   })
 
-  test('in sequence has up to eight blocks downloaded ahead', async () => {
+  test('in sequence has up to twenty blocks downloaded ahead', async () => {
     const { simulation, tiered, run, calls } = setUp({ sliceBytes: 100 * batchBytes })
     const partition = await tiered(new FakeReplica().append(100))
     calls.length = 0
-    for (const fetchOffset of [0, 4, 8, 12, 16]) await run(readOnce(partition, { fetchOffset }))
+    for (const fetchOffset of [0, 4, 8, 12, 16, 20]) await run(readOnce(partition, { fetchOffset }))
     await simulation.runFor(1000)
-    expect(calls).toHaveLength(1 + 5 + 8)
+    expect(calls).toHaveLength(1 + 6 + 20)
   })
 
   test('of more partitions than the cache holds serves them in turn, and downloads a block once', async () => {
