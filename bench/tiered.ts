@@ -8,7 +8,7 @@
  *   restore     The same for a backup of --gigabytes that is restored at full speed.
  *   read        Up to 2 GB are read from the store, in 1 partition and in 100. Targets: the first record within 300 ms,
  *               100 MB/s, and 1.2 bytes downloaded for each one served.
- *   produce     30 MB/s for --seconds to a plain topic, to a tiered one, and to one whose store hangs. A latency lasts from
+ *   produce     30 MB/s for --seconds to a plain topic, to a tiered one whose store hangs, and to one that uploads. A latency lasts from
  *               when the request was due. Targets: a p99 within 20 % of the plain topic's, and 128 MiB more memory.
  *   idle        The calls to the store for an uploaded partition, in five task intervals. Target: none.
  *
@@ -192,7 +192,8 @@ function withUploaded(
 
 async function produce(rig: Rig): Promise<void> {
   let plain: { p99Ms: number; peakBytes: number } | undefined
-  for (const name of ['plain', 'uploading', 'hanging']) {
+  // The store does not sync, and the writeback of its objects would stall the syncs of a later broker.
+  for (const name of ['plain', 'hanging', 'uploading']) {
     await withClient(rig, name === 'plain' ? {} : rig.settings, async (client, { nodes }) => {
       await create(client, name === 'plain' ? {} : tiered, 1)
       await rig.store.reset({ hangs: name === 'hanging' })
