@@ -126,8 +126,10 @@ export class PartitionLeader {
       if (next === undefined) break
       const wantedBytes = Math.min(budget.records, this.#settings.sharePartitionMaxRecordLocks) * this.#bytesPerRecord
       const maxBytes = Math.min(Math.max(minReadBytes, Math.ceil(1.25 * wantedBytes)), maxReadBytes, budget.bytes)
+      const download = this.#download
       const reading = this.#read(next, maxBytes)
-      this.#download = undefined
+      // This read may have started another download, which has failed at once.
+      if (this.#download === download) this.#download = undefined
       this.#isReading = reading instanceof Promise
       const read = reading instanceof Promise ? await reading : reading
       this.#isReading = false

@@ -167,7 +167,10 @@ async function outage(stage: TieredStage): Promise<void> {
   const kind = stage.pick(['fails', 'hangs'] as const)
   stage.tell(`the store ${kind}`)
   const comeBack = stage.bucket.goDown(kind)
-  await stage.finish(invariants.outage, Promise.all(partitions.map((partition) => workload.pollShared(partition))))
+  await stage.finish(
+    invariants.outage,
+    Promise.all(partitions.map((partition) => workload.pollShared(partition, kind === 'fails'))),
+  )
   const leader = stage.brokers[stage.partitions[0]!.leader - 1]!
   await end(stage, leader)
   leader.start()

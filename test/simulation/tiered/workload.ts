@@ -201,7 +201,7 @@ export class Workload {
   }
 
   /** Fails if a share fetch at the log start outlasts its wait. It would delay the other partitions of its session. */
-  async pollShared(partition: number): Promise<void> {
+  async pollShared(partition: number, isStoreFailing: boolean): Promise<void> {
     const topicId = await this.#createShareState('polling', partition)
     const { clock } = this.#platform
     await this.retry(() =>
@@ -212,7 +212,12 @@ export class Workload {
           // The state of a share partition may load for a second.
           if (clock.monotonic() - startedMs > 1400) this.#cluster.fail(invariants.outage, 'A share fetch waits')
         })
-        return error === 'NONE' || error === 'KAFKA_STORAGE_ERROR'
+        if (error !== 'KAFKA_STORAGE_ERROR' || !isStoreFailing)
+          return error === 'NONE' || error === 'KAFKA_STORAGE_ERROR'
+        const again = await member.fetch({ maxWaitMs: 200, maxRecords: 1 }, all('accept', []))
+        if (again.error === 'NONE' && again.records.length === 0)
+          this.#cluster.fail(invariants.outage, 'A share fetch hides the error of the store')
+        return true
       }),
     )
   }
