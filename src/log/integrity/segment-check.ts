@@ -1,7 +1,6 @@
 import type { LeaderEpoch, Offset } from '../../base/index.ts'
 import type { BatchView } from '../../protocol/index.ts'
 import { type Scan, scanBatches } from '../segments/batch-scan.ts'
-import { hasWrongEpoch } from './wrong-epochs.ts'
 
 /** The end of a log's last sound batch. */
 export interface SoundEnd {
@@ -77,6 +76,12 @@ function headerFaultOf(
   if (epochs === undefined) return undefined
   if (lastOffset >= recoveryPoint) return leaderEpoch < end.leaderEpoch ? epochFault : undefined
   return hasWrongEpoch(view, epochs) ? epochFault : undefined
+}
+
+/** True if the stored epochs cover the batch, and give it another epoch than its header does. */
+export function hasWrongEpoch(view: BatchView, epochs: { epochAt(offset: Offset): number }): boolean {
+  const stored = epochs.epochAt(view.baseOffset)
+  return stored >= 0 && stored !== view.leaderEpoch
 }
 
 export const epochFault = 'leader epoch'

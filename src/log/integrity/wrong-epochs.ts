@@ -7,18 +7,13 @@ import type { EpochCache } from '../epoch-cache.ts'
 import { scanBatches } from '../segments/batch-scan.ts'
 import type { ReadBuffers } from '../segments/read-buffers.ts'
 import { segmentFileName } from '../segments/segment.ts'
+import { hasWrongEpoch } from './segment-check.ts'
 
 export interface WrongEpoch {
   readonly file: string
   readonly position: number
   /** The stored epoch of the batch's offset. */
   readonly leaderEpoch: LeaderEpoch
-}
-
-/** True if the stored epochs cover the batch, and give it another epoch than its header does. */
-export function hasWrongEpoch(view: BatchView, epochs: { epochAt(offset: Offset): number }): boolean {
-  const stored = epochs.epochAt(view.baseOffset)
-  return stored >= 0 && stored !== view.leaderEpoch
 }
 
 /** The synced batch that contradicts the stored epochs, if only one does. With several, the stored epochs are wrong. */
