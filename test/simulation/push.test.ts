@@ -405,3 +405,24 @@ describe('a leader with six batches of 1 KB, whose follower is played by the tes
       expect(await send({ threadCount: 2 })).toEqual([`error ${ErrorCode.INVALID_REQUEST}`])
     }))
 })
+
+test('a follower that needs long to store a response keeps sending requests', () =>
+  withCluster({ settingsOf: () => ['replica.push.window=1'] }, async (cluster) => {
+    await cluster.createTopic('new', 1, [1, 2])
+    await cluster.sleep(1000)
+    // The first record of a partition needs several syncs in a row.
+    setSyncMs(cluster, 600, ['n2'])
+    const times = [cluster.simulation.nowMs]
+    using _ = disposable(
+      replacing(FollowerWatch, 'onFetch', {
+        call(original, [replica, maxWaitMs]) {
+          if (replica === 2) times.push(cluster.simulation.nowMs)
+          return original(replica, maxWaitMs)
+        },
+      }),
+    )
+    await cluster.produce('new', 0)
+    times.push(cluster.simulation.nowMs)
+    expect(times.at(-1)! - times[0]!).toBeGreaterThan(1500)
+    expect(Math.max(...times.slice(1).map((atMs, i) => atMs - times[i]!))).toBeLessThan(1200)
+  }))

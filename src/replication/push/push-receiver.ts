@@ -37,6 +37,8 @@ const noReadLimit = Number.MAX_SAFE_INTEGER
 const minRetryMs = 5
 /** A limit may be lifted while a replica waits for it. */
 const maxRetryMs = 1000
+/** `replica.fetch.wait.max.ms` may be 0. */
+const minStoringCheckMs = 100
 
 /**
  * A follower's end of one connection over which a leader pushes records.
@@ -70,6 +72,9 @@ export class PushReceiver {
   #unansweredCount = 0
   /** Responses whose records are not stored yet. */
   #storingCount = 0
+  #storingTimer: Timer | undefined
+  /** A request was sent since `#storingTimer` was set. */
+  #hasRequested = false
   #isSendPlanned = false
   #isStopped = false
 
@@ -106,6 +111,7 @@ export class PushReceiver {
   stop(): void {
     this.#isStopped = true
     this.#retry?.timer.cancel()
+    this.#storingTimer?.cancel()
     this.#replicas.clear()
     this.#byId.clear()
     if (this.#client !== undefined) this.#options.silence.end(false)
@@ -172,6 +178,7 @@ export class PushReceiver {
       subscriptions,
       progress,
     }
+    this.#hasRequested = true
     if (this.#unansweredCount++ === 0) this.#options.silence.begin(client, maxWaitMs)
     client.request(ownApis.Replicate, 0, request, noTimeout).then(this.#onResponse, this.#fail)
   }
@@ -308,6 +315,7 @@ export class PushReceiver {
 
   async #acknowledge(appended: readonly FollowedReplica[], sizeBytes: number): Promise<void> {
     this.#storingCount++
+    this.#watchStoring()
     // Records of later responses must not hold up this one. The logs of a directory are stored together.
     const endOffsets = appended.map(({ partition }) => partition.log.logEndOffset)
     for (const [index, replica] of appended.entries()) {
@@ -325,6 +333,24 @@ export class PushReceiver {
     this.#doneBytes += sizeBytes
     this.#hasNews = true
     this.#send()
+  }
+
+  /**
+   * The first records of thousands of partitions take seconds to store, although no sync is slow. Without a request
+   * meanwhile, the leader would take itself for unreachable, and step back.
+   */
+  #watchStoring(): void {
+    if (this.#storingTimer !== undefined || this.#storingCount === 0 || this.#isStopped) return
+    const { platform, settings } = this.#options
+    this.#hasRequested = false
+    this.#storingTimer = platform.timers.set(Math.max(minStoringCheckMs, settings.maxWaitMs), () => {
+      this.#storingTimer = undefined
+      if (this.#unansweredCount === 0 && !this.#hasRequested) {
+        this.#hasNews = true
+        this.#send()
+      }
+      this.#watchStoring()
+    })
   }
 
   #tellSoon(subscribed: Subscribed): void {
