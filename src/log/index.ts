@@ -87,6 +87,7 @@ export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
 export type {
   DamagedPartition,
   LogDamage,
+  LogDirectoryState,
   LogDirectoryStatus,
   LogManager,
   LogSpec,

@@ -18,6 +18,7 @@ import type { PacedIo } from './log-share.ts'
 import type {
   DirectoryIntegrity,
   LogDamage,
+  LogDirectoryState,
   LogDirectoryStatus,
   LogManager,
   LogManagerListener,
@@ -458,6 +459,11 @@ export class DirectoryLogManager implements LogManager {
     return this.#cleaner.run()
   }
 
+  directoryStates(): readonly LogDirectoryState[] {
+    const opened = this.#directories.map(({ path, directoryId, error }) => ({ path, directoryId, error }))
+    return [...opened, ...this.#unopenedStates()]
+  }
+
   directories(): readonly LogDirectoryStatus[] {
     const opened = this.#directories.map((directory) => {
       const { path, directoryId, error, sizeBytes, logs } = directory
@@ -465,16 +471,12 @@ export class DirectoryLogManager implements LogManager {
       const damaged = this.#integrity.damagedIn(directory)
       return { path, directoryId, error, sizeBytes, partitions: [...logs.values()], damaged, copies }
     })
-    const unopened = [...this.#claims.unopened].map(([path, error]) => ({
-      path,
-      directoryId: undefined,
-      error,
-      sizeBytes: 0,
-      partitions: [],
-      damaged: [],
-      copies: [],
-    }))
-    return [...opened, ...unopened]
+    const empty = { sizeBytes: 0, partitions: [], damaged: [], copies: [] }
+    return [...opened, ...this.#unopenedStates().map((state) => ({ ...state, ...empty }))]
+  }
+
+  #unopenedStates(): LogDirectoryState[] {
+    return [...this.#claims.unopened].map(([path, error]) => ({ path, directoryId: undefined, error }))
   }
 
   async close(brokerEpoch?: BrokerEpoch, hasServed = true): Promise<void> {

@@ -50,11 +50,14 @@ export interface LogDamage extends TopicPartition {
   readonly highWatermark: Offset
 }
 
-export interface LogDirectoryStatus {
+export interface LogDirectoryState {
   readonly path: string
   readonly directoryId: Uuid | undefined
   /** Undefined: online. */
   readonly error: StorageError | undefined
+}
+
+export interface LogDirectoryStatus extends LogDirectoryState {
   readonly sizeBytes: number
   readonly partitions: readonly PartitionLog[]
   readonly damaged: readonly DamagedPartition[]
@@ -164,6 +167,8 @@ export interface LogManager {
   scrub(): Promise<void>
   /** Compacts every log that is due, now. */
   clean(): Promise<void>
+  /** Visits no log, so each heartbeat can call it. */
+  directoryStates(): readonly LogDirectoryState[]
   directories(): readonly LogDirectoryStatus[]
   /** Epoch of the previous run, if it shut down every directory cleanly; null otherwise (KIP-966). */
   readonly cleanBrokerEpoch: BrokerEpoch | null

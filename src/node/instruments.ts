@@ -20,7 +20,7 @@ export interface Instruments {
   state(): NodeState
   control?: { measure(): Promise<MetricValues> }
   threads?: Pick<ThreadsWatch, 'measure'>
-  logs?: Pick<LogManager, 'directories' | 'metadataDirectory'>
+  logs?: Pick<LogManager, 'directoryStates' | 'metadataDirectory'>
   quorum?: Pick<MetadataQuorum, 'state' | 'image'>
   coordination?: Pick<Coordination, 'outage'>
   conditions?: () => readonly BrokerCondition[]

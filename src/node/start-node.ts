@@ -242,7 +242,7 @@ class Node implements RunningNode {
       recovery: this.#recovery,
       threads: this.#threads.watch,
       fullDirectories: this.instruments.logs
-        ?.directories()
+        ?.directoryStates()
         .flatMap(({ path, error }) => (error?.isDiskFull ? path : [])),
       membership: this.#membership,
       conditions: this.instruments.conditions?.(),
@@ -599,7 +599,9 @@ function directoryStates(
   logs: NodeLogs,
   isAlone: boolean,
 ): { readonly online: readonly Uuid[]; readonly offline: readonly Uuid[] } {
-  const known = logs.directories().flatMap(({ directoryId, error }) => (directoryId ? [{ directoryId, error }] : []))
+  const known = logs
+    .directoryStates()
+    .flatMap(({ directoryId, error }) => (directoryId ? [{ directoryId, error }] : []))
   const idsOf = (isOnline: boolean) =>
     known
       .filter(({ error }) => (error === undefined || (isAlone && error.isDiskFull)) === isOnline)

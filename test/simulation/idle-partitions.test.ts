@@ -14,8 +14,7 @@ function countCalls(): { readonly byTopic: Record<string, number> } & Disposable
   const byTopic: Record<string, number> = { busy: 0, idle: 0 }
   const originals = [Partition, LocalLog, SessionPartition].flatMap(({ prototype }) =>
     Object.entries(Object.getOwnPropertyDescriptors(prototype))
-      // The node adds up the sizes of its logs by the clock.
-      .filter(([name]) => name !== 'constructor' && name !== 'sizeBytes')
+      .filter(([name]) => name !== 'constructor')
       .map(([name, descriptor]) => ({ prototype, name, descriptor: descriptor as PropertyDescriptor })),
   )
   for (const { prototype, name, descriptor } of originals) {

@@ -108,7 +108,7 @@ export class Scraper {
   #directories(): Promise<DirectoryRow[]> {
     const { logs, files, quorum } = this.#node.instruments
     if (logs === undefined) return Promise.resolve([])
-    const errors = new Map(logs.directories().map(({ path, error }) => [path, error]))
+    const errors = new Map(logs.directoryStates().map(({ path, error }) => [path, error]))
     const paths = new Set([...errors.keys(), logs.metadataDirectory])
     return Promise.all(
       [...paths].map(async (path) => ({

@@ -1,6 +1,7 @@
 import type { LogDirectoryFacts } from '../../api/index.ts'
 import { allFinished, type BrokerEpoch, type Remote, type Uuid } from '../../base/index.ts'
 import {
+  type LogDirectoryState,
   type LogDirectoryStatus,
   type LogManager,
   type MoveAnswer,
@@ -18,6 +19,7 @@ export type NodeLogs = Pick<
   | 'metadataDirectory'
   | 'metadataDirectoryId'
   | 'directories'
+  | 'directoryStates'
   | 'collisionOf'
   | 'move'
   | 'close'
@@ -64,13 +66,19 @@ export class SpreadLogs implements NodeLogs {
     else errors.set(thread, error)
   }
 
+  directoryStates(): readonly LogDirectoryState[] {
+    return this.#own.directoryStates().map((state) => this.#ofAllThreads(state))
+  }
+
   directories(): readonly LogDirectoryStatus[] {
-    return this.#own.directories().map((status) => {
-      const errors = [status.error ?? [], [...(this.#errors.get(status.path)?.values() ?? [])]].flat()
-      const directoryId = this.directoryIds.find((id) => id === status.directoryId)
-      // A full disk recovers by itself, so any other error is the more important one.
-      return { ...status, directoryId, error: errors.find(({ isDiskFull }) => !isDiskFull) ?? errors[0] }
-    })
+    return this.#own.directories().map((status) => ({ ...status, ...this.#ofAllThreads(status) }))
+  }
+
+  #ofAllThreads(own: LogDirectoryState): LogDirectoryState {
+    const errors = [own.error ?? [], [...(this.#errors.get(own.path)?.values() ?? [])]].flat()
+    const directoryId = this.directoryIds.find((id) => id === own.directoryId)
+    // A full disk recovers by itself, so any other error is the more important one.
+    return { path: own.path, directoryId, error: errors.find(({ isDiskFull }) => !isDiskFull) ?? errors[0] }
   }
 
   /** `directories` with the partitions of all threads. */
