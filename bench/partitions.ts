@@ -145,6 +145,7 @@ class Steps {
     const seen = await this.#client.partitions(victim, name)
     const survivor = nodeIds[victim % 3]!
     const led = seen.findIndex(({ leader }) => leader === victim)
+    if (led < 0) throw new Error(`The controller, node ${victim}, has lost its partitions by a false fence`)
     const writes = new WriteProbe(
       this.#cluster.ports,
       name,
@@ -170,9 +171,9 @@ class Steps {
       this.#table.row(['and until each of those partitions has taken one', figure((clockMs() - sinceMs) / 1000)])
     } finally {
       await Promise.all([writes.stop(), produces.stop()])
-      this.#client.drop(victim)
-      await this.#cluster.ended(victim)
     }
+    this.#client.drop(victim)
+    await this.#cluster.ended(victim)
   }
 
   async #untilInSync(): Promise<void> {
