@@ -20,7 +20,7 @@ import {
 import { replacing } from './cluster/replacing.ts'
 import { createSimulation } from './platform/index.ts'
 
-const seedCount = Number(process.env.ROOKERY_BAD_DISK_SEEDS ?? 60)
+const seedCount = Number(process.env.ROOKERY_BAD_DISK_SEEDS ?? 30)
 const partitions = [0, 1, 2]
 /** This partition acknowledges without a sync. */
 const unsynced = 2

@@ -4,6 +4,7 @@ import { apis } from '../../../src/protocol/index.ts'
 import { ClusterProcesses } from '../../support/cluster-processes.ts'
 import { ClusterWorkload } from '../../support/cluster-workload.ts'
 import { until } from '../../support/condition.ts'
+import { failEachNode } from '../../support/fail-each-node.ts'
 import { rookery } from '../../support/rookery-process.ts'
 
 const topic = 'orders'
@@ -70,32 +71,12 @@ describe('a cluster of three processes', () => {
     expect(others).toEqual([first, first])
   })
 
-  test('loses nothing, and doubles nothing, while each node in turn is killed, stopped and suspended', async () => {
+  test('loses nothing, and doubles nothing, while each node in turn is killed, stopped or suspended', async () => {
     await using cluster = await ClusterProcesses.start({ config: { 'group.initial.rebalance.delay.ms': 0 } })
     await createTopic(cluster)
     await cluster.untilInSync([topic])
     const workload = await startWorkload(cluster)
-    for (const id of cluster.ids) {
-      await workload.untilAllProgress()
-      await cluster.node(id).kill()
-      await workload.untilAllProgress()
-      await cluster.launch(id).whenServing()
-      await cluster.untilInSync([topic, '__consumer_offsets'])
-
-      await workload.untilAllProgress()
-      const { exitCode, output } = await cluster.node(id).stop()
-      expect(exitCode, output).toBe(0)
-      await workload.untilAllProgress()
-      await cluster.launch(id).whenServing()
-      await cluster.untilInSync([topic, '__consumer_offsets'])
-
-      await workload.untilAllProgress()
-      cluster.node(id).program.kill('SIGSTOP')
-      await workload.untilAllProgress()
-      cluster.node(id).program.kill('SIGCONT')
-      await cluster.untilInSync([topic, '__consumer_offsets'])
-      await workload.untilAllProgress()
-    }
+    await failEachNode(cluster, workload, topic, ['kill', 'stop', 'suspend'])
     await workload.stop()
     await workload.verify()
   }, 300_000)

@@ -4,6 +4,7 @@ import { apis } from '../../../src/protocol/index.ts'
 import { ClusterProcesses } from '../../support/cluster-processes.ts'
 import { ClusterWorkload } from '../../support/cluster-workload.ts'
 import { until } from '../../support/condition.ts'
+import { failEachNode } from '../../support/fail-each-node.ts'
 import { rookery } from '../../support/rookery-process.ts'
 
 const topic = 'orders'
@@ -48,7 +49,7 @@ describe('separate roles', () => {
     await expect(cluster.connect(1, 500)).rejects.toThrow()
   })
 
-  test('with three controllers nothing is lost while each node in turn is killed and stopped', async () => {
+  test('with three controllers nothing is lost while each node in turn is killed or stopped', async () => {
     await using cluster = await ClusterProcesses.start({
       nodeCount: 5,
       controllerCount: 3,
@@ -57,19 +58,7 @@ describe('separate roles', () => {
     await createTopic(cluster, 2)
     await cluster.untilInSync([topic])
     const workload = await startWorkload(cluster)
-    for (const id of cluster.ids) {
-      await workload.untilAllProgress()
-      await cluster.node(id).kill()
-      await workload.untilAllProgress()
-      await cluster.launch(id).whenServing()
-      await cluster.untilInSync([topic, '__consumer_offsets'])
-      await workload.untilAllProgress()
-      const { exitCode, output } = await cluster.node(id).stop()
-      expect(exitCode, output).toBe(0)
-      await workload.untilAllProgress()
-      await cluster.launch(id).whenServing()
-      await cluster.untilInSync([topic, '__consumer_offsets'])
-    }
+    await failEachNode(cluster, workload, topic, ['kill', 'stop'])
     await workload.stop()
     await workload.verify()
     expect(idsOf((await quorumOf(cluster)).voters)).toEqual([1, 2, 3])
