@@ -30,7 +30,7 @@ const speed = {
 }
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
-  'README.md': { ...speedTables('ratios'), headline: () => `${tablesOf(clients).headline}\n` },
+  'README.md': { ...speedTables('speed'), headline: () => `${tablesOf(clients).headline}\n` },
   'docs/internals/benchmarks.md': { ...speedTables('counts'), ...comparisonTables('requests', 'totals') },
   'docs/internals/protocol-differences.md': { differences },
   'docs/reference/api.md': {

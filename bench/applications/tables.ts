@@ -9,7 +9,14 @@ export function applicationTables(cells: readonly Cell[]) {
   return {
     applications: cells.length === 0 ? nothingStored : `${table(cells)}\n\n${originText(cells)}`,
     counts: countsTable(cells),
+    speed: table(besideWarmKafka(cells)),
   }
+}
+
+/** README has only the rows in which both Rookery and Kafka were warm. */
+function besideWarmKafka(cells: readonly Cell[]): Cell[] {
+  const warm = cells.filter(({ side, isWarm }) => isWarm && side !== 'before')
+  return warm.filter((cell) => warm.some(({ row, side }) => row === cell.row && side !== cell.side))
 }
 
 /** A row with a fixed rate shows the latency and the cores, and any other shows its rate. */

@@ -15,7 +15,7 @@ import {
 export interface Row {
   readonly name: string
   readonly workload: Workload
-  /** Runs without `--full`, and is in README. */
+  /** Runs without `--full`. */
   readonly isMain: boolean
   readonly nodeCount: 1 | 3
   readonly runSeconds: number

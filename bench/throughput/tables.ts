@@ -2,8 +2,6 @@ import { count, figure, percentile } from '../table.ts'
 import { type BrokerName, type Cell, columnNames } from './cells.ts'
 import { type Row, rows } from './rows.ts'
 
-const readmeRows = ['keyed, 100 partitions', 'keyed, 1,000 partitions', '1 KiB in 128 KiB batches']
-
 const footnotes = [
   '† A broker was still warming up at the time limit.',
   '‡ Short runs, in which a broker without syncs only fills the page cache.',
@@ -13,12 +11,6 @@ const footnotes = [
 export function throughputTables(cells: readonly Cell[]) {
   const [main, others] = [rows.filter(({ isMain }) => isMain), rows.filter(({ isMain }) => !isMain)]
   return {
-    // For README. Three nodes on one machine say little about three machines, so their row is left out.
-    ratios: table(
-      main.filter(({ name }) => readmeRows.includes(name)),
-      cells,
-      (row) => [[row.name, (cell) => ratioText(cell, row.shown[0])]],
-    ),
     rates: table(main, cells, (row) => [[row.name, (cell) => cellText(cell, row.shown[0])]]),
     loads: table(others, cells, (row) =>
       row.shown.map((name) => [`${row.name}: ${name}`, (cell) => cellText(cell, name)]),

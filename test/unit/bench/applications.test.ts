@@ -39,6 +39,16 @@ test("the table of applications' loads shows medians, and names missing and cold
   expect(tables.counts.split('\n').slice(2)).toEqual([`| ${light} | 6 |`, '| … Rookery at abc1234 | 8 |'])
 })
 
+test("README's table leaves out a load if one broker was cold or not measured", () => {
+  const warm = [cell(light, 'Rookery'), cell(light, 'before'), cell(light, 'Kafka')]
+  const others = [cell(greatest, 'Rookery'), cell(greatest, 'before'), cell(greatest, 'Kafka', { isWarm: false })]
+  expect(applicationTables([...warm, ...others]).speed.split('\n')).toEqual([
+    '| Load | Rookery | Kafka abc1234 |',
+    '| --- | --: | --: |',
+    `| ${light} | 2.00 / 12.0 ms, 0.50 cores | 2.00 / 12.0 ms, 0.50 cores |`,
+  ])
+})
+
 test('the load with idle partitions runs last, so that no other load meets them', () => {
   expect(inOrderOfRunning(rows).map(({ idlePartitions }) => idlePartitions)).toEqual([0, 0, 0, 0, 10_000])
 })

@@ -100,25 +100,24 @@ describe('stored results of the throughput benchmark', () => {
   })
 
   test('are shown as ratios of medians, defaults first, with a mark if a broker was still warming up', () => {
-    const { ratios, rates, loads } = throughputTables([
+    const { rates, loads } = throughputTables([
       cell('keyed, 1,000 partitions', 'both sync', [3000], [1000], false),
       cell(keyed, 'defaults', [90_000, 10_000, 30_000], [20_000, 20_000, 900_000]),
     ])
-    expect(ratios.split('\n')).toEqual([
+    expect(rates.split('\n')).toEqual([
       '| Load | defaults | both sync |',
       '| --- | --: | --: |',
-      '| keyed, 100 partitions | 1.50 |  |',
-      '| keyed, 1,000 partitions |  | 3.00 † |',
+      '| keyed, 100 partitions | **1.50** (30.0 k / 20.0 k) |  |',
+      '| keyed, 1,000 partitions |  | **3.00 †** (3,000 / 1,000) |',
       '',
       '† A broker was still warming up at the time limit.',
     ])
-    expect(rates).toContain('| **1.50** (30.0 k / 20.0 k) |')
     expect(loads).toBe('No run is stored.')
   })
 
   test("have a mark if their runs were shorter than the row's", () => {
-    const { ratios } = throughputTables([{ ...cell(keyed, 'defaults', [3], [2]), runSeconds: 2 }])
-    expect(ratios).toMatch(/\| 1\.50 ‡ \|\n\n‡ Short runs/)
+    const { rates } = throughputTables([{ ...cell(keyed, 'defaults', [3], [2]), runSeconds: 2 }])
+    expect(rates).toMatch(/\| \*\*1\.50 ‡\*\* .* \|\n\n‡ Short runs/)
   })
 })
 
