@@ -13,7 +13,7 @@ process.env.NODE_COMPILE_CACHE ??= join(tmpdir(), 'node-compile-cache')
 /** Where `.ci/run` wants a report for programs, beside the one on the terminal. */
 const report = process.env.ROOKERY_TEST_REPORT
 const reporters = ['default', new SkippedTests()]
-const setupFiles = ['test/support/buffer-equality.ts']
+const setupFiles = ['test/support/buffer-equality.ts', 'test/support/kafkajs-stop.ts']
 if (process.env.ROOKERY_TEST_THREADS) setupFiles.push('test/support/test-threads.ts')
 
 function project(name: string, include: string[], isolate = true): TestProjectInlineConfiguration {
