@@ -132,7 +132,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     },
     onPlaced: ({ topicId, partition }, directoryId) => options.onPlaced(topicId, partition, directoryId),
   })
-  for (const { path, error } of logs.directories()) if (error !== undefined) thread?.onDirectoryChange(path, error)
+  for (const { path, error } of logs.directoryStates()) if (error !== undefined) thread?.onDirectoryChange(path, error)
   const applyConfig = (image: MetadataImage): void => {
     const current = dynamicConfig.at(image.configs).values
     quotas.leader.bytesPerSecond = current.leaderReplicationThrottledRate

@@ -96,7 +96,9 @@ export class Loop implements ReplicasThread {
     this.#options.onDirectoryChange(path, error)
     if (error === undefined || this.#isFollowingFailure) return
     // A directory that could not be opened is not registered. Without its cause, the error is one that needs a restart.
-    const isUnopened = this.#logs?.directories().some((each) => each.path === path && each.directoryId === undefined)
+    const isUnopened = this.#logs
+      ?.directoryStates()
+      .some((each) => each.path === path && each.directoryId === undefined)
     const sent = sentError(isUnopened === true ? new StorageError(error.message, error.path) : error)
     for (const other of this.others<LoopCalls>()) other.tell('failDirectory', path, sent)
   }
