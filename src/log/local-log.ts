@@ -291,7 +291,9 @@ export class LocalLog implements PartitionLog {
 
   /** Writes those bytes, also if the log is offline. Throws `FileError`. */
   async writeBehind(): Promise<void> {
-    await this.#store.segments.at(-1)?.log.writeBehind()
+    const file = this.#store.segments.at(-1)?.log
+    // Only a synced file can be closed again.
+    await (file?.needsHandle ? file.sync() : file?.writeBehind())
   }
 
   // Reading

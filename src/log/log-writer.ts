@@ -103,7 +103,7 @@ export class LogWriter {
     const isBehind = !isWritten && cached !== undefined && journaled.mayWriteBehind
     if (isBehind) {
       try {
-        store.appendBehind(cached.arena, cached.end - batch.length, cached.end, this.endOffset)
+        store.appendBehind(cached.arena, cached.end - batch.length, cached.end, this.endOffset, journaled.staysClosed)
       } catch (error) {
         throw this.#parts.health.failUnlessOutOfFiles(error)
       }

@@ -75,6 +75,14 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
     return this.#journal.isUsable && !this.#isFenced
   }
 
+  /**
+   * True if an append must not open the segment. On a node with more logs than open files, a burst over all of them
+   * would wait for thousands of opens and syncs. The journal alone stores such batches at first.
+   */
+  get staysClosed(): boolean {
+    return this.#environment.handles.isFull && this.#log.needsSync
+  }
+
   /** Has the appends so far stored: synced if the log needs that, and otherwise handed to the system. */
   store(): void {
     if (this.#isWaiting) return
@@ -92,7 +100,7 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
   noteBehind(): void {
     if (this.#isQueuedToWrite) return
     this.#isQueuedToWrite = true
-    this.#environment.writeBehind.add(this)
+    this.#environment.writeBehind.add(this, this.#store.active.log.needsHandle)
   }
 
   /** A sync has covered `segment` up to `position`, with its name and all segments before it. */
@@ -131,7 +139,7 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
       this.#durablePosition = active.sizeBytes
       this.#promisedOffset = this.#log.logEndOffset
     }
-    if (active.log.behindBytes >= maxBehindBytes && !active.log.isWriting) void this.#write()
+    if (active.log.behindBytes >= maxBehindBytes && !active.log.isWriting) void this.#writeOrSync()
     return true
   }
 
@@ -156,8 +164,8 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
       return
     }
     const file = this.#store.segments.at(-1)?.log
-    if (file !== undefined && file.behindBytes > maxBlockingWriteBytes) {
-      void this.#write()
+    if (file !== undefined && (file.behindBytes > maxBlockingWriteBytes || file.needsHandle)) {
+      void this.#writeOrSync()
       return
     }
     try {
@@ -177,7 +185,17 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
 
   writeBehind(): Promise<void> {
     this.#isQueuedToWrite = false
-    return this.#write()
+    return this.#writeOrSync()
+  }
+
+  /**
+   * If no more files may stay open, the write is part of a sync, whose failure the flusher reports. Not under the log's
+   * mutex, which the sync needs.
+   */
+  #writeOrSync(): Promise<void> {
+    const needsHandle = this.#store.segments.at(-1)?.log.needsHandle === true
+    if (!needsHandle || !this.#environment.handles.isCrowded) return this.#write()
+    return this.#flusher.whenSynced(this.#log.logEndOffset).catch(() => {})
   }
 
   async #write(): Promise<void> {
@@ -195,7 +213,9 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
 
   async checkpoint(): Promise<void> {
     if (this.#flusher.syncedOffset < this.#promisedOffset) await this.#flusher.whenSynced(this.#promisedOffset)
-    if (this.#enteredSegment === this.#store.segments.at(-1)) await this.#enteredSegment?.log.writeBehind()
+    // The bytes behind a closed segment came after that sync.
+    const entered = this.#enteredSegment
+    if (entered === this.#store.segments.at(-1) && entered?.log.isOpen) await entered.log.writeBehind()
   }
 
   /**

@@ -5,6 +5,8 @@ import type { TailCache } from '../tail-cache.ts'
 /** Each tick writes the oldest log, or as many as give every waiting log its turn within about a second. */
 const tickMs = 20
 const ticksPerRound = 50
+/** A closed segment costs an open, and often a sync. Thousands of them may take until the journal's checkpoint. */
+const maxClosedPerTick = 4
 /** A write needs a turn of the event loop to end, so a busy node needs many in flight. */
 const maxConcurrentWrites = 32
 
@@ -26,8 +28,35 @@ interface Queued {
  * been filled since its first byte, so that its memory is free in time.
  */
 export class WriteBehind {
+  readonly #open: WriteQueue
+  readonly #closed: WriteQueue
+
+  constructor(cache: TailCache, timers: Timers) {
+    this.#open = new WriteQueue(cache, timers, Number.POSITIVE_INFINITY)
+    this.#closed = new WriteQueue(cache, timers, maxClosedPerTick)
+    cache.onNewArena = () =>
+      timers.defer(() => {
+        this.#open.writeDue()
+        this.#closed.writeDue()
+      })
+  }
+
+  /** Calls `log.writeBehind` once, later. `isClosed`: its segment has no handle. */
+  add(log: LogWithBytesBehind, isClosed = false): void {
+    const queue = isClosed ? this.#closed : this.#open
+    queue.add(log)
+  }
+
+  stop(): void {
+    this.#open.stop()
+    this.#closed.stop()
+  }
+}
+
+class WriteQueue {
   readonly #cache: TailCache
   readonly #timers: Timers
+  readonly #maxPerTick: number
   readonly #queue = new Deque<Queued>()
   /** Since the queue was last empty. It sets the pace, so that the end of a burst is written as fast as its start. */
   #longestLength = 0
@@ -36,13 +65,12 @@ export class WriteBehind {
   #writeCount = 0
   #timer: Timer | undefined
 
-  constructor(cache: TailCache, timers: Timers) {
+  constructor(cache: TailCache, timers: Timers, maxPerTick: number) {
     this.#cache = cache
     this.#timers = timers
-    cache.onNewArena = () => timers.defer(() => this.#writeDue())
+    this.#maxPerTick = maxPerTick
   }
 
-  /** Calls `log.writeBehind` once, later. */
   add(log: LogWithBytesBehind): void {
     this.#queue.pushBack({ log, arenaNumber: this.#cache.arenaNumber })
     this.#longestLength = Math.max(this.#longestLength, this.#queue.length)
@@ -50,9 +78,9 @@ export class WriteBehind {
   }
 
   readonly #onTick = (): void => {
-    const { length } = this.#queue
-    this.#overdueCount = Math.min(length, this.#overdueCount + Math.ceil(this.#longestLength / ticksPerRound))
-    this.#writeDue()
+    const count = Math.min(this.#maxPerTick, Math.ceil(this.#longestLength / ticksPerRound))
+    this.#overdueCount = Math.min(this.#queue.length, this.#overdueCount + count)
+    this.writeDue()
     const isDone = this.#queue.length === 0
     if (isDone) this.#longestLength = 0
     this.#timer = isDone ? undefined : this.#timers.set(tickMs, this.#onTick)
@@ -63,7 +91,7 @@ export class WriteBehind {
     this.#queue.clear()
   }
 
-  #writeDue(): void {
+  writeDue(): void {
     const dueNumber = this.#cache.arenaNumber - this.#cache.maxArenas / 2
     while (this.#writeCount < maxConcurrentWrites) {
       const oldest = this.#queue.front()
@@ -73,7 +101,7 @@ export class WriteBehind {
       this.#writeCount++
       void oldest.log.writeBehind().then(() => {
         this.#writeCount--
-        this.#writeDue()
+        this.writeDue()
       })
     }
   }

@@ -17,7 +17,7 @@ interface Extent {
 
 /**
  * A file whose last bytes may be in memory only: they are "behind". Reads and syncs include them, so callers see one
- * file. The file on disk never has a hole, and its handle stays open while bytes are behind.
+ * file. The file on disk never has a hole, and an open handle stays open while bytes are behind.
  */
 export class BufferedFile extends PooledFile {
   #extents: Extent[] = []
@@ -34,17 +34,23 @@ export class BufferedFile extends PooledFile {
     return this.#writing !== undefined
   }
 
+  /** True if bytes are behind and the file is closed. */
+  get needsHandle(): boolean {
+    return this.#behindBytes > 0 && !this.isOpen
+  }
+
   override get hasUnsyncedBytes(): boolean {
     return this.#behindBytes > 0 || super.hasUnsyncedBytes
   }
 
-  /** Appends bytes of `memory` at `position`, the end of the file, without writing them. Throws if the file can't be opened. */
-  appendBehind(memory: SharedMemory, start: number, end: number, position: number): void {
+  /**
+   * Appends bytes of `memory` at `position`, the end of the file, without writing them. Throws if the file can't be opened.
+   * `staysClosed`: a closed file is not opened before its write.
+   */
+  appendBehind(memory: SharedMemory, start: number, end: number, position: number, staysClosed = false): void {
     const extents = this.#extents
-    if (this.#behindBytes === 0) {
-      this.openForWrite()
-      this.#position = position
-    }
+    if (this.isOpen ? this.#behindBytes === 0 : !staysClosed) this.openForWrite()
+    if (this.#behindBytes === 0) this.#position = position
     const last = extents.length === 0 ? undefined : extents[extents.length - 1]
     if (last !== undefined && last.memory === memory && last.end === start) {
       last.end = end
@@ -59,6 +65,7 @@ export class BufferedFile extends PooledFile {
   async writeBehind(): Promise<void> {
     const end = this.#position + this.#behindBytes
     while (this.#writing !== undefined || (this.#behindBytes > 0 && this.#position < end)) {
+      if (this.needsHandle) this.openForWrite(true)
       this.#writing ??= this.#write()
       await this.#writing
       if (this.#position >= end) return

@@ -9,7 +9,8 @@ const filesOfAppend = 2
  *
  * A file with I/O in flight or unsynced bytes is never closed. Its error would be lost with the handle, and a later
  * sync through another handle could not be trusted. So busy files may exceed the bound. Beyond `maxBusy`, the logs of
- * unsynced files are asked to sync. `hardLimit` is never exceeded: one more open fails with EMFILE, and appends wait for room first.
+ * unsynced files are asked to sync. At `hardLimit` one more open fails with EMFILE, and appends wait for room first.
+ * Only the write of accepted appends may exceed it, because its failure would take the directory offline.
  */
 export class HandlePool {
   readonly files: Files
@@ -57,6 +58,16 @@ export class HandlePool {
     return this.#openCount - this.#idle.size + filesOfAppend <= this.#hardLimit
   }
 
+  /** True if one more open file would close another, or force a sync. */
+  get isFull(): boolean {
+    return this.#openCount >= this.#maxOpen
+  }
+
+  /** True if one more busy file would force a sync. */
+  get isCrowded(): boolean {
+    return this.#openCount - this.#idle.size >= Math.max(this.#maxBusy, this.#maxOpen)
+  }
+
   /** Does `work`, which opens the files of an append at once, when there is room; in the order of the calls. */
   whenRoom<T>(work: () => T): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -73,8 +84,8 @@ export class HandlePool {
   }
 
   /** @internal A handle for `path`. Throws `FileError`, with EMFILE also at the pool's own limit. */
-  openHandle(path: string, mode: 'write' | 'create'): FileHandle {
-    if (this.#openCount >= this.#hardLimit && !this.#closeIdle(this.#hardLimit - 1)) {
+  openHandle(path: string, mode: 'write' | 'create', mayExceedLimit: boolean): FileHandle {
+    if (this.#openCount >= this.#hardLimit && !this.#closeIdle(this.#hardLimit - 1) && !mayExceedLimit) {
       throw new FileError('open', path, 'EMFILE')
     }
     const handle = this.#openSync(path, mode)
@@ -238,8 +249,8 @@ export class PooledFile {
   }
 
   /** Opens the file for a write that will follow. The caller's `hasUnsyncedBytes` must be true until then. */
-  protected openForWrite(): void {
-    this.#open('create')
+  protected openForWrite(mayExceedLimit = false): void {
+    this.#open('create', mayExceedLimit)
     this.#pool.onWritten(this)
     this.#pool.keepBounds()
   }
@@ -301,10 +312,13 @@ export class PooledFile {
     this.#pool.onWritten(this)
   }
 
-  #open(mode: 'write' | 'create'): FileHandle {
+  #open(mode: 'write' | 'create', mayExceedLimit = false): FileHandle {
     assert(!this.#discarded, 'a discarded file is not used again')
-    if (this.#handle === undefined) this.#handle = this.#pool.openHandle(this.path, mode)
-    else this.#pool.onUsed(this)
+    if (this.#handle === undefined) {
+      this.#handle = this.#pool.openHandle(this.path, mode, mayExceedLimit)
+      // Bytes that wait in memory keep it open, whoever has opened it.
+      if (this.hasUnsyncedBytes) this.#pool.onWritten(this)
+    } else this.#pool.onUsed(this)
     return this.#handle
   }
 

@@ -147,11 +147,11 @@ export class SegmentStore {
     active.log.writeSync([batches], active.sizeBytes)
   }
 
-  /** As `write`, for one batch that stays in `memory` until the segment writes it. */
-  appendBehind(memory: SharedMemory, start: number, end: number, baseOffset: Offset): void {
+  /** As `write`, for one batch that stays in `memory` until the segment writes it. See `BufferedFile.appendBehind`. */
+  appendBehind(memory: SharedMemory, start: number, end: number, baseOffset: Offset, staysClosed: boolean): void {
     if (!this.#hasFiles) this.#createFiles(baseOffset)
     const { active } = this
-    active.log.appendBehind(memory, start, end, active.sizeBytes)
+    active.log.appendBehind(memory, start, end, active.sizeBytes, staysClosed)
   }
 
   /** Moves the end of the active segment over a batch, and notes it in the indexes. */

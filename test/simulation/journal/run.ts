@@ -5,7 +5,7 @@
 import { deepStrictEqual, ok } from 'node:assert/strict'
 import { type LeaderEpoch, type Offset, type Uuid, uuidFromBytes } from '../../../src/base/index.ts'
 import type { TopicConfig } from '../../../src/config/index.ts'
-import { type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
+import { HandlePool, type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
 import type { LocalLog } from '../../../src/log/local-log.ts'
 import { type Platform, pause } from '../../../src/platform/index.ts'
 import { buildBatch } from '../../../src/protocol/index.ts'
@@ -146,7 +146,10 @@ class Run {
 
   async #start(): Promise<void> {
     const { platform } = this.#host
-    this.#logs = await openLogs(this.#options.wrapPlatform?.(platform) ?? platform, {
+    const wrapped = this.#options.wrapPlatform?.(platform) ?? platform
+    const hasFewFiles = this.#options.seed % 3 === 2
+    this.#logs = await openLogs(wrapped, {
+      ...(hasFewFiles && { handles: new HandlePool(wrapped.files, { maxOpen: 1, maxBusy: 3 }) }),
       keys: { 'log.dirs': directories.join(',') },
       metrics: this.#metrics,
       settings: { tailCacheBytes: 12_000, diskFullProbeIntervalMs: 5, journal: this.#limits },

@@ -79,6 +79,21 @@ describe('the write-ahead journal that partitions share', () => {
     expect(logs.map((log) => log.logEndOffset)).toEqual(logs.map(() => 3))
   })
 
+  test('stores appends to more partitions than files may be open with one sync, and the segments later', async () => {
+    await startWithJournal({}, { maxOpenFiles: 4 })
+    await simulation.runFor(31_000)
+    const before = segmentBytes()
+    synced = []
+    await produce()
+    await simulation.runFor(10)
+    expect(synced).toEqual([expect.stringMatching(/\.wal$/)])
+    expect(await simulation.run(readAll(logs[0]!))).toHaveLength(3)
+    await simulation.runFor(1000)
+    expect(segmentBytes()).toBeGreaterThan(before)
+    await crashAndStart()
+    expect(logs.map((log) => log.logEndOffset)).toEqual(logs.map(() => 3))
+  })
+
   test('is bypassed by large appends, which sync their own segment', async () => {
     await startWithJournal()
     await produce('x'.repeat(100_000), logs.slice(0, 1))

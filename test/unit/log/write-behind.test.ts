@@ -4,7 +4,7 @@ import type { TailCache } from '../../../src/log/tail-cache.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
 
 /** The times of all writes in 3 s. A busy log has new bytes behind right after each write. */
-async function writeTimesOf(logCount: number, isBusy: boolean): Promise<number[]> {
+async function writeTimesOf(logCount: number, isBusy: boolean, isClosed = false): Promise<number[]> {
   const simulation = createSimulation({ seed: 1 })
   const { timers, clock } = simulation.host('a').platform
   const writes = new WriteBehind({ arenaNumber: 0, maxArenas: 64 } as TailCache, timers)
@@ -17,7 +17,7 @@ async function writeTimesOf(logCount: number, isBusy: boolean): Promise<number[]
       if (isBusy) writes.add(log)
     },
   }
-  for (let i = 0; i < logCount; i++) writes.add(log)
+  for (let i = 0; i < logCount; i++) writes.add(log, isClosed)
   await simulation.runFor(3000)
   writes.stop()
   return timesMs
@@ -35,4 +35,10 @@ test('a burst over 1,000 logs is written evenly within about a second', async ()
   expect(timesMs.at(-1)).toBeLessThan(1100)
   const ticks = [...Map.groupBy(timesMs, (ms) => ms).values()]
   expect(Math.max(...ticks.map(({ length }) => length))).toBe(20)
+})
+
+test('closed segments are written at 200 a second', async () => {
+  const { length } = await writeTimesOf(1000, false, true)
+  expect(length).toBeGreaterThan(520)
+  expect(length).toBeLessThanOrEqual(600)
 })
