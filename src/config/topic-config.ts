@@ -186,9 +186,20 @@ export interface TopicDefaults {
   readonly topicDefaults: TopicConfig
 }
 
-/** The settings of a topic. `overrides` passed `validateTopicOverrides`, also when they come from the metadata log. */
+/** Each partition asks for its topic's settings, and a topic may have thousands. */
+const resolved = new WeakMap<TopicOverrides, { readonly defaults: TopicDefaults; readonly config: TopicConfig }>()
+
+/**
+ * The settings of a topic. `overrides` passed `validateTopicOverrides`, also when they come from the metadata log.
+ * They must not change afterwards.
+ */
 export function resolveTopicConfig(overrides: TopicOverrides, defaults: TopicDefaults): TopicConfig {
-  return overrides.size === 0 ? defaults.topicDefaults : topicConfigOf(overrides, defaults.topicDefaultTexts)
+  if (overrides.size === 0) return defaults.topicDefaults
+  const last = resolved.get(overrides)
+  if (last?.defaults === defaults) return last.config
+  const config = topicConfigOf(overrides, defaults.topicDefaultTexts)
+  resolved.set(overrides, { defaults, config })
+  return config
 }
 
 /** `overrides` over `inherited`, both valid texts by topic key. */
