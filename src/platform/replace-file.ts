@@ -15,7 +15,7 @@ export async function replaceFile(files: Files, directory: string, name: string,
     await handle.write([content], 0)
     await handle.sync()
   } finally {
-    await handle.close()
+    handle.closeSync()
   }
   await files.rename(temporary, path)
   await files.syncDirectory(directory)

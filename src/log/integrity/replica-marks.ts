@@ -68,10 +68,9 @@ export class ReplicaMarks {
   /** Changes marks in memory. Undefined removes one. Returns true if anything changed. */
   set(name: string, change: Marks): boolean {
     const before = this.get(name)
+    if ((Object.keys(change) as (keyof Marks)[]).every((key) => change[key] === before[key])) return false
     const after = { ...before, ...change }
-    const text = textOf(after)
-    if (text === textOf(before)) return false
-    if (text === '') this.#marks.delete(name)
+    if (textOf(after) === '') this.#marks.delete(name)
     else this.#marks.set(name, after)
     this.#changes++
     return true

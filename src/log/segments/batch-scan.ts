@@ -31,7 +31,7 @@ export interface ScanEnd {
  */
 export async function scanBatches(scan: Scan): Promise<ScanEnd> {
   const { file, to, chunkBytes = defaultChunkBytes } = scan
-  const buffer = scan.buffers.borrow(chunkBytes)
+  const buffer = scan.buffers.borrow(Math.min(chunkBytes, Math.max(batchHeaderBytes, to - scan.from)))
   const { bytes } = buffer
   const view = new BatchView(bytes)
   try {

@@ -148,12 +148,11 @@ export class RealFiles implements Files {
     }
   }
 
-  async remove(path: string): Promise<void> {
-    try {
-      await call('remove', path, (done) => fs.unlink(checked(path), done))
-    } catch (error) {
-      if (!isMissing(error)) throw error
-    }
+  remove(path: string): Promise<void> {
+    // Every replaced file comes here for a leftover that is mostly missing, and an error costs a stack trace.
+    return call('remove', path, (done) =>
+      fs.unlink(checked(path), (error) => done(isMissingCode(error?.code) ? null : error)),
+    )
   }
 
   async removeDirectory(path: string): Promise<void> {
@@ -174,7 +173,7 @@ export class RealFiles implements Files {
     try {
       await call('sync', path, (done) => fs.fsync(fd, done))
     } finally {
-      await call('close', path, (done) => fs.close(fd, done))
+      new RealFileHandle(path, fd).closeSync()
     }
   }
 
@@ -386,9 +385,13 @@ function failure(operation: string, path: string, error: unknown): FileError {
   return error instanceof FileError ? error : new FileError(operation, path, systemCodeOf(error), { cause: error })
 }
 
-/** True also when a part of the path is a file. */
 function isMissing(error: unknown): boolean {
-  return error instanceof FileError && (error.systemCode === 'ENOENT' || error.systemCode === 'ENOTDIR')
+  return error instanceof FileError && isMissingCode(error.systemCode)
+}
+
+/** True also when a part of the path is a file. */
+function isMissingCode(code: string | undefined): boolean {
+  return code === 'ENOENT' || code === 'ENOTDIR'
 }
 
 function checked(path: string): string {
