@@ -87,7 +87,9 @@ export class FollowedReplica {
         : "truncating the log: it diverges from the leader's"
     const fields = { epoch, endOffset, own: log.logEndOffset }
     const truncation = divergenceOf(log, { epoch: epoch as LeaderEpoch, endOffset })
-    return this.#cut(truncation, (logger) => logger.info(fields, message))
+    // After a change of leaders, every idle partition drops an epoch without records.
+    const keepsAll = truncation.restartOffset === undefined && truncation.divergesAt >= log.logEndOffset
+    return this.#cut(truncation, (logger) => logger[keepsAll ? 'debug' : 'info'](fields, message))
   }
 
   /** This replica's end is outside the leader's log, which began later, or ends earlier after an unclean election. */
