@@ -1,5 +1,6 @@
 import { createWriteStream } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
+import { tuneCollector } from '../src/cli/collector.ts'
 import type { Coordination } from '../src/control-plane/index.ts'
 import type { Logger } from '../src/telemetry/index.ts'
 
@@ -55,6 +56,7 @@ async function serve({ overrides, logFile }: BrokerSettings): Promise<void> {
   const { raftStorageOnDisk, startNode } = await import('../src/node/index.ts')
   const { createRealPlatform, createRealThreads } = await import('../src/platform/index.ts')
   const { createLogger } = await import('../src/telemetry/index.ts')
+  tuneCollector()
   const platform = createRealPlatform()
   const { clock } = platform
   const destination = logFile === undefined ? process.stderr : createWriteStream(logFile, { flags: 'a' })

@@ -1,20 +1,13 @@
-import { setFlagsFromString } from 'node:v8'
 import { CoordinationError } from '../../control-plane/index.ts'
 import type { HttpListener } from '../../http/index.ts'
 import { type NodeOptions, type NodeView, type RunningNode, raftStorageOnDisk, startNode } from '../../node/index.ts'
 import { createRealPlatform, createRealThreads, type Platform } from '../../platform/index.ts'
+import { tuneCollector } from '../collector.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../exit.ts'
 import { note } from '../output.ts'
 import { threadPoolSize } from '../thread-pool.ts'
 import { usableThreadCount } from './data-threads.ts'
 import { openHttpListener } from './http.ts'
-
-/**
- * By default V8 may use half of a large machine's memory and leaves garbage for minutes: a busy node grew past 1 GB with
- * 100 MB in use. These flags start a concurrent collection once the old generation has grown by half, and by a twentieth of
- * V8's initial limit. A V8 that lacks a flag warns on the standard error and continues.
- */
-const collectionFlags = ['--heap-growing-percent=50', '--incremental-marking-soft-trigger=10']
 
 interface RunOptions extends Pick<NodeOptions, 'config' | 'logger' | 'topics' | 'users'> {
   /** Aborted when the whole cluster stops. The node then stops without handing over its leaderships. */
@@ -26,7 +19,7 @@ interface RunOptions extends Pick<NodeOptions, 'config' | 'logger' | 'topics' | 
 
 /** Runs a node in this process until it is stopped. Throws the error that kept it from starting, or that ended it. */
 export async function runNode({ clusterStop, onStarting, onServing, ...options }: RunOptions): Promise<void> {
-  for (const flag of collectionFlags) setFlagsFromString(flag)
+  tuneCollector()
   const threads = createRealThreads()
   const count = usableThreadCount(options.config, threads, options.logger)
   const poolThreads = threadPoolSize()
