@@ -49,6 +49,8 @@ export interface LogDirectoryFacts {
 
 /** The operations on log directories that the APIs use. */
 export interface LogDirectories {
+  /** Paths and errors. Unlike `all`, it visits no log. */
+  states(): readonly Pick<LogDirectoryFacts, 'path' | 'error'>[]
   /** With several threads, it has the partitions of this one only. */
   all(): readonly LogDirectoryFacts[]
   /** `all` with the partitions of every thread. Left out if there is one. */

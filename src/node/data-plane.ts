@@ -156,6 +156,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
       },
     },
     logDirectories: {
+      states: () => threads.logs.directoryStates(),
       all: () => threads.logs.directories(),
       gather: () => threads.describeDirectories(),
       move: (topic, partition, path) => threads.logs.move(topic, partition, path),

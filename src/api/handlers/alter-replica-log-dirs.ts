@@ -69,7 +69,7 @@ async function outcomeOf(
   { services: { coordination, logDirectories, log } }: RequestContext,
 ): Promise<ErrorCode> {
   if (coordination.image.topics.byName(topic)?.partitions[partition] === undefined) {
-    const folder = logDirectories.all().find((each) => each.path === path)
+    const folder = logDirectories.states().find((each) => each.path === path)
     if (folder === undefined) return ErrorCode.LOG_DIR_NOT_FOUND
     return folder.error === undefined ? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION : ErrorCode.KAFKA_STORAGE_ERROR
   }

@@ -170,6 +170,7 @@ async function isReady(topic: string, key: string, leader: BrokerId, context: Re
 /** No leader is elected during an outage, and no coordinator loads from a folder that is offline. */
 function isHopeless({ services }: RequestContext): boolean {
   return (
-    services.coordination.outage !== undefined || services.logDirectories.all().some(({ error }) => error !== undefined)
+    services.coordination.outage !== undefined ||
+    services.logDirectories.states().some(({ error }) => error !== undefined)
   )
 }

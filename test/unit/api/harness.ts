@@ -434,6 +434,7 @@ type GroupAnswers = { [Method in GroupMethod]: Awaited<ReturnType<GroupService[M
 class FakeLogDirectories implements LogDirectories {
   directories: LogDirectoryFacts[] = []
   fault: Error | undefined
+  states = () => this.directories
   all = () => this.directories
   readonly moved: string[] = []
   moveAnswer: MoveAnswer = 'moving'
