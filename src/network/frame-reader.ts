@@ -28,6 +28,8 @@ export class FrameReader {
   /** Chunks not cut yet, oldest first; the first one from `#position` on. */
   readonly #chunks: Buffer[] = []
   #position = 0
+  /** This many chunks at the front are copies from `#take`. */
+  #keptCount = 0
   /** Bytes of the length that were read so far, 0 to 3, and their value. */
   #lengthBytes = 0
   #lengthValue = 0
@@ -47,12 +49,19 @@ export class FrameReader {
     if (chunk.length > 0) this.#chunks.push(chunk)
   }
 
-  /** Copies the unread part of the last chunk, before the socket reuses its memory. */
+  /**
+   * Copies the unread part of the last chunk, before the socket reuses its memory. Under load that is most of every read,
+   * and fresh buffers for it would set off full garbage collections.
+   */
   keep(): void {
     const last = this.#chunks.length - 1
-    if (last < 0) return
+    if (last < this.#keptCount) return
     const chunk = this.#chunks[last]!
-    this.#chunks[last] = Buffer.from(last === 0 ? chunk.subarray(this.#position) : chunk)
+    const start = last === 0 ? this.#position : 0
+    const copy = this.#take(chunk.length - start).subarray(0, chunk.length - start)
+    copyBytes(chunk, start, chunk.length, copy, 0)
+    this.#chunks[last] = copy
+    this.#keptCount = last + 1
     if (last === 0) this.#position = 0
   }
 
@@ -83,11 +92,13 @@ export class FrameReader {
       : this.#collected.length - this.#collectedBytes
   }
 
-  /** Ends reading, and returns the buffer of any partial frame to the pool. */
+  /** Ends reading, and returns the buffers of unread bytes to the pool. */
   stop(): void {
     if (this.#collected !== undefined) this.#pool?.giveBack(this.#collected)
     this.#collected = undefined
+    for (const chunk of this.#chunks.slice(0, this.#keptCount)) this.#pool?.giveBack(chunk)
     this.#chunks.length = 0
+    this.#keptCount = 0
   }
 
   /**
@@ -182,6 +193,9 @@ export class FrameReader {
     if (position === chunk.length) {
       this.#chunks.shift()
       this.#position = 0
+      if (this.#keptCount === 0) return
+      this.#keptCount--
+      this.#pool?.giveBack(chunk)
     } else {
       this.#position = position
     }

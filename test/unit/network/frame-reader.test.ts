@@ -94,3 +94,34 @@ test.each([-1, -(2 ** 31), 101, 2 ** 31 - 1])('a length of %i is refused when 10
   reader.push(bytes)
   expect(() => reader.next()).toThrow(FrameError)
 })
+
+test('unread bytes wait in memory of the pool, which gets all of it back', () => {
+  const lent = new Set<ArrayBufferLike>()
+  const pool = {
+    take(sizeBytes: number) {
+      const buffer = Buffer.alloc(sizeBytes + 10)
+      lent.add(buffer.buffer)
+      return buffer
+    },
+    giveBack(buffer: Buffer) {
+      expect(lent.delete(buffer.buffer)).toBe(true)
+      buffer.fill(0xdb)
+    },
+  }
+  const reader = new FrameReader(1000, pool)
+  const sent = [1, 2, 3, 4].map((byte) => Buffer.alloc(100, byte))
+  const bytes = Buffer.concat(sent.map((body) => frameOf(body)))
+  for (let at = 0; at < bytes.length; at += 150) {
+    reader.push(bytes.subarray(at, at + 150))
+    reader.keep()
+  }
+  expect(lent.size).toBe(3)
+  for (const body of sent.slice(0, 2)) {
+    const frame = reader.next()!
+    expect(frame).toEqual(body)
+    pool.giveBack(frame)
+  }
+  expect(lent.size).toBe(2)
+  reader.stop()
+  expect(lent.size).toBe(0)
+})
