@@ -31,6 +31,8 @@ export interface PartitionsOptions {
 const maxPerTopic = 2500
 const partitionCounts = [1000, 10_000, 30_000]
 const records = encodeBatch({ recordBytes: 100, batchBytes: 1 }).bytes
+/** The probes ask about their topic dozens of times a second. With thousands of partitions, that alone would fill the nodes. */
+const probed = { name: 'probed', partitions: nodeIds.length }
 const configs = { 'min.insync.replicas': '2' }
 
 export async function partitions({ directory, seconds, rows, profileDirectory }: PartitionsOptions): Promise<void> {
@@ -86,7 +88,7 @@ class Steps {
       process.exitCode = 1
     })
     await this.#step(`create ${count} partitions, until each node knows the leaders`, async () => {
-      for (const { name, partitions } of this.#topics) {
+      for (const { name, partitions } of [...this.#topics, probed]) {
         const replicas = Array.from({ length: partitions }, (_, i) => [0, 1, 2].map((k) => nodeIds[(i + k) % 3]!))
         await this.#client.createTopic(name, replicas, configs)
       }
@@ -141,7 +143,7 @@ class Steps {
   }
 
   async #failController(victim: number): Promise<void> {
-    const { name } = this.#topics[0]!
+    const { name } = probed
     const seen = await this.#client.partitions(victim, name)
     const survivor = nodeIds[victim % 3]!
     const led = seen.findIndex(({ leader }) => leader === victim)
@@ -152,10 +154,11 @@ class Steps {
       nodeIds.filter((id) => id !== victim),
     )
     const produces = new ProduceProbe(this.#cluster.ports, name, led, victim)
+    let sinceMs: number
     try {
       await Promise.all([writes.start(), produces.start()])
       await sleep(500)
-      const sinceMs = clockMs()
+      sinceMs = clockMs()
       this.#downIds.add(victim)
       this.#cluster.signal(victim, 'SIGKILL')
       const isOver = () =>
@@ -165,13 +168,13 @@ class Steps {
         (probe.firstAfter(sinceMs, victim)!.answeredMs - sinceMs) / 1000
       this.#table.row(['the controller is killed, until a change of settings is answered', figure(secondsTo(writes))])
       this.#table.row(['and until a partition that it led takes a record, acks=all', figure(secondsTo(produces))])
-      // All topics have the same preferred leaders.
-      const wasLed = (index: number) => nodeIds[index % 3] === victim
-      await Promise.all(this.#topics.map((topic) => this.#writeOnce(topic.name, survivor, wasLed)))
-      this.#table.row(['and until each of those partitions has taken one', figure((clockMs() - sinceMs) / 1000)])
     } finally {
       await Promise.all([writes.stop(), produces.stop()])
     }
+    // All topics have the same preferred leaders.
+    const wasLed = (index: number) => nodeIds[index % 3] === victim
+    await Promise.all(this.#topics.map((topic) => this.#writeOnce(topic.name, survivor, wasLed)))
+    this.#table.row(['and until each of those partitions has taken one', figure((clockMs() - sinceMs) / 1000)])
     this.#client.drop(victim)
     await this.#cluster.ended(victim)
   }
