@@ -17,7 +17,7 @@ const mebibyte = 1024 * 1024
 export const defaultJournalLimits: JournalLimits = {
   bytesPerLog: 2 * mebibyte,
   minFileBytes: 4 * mebibyte,
-  maxFileBytes: 64 * mebibyte,
+  maxFileBytes: 128 * mebibyte,
   minFreeBytes: 1024 * mebibyte,
   directSyncBytes: 64 * 1024,
   directWriteBytes: 8 * 1024,
