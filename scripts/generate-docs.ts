@@ -44,7 +44,7 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
     'node-members': members('Member', 'cluster-types.ts', 'ClusterNode'),
   },
   'docs/reference/benchmarks.md': {
-    ...speedTables('applications', 'rates', 'loads', 'origin'),
+    ...speedTables('applications', 'rates', 'origin', 'loads', 'loadsOrigin'),
     cores,
     clients: () => `${tablesOf(clients).machine}\n\n${tablesOf(clients).applications}\n`,
     ...comparisonTables('machine', 'producers', 'consumers'),

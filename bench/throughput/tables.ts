@@ -15,8 +15,13 @@ export function throughputTables(cells: readonly Cell[]) {
     loads: table(others, cells, (row) =>
       row.shown.map((name) => [`${row.name}: ${name}`, (cell) => cellText(cell, name)]),
     ),
-    origin: originText(cells),
+    origin: originText(cellsOf(main, cells)),
+    loadsOrigin: originText(cellsOf(others, cells)),
   }
+}
+
+function cellsOf(shownRows: readonly Row[], cells: readonly Cell[]): Cell[] {
+  return cells.filter((cell) => shownRows.some(({ name }) => name === cell.row))
 }
 
 /** The ratio of the medians, then Rookery's and Kafka's median. */
@@ -40,7 +45,7 @@ type Line = readonly [label: string, text: (cell: Cell) => string]
 
 /** Leaves out the rows and columns that have no cell. */
 function table(shownRows: readonly Row[], all: readonly Cell[], linesOf: (row: Row) => Line[]): string {
-  const cells = all.filter((cell) => shownRows.some(({ name }) => name === cell.row))
+  const cells = cellsOf(shownRows, all)
   if (cells.length === 0) return 'No run is stored.'
   const columns = columnNames.filter((name) => cells.some(({ column }) => column === name))
   const body = shownRows.flatMap((row) => {
