@@ -3,10 +3,13 @@ import { partitionName } from '../../base/index.ts'
 import type { ConnectionFacts } from '../../network/index.ts'
 import { apis, type FetchRequest } from '../../protocol/index.ts'
 
+const withoutSession = -1
+
 /** One connection that has fetched. Its maps have offsets by partition name. */
 interface Consumer {
   clientId: string
-  usesSession: boolean
+  /** It has not fetched since a reset, so its fetch session may hold stale positions. */
+  wasReset: boolean
   positions: Map<string, number>
   /** Positions from before a reset, of partitions that it has not fetched since. */
   readonly stale: Map<string, number>
@@ -32,9 +35,10 @@ export class ConsumerFetches implements Interceptor {
 
   /** Call when a reset has emptied the logs. */
   onReset(): void {
-    for (const { positions, stale } of this.#consumers.values()) {
-      for (const [name, offset] of positions) stale.set(name, offset)
-      positions.clear()
+    for (const consumer of this.#consumers.values()) {
+      for (const [name, offset] of consumer.positions) consumer.stale.set(name, offset)
+      consumer.positions.clear()
+      consumer.wasReset = true
     }
   }
 
@@ -52,16 +56,19 @@ export class ConsumerFetches implements Interceptor {
 
   /**
    * Some clients keep their position through a reset. If the log has grown back to it, they would skip records. So the
-   * returned request has such a position out of range. A fetch session would store that offset, and is left alone.
+   * returned request has such a position out of range. It ends the fetch session, which would store that offset.
    */
   #note(request: FetchRequest, { connection, clientId, services }: RequestContext): FetchRequest {
     const consumer = this.#consumerOn(connection)
+    const isIncremental = request.sessionEpoch > 0
+    // Once its session has ended, the client names all its positions again.
+    let sessionEpoch = consumer.wasReset && isIncremental ? withoutSession : request.sessionEpoch
+    consumer.wasReset = false
     const nameOf = ({ topic, topicId }: Pick<FetchRequest['topics'][number], 'topic' | 'topicId'>, partition: number) =>
       partitionName(services.coordination.image.topics.byId(topicId)?.name ?? topic, partition)
     const before = consumer.positions
-    const positions = new Map(request.sessionEpoch > 0 ? before : [])
+    const positions = new Map(isIncremental ? before : [])
     consumer.clientId = clientId ?? ''
-    consumer.usesSession ||= request.sessionEpoch > 0
     for (const topic of request.forgottenTopicsData)
       for (const each of topic.partitions) positions.delete(nameOf(topic, each))
     const topics = request.topics.map((topic) => {
@@ -69,21 +76,22 @@ export class ConsumerFetches implements Interceptor {
         const name = nameOf(topic, asked.partition)
         const staleOffset = consumer.stale.get(name) ?? Number.POSITIVE_INFINITY
         consumer.stale.delete(name)
-        const isStale = asked.fetchOffset > 0 && asked.fetchOffset >= staleOffset && !consumer.usesSession
-        if (!isStale) positions.set(name, asked.fetchOffset)
+        const isStale = asked.fetchOffset > 0 && asked.fetchOffset >= staleOffset
+        if (isStale) sessionEpoch = withoutSession
+        else positions.set(name, asked.fetchOffset)
         return isStale ? { ...asked, fetchOffset: Number.MAX_SAFE_INTEGER } : asked
       })
       return { ...topic, partitions }
     })
     consumer.positions = positions
     if ([...positions.keys()].some((name) => !before.has(name))) this.#onChange()
-    return { ...request, topics }
+    return { ...request, sessionEpoch, topics }
   }
 
   #consumerOn(connection: ConnectionFacts): Consumer {
     const known = this.#consumers.get(connection)
     if (known !== undefined) return known
-    const consumer: Consumer = { clientId: '', usesSession: false, positions: new Map(), stale: new Map() }
+    const consumer: Consumer = { clientId: '', wasReset: false, positions: new Map(), stale: new Map() }
     if (connection.signal.aborted) return consumer
     this.#consumers.set(connection, consumer)
     connection.signal.addEventListener('abort', () => this.#consumers.delete(connection))

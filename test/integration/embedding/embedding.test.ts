@@ -225,6 +225,39 @@ describe.each(storages)('reset() in storage %s', (storage) => {
     expect([await errorAt(0), await errorAt(2)]).toEqual([ErrorCode.NONE, ErrorCode.NONE])
   })
 
+  test.each(['names', 'leaves out'])(
+    'does the same in a fetch session whose next request %s the position',
+    async (how) => {
+      const broker = await started({ storage, topics: ['orders'] })
+      const client = await connected(broker)
+      const produce = async (values: readonly string[]) => {
+        for (const value of values) await produceBatch(client, 'orders', 0, textBatch(value))
+      }
+      const named = [{ topic: 'orders', partitions: [{ partition: 0, fetchOffset: 2, partitionMaxBytes: 1000 }] }]
+      const fetch = (sessionId: number, sessionEpoch: number, topics: typeof named) =>
+        client.request(apis.Fetch, 12, {
+          maxWaitMs: 0,
+          minBytes: 0,
+          sessionId,
+          sessionEpoch,
+          topics,
+          forgottenTopicsData: [],
+        })
+      await produce(['a', 'b'])
+      const { sessionId } = await fetch(0, 0, named)
+      expect(sessionId).not.toBe(0)
+      await broker.reset()
+      await produce(['c', 'd', 'e'])
+      if (how === 'leaves out')
+        expect(await fetch(sessionId, 1, [])).toMatchObject({ errorCode: ErrorCode.NONE, sessionId: 0, responses: [] })
+      const fetched = await (how === 'names' ? fetch(sessionId, 1, named) : fetch(0, 0, named))
+      expect(fetched).toMatchObject({
+        sessionId: 0,
+        responses: [{ partitions: [{ errorCode: ErrorCode.OFFSET_OUT_OF_RANGE }] }],
+      })
+    },
+  )
+
   test('tells those who wait, and starts requests that come meanwhile afterwards', async () => {
     const broker = await started({ storage, topics: ['orders'], config: longPolls })
     const [polling, joining, producing] = [await connected(broker), await connected(broker), await connected(broker)]
