@@ -36,6 +36,8 @@ export class Transcript {
         // Which of its connections kcat asks on is a matter of time.
         .replaceAll(/broker -?1: <broker>\/(1|bootstrap)/g, 'broker <any>')
         .replaceAll(/\{"id":-?1,"name":"<broker>\/(1|bootstrap)"\}/g, '<any>')
+        // So is whether it has the metadata before it produces.
+        .replaceAll(/ERROR: Failed to produce message \(\d+ bytes\):/g, 'Delivery failed for message:')
         // A default that differs on purpose: accepted-differences.ts tells of it.
         .replaceAll(/DEFAULT_CONFIG:log\.flush\.interval\.messages=\d+/g, '<default>')
         .replaceAll(/\b1[789]\d{11}\b/g, (digits) => (Number(digits) >= this.#startedMs - 1000 ? '<now>' : digits))
