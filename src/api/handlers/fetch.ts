@@ -58,7 +58,7 @@ export const fetch = defineApi({
 
 const noSession = 0
 const initialEpoch = 0
-const finalEpoch = -1
+export const finalEpoch = -1
 
 type Body = MessageInput<typeof FetchResponse>
 type PartitionAnswer = Body['responses'][number]['partitions'][number]

@@ -1,9 +1,7 @@
-import { type Interceptor, type RequestContext, replicaOf, type ServedApi } from '../../api/index.ts'
+import { finalEpoch, type Interceptor, type RequestContext, replicaOf, type ServedApi } from '../../api/index.ts'
 import { partitionName } from '../../base/index.ts'
 import type { ConnectionFacts } from '../../network/index.ts'
 import { apis, type FetchRequest } from '../../protocol/index.ts'
-
-const withoutSession = -1
 
 /** One connection that has fetched. Its maps have offsets by partition name. */
 interface Consumer {
@@ -62,7 +60,7 @@ export class ConsumerFetches implements Interceptor {
     const consumer = this.#consumerOn(connection)
     const isIncremental = request.sessionEpoch > 0
     // Once its session has ended, the client names all its positions again.
-    let sessionEpoch = consumer.wasReset && isIncremental ? withoutSession : request.sessionEpoch
+    let sessionEpoch = consumer.wasReset && isIncremental ? finalEpoch : request.sessionEpoch
     consumer.wasReset = false
     const nameOf = ({ topic, topicId }: Pick<FetchRequest['topics'][number], 'topic' | 'topicId'>, partition: number) =>
       partitionName(services.coordination.image.topics.byId(topicId)?.name ?? topic, partition)
@@ -77,7 +75,7 @@ export class ConsumerFetches implements Interceptor {
         const staleOffset = consumer.stale.get(name) ?? Number.POSITIVE_INFINITY
         consumer.stale.delete(name)
         const isStale = asked.fetchOffset > 0 && asked.fetchOffset >= staleOffset
-        if (isStale) sessionEpoch = withoutSession
+        if (isStale) sessionEpoch = finalEpoch
         else positions.set(name, asked.fetchOffset)
         return isStale ? { ...asked, fetchOffset: Number.MAX_SAFE_INTEGER } : asked
       })

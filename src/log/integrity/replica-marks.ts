@@ -70,7 +70,7 @@ export class ReplicaMarks {
     const before = this.get(name)
     if ((Object.keys(change) as (keyof Marks)[]).every((key) => change[key] === before[key])) return false
     const after = { ...before, ...change }
-    if (textOf(after) === '') this.#marks.delete(name)
+    if (Object.values(after).every((value) => value === undefined)) this.#marks.delete(name)
     else this.#marks.set(name, after)
     this.#changes++
     return true
