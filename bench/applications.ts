@@ -45,6 +45,7 @@ export async function applications(
   const stored = file === undefined ? [] : readApplicationCells(file)
   const { jars } = findKafka(options.kafkaJars)
   using load = new SteadyLoad(jars, directory)
+  await warmUpClients(load, options, directory)
   for (const side of sidesOf(options, directory)) {
     const isDone = (row: Row) =>
       options.resume && stored.some((cell) => cell.row === row.name && cell.side === side.name)
@@ -64,6 +65,19 @@ export async function applications(
       await rm(data, { recursive: true, force: true })
     }
   }
+}
+
+/** Otherwise the first side would share the cores with the JVM's compiler, and the later sides would not. */
+async function warmUpClients(load: SteadyLoad, options: BenchOptions, directory: string): Promise<void> {
+  const row = rows.find(({ nodeCount, rate }) => nodeCount === 1 && rate === 0)!
+  const data = await mkdtemp(join(directory, 'warm-up-'))
+  {
+    const program = { checkout: ownCheckout, directory: data, settings: sharedSettings, profileDirectory: undefined }
+    await using cluster = await Programs.start(1, program)
+    console.log('The clients warm up')
+    await new Measurement(row, cluster, load, options).warmUpOnly()
+  }
+  await rm(data, { recursive: true, force: true })
 }
 
 interface Side {
@@ -113,21 +127,35 @@ class Measurement {
 
   /** Undefined, with the exit code 1, if a row that is to be stored had no quiet machine. */
   async run() {
-    const { partitions, idlePartitions } = this.#row
-    for (let i = 0; i < idlePartitions; i += idlePartitionsPerTopic)
-      await this.#create(`idle-${i}`, idlePartitionsPerTopic)
-    await this.#create(this.#topic, partitions)
-    await this.#load.start(this.#cluster.ports.map((port) => `127.0.0.1:${port}`).join(','), this.#topic, this.#row)
+    await this.#startLoad()
     const runs = await this.#measure().catch((error: unknown) => {
       if (!(error instanceof CompanyError)) throw error
       console.error(`  not stored: ${error.message}`)
       process.exitCode = 1
       return undefined
     })
+    await this.#stopLoad()
+    return runs
+  }
+
+  async warmUpOnly(): Promise<void> {
+    await this.#startLoad()
+    await this.#warmUp()
+    await this.#stopLoad()
+  }
+
+  async #startLoad(): Promise<void> {
+    const { partitions, idlePartitions } = this.#row
+    for (let i = 0; i < idlePartitions; i += idlePartitionsPerTopic)
+      await this.#create(`idle-${i}`, idlePartitionsPerTopic)
+    await this.#create(this.#topic, partitions)
+    await this.#load.start(this.#cluster.ports.map((port) => `127.0.0.1:${port}`).join(','), this.#topic, this.#row)
+  }
+
+  async #stopLoad(): Promise<void> {
     const { errors, unread } = await this.#load.stop()
     if (errors + unread > 0) throw new Error(`The clients had ${errors} errors, and ${unread} records were not read`)
     await this.#deleteTopic()
-    return runs
   }
 
   async #measure(): Promise<Pick<Cell, 'runSeconds' | 'warmUpSeconds' | 'isWarm' | 'figures' | 'counts'>> {
