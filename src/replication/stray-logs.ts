@@ -1,4 +1,4 @@
-import { messageOf, partitionName, type TopicPartition } from '../base/index.ts'
+import { forEachBounded, messageOf, partitionName, type TopicPartition } from '../base/index.ts'
 import type { PartitionLog } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { Logger } from '../telemetry/index.ts'
@@ -12,6 +12,9 @@ interface Disks {
   }
 }
 
+/** Each deletion rewrites the checkpoints of all partitions. Those that run together share that work. */
+const maxConcurrentDeletions = 256
+
 /** See `ReplicaManager.deleteStrays`. */
 export async function deleteStrayLogs(
   disks: Disks,
@@ -19,9 +22,9 @@ export async function deleteStrayLogs(
   isHosted: (name: string) => boolean,
 ): Promise<void> {
   const { logs, logger } = disks
-  for (const { topic, partition } of [...logs.partitions()]) {
+  await forEachBounded([...logs.partitions()], maxConcurrentDeletions, async ({ topic, partition }) => {
     // A partition that returns from now on gets its log after the deletion, because the two run in order.
-    if (isHosted(partitionName(topic, partition))) continue
+    if (isHosted(partitionName(topic, partition))) return
     const topicId = logs.get(topic, partition)?.topicId
     const owner = topicId && image().topics.byId(topicId)
     // No topic was renamed or lost partitions, so somebody copied a partition's directory under this name.
@@ -30,11 +33,11 @@ export async function deleteStrayLogs(
         { directory: partitionName(topic, partition), topic: owner.name },
         'directory is not deleted: it looks like a manual copy of a partition directory',
       )
-      continue
+      return
     }
     logger.info({ topic, partition }, 'deleting stray log: partition is not assigned to this broker')
     await deleteLog(disks, topic, partition)
-  }
+  })
 }
 
 /** Never rejects. */

@@ -19,6 +19,7 @@ import {
   ReplicaManager,
   ReplicationQuotas,
 } from '../../../src/replication/index.ts'
+import { deleteStrayLogs } from '../../../src/replication/stray-logs.ts'
 import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
 import { turn } from '../../support/condition.ts'
 import { FakeLog } from '../../support/fake-log.ts'
@@ -696,6 +697,30 @@ test('deletes the log of a partition that moved to other brokers while this one 
   restarted.manager.applyDelta(delta({ changedTopics }), image)
   await restarted.manager.deleteStrays()
   expect(restarted.deleted).toEqual(['orders-0'])
+})
+
+test('deletes many stray logs side by side, so that they share the writes of checkpoints', async () => {
+  const disk = Promise.withResolvers<void>()
+  const begun: number[] = []
+  const logs = {
+    get: () => undefined,
+    partitions: () => Array.from({ length: 1000 }, (_, partition) => ({ topic: 'gone', partition })),
+    delete: (_topic: string, partition: number) => {
+      begun.push(partition)
+      return disk.promise
+    },
+  }
+  const deleting = deleteStrayLogs(
+    { logs, logger: silentLogger },
+    () => image,
+    (name) => name === 'gone-1',
+  )
+  await turn()
+  expect(begun).toHaveLength(256)
+  disk.resolve()
+  await deleting
+  expect(begun).toHaveLength(999)
+  expect(begun).not.toContain(1)
 })
 
 test('ReplicaManager rejects a conditional append until metadata.version says that all brokers check it', async () => {
