@@ -190,7 +190,8 @@ export class DirectoryLogManager implements LogManager {
       defaultConfig: this.#config.topicDefaults,
     })
     try {
-      await directory.load()
+      const { files } = this.#environment.platform
+      await (files.withBlockingReads?.(() => directory.load()) ?? directory.load())
       this.#directories.push(directory)
     } catch (error) {
       this.#claims.leaveOut(path, error)

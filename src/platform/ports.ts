@@ -58,6 +58,11 @@ export interface Random {
 export interface Files {
   /** True if the files end with the process, so that a sync means nothing. */
   readonly isVolatile: boolean
+  /**
+   * While `work` runs, short reads may block the event loop, which is much faster if the page cache has their data. For the
+   * start, when no client waits. Absent where it would gain nothing.
+   */
+  withBlockingReads?<T>(work: () => Promise<T>): Promise<T>
   /** Memory that a handle in 'direct' mode can write. Its content is undefined. */
   allocateAligned(sizeBytes: number): Buffer
   /** 'create' makes the file when it is missing; all modes but 'read' can write. */

@@ -4,17 +4,25 @@ import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { assert } from '../../base/index.ts'
 import { FileError, isOutOfFiles, systemCodeOf } from '../errors.ts'
 import type { DirectoryEntry, DirectoryLock, FileHandle, FileStat, Files, OpenMode } from '../ports.ts'
+import { BlockingReads } from './blocking-reads.ts'
 import { lockDirectory } from './directory-lock.ts'
 import { nativeTimers, sleep } from './native-timers.ts'
 import { maxOpenFiles } from './open-file-limit.ts'
 
 const { O_CREAT, O_DIRECT, O_DSYNC, O_RDONLY, O_RDWR } = fs.constants
 const openFlags = { read: O_RDONLY, write: O_RDWR, create: O_RDWR | O_CREAT, direct: O_RDWR } as const
+const listing = { withFileTypes: true, encoding: 'utf8' } as const
 const wasmPageBytes = 64 * 1024
+const maxBlockingReadBytes = 64 * 1024
 
 /** Files over node:fs. File descriptors and callbacks: node:fs/promises costs twice as much for each call. */
 export class RealFiles implements Files {
   readonly isVolatile = false
+  readonly #blocking = new BlockingReads(nativeTimers.monotonicMs)
+
+  withBlockingReads<T>(work: () => Promise<T>): Promise<T> {
+    return this.#blocking.during(work)
+  }
 
   /** WebAssembly's memory is the only page-aligned memory that JavaScript can get. */
   allocateAligned(sizeBytes: number): Buffer {
@@ -29,9 +37,11 @@ export class RealFiles implements Files {
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {
+    const opened = mode === 'read' ? this.#blocking.attempt(() => this.openSync(path, mode)) : undefined
+    if (opened !== undefined) return opened
     const fd = await openSoon('open', checked(path), openFlags[mode])
     // Only Linux has O_DIRECT, and some of its file systems refuse it.
-    if (mode !== 'direct' || O_DIRECT === undefined) return new RealFileHandle(path, fd)
+    if (mode !== 'direct' || O_DIRECT === undefined) return new RealFileHandle(path, fd, this.#blocking)
     const directFd = await openSoon('open', path, O_RDWR | O_DIRECT | O_DSYNC).catch(() => undefined)
     if (directFd === undefined) return new RealFileHandle(path, fd)
     return new DirectFileHandle(path, fd, new RealFileHandle(path, directFd))
@@ -39,7 +49,7 @@ export class RealFiles implements Files {
 
   openSync(path: string, mode: OpenMode): FileHandle {
     try {
-      return new RealFileHandle(path, fs.openSync(checked(path), openFlags[mode]))
+      return new RealFileHandle(path, fs.openSync(checked(path), openFlags[mode]), this.#blocking)
     } catch (error) {
       throw failure('open', path, error)
     }
@@ -67,9 +77,9 @@ export class RealFiles implements Files {
   async list(path: string): Promise<readonly DirectoryEntry[] | undefined> {
     let entries: fs.Dirent[]
     try {
-      entries = await call<fs.Dirent[]>('list', path, (done) =>
-        fs.readdir(checked(path), { withFileTypes: true, encoding: 'utf8' }, done),
-      )
+      entries =
+        this.#blocking.attempt(() => fs.readdirSync(checked(path), listing)) ??
+        (await call<fs.Dirent[]>('list', path, (done) => fs.readdir(checked(path), listing, done)))
     } catch (error) {
       if (isMissing(error)) return undefined
       throw error
@@ -87,7 +97,9 @@ export class RealFiles implements Files {
 
   async stat(path: string): Promise<FileStat | undefined> {
     try {
-      const stat = await call<fs.Stats>('stat', path, (done) => fs.stat(checked(path), done))
+      const stat =
+        this.#blocking.attempt(() => fs.statSync(checked(path))) ??
+        (await call<fs.Stats>('stat', path, (done) => fs.stat(checked(path), done)))
       return { sizeBytes: stat.size, modifiedMs: stat.mtimeMs, kind: stat.isDirectory() ? 'directory' : 'file' }
     } catch (error) {
       if (isMissing(error)) return undefined
@@ -218,10 +230,12 @@ class RealFileHandle implements FileHandle {
   readonly #fd: number
   /** The first failed sync. The system drops the dirty pages with the error, so that a second sync would lie. */
   #syncFailure: FileError | undefined
+  readonly #blocking: BlockingReads | undefined
 
-  constructor(path: string, fd: number) {
+  constructor(path: string, fd: number, blocking?: BlockingReads) {
     this.path = path
     this.#fd = fd
+    this.#blocking = blocking
   }
 
   sizeSync(): number {
@@ -275,6 +289,9 @@ class RealFileHandle implements FileHandle {
   }
 
   async read(target: Uint8Array, position: number): Promise<number> {
+    const isShort = target.length <= maxBlockingReadBytes
+    const readBytes = isShort ? this.#blocking?.attempt(() => this.readSync(target, position)) : undefined
+    if (readBytes !== undefined) return readBytes
     let filled = 0
     while (filled < target.length) {
       const at = filled
