@@ -145,6 +145,29 @@ describe('a file that the system does not open', () => {
     await simulation.run(logs.close())
   })
 
+  test('at the late write of a closed segment takes the directory offline for a while, and loses nothing', async () => {
+    const handles = new HandlePool(host.platform.files, { maxOpen: 1 })
+    const logs = await simulation.run(openLogs(host.platform, { handles }))
+    const all = await simulation.run(Promise.all([0, 1].map((i) => openLog(logs, { 'flush.messages': '1' }, i))))
+    // The second round opens the journal.
+    for (const log of [...all, ...all]) {
+      appended(log, batchOf(1, 'a'))
+      await simulation.run(log.flush())
+      await simulation.runFor(100)
+    }
+    const closed = all[0]!
+    host.disk.failNext({ ...outOfFiles, path: /orders-0.*\.log$/ })
+    appended(closed, batchOf(1, 'b'))
+    await simulation.run(closed.whenStored())
+    await simulation.runFor(100)
+    expect(closed.isOnline).toBe(false)
+    await simulation.runFor(20_000)
+    const again = logs.get('orders', 0)!
+    expect(again.isOnline).toBe(true)
+    expect(await simulation.run(readAll(again))).toHaveLength(3)
+    await simulation.run(logs.close())
+  })
+
   test('at a sync takes the directory offline until files can be opened again, and loses nothing', async () => {
     const logs = await simulation.run(openLogs(host.platform))
     const log = await simulation.run(openLog(logs))
