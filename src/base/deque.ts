@@ -1,6 +1,6 @@
 /** A first-in-first-out queue on a ring that doubles when full: constant time at both ends at any length. */
 export class Deque<T> {
-  #ring: (T | undefined)[] = new Array(8)
+  #ring: (T | undefined)[] = []
   #head = 0
   #length = 0
 
@@ -29,13 +29,13 @@ export class Deque<T> {
   }
 
   clear(): void {
-    this.#ring = new Array(8)
+    this.#ring = []
     this.#head = 0
     this.#length = 0
   }
 
   #grow(): void {
-    const bigger: (T | undefined)[] = new Array(this.#ring.length * 2)
+    const bigger: (T | undefined)[] = new Array(Math.max(8, this.#ring.length * 2))
     for (let i = 0; i < this.#length; i++) bigger[i] = this.#ring[(this.#head + i) & (this.#ring.length - 1)]
     this.#ring = bigger
     this.#head = 0

@@ -8,21 +8,29 @@ export interface EndedTransaction {
   readonly lastOffset: Offset
 }
 
+/** Always empty. Most logs never see a transaction, and three collections of their own would take 500 bytes. */
+const unused = { open: new Map<ProducerId, Offset>(), ended: new Set<EndedTransaction>(), unstable: new Set<Offset>() }
+
 /**
  * The transactions that hold back a log's last stable offset: open ones, and ended ones whose marker is not below the high
  * watermark. Such a marker may still be truncated.
  */
 export class OpenTransactions {
   /** First offset by producer, in offset order. */
-  readonly #open = new Map<ProducerId, Offset>()
+  #open = unused.open
   /** In the order of their markers. */
-  readonly #ended = new Set<EndedTransaction>()
+  #ended = unused.ended
   /** First offsets of both kinds, ascending. */
-  readonly #unstable: Set<Offset>
+  #unstable = unused.unstable
 
   constructor(open: Iterable<readonly [ProducerId, Offset]> = [], ended: readonly EndedTransaction[] = []) {
-    for (const [producerId, offset] of [...open].sort((a, b) => a[1] - b[1])) this.#open.set(producerId, offset)
-    for (const transaction of ended) this.#ended.add(transaction)
+    const sorted = [...open].sort((a, b) => a[1] - b[1])
+    if (sorted.length > 0 || ended.length > 0) this.#allocate(sorted, ended)
+  }
+
+  #allocate(open: readonly (readonly [ProducerId, Offset])[], ended: readonly EndedTransaction[]): void {
+    this.#open = new Map(open)
+    this.#ended = new Set(ended)
     const firstOffsets = [...this.#open.values(), ...ended.map(({ firstOffset }) => firstOffset)]
     this.#unstable = new Set(firstOffsets.sort((a, b) => a - b))
   }
@@ -44,6 +52,7 @@ export class OpenTransactions {
   /** Opens a transaction unless the producer has one. */
   noteBatch(producerId: ProducerId, baseOffset: Offset): void {
     if (this.#open.has(producerId)) return
+    if (this.#open === unused.open) this.#allocate([], [])
     this.#open.set(producerId, baseOffset)
     this.#unstable.add(baseOffset)
   }

@@ -29,7 +29,7 @@ export class AbortedIndex {
 
   /** The file's contents. Later appends don't change these bytes. */
   get bytes(): Buffer {
-    return this.#buffer.subarray(0, this.#count * abortedEntryBytes)
+    return this.#count === 0 ? noEntries : this.#buffer.subarray(0, this.#count * abortedEntryBytes)
   }
 
   append(entry: AbortedTransaction): void {

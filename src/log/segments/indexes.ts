@@ -4,6 +4,9 @@ import { assert, type Offset } from '../../base/index.ts'
 export const offsetEntryBytes = 8
 /** Bytes of a time index entry: timestamp int64, relative offset int32. */
 export const timeEntryBytes = 12
+/** Shared by all empty indexes, of which a node may have a hundred thousand. */
+const noEntries = Buffer.alloc(0)
+const noEntriesView = viewOf(noEntries)
 
 /**
  * Entries of one size in one buffer that doubles as it fills. In memory they look as in the file, so that loading and
@@ -17,8 +20,8 @@ class EntryList {
 
   constructor(entryBytes: number, stored: Buffer | undefined) {
     this.#entryBytes = entryBytes
-    this.#bytes = stored ?? Buffer.alloc(0)
-    this.#view = viewOf(this.#bytes)
+    this.#bytes = stored ?? noEntries
+    this.#view = stored === undefined ? noEntriesView : viewOf(stored)
     this.count = Math.floor(this.#bytes.length / entryBytes)
   }
 

@@ -71,7 +71,6 @@ export class Segment {
   endOffset: Offset
   sizeBytes: number
   log: BufferedFile
-  readonly logName: string
   /** Always in memory. It can't be rebuilt from this segment alone, because a transaction may begin in an earlier one. */
   aborted = new AbortedIndex()
   /** Contents of the `.txnindex` file; empty if there is no file. */
@@ -113,7 +112,6 @@ export class Segment {
     this.#uncheckedTo = options.sizeBytes
     this.createdMs = options.createdMs
     this.#indexes = options.indexes
-    this.logName = segmentFileName(options.baseOffset, 'log')
     this.log = new BufferedFile(options.files.handles, this.#path('log'))
     if (options.sizeBytes === 0) this.#largest = { timestamp: -1, offset: options.baseOffset }
   }
@@ -125,6 +123,10 @@ export class Segment {
 
   get directory(): string {
     return this.#directory
+  }
+
+  get logName(): string {
+    return segmentFileName(this.baseOffset, 'log')
   }
 
   useFolder(directory: string, log: BufferedFile): void {
