@@ -309,14 +309,12 @@ describe('a damaged or missing object', () => {
     await backUp()
     const foreign = ['lost+found', 'private', `${source.clusterId}/.snapshot`, `${source.clusterId}/notes`]
     for (const name of foreign) await mkdir(join(path, name))
-    const files = Object.create(platform.files, {
-      list: {
-        value: (directory: string) =>
-          foreign.some((name) => directory.includes(name))
-            ? Promise.reject(new FileError('list', directory, 'EACCES'))
-            : platform.files.list(directory),
-      },
-    })
+    const { files } = createRealPlatform()
+    const list = files.list.bind(files)
+    files.list = (directory) =>
+      foreign.some((name) => directory.includes(name))
+        ? Promise.reject(new FileError('list', directory, 'EACCES'))
+        : list(directory)
     const store = new DirectoryStore(files, platform.random, path)
     expect(await verifyBackup({ store, topics: [] }, platform.timers)).toMatchObject({ slices: 1, problems: [] })
   })
