@@ -8,19 +8,28 @@ const slackBytes = 4 * 1024
 /** A smaller frame is mostly no Produce request, and is cheap to copy if it is. */
 const minSharedBytes = 2048
 
+/** Up to this size a frame would waste most of a buffer. Not `Buffer.poolSize`, which is 64 KiB in newer versions of Node. */
+const maxUnpooledBytes = 8 * 1024
+
 /** Sizes that are kept. */
 const classes = [16, 64, 256, 1024].map((kibibytes) => kibibytes * 1024 + slackBytes)
 /** For all sizes together, because a load mostly has one. */
 const maxFreeBytes = 32 * 1024 * 1024
+
+interface Pooled {
+  readonly buffer: Buffer
+  /** In `classes`. */
+  readonly index: number
+  isLent: boolean
+}
 
 /**
  * Buffers that frames are collected in, used again and again: a fresh megabyte costs ten times what copying into it
  * costs, in page faults and garbage collection (45 against 470 us, measured).
  */
 export class FramePool {
-  readonly #free: Buffer[][] = classes.map(() => [])
-  /** Memory that is in use and comes back, with its class. */
-  readonly #lent = new Map<ArrayBufferLike, number>()
+  readonly #free: Pooled[][] = classes.map(() => [])
+  readonly #byMemory = new WeakMap<ArrayBufferLike, Pooled>()
   readonly #maxLentBytes: number
   readonly #arena: SharedArena | undefined
   #lentBytes = 0
@@ -39,21 +48,22 @@ export class FramePool {
   take(sizeBytes: number): Buffer {
     const shared = sizeBytes > minSharedBytes ? this.#arena?.take(sizeBytes) : undefined
     if (shared !== undefined) return shared
-    const index = sizeBytes <= Buffer.poolSize ? -1 : classes.findIndex((each) => sizeBytes <= each)
+    const index = sizeBytes <= maxUnpooledBytes ? -1 : classes.findIndex((each) => sizeBytes <= each)
     if (index < 0) return Buffer.allocUnsafe(sizeBytes)
     if (this.#lentBytes > this.#maxLentBytes) return Buffer.allocUnsafeSlow(sizeBytes)
-    const buffer = this.#takeFree(index) ?? Buffer.allocUnsafeSlow(classes[index]!)
-    this.#lent.set(buffer.buffer, index)
-    this.#lentBytes += buffer.length
-    return buffer
+    const pooled = this.#takeFree(index) ?? this.#allocate(index)
+    pooled.isLent = true
+    this.#lentBytes += pooled.buffer.length
+    return pooled.buffer
   }
 
   /** Returns a buffer from `take`, or a slice of it, to the pool. Ignores others. It must not be used afterwards. */
   giveBack(buffer: Buffer): void {
     if (this.#arena?.giveBack(buffer) === true) return
-    const index = this.#lent.get(buffer.buffer)
-    if (index === undefined) return
-    this.#lent.delete(buffer.buffer)
+    const pooled = this.#byMemory.get(buffer.buffer)
+    if (pooled?.isLent !== true) return
+    pooled.isLent = false
+    const { index } = pooled
     const sizeBytes = classes[index]!
     this.#lentBytes -= sizeBytes
     // Buffers of other sizes make room, or those of an earlier load would fill the pool forever.
@@ -62,12 +72,18 @@ export class FramePool {
     }
     if (this.#freeBytes + sizeBytes > maxFreeBytes) return
     this.#freeBytes += sizeBytes
-    this.#free[index]!.push(Buffer.from(buffer.buffer, 0, sizeBytes))
+    this.#free[index]!.push(pooled)
   }
 
-  #takeFree(index: number): Buffer | undefined {
-    const buffer = this.#free[index]!.pop()
-    this.#freeBytes -= buffer?.length ?? 0
-    return buffer
+  #allocate(index: number): Pooled {
+    const pooled = { buffer: Buffer.allocUnsafeSlow(classes[index]!), index, isLent: false }
+    this.#byMemory.set(pooled.buffer.buffer, pooled)
+    return pooled
+  }
+
+  #takeFree(index: number): Pooled | undefined {
+    const pooled = this.#free[index]!.pop()
+    this.#freeBytes -= pooled?.buffer.length ?? 0
+    return pooled
   }
 }

@@ -13,6 +13,18 @@ test('a buffer that was given back is taken again, by any slice of it', () => {
   expect(pool.take(200_000).buffer).toBe(first.buffer)
 })
 
+test.each([8193, 16_500, 65_536])(
+  "a frame of %i bytes is pooled, whatever the size of Node's own pool",
+  (sizeBytes) => {
+    const pool = new FramePool()
+    const buffer = pool.take(sizeBytes)
+    pool.giveBack(buffer)
+    const again = pool.take(sizeBytes)
+    expect(again.buffer).toBe(buffer.buffer)
+    expect(again.byteOffset).toBe(buffer.byteOffset)
+  },
+)
+
 test('what the pool did not give, or got back already, is left alone', () => {
   const pool = new FramePool()
   const buffer = pool.take(100_000)
