@@ -424,10 +424,14 @@ export class DirectoryLogManager implements LogManager {
     this.#inTurn(name, hold).catch((cause: unknown) => directory.fail(storageErrorOf(cause, directory.path)))
   }
 
-  updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>): void {
-    for (const log of this.#allLogs()) {
-      const config = configs.get(log.topic)
-      if (config !== undefined) void this.#integrity.configure(log, config)
+  updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>, partitions: readonly TopicPartition[]): void {
+    for (const { topic, partition } of partitions) {
+      const config = configs.get(topic)
+      if (config === undefined) continue
+      for (const { logs } of this.#directories) {
+        const log = logs.get(partitionName(topic, partition))
+        if (log !== undefined) void this.#integrity.configure(log, config)
+      }
     }
   }
 

@@ -153,8 +153,8 @@ export interface LogManager {
    * log, which is in doubt. Only for a replica that can copy the rest from its leader. Throws `StorageError`.
    */
   repair(topic: string, partition: number): Promise<void>
-  /** Applies new configs by topic name. Other topics keep theirs. Visits every log. */
-  updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>): void
+  /** Applies new configs by topic name to the logs of `partitions`. Other logs keep theirs, and are not visited. */
+  updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>, partitions: readonly TopicPartition[]): void
   /** Applies the broker's dynamic settings. */
   updateBrokerConfig(values: ParsedConfig['values']): void
   /** Takes a directory offline that failed on another thread. */

@@ -78,7 +78,7 @@ export interface ReplicaLogs {
   }): Promise<PartitionLog>
   delete(topic: string, partition: number): Promise<void>
   isInDoubt?(topic: string, partition: number): boolean
-  updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>): void
+  updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>, partitions: readonly TopicPartition[]): void
   /** Every partition with any files on this broker's disks. */
   partitions(): Iterable<TopicPartition>
 }
@@ -445,19 +445,21 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   #updateConfigs(topics: Iterable<TopicImage>, image: MetadataImage): void {
     const configs = new Map<string, TopicConfig>()
+    const partitions: TopicPartition[] = []
     for (const topic of topics) {
       const config = this.#options.topicConfig(topic.name, image)
       configs.set(topic.name, config)
       for (const { partition } of topic.partitions) {
         const hosted = this.#hosted.get(partitionName(topic.name, partition))
         if (hosted === undefined) continue
+        partitions.push({ topic: topic.name, partition })
         const { minInSyncReplicas } = hosted.config
         hosted.config = config
         if (hosted.partition !== undefined) this.#configure(hosted.partition, hosted)
         if (config.minInSyncReplicas !== minInSyncReplicas) hosted.partition?.onMinInSyncChanged()
       }
     }
-    this.#options.logs.updateTopicConfigs(configs)
+    this.#options.logs.updateTopicConfigs(configs, partitions)
   }
 
   /** Reopens failed and unopened logs once their directory works again. No acknowledged record is lost. */

@@ -83,7 +83,7 @@ describe('a full disk', () => {
     await fillUp()
     await simulation.runFor(6000)
     expect(isOnline()).toBe(false)
-    logs.updateTopicConfigs(new Map([['orders', topicConfig({ ...keys, 'retention.ms': 1000 })]]))
+    logs.updateTopicConfigs(new Map([['orders', topicConfig({ ...keys, 'retention.ms': 1000 })]]), logs.partitions())
     await simulation.runFor(18_000)
     expect(isOnline()).toBe(true)
     const { logStartOffset, logEndOffset } = logs.get('orders', 0)!

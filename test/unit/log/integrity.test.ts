@@ -520,7 +520,7 @@ test('retention deletes no segment for a flipped bit in its time index', async (
   log.setHighWatermark(12)
   await simulation.run(logs.enforceRetention())
   expect(log.logStartOffset).toBe(0)
-  logs.updateTopicConfigs(new Map([['orders', topicConfig({ 'retention.ms': 1 })]]))
+  logs.updateTopicConfigs(new Map([['orders', topicConfig({ 'retention.ms': 1 })]]), logs.partitions())
   await simulation.runFor(10)
   await simulation.run(logs.enforceRetention())
   expect(log.logStartOffset).toBe(12)

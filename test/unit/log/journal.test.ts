@@ -174,7 +174,10 @@ describe('the write-ahead journal that partitions share', () => {
     await startWithJournal({}, { tailCacheBytes: 0 })
     appended(logs[0]!, batchOf(1, 'written at once'))
     const stored = logs[0]!.whenStored()
-    manager.updateTopicConfigs(new Map([['orders', topicConfig({ 'flush.messages': 1_000_000 })]]))
+    manager.updateTopicConfigs(
+      new Map([['orders', topicConfig({ 'flush.messages': 1_000_000 })]]),
+      manager.partitions(),
+    )
     await expect(simulation.run(stored)).resolves.toBeUndefined()
   })
 

@@ -141,7 +141,10 @@ describe('local retention', () => {
     const { logs, log } = await open(keepsLittle)
     await fill(log, 40)
     remote.uploadedEndOffset = 40
-    logs.updateTopicConfigs(new Map([['orders', topicConfig({ ...keepsLittle, 'remote.storage.generation': 2 })]]))
+    logs.updateTopicConfigs(
+      new Map([['orders', topicConfig({ ...keepsLittle, 'remote.storage.generation': 2 })]]),
+      logs.partitions(),
+    )
     await run(logs.enforceRetention())
     expect(log.localStartOffset).toBe(0)
   })

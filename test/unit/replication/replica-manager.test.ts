@@ -95,7 +95,8 @@ function setUp(
         await deleting.blocked?.promise
         deleted.push(`${topic}-${partition}`)
       },
-      updateTopicConfigs: (configs) => void updates.push([...configs.keys()]),
+      updateTopicConfigs: (configs, partitions) =>
+        void updates.push([...configs.keys(), ...partitions.map(({ topic, partition }) => `${topic}-${partition}`)]),
       partitions: () => [log],
     },
   })
@@ -498,7 +499,7 @@ test('ReplicaManager gives logs their new settings in one go, those of all topic
   const topics = { ...image.topics, byName: (name: string) => known.get(name), all: () => known.values() }
   manager.applyDelta(changed(['other', 'deleted'], []), { ...image, topics })
   manager.applyDelta(changed(['other'], ['']), { ...image, topics })
-  expect(updates).toEqual([['other'], ['orders', 'other']])
+  expect(updates).toEqual([['other'], ['orders', 'other', 'orders-0']])
 })
 
 test('ReplicaManager tells where an epoch ends, as the leader in the epoch that the client knows', async () => {
