@@ -33,6 +33,7 @@ export {
   zeroUuid,
 } from './ids.ts'
 export { type IpRange, ipAddressOf, ipRangeOf } from './ip-address.ts'
+export { type Marked, MarkedQueue } from './marked-queue.ts'
 export { nodeTooOldMessage } from './node-version.ts'
 export { asBuffer, ownCopy } from './own-copy.ts'
 export { PersistentMap, type PersistentMapEdit } from './persistent-map.ts'

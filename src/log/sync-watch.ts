@@ -12,8 +12,8 @@ const overtakenWeight = 0.2
 /** Times the syncs of one thread, to tell a stalled or slow disk. */
 export class SyncWatch {
   readonly #clock: Pick<Clock, 'monotonic'>
-  /** Oldest first. */
-  readonly #running = new Set<RunningSync>()
+  /** Oldest first. No more than the thread pool has threads, and one for each journal. */
+  readonly #running: RunningSync[] = []
   #longestFinishedMs = 0
 
   constructor(clock: Pick<Clock, 'monotonic'>) {
@@ -23,17 +23,15 @@ export class SyncWatch {
   /** Pass the result to `end`, also if the sync fails. */
   begin(): RunningSync {
     const sync = { startedMs: this.#clock.monotonic(), isOvertaken: false }
-    this.#running.add(sync)
+    this.#running.push(sync)
     return sync
   }
 
   end(sync: RunningSync): void {
     this.#longestFinishedMs = Math.max(this.#longestFinishedMs, this.#durationMs(sync))
-    for (const earlier of this.#running) {
-      if (earlier === sync) break
-      earlier.isOvertaken = true
-    }
-    this.#running.delete(sync)
+    const index = this.#running.indexOf(sync)
+    for (let earlier = 0; earlier < index; earlier++) this.#running[earlier]!.isOvertaken = true
+    if (index >= 0) this.#running.splice(index, 1)
   }
 
   /** Duration of the longest sync that is running, or has finished since the last call. */

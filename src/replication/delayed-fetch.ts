@@ -24,7 +24,7 @@ export class DelayedFetch implements PartitionWatcher {
   readonly #timers: Timers
   readonly #watched: readonly WatchedPartition[]
   readonly #missingBytes: number
-  readonly #end: () => void
+  readonly #onEnd: () => void
   readonly #timer: Timer
   #isCheckDue: boolean = false
   #hasEnded: boolean = false
@@ -40,14 +40,8 @@ export class DelayedFetch implements PartitionWatcher {
     this.#timers = timers
     this.#watched = watched
     this.#missingBytes = missingBytes
-    this.#end = () => {
-      if (this.#hasEnded) return
-      this.#hasEnded = true
-      this.#timer.cancel()
-      for (const { partition, limit } of watched) partition.unwatch(limit, this)
-      onEnd()
-    }
-    this.#timer = timers.set(maxWaitMs, this.#end)
+    this.#onEnd = onEnd
+    this.#timer = timers.set(maxWaitMs, () => this.end())
     for (const { partition, limit } of watched) partition.watch(limit, this)
     // Bytes that became readable during the last read count too.
     this.#check()
@@ -55,7 +49,11 @@ export class DelayedFetch implements PartitionWatcher {
 
   /** Ends the wait now, unless it has ended. */
   end(): void {
-    this.#end()
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    this.#timer.cancel()
+    for (const { partition, limit } of this.#watched) partition.unwatch(limit, this)
+    this.#onEnd()
   }
 
   onChanged(): void {
@@ -66,7 +64,7 @@ export class DelayedFetch implements PartitionWatcher {
 
   readonly #check = (): void => {
     this.#isCheckDue = false
-    if (!this.#hasEnded && this.#isOver()) this.#end()
+    if (!this.#hasEnded && this.#isOver()) this.end()
   }
 
   #isOver(): boolean {

@@ -1,4 +1,4 @@
-import type { BrokerEpoch, Offset } from '../../base/index.ts'
+import { type BrokerEpoch, type Marked, MarkedQueue, type Offset } from '../../base/index.ts'
 import type { KafkaClient } from '../../network/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import { ErrorCode, errorName, ownApis, type ReplicateRequest, type ReplicateResponse } from '../../protocol/index.ts'
@@ -20,7 +20,7 @@ interface PushReceiverOptions extends LeaderOptions {
 }
 
 /** The follower's state of one subscription. The offsets are those that the leader was sent last. */
-interface Subscribed {
+interface Subscribed extends Marked {
   readonly id: number
   readonly replica: FollowedReplica
   storedOffset: Offset
@@ -59,7 +59,7 @@ export class PushReceiver {
 
   /** Contents of the next request. */
   readonly #unsubscribed = new Set<FollowedReplica>()
-  readonly #touched = new Set<Subscribed>()
+  readonly #touched = new MarkedQueue<Subscribed>(0)
   #ended: number[] = []
   #doneBytes = 0
   #hasNews = false
@@ -192,7 +192,14 @@ export class PushReceiver {
       const { topicId, partition, leaderEpoch } = replica
       const { logEndOffset, logStartOffset, latestEpoch } = partition.log
       const id = ++this.#lastId
-      const subscribed = { id, replica, storedOffset: logEndOffset, logStartOffset, maxReadOffset: noReadLimit }
+      const subscribed = {
+        id,
+        replica,
+        storedOffset: logEndOffset,
+        logStartOffset,
+        maxReadOffset: noReadLimit,
+        queueMarks: 0,
+      }
       subscribed.maxReadOffset = this.#maxReadOffsetOf(subscribed)
       this.#replicas.set(replica, subscribed)
       this.#byId.set(id, subscribed)
@@ -226,9 +233,10 @@ export class PushReceiver {
 
   #takeProgress(): News['progress'] {
     const progress: News['progress'][number][] = []
-    for (const subscribed of this.#touched) {
+    for (let leftCount = this.#touched.size; leftCount > 0; leftCount--) {
+      const subscribed = this.#touched.take()!
       const { storedOffset, logStartOffset, logEndOffset } = subscribed.replica.partition.log
-      if (storedOffset >= logEndOffset) this.#touched.delete(subscribed)
+      if (storedOffset < logEndOffset) this.#touched.add(subscribed)
       const maxReadOffset = this.#maxReadOffsetOf(subscribed)
       const hasMoved = storedOffset !== subscribed.storedOffset || logStartOffset !== subscribed.logStartOffset
       if (!hasMoved && maxReadOffset === subscribed.maxReadOffset) continue

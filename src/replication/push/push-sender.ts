@@ -1,4 +1,4 @@
-import type { BrokerEpoch, BrokerId, LeaderEpoch } from '../../base/index.ts'
+import { type BrokerEpoch, type BrokerId, type LeaderEpoch, MarkedQueue } from '../../base/index.ts'
 import type { OffsetOutOfRange, ReadResult } from '../../log/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import type { ReplicateRequest } from '../../protocol/index.ts'
@@ -52,17 +52,17 @@ export class PushSender implements PushStream, Subscriber {
   readonly #opening = new Set<number>()
 
   /** To be checked, and put on the lists below. */
-  readonly #changed = new Set<Subscription>()
+  readonly #changed = new MarkedQueue<Subscription>(0)
   /** With unread records, in the order of their turns: members of the ISR, and others. */
-  readonly #inSyncUnread = new Set<Subscription>()
-  readonly #catchingUp = new Set<Subscription>()
+  readonly #inSyncUnread = new MarkedQueue<Subscription>(1)
+  readonly #catchingUp = new MarkedQueue<Subscription>(2)
   /** With unread records that wait for the leader's quota. */
   readonly #resting = new Set<Subscription>()
   /** With offsets that the follower has not been sent. */
-  readonly #moved = new Set<Subscription>()
+  readonly #moved = new MarkedQueue<Subscription>(3)
   readonly #outsideIsr = new Set<Subscription>()
   /** Contents of the next response. */
-  readonly #reads = new Map<Subscription, ReadResult>()
+  #reads = new Map<Subscription, ReadResult>()
   #endings: PushedPartition[] = []
 
   /** Bytes that were read, or are being read, and that the follower has not finished with. */
@@ -269,12 +269,7 @@ export class PushSender implements PushStream, Subscriber {
 
   readonly #takeTurn = (): void => {
     if (this.#isClosed) return
-    let leftCount = subscriptionsPerTurn
-    for (const subscription of this.#changed) {
-      if (leftCount-- === 0) break
-      this.#changed.delete(subscription)
-      this.#visit(subscription)
-    }
+    for (let i = 0; i < subscriptionsPerTurn && this.#changed.size > 0; i++) this.#visit(this.#changed.take()!)
     // Records in memory wait for a request, so that later appends join them. The disk is kept busy.
     if (this.#waiting.length > 0 || this.#hasFinishedDiskRead) this.#readFrom(this.#inSyncUnread, 1, maxInSyncReads)
     this.#hasFinishedDiskRead = false
@@ -319,12 +314,11 @@ export class PushSender implements PushStream, Subscriber {
     return this.#diskReadCount >= maxDiskReads ? 0 : Math.ceil(this.#limits.maxBytes * share) - this.#usedBytes
   }
 
-  #readFrom(queue: Set<Subscription>, share: number, maxDiskReads: number): void {
-    let leftCount = subscriptionsPerTurn
-    for (const subscription of queue) {
+  #readFrom(queue: MarkedQueue<Subscription>, share: number, maxDiskReads: number): void {
+    for (let i = 0; i < subscriptionsPerTurn && queue.size > 0; i++) {
       const roomBytes = this.#roomFor(share, maxDiskReads)
-      if (roomBytes <= 0 || leftCount-- === 0) return
-      queue.delete(subscription)
+      if (roomBytes <= 0) return
+      const subscription = queue.take()!
       if (!subscription.mayRead || !this.#check(subscription) || this.#rests(subscription)) continue
       this.#read(subscription, Math.max(0, Math.min(roomBytes, this.#limits.partitionMaxBytes)))
     }
@@ -418,11 +412,12 @@ export class PushSender implements PushStream, Subscriber {
       subscription.partition.traffic?.countSent(read.sizeBytes, false)
       this.#enqueue(subscription)
     }
-    this.#reads.clear()
-    for (const subscription of this.#moved) {
+    // After `clear`, the map's former table would keep the reads alive until a full garbage collection.
+    this.#reads = new Map()
+    while (this.#moved.size > 0) {
+      const subscription = this.#moved.take()!
       if (subscription.hasNewOffsets && this.#check(subscription)) partitions.push(subscription.send())
     }
-    this.#moved.clear()
     if (this.#endings.length > 0) {
       for (const ending of this.#endings) partitions.push(ending)
       this.#endings = []

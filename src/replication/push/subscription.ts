@@ -1,4 +1,4 @@
-import type { LeaderEpoch, Offset } from '../../base/index.ts'
+import type { LeaderEpoch, Marked, Offset } from '../../base/index.ts'
 import type { ReadResult } from '../../log/index.ts'
 import { endOffsetOf, type ReplicateRequest } from '../../protocol/index.ts'
 import type { FollowerFetch } from '../in-sync-replicas.ts'
@@ -17,7 +17,7 @@ export interface Subscriber {
 }
 
 /** The leader's state of one partition on one follower's connection, in one leader epoch. Its position has been checked. */
-export class Subscription implements ChangeListener {
+export class Subscription implements ChangeListener, Marked {
   readonly id: number
   readonly partition: Partition
   readonly leaderEpoch: LeaderEpoch
@@ -33,6 +33,7 @@ export class Subscription implements ChangeListener {
   /** A read from `sentOffset` is under way, or waits for a response. */
   isReading: boolean = false
   hasEnded: boolean = false
+  queueMarks = 0
   /** The values of the last response; -1 before the first. */
   #sentHighWatermark: Offset = -1
   #sentLogStartOffset: Offset = -1
