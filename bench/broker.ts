@@ -56,7 +56,6 @@ async function serve({ overrides, logFile }: BrokerSettings): Promise<void> {
   const { raftStorageOnDisk, startNode } = await import('../src/node/index.ts')
   const { createRealPlatform, createRealThreads } = await import('../src/platform/index.ts')
   const { createLogger } = await import('../src/telemetry/index.ts')
-  tuneCollector()
   const platform = createRealPlatform()
   const { clock } = platform
   const destination = logFile === undefined ? process.stderr : createWriteStream(logFile, { flags: 'a' })
@@ -65,6 +64,7 @@ async function serve({ overrides, logFile }: BrokerSettings): Promise<void> {
   const config = parseConfig({ overrides })
   const threads = createRealThreads()
   const count = Number(config.values.dataThreads)
+  tuneCollector(count)
   // The program would go on with one thread. Here its figures would stand under a wrong name.
   if (count > 1 && !threads.canGiveSockets) throw new Error(`Node ${process.version} cannot pass sockets to threads`)
   const node = await startNode({

@@ -19,9 +19,9 @@ interface RunOptions extends Pick<NodeOptions, 'config' | 'logger' | 'topics' | 
 
 /** Runs a node in this process until it is stopped. Throws the error that kept it from starting, or that ended it. */
 export async function runNode({ clusterStop, onStarting, onServing, ...options }: RunOptions): Promise<void> {
-  tuneCollector()
   const threads = createRealThreads()
   const count = usableThreadCount(options.config, threads, options.logger)
+  tuneCollector(count)
   const poolThreads = threadPoolSize()
   if (poolThreads < 2 * count) {
     options.logger.warn(
