@@ -70,6 +70,8 @@ class Run {
   #logs!: LogManager
   readonly #offline = new Set<string>()
   #count = 0
+  /** Changes run beside the workload, which may not wait for one before the crash. */
+  #changeError: unknown
 
   constructor(options: JournalRun) {
     this.#options = options
@@ -140,6 +142,7 @@ class Run {
       afterEach?.()
       return outcome !== undefined || this.#simulation.eventCount - first >= maxEvents
     })
+    if (this.#changeError !== undefined) throw this.#changeError
     if (outcome?.error !== undefined) throw outcome.error
     return this.#simulation.eventCount - first
   }
@@ -201,7 +204,7 @@ class Run {
         await Promise.all(running.splice(0))
         if (draw(3) === 0) await this.#fillDisk()
       } else if (change !== undefined && log !== undefined) {
-        running.push(this.#change(change, model, log))
+        running.push(this.#change(change, model, log).catch((error) => (this.#changeError ??= error)))
       }
       await this.#pause(draw(20) / 10)
     }
