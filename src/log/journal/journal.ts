@@ -11,7 +11,7 @@ const checkIntervalMs = 1000
 /** Age of a file's first entry at which the file is checkpointed, however small it is. */
 const maxEntryAgeMs = 30_000
 /** Syncs of a checkpoint delay the commits, so only a checkpoint of many logs runs many at a time. */
-const minConcurrentSyncs = 2
+const minConcurrentSyncs = 1
 const maxConcurrentSyncs = 12
 const logsPerConcurrentSync = 32
 
