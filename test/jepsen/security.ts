@@ -1,4 +1,4 @@
-import { copyFileSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { ClientSecurity, KafkaClient } from '../../src/network/index.ts'
 import type { TlsIdentity } from '../../src/platform/index.ts'
@@ -11,28 +11,37 @@ const users = ['broker', 'ops', 'app'] as const
 type User = (typeof users)[number]
 const passwordOf = (user: User) => `${user}-secret`
 
+interface Generation {
+  readonly authority: Authority
+  /** Contents, by node id. */
+  readonly keyStores: ReadonlyMap<number, Buffer>
+}
+
 /** SCRAM over TLS for clients and brokers, an authorizer, and required certificates among controllers. */
 export class ClusterSecurity {
   /** Arguments of `rookery start`. */
   readonly args = users.flatMap((user) => ['--user', `${user}=${passwordOf(user)}`])
   readonly #folder: string
   readonly #nodeIds: readonly number[]
-  #authority: Authority
-  #generation = 0
+  #current: Generation
+  /** Issued before the nodes start. openssl blocks this process and its proxies, so running nodes might fence each other. */
+  #next: Generation | undefined
+  #generationCount = 0
   #clientIdentity: TlsIdentity | undefined
 
   static async create(folder: string, nodeIds: readonly number[]): Promise<ClusterSecurity> {
     mkdirSync(folder)
     const security = new ClusterSecurity(folder, nodeIds)
-    await security.#trust([security.#authority])
-    security.#issue()
+    await security.#trust([security.#current.authority])
+    security.#writeKeyStores()
     return security
   }
 
   private constructor(folder: string, nodeIds: readonly number[]) {
     this.#folder = folder
     this.#nodeIds = nodeIds
-    this.#authority = createAuthority(folder, 'ca-0')
+    this.#current = this.#issue()
+    this.#next = this.#issue()
   }
 
   settingsOf(id: number): Record<string, string> {
@@ -67,20 +76,28 @@ export class ClusterSecurity {
 
   /** Replaces the CA and all certificates in three steps. `apply` runs a step and waits until the nodes have reloaded. */
   async replaceAuthority(apply: (step: () => Promise<void> | void) => Promise<void>): Promise<void> {
-    const old = this.#authority
-    this.#authority = createAuthority(this.#folder, `ca-${++this.#generation}`)
-    await apply(() => this.#trust([old, this.#authority]))
-    await apply(() => this.#issue())
-    await apply(() => this.#trust([this.#authority]))
+    const old = this.#current.authority
+    this.#current = this.#next ?? this.#issue()
+    this.#next = undefined
+    const { authority } = this.#current
+    await apply(() => this.#trust([old, authority]))
+    await apply(() => this.#writeKeyStores())
+    await apply(() => this.#trust([authority]))
   }
 
   async #trust(authorities: readonly Authority[]): Promise<void> {
     writeFileSync(this.#trustStore, Buffer.concat(authorities.map(({ file }) => readFileSync(file))))
-    this.#clientIdentity = await tlsOf({ ...this.#authority, file: this.#trustStore }, undefined)
+    this.#clientIdentity = await tlsOf({ ...this.#current.authority, file: this.#trustStore }, undefined)
   }
 
-  #issue(): void {
-    for (const id of this.#nodeIds) copyFileSync(this.#authority.issue(`node-${id}`).keyStoreFile, this.#keyStore(id))
+  #issue(): Generation {
+    const authority = createAuthority(this.#folder, `ca-${this.#generationCount++}`)
+    const keyStoreOf = (id: number) => readFileSync(authority.issue(`node-${id}`).keyStoreFile)
+    return { authority, keyStores: new Map(this.#nodeIds.map((id) => [id, keyStoreOf(id)])) }
+  }
+
+  #writeKeyStores(): void {
+    for (const [id, content] of this.#current.keyStores) writeFileSync(this.#keyStore(id), content)
   }
 
   get #trustStore(): string {
