@@ -6,12 +6,12 @@ import { SeededRandom } from '../simulation/raft-core/random.ts'
 import { ClusterProcesses } from '../support/cluster-processes.ts'
 import { until } from '../support/condition.ts'
 import { describeWithPeer } from '../support/peers.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { type App, followCommitted, kill, patienceMs, startJava, writeLines } from './programs.ts'
 
 /** A round has two runs side by side: one kills its application, the other a broker. */
 const roundCount = Number(process.env.ROOKERY_STREAMS_ROUNDS ?? 1)
-const firstSeed = Number(process.env.ROOKERY_STREAMS_SEED ?? 1)
-const seeds = Array.from({ length: roundCount }, (_, index) => firstSeed + index)
+const seeds = seedsOf(roundCount)
 
 const partitions = [0, 1, 2]
 /** A run has 3,000 words and two steps for each. It cannot pass this step before the kill. */

@@ -9,11 +9,12 @@ import { createRealPlatform, type FileHandle, type Files } from '../../src/platf
 import { until } from '../support/condition.ts'
 import { connect } from '../support/kafka-connection.ts'
 import { produceBatch } from '../support/producing.ts'
+import { seedsOf } from '../support/seeds.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { appended, batchOf, drawing, openLogs, replaceFiles, topicConfig } from '../unit/log/support.ts'
 
 const seedCount = Number(process.env.ROOKERY_FOREIGN_SEEDS ?? 3)
-const seeds = Array.from({ length: seedCount }, (_, i) => i + 1)
+const seeds = seedsOf(seedCount)
 const topics = ['orders', 'table', 'sales']
 const zeros = '0'.repeat(20)
 const topNames = [

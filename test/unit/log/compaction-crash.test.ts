@@ -4,6 +4,7 @@ import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { buildBatch, type Codec } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { directory, drawing, openLog, openLogs, readAll, recordsOf, replaceFiles } from './support.ts'
 
 const crashesPerSeed = 4
@@ -244,11 +245,11 @@ async function check(log: PartitionLog, model: Model, droppedBeforeMs: number): 
 
 describe('a log that is compacted through power losses', () => {
   test.each(Array.from({ length: 10 }, (_, group) => group))(
-    'keeps the last record of every key (seeds %i * 5)',
+    'keeps the last record of every key (group %i of seeds)',
     { timeout },
     async (group) => {
       let cleanings = 0
-      for (let seed = group * 5; seed < group * 5 + 5; seed++) {
+      for (const seed of seedsOf(5, group)) {
         try {
           cleanings += (await runSeed(seed)).cleanings
         } catch (error) {

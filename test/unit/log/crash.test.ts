@@ -4,6 +4,7 @@ import { HandlePool, type LogManager, type PartitionLog } from '../../../src/log
 import type { Platform } from '../../../src/platform/index.ts'
 import { BatchView } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { deleteRecords, type Model, observe, truncate } from './log-model.ts'
 import { batchOf, drawing, type Keys, openLog, openLogs, readAll, replaceFiles, topicConfig } from './support.ts'
 
@@ -175,9 +176,9 @@ test('what a start after a kill found in the page cache outlives a power loss', 
 
 describe('after a power loss at any moment', () => {
   test.each(Array.from({ length: 20 }, (_, group) => group))(
-    'nothing told durable is lost (seeds %i * 10)',
+    'nothing told durable is lost (group %i of seeds)',
     async (group) => {
-      for (let seed = group * 10; seed < group * 10 + 10; seed++) {
+      for (const seed of seedsOf(10, group)) {
         try {
           await runSeed(seed)
         } catch (error) {

@@ -4,6 +4,7 @@ import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import type { FileHandle, Files, Platform } from '../../../src/platform/index.ts'
 import { BatchView } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { deleteRecords, type Model, observe, truncate } from './log-model.ts'
 import { batchOf, drawing, type Keys, openLogs, readAll, replaceFiles, topicConfig, topicId } from './support.ts'
 
@@ -222,11 +223,11 @@ async function runSeed(seed: number, mutate = (platform: Platform) => platform):
 
 describe('a log that is moved to and fro through crashes', () => {
   test.each([0, 1, 2, 3, 4, 13])(
-    'loses nothing that was told durable, and nothing that was deleted comes back (seeds %i * 10)',
+    'loses nothing that was told durable, and nothing that was deleted comes back (group %i of seeds)',
     { timeout },
     async (group) => {
       let homes = 0
-      for (let seed = group * 10; seed < group * 10 + 10; seed++) {
+      for (const seed of seedsOf(10, group)) {
         try {
           homes += await runSeed(seed)
         } catch (error) {

@@ -5,6 +5,7 @@ import { type PartitionLog, type ReadOptions, type RemoteLog, RemoteStorageError
 import { replaceFile } from '../../../src/platform/index.ts'
 import { buildBatch } from '../../../src/protocol/index.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import {
   directory,
   drawing,
@@ -310,7 +311,7 @@ describe('the log start of a tiered log', () => {
   })
 })
 
-test.each(Array.from({ length: seeds }, (_, seed) => seed))(
+test.each(seedsOf(seeds))(
   'a power loss in local retention, a truncation or a start at a state leaves a whole log (seed %i)',
   async (seed) => {
     const { simulation, host, remote, run, open, fill, expectWhole } = node(seed)

@@ -3,6 +3,7 @@ import type { Offset } from '../../../src/base/index.ts'
 import type { PartitionLog } from '../../../src/log/index.ts'
 import { buildBatch, buildControlBatch } from '../../../src/protocol/index.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
+import { seedsOf } from '../../support/seeds.ts'
 import { directory, drawing, openLog, openLogs } from './support.ts'
 import { readCommitted } from './transaction-support.ts'
 
@@ -66,63 +67,60 @@ function batchOf({ producerId, key, marker }: Entry, baseOffset: Offset, timesta
   return buildBatch({ ...header, records, baseSequence: baseOffset, transactional: producerId >= 0 })
 }
 
-test.each(Array.from({ length: seeds }, (_, seed) => seed))(
-  'read_committed sees exactly the committed records (seed %i)',
-  async (seed) => {
-    const simulation = createSimulation({ seed })
-    const host = simulation.host('a')
-    host.disk.syncUs = [100, 1500]
-    const draw = drawing(seed)
-    const isCompacted = seed % 3 > 0
-    const keys = {
-      'cleanup.policy': isCompacted ? 'compact' : 'delete',
-      'internal.segment.bytes': 300 + draw(900),
-      'min.cleanable.dirty.ratio': 0,
-      'delete.retention.ms': draw(20),
-    }
-    const isReplacing = () => {
-      const folder = host.disk.find(`${directory}/orders-0`)
-      return folder?.kind === 'directory' && [...folder.entries.keys()].some((name) => name.endsWith('.cleaned'))
-    }
-    const entries: Entry[] = []
-    let highWatermark = 0
-    for (let run = 0; run < 8; run++) {
-      const logs = await simulation.run(
-        openLogs(host.platform, { keys: { 'log.cleaner.backoff.ms': 10, 'log.cleaner.io.buffer.size': 8192 } }),
-      )
-      const log = await simulation.run(openLog(logs, keys))
-      expect(log.logEndOffset).toBeGreaterThanOrEqual(highWatermark)
-      entries.length = log.logEndOffset
-      log.setHighWatermark(highWatermark)
-      const verify = () => simulation.run(check(log, entries, isCompacted, 1 + draw(2000)))
-      const truncate = () => log.truncateTo(highWatermark + draw(log.logEndOffset - highWatermark + 1))
-      await verify()
-      for (let steps = 10 + draw(60); steps > 0; steps--) {
-        const action = draw(100)
-        if (action < 4) {
-          await simulation.run(truncate())
-          entries.length = log.logEndOffset
-        } else if (action < 5) {
-          await simulation.run(log.deleteRecordsBefore(draw(highWatermark + 1), highWatermark))
-          await simulation.run(logs.enforceRetention())
-        } else if (action < 10) {
-          await verify()
-        } else if (action < 25) {
-          await simulation.runFor(draw(40))
-          highWatermark += draw(log.flushedOffset - highWatermark + 1)
-          log.setHighWatermark(highWatermark)
-        } else {
-          entries.push(drawEntry(draw))
-          log.appendAsFollower(batchOf(entries.at(-1)!, log.logEndOffset, host.platform.clock.now()))
-        }
+test.each(seedsOf(seeds))('read_committed sees exactly the committed records (seed %i)', async (seed) => {
+  const simulation = createSimulation({ seed })
+  const host = simulation.host('a')
+  host.disk.syncUs = [100, 1500]
+  const draw = drawing(seed)
+  const isCompacted = seed % 3 > 0
+  const keys = {
+    'cleanup.policy': isCompacted ? 'compact' : 'delete',
+    'internal.segment.bytes': 300 + draw(900),
+    'min.cleanable.dirty.ratio': 0,
+    'delete.retention.ms': draw(20),
+  }
+  const isReplacing = () => {
+    const folder = host.disk.find(`${directory}/orders-0`)
+    return folder?.kind === 'directory' && [...folder.entries.keys()].some((name) => name.endsWith('.cleaned'))
+  }
+  const entries: Entry[] = []
+  let highWatermark = 0
+  for (let run = 0; run < 8; run++) {
+    const logs = await simulation.run(
+      openLogs(host.platform, { keys: { 'log.cleaner.backoff.ms': 10, 'log.cleaner.io.buffer.size': 8192 } }),
+    )
+    const log = await simulation.run(openLog(logs, keys))
+    expect(log.logEndOffset).toBeGreaterThanOrEqual(highWatermark)
+    entries.length = log.logEndOffset
+    log.setHighWatermark(highWatermark)
+    const verify = () => simulation.run(check(log, entries, isCompacted, 1 + draw(2000)))
+    const truncate = () => log.truncateTo(highWatermark + draw(log.logEndOffset - highWatermark + 1))
+    await verify()
+    for (let steps = 10 + draw(60); steps > 0; steps--) {
+      const action = draw(100)
+      if (action < 4) {
+        await simulation.run(truncate())
+        entries.length = log.logEndOffset
+      } else if (action < 5) {
+        await simulation.run(log.deleteRecordsBefore(draw(highWatermark + 1), highWatermark))
+        await simulation.run(logs.enforceRetention())
+      } else if (action < 10) {
+        await verify()
+      } else if (action < 25) {
+        await simulation.runFor(draw(40))
+        highWatermark += draw(log.flushedOffset - highWatermark + 1)
+        log.setHighWatermark(highWatermark)
+      } else {
+        entries.push(drawEntry(draw))
+        log.appendAsFollower(batchOf(entries.at(-1)!, log.logEndOffset, host.platform.clock.now()))
       }
-      const interrupted = draw(4)
-      if (interrupted === 0) void logs.close().catch(() => {})
-      if (interrupted === 1) void truncate().catch(() => {})
-      if (interrupted === 2) for (let i = 0; i < 50 && !isReplacing(); i++) await simulation.runFor(1)
-      await simulation.runFor(draw(150) / 10)
-      host.crash()
-      host.restart()
     }
-  },
-)
+    const interrupted = draw(4)
+    if (interrupted === 0) void logs.close().catch(() => {})
+    if (interrupted === 1) void truncate().catch(() => {})
+    if (interrupted === 2) for (let i = 0; i < 50 && !isReplacing(); i++) await simulation.runFor(1)
+    await simulation.runFor(draw(150) / 10)
+    host.crash()
+    host.restart()
+  }
+})

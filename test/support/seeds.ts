@@ -1,0 +1,14 @@
+/**
+ * The seeds of a test's series. They begin at 1, so that `.ci/run` is repeatable. `npm run test:long` runs every test file
+ * that imports this one with a `ROOKERY_FIRST_SEED` that no earlier run had.
+ */
+
+export const firstSeed = Number(process.env.ROOKERY_FIRST_SEED ?? 1)
+if (!Number.isSafeInteger(firstSeed)) {
+  throw new Error(`ROOKERY_FIRST_SEED=${process.env.ROOKERY_FIRST_SEED}: expected a whole number`)
+}
+
+/** `count` seeds in a row. A test that splits its series gives each part another `group`. */
+export function seedsOf(count: number, group = 0): number[] {
+  return Array.from({ length: count }, (_, index) => firstSeed + group * count + index)
+}
