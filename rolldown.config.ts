@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
-import { type BuildOptions, defineConfig } from 'rolldown'
+import type { BuildOptions } from 'rolldown'
 
 // Bundles the package's JavaScript. Loading a hundred small files would double the time of a short command.
 
@@ -44,7 +44,7 @@ export const consolePage = {
   ],
 } satisfies BuildOptions
 
-export default defineConfig([
+export default [
   consolePage,
   {
     input: {
@@ -87,4 +87,4 @@ export default defineConfig([
       comments: false,
     },
   },
-])
+] satisfies BuildOptions[]

@@ -19,7 +19,9 @@ if (process.env.ROOKERY_TEST_THREADS) setupFiles.push('test/support/test-threads
 function project(name: string, include: string[], isolate = true): TestProjectInlineConfiguration {
   // What takes 3 s here takes ten times as long where four nodes share a processor that is busy already; only what hangs takes this long.
   const patience = { testTimeout: 120_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } }
-  return { test: { name, include, isolate, setupFiles, pool: 'forks', ...patience } }
+  const globalSetup = /^(quick|simulation)/.test(name) ? [] : ['test/support/built-program.ts']
+  const tags = [{ name: 'long', description: 'Runs in `npm run test:long`, and not in `.ci/run`' }]
+  return { test: { name, include, isolate, setupFiles, globalSetup, tags, pool: 'forks', ...patience } }
 }
 
 const { quick, ...slowTiers } = tiers

@@ -1,7 +1,7 @@
 /**
  * The tiers of the test suite. Each is a vitest project; CONTRIBUTING.md says what each needs.
  *
- * A test file belongs to the tier of its directory, unless another tier names it in `files`.
+ * A test file belongs to the tier of its directory, unless another tier names it in `files`. `long` comes first.
  */
 import { globSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
@@ -44,8 +44,13 @@ export const tiers = {
     files: ['conformance/{coordination,zookeeper}', 'integration/cluster/clients', 'unit/support/peers'],
   },
   system: {
-    directories: ['jepsen', 'soak', 'deploy'],
+    directories: ['jepsen'],
     files: ['integration/full-disk*', 'integration/power-loss'],
+  },
+  /** Only in `npm run test:long`, as are the tests with the tag `long` in the files of other tiers. */
+  long: {
+    directories: ['soak', 'deploy'],
+    files: ['**/*.long'],
   },
 } as const satisfies Record<string, Tier>
 
@@ -62,10 +67,12 @@ export function testFilesMatching(patterns: readonly string[]): string[] {
 
 const patternsOfDirectories = ({ directories }: Tier) => directories.map((directory) => `${directory}/**/*`)
 const namedFiles = new Set(testFilesMatching(Object.values(tiers).flatMap(({ files }) => files)))
+const longFiles = new Set(testFilesMatching(tiers.long.files))
 
 export function testFilesOf(tier: Tier): string[] {
   const unnamed = testFilesMatching(patternsOfDirectories(tier)).filter((path) => !namedFiles.has(path))
-  return [...unnamed, ...testFilesMatching(tier.files)]
+  const named = testFilesMatching(tier.files).filter((path) => tier === tiers.long || !longFiles.has(path))
+  return [...unnamed, ...named]
 }
 
 /** Mocks, spies, fake timers, and looks at the whole process: its memory, its modules, its environment. */

@@ -5,8 +5,8 @@ import { portsOfNodes } from '../support/cluster-processes.ts'
 import { until } from '../support/condition.ts'
 import { freePortRange } from '../support/free-ports.ts'
 import { describeWithPeer } from '../support/peers.ts'
-import { runProgram } from '../support/programs.ts'
-import { readmeExample, root } from '../support/readme.ts'
+import { rookeryMain, runProgram } from '../support/programs.ts'
+import { readmeExample } from '../support/readme.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const address = 'localhost:9092'
@@ -89,10 +89,7 @@ async function prepare(files: readonly string[]) {
     text.replace(/\b(?:909[2-7]|919[12])\b/g, (port) => `${first + Number(port) - (port < '9191' ? 9092 : 9185)}`)
   const bin = join(folder.path, 'bin')
   await mkdir(bin)
-  await writeFile(
-    join(bin, 'rookery'),
-    `#!/bin/sh\nexec '${process.execPath}' '${join(root, 'src/cli/main.ts')}' "$@"\n`,
-  )
+  await writeFile(join(bin, 'rookery'), `#!/bin/sh\nexec '${process.execPath}' '${rookeryMain}' "$@"\n`)
   await chmod(join(bin, 'rookery'), 0o755)
   const env = { PATH: `${bin}${delimiter}${process.env.PATH}` }
   const run = (script: string) => runProgram('sh', ['-ec', script], { env, cwd: folder.path })

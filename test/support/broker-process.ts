@@ -1,8 +1,6 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Outcome, type RunningProgram, startProgram } from './programs.ts'
-
-const thisCheckout = join(import.meta.dirname, '../..')
+import { type Outcome, type RunningProgram, rookeryMain, startProgram } from './programs.ts'
 
 export interface BrokerProcessOptions {
   /** Where its data is. */
@@ -35,8 +33,7 @@ export class BrokerProcess implements AsyncDisposable {
     const settings = { 'log.dirs': folder, listeners, ...config }
     const overrides = Object.entries(settings).flatMap(([key, value]) => ['--override', `${key}=${value}`])
     const limit = maxOpenFiles === undefined ? [] : ['sh', '-c', `ulimit -n ${maxOpenFiles} && exec "$0" "$@"`]
-    const main = join(options.checkout ?? thisCheckout, 'src/cli/main')
-    const program = existsSync(`${main}.ts`) ? `${main}.ts` : `${main}.js`
+    const program = options.checkout === undefined ? rookeryMain : mainOf(options.checkout)
     const node = [process.execPath, ...nodeOptions, program, 'start', '--log-format', 'json', ...overrides]
     const [command = '', ...args] = [...within, ...limit, ...node, ...(options.args ?? [])]
     // Earlier releases have no data threads.
@@ -96,4 +93,9 @@ export class BrokerProcess implements AsyncDisposable {
     if (!/node started|controller started/.test(this.program.stdout)) return undefined
     return this.logLines().find(({ msg }) => msg === 'node started' || msg === 'controller started')
   }
+}
+
+function mainOf(checkout: string): string {
+  const main = join(checkout, 'src/cli/main')
+  return existsSync(`${main}.ts`) ? `${main}.ts` : `${main}.js`
 }

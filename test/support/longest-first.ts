@@ -1,7 +1,7 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** The projects in the order in which their files start. */
-const order = ['system', 'simulation', 'interop', 'integration', 'quick-isolated', 'quick']
+const order = ['long', 'system', 'simulation', 'interop', 'integration', 'quick-isolated', 'quick']
 
 /**
  * Starts the tiers with the longest files first, and unit tests last, so that all workers end together. In a fresh clone

@@ -1,10 +1,14 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import type { Readable } from 'node:stream'
 import { until } from './condition.ts'
 import type { Peer } from './peers.ts'
 import { threadVariables } from './test-threads.ts'
+
+/** The main file of `rookery`: the bundle of built-program.ts, or the sources outside vitest. */
+export const rookeryMain = process.env.ROOKERY_TEST_PROGRAM ?? join(import.meta.dirname, '../../src/cli/main.ts')
 
 /** What a program left when it ended. */
 export interface Outcome {

@@ -1,7 +1,5 @@
-import { join } from 'node:path'
-import { type RunningProgram, type StartOptions, startProgram } from './programs.ts'
+import { type RunningProgram, rookeryMain, type StartOptions, startProgram } from './programs.ts'
 
-const main = join(import.meta.dirname, '../../src/cli/main.ts')
 /** Longer than any test: what bounds a command is its test. */
 const maxRunMs = 300_000
 
@@ -22,7 +20,7 @@ export class RookeryProcess {
   readonly #program: RunningProgram
 
   constructor(args: readonly string[], { input = '', ...options }: RunOptions = {}) {
-    this.#program = startProgram(process.execPath, [main, ...args], options)
+    this.#program = startProgram(process.execPath, [rookeryMain, ...args], options)
     this.#program.write(input)
     this.#program.endInput()
   }

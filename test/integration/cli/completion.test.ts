@@ -3,11 +3,9 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { describeWithPeer } from '../../support/peers.ts'
-import { runProgram } from '../../support/programs.ts'
+import { rookeryMain, runProgram } from '../../support/programs.ts'
 import { rookery } from '../../support/rookery-process.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
-
-const main = join(import.meta.dirname, '../../../src/cli/main.ts')
 
 let broker: Broker
 let folder: Awaited<ReturnType<typeof temporaryFolder>>
@@ -17,7 +15,7 @@ beforeAll(async () => {
   broker = await startBroker({ topics: ['orders', 'orders-late', 'prices'] })
   const reset = ['groups', 'reset-offsets', 'team:a', '--to', 'beginning', '--topic', 'orders', '--execute']
   expect(await rookery([...reset, '-b', broker.bootstrapServers])).toMatchObject({ code: 0 })
-  await writeFile(join(folder.path, 'rookery'), `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`)
+  await writeFile(join(folder.path, 'rookery'), `#!/bin/sh\nexec '${process.execPath}' '${rookeryMain}' "$@"\n`)
   await chmod(join(folder.path, 'rookery'), 0o755)
   for (const shell of ['bash', 'zsh', 'fish']) {
     const { code, stdout } = await rookery(['completion', shell])

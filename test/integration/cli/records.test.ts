@@ -1,14 +1,12 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
+import { rookeryMain } from '../../support/programs.ts'
 import { recordsOfAnyAge } from '../../support/records-of-any-age.ts'
 import { rookeryAnywhere as rookery } from '../../support/rookery-in-process.ts'
 import { RookeryProcess, type RunOptions } from '../../support/rookery-process.ts'
-
-const main = join(import.meta.dirname, '../../../src/cli/main.ts')
 
 let broker: Broker
 beforeAll(async () => {
@@ -101,7 +99,7 @@ describe('rookery produce', () => {
   })
 
   test('sends what it has read, and says so, when it is interrupted', async () => {
-    const child = spawn(process.execPath, [main, ...withBroker(['produce', 'interrupted'])], { stdio: 'pipe' })
+    const child = spawn(process.execPath, [rookeryMain, ...withBroker(['produce', 'interrupted'])], { stdio: 'pipe' })
     let stderr = ''
     child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
     child.stdin.write('first\n')
@@ -250,7 +248,7 @@ describe('rookery consume', () => {
     const input = Array.from({ length: 50_000 }, (_, i) => `line ${i} ${'x'.repeat(100)}\n`).join('')
     await run(['produce', 'long'], { input })
     const args = withBroker(['consume', 'long', '--from', 'beginning', '--exit'])
-    const child = spawn(process.execPath, [main, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
+    const child = spawn(process.execPath, [rookeryMain, ...args], { stdio: ['ignore', 'pipe', 'pipe'] })
     let stderr = ''
     child.stderr.on('data', (chunk: Buffer) => (stderr += chunk.toString()))
     child.stdout.once('data', () => child.stdout.destroy())
@@ -260,7 +258,7 @@ describe('rookery consume', () => {
 
   test('leaves its group when whoever reads it goes away', async () => {
     const args = withBroker(['consume', 'long', '--from', 'beginning', '-g', 'headed'])
-    const child = spawn(process.execPath, [main, ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
+    const child = spawn(process.execPath, [rookeryMain, ...args], { stdio: ['ignore', 'pipe', 'ignore'] })
     child.stdout.once('data', () => child.stdout.destroy())
     const [code] = (await once(child, 'close')) as [number | null]
     expect(code).toBe(0)

@@ -8,8 +8,8 @@ import { parseConfig } from '../../../src/config/index.ts'
 import { callConsole } from '../../support/console.ts'
 import { freePorts } from '../../support/free-ports.ts'
 import { plainModule, scramModule } from '../../support/logins.ts'
-import { type RunningProgram, startProgram } from '../../support/programs.ts'
-import { readmeExample, root } from '../../support/readme.ts'
+import { type RunningProgram, rookeryMain, startProgram } from '../../support/programs.ts'
+import { readmeExample } from '../../support/readme.ts'
 import { avroRecord, RegistryClient } from '../../support/registry.ts'
 import { rookeryInProcess } from '../../support/rookery-in-process.ts'
 import { rookery } from '../../support/rookery-process.ts'
@@ -32,7 +32,7 @@ afterEach(async () => {
 /** Runs `rookery start` on free ports. Its nodes share its output, so `ended` resolves only when they have ended too. */
 function start(line: string, ...args: string[]): RunningProgram {
   const ports = ['--port', '0', '--http-port', '0']
-  const command = [join(root, 'src/cli/main.ts'), 'start', ...ports, ...line.split(' '), ...args]
+  const command = [rookeryMain, 'start', ...ports, ...line.split(' '), ...args]
   const supervisor = startProgram(process.execPath, command, { cwd: directory.path })
   supervisors.push(supervisor)
   return supervisor

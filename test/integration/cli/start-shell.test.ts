@@ -6,12 +6,11 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { until } from '../../support/condition.ts'
 import { freePorts } from '../../support/free-ports.ts'
-import { type RunningProgram, startProgram } from '../../support/programs.ts'
+import { type RunningProgram, rookeryMain, startProgram } from '../../support/programs.ts'
 import { rookeryInProcess } from '../../support/rookery-in-process.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-const main = join(import.meta.dirname, '../../../src/cli/main.ts')
-const start = `"${process.execPath}" "${main}" start`
+const start = `"${process.execPath}" "${rookeryMain}" start`
 const anyPort = '-o listeners=PLAINTEXT://localhost:0'
 const hasIpv6 = Object.values(networkInterfaces()).some((all) => all?.some(({ address }) => address === '::1'))
 

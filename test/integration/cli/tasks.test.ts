@@ -2,11 +2,9 @@ import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
-import { runProgram, startProgram } from '../../support/programs.ts'
+import { rookeryMain, runProgram, startProgram } from '../../support/programs.ts'
 import { readmeExample } from '../../support/readme.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
-
-const main = join(import.meta.dirname, '../../../src/cli/main.ts')
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>
 let broker: Broker
@@ -15,7 +13,7 @@ let env: Record<string, string>
 beforeAll(async () => {
   folder = await temporaryFolder()
   broker = await startBroker({ storage: join(folder.path, 'data') })
-  await writeFile(join(folder.path, 'rookery'), `#!/bin/sh\nexec '${process.execPath}' '${main}' "$@"\n`)
+  await writeFile(join(folder.path, 'rookery'), `#!/bin/sh\nexec '${process.execPath}' '${rookeryMain}' "$@"\n`)
   await chmod(join(folder.path, 'rookery'), 0o755)
   env = { PATH: `${folder.path}:${process.env.PATH}`, KAFKA_BOOTSTRAP_SERVERS: broker.bootstrapServers }
 })
