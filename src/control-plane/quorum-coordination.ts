@@ -24,7 +24,12 @@ import { ControllerClient } from './controller-client.ts'
 import type { Coordination, CoordinationState, MetadataListener, Outage, Standing } from './coordination.ts'
 import { CoordinationError } from './coordination-error.ts'
 import { Gate } from './gate.ts'
-import { BrokerLifecycle, type BrokerLifecycleOptions, type DirectoryStates } from './lifecycle/broker-lifecycle.ts'
+import {
+  BrokerLifecycle,
+  type BrokerLifecycleOptions,
+  type ClockComparison,
+  type DirectoryStates,
+} from './lifecycle/broker-lifecycle.ts'
 import { TroubleDetector, type Vitals } from './lifecycle/trouble-detector.ts'
 import type { MetadataQuorum } from './metadata-quorum.ts'
 
@@ -48,6 +53,8 @@ export interface CoordinationOptions {
   readonly hungThreads?: BrokerLifecycleOptions['hungThreads']
   /** Read before each heartbeat, after `hungThreads`. */
   readonly vitals?: Vitals
+  /** Called with each heartbeat response. `platform` must have the machine's own clock. */
+  readonly onClocks?: (comparison: ClockComparison) => void
   /** Adds the node's own checks to `admin`. */
   readonly wrapAdmin?: (admin: Admin) => Admin
 }
@@ -168,7 +175,7 @@ class QuorumCoordination implements Coordination {
   async start(registration: BrokerRegistration): Promise<{ readonly brokerEpoch: BrokerEpoch }> {
     assert(this.#lifecycle === undefined, 'a coordination is started once')
     assert(registration.brokerId === this.#options.brokerId, 'a node registers its own broker')
-    const { platform, heartbeatIntervalMs, sessionTimeoutMs, logDirectories } = this.#options
+    const { platform, heartbeatIntervalMs, sessionTimeoutMs, logDirectories, onClocks } = this.#options
     const detector = new TroubleDetector(this.#vitals, sessionTimeoutMs)
     const lifecycle = new BrokerLifecycle({
       ask: (...input) => this.#client.ask(...input),
@@ -182,6 +189,7 @@ class QuorumCoordination implements Coordination {
       isFenced: () => this.#published.cluster.broker(registration.brokerId)?.fenced !== false,
       hungThreads: this.#options.hungThreads,
       findTrouble: (lateMs) => detector.judge(lateMs, platform.clock.monotonic()),
+      onTimes: onClocks && ((timesMs) => onClocks({ timesMs, isOnlyBroker: this.#published.cluster.size === 1 })),
       onFault: (error) => this.#onFault(error),
     })
     this.#lifecycle = lifecycle
@@ -262,6 +270,7 @@ class QuorumCoordination implements Coordination {
     return {
       takeLongestSyncMs: () => Math.max(vitals?.takeLongestSyncMs() ?? 0, this.#quorum.state.slowWriteMs ?? 0),
       isUnreachable: (limitMs) => vitals?.isUnreachable(limitMs) === true,
+      hasWrongClock: () => vitals?.hasWrongClock?.() === true,
     }
   }
 

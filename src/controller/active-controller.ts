@@ -2,6 +2,7 @@ import type { BrokerId } from '../base/index.ts'
 import type { BrokerImage, MetadataImage, MetadataRecord } from '../metadata/index.ts'
 import type { Clock, Random } from '../platform/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
+import { BrokerClocks } from './broker-clocks.ts'
 import { BrokerSessions } from './broker-sessions.ts'
 import { fenceBroker } from './brokers.ts'
 import { clusterStart } from './cluster-start.ts'
@@ -79,6 +80,7 @@ type MetadataRequests = RequestTypes<typeof metadataRequests>
 export class ActiveController {
   readonly loop: ControllerLoop
   readonly #options: ActiveControllerOptions
+  readonly #clocks: BrokerClocks
   #sessions: BrokerSessions
   #stepBacks: StepBacks
   #replicaReports = new ReplicaReports()
@@ -96,6 +98,7 @@ export class ActiveController {
     })
     this.#sessions = new BrokerSessions(options.sessionTimeoutMs)
     this.#stepBacks = new StepBacks(options)
+    this.#clocks = new BrokerClocks(options.platform.clock, options.settings.nodeId)
   }
 
   /**
@@ -251,6 +254,7 @@ export class ActiveController {
       voterIds,
       sessions: this.#sessions,
       stepBacks: this.#stepBacks,
+      clocks: this.#clocks,
       replicaReports: this.#replicaReports,
       headOnArrival: this.loop.head,
       isStillAlive: (registered, registration) =>

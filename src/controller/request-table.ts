@@ -9,13 +9,14 @@ import type { Clock, Random } from '../platform/index.ts'
 import { createAcls, deleteAcls } from './acls.ts'
 import { alterConfigs } from './alter-configs.ts'
 import { alterPartition } from './alter-partition.ts'
+import type { BrokerClocks } from './broker-clocks.ts'
 import type { BrokerSessions } from './broker-sessions.ts'
 import { registerBroker, registerController, unregisterBroker, unregisterController } from './brokers.ts'
 import { type AlterQuotaRequest, alterClientQuotas } from './client-quotas.ts'
 import { createPartitions } from './create-partitions.ts'
 import { createTopics } from './create-topics.ts'
 import { type AlterCredentialsRequest, alterCredentials } from './credentials.ts'
-import type { ConfigRules, ControllerSettings } from './decision.ts'
+import type { ConfigRules, ControllerSettings, Decision } from './decision.ts'
 import { deleteTopics } from './delete-topics.ts'
 import { electLeaders } from './election.ts'
 import { updateFeatures } from './features.ts'
@@ -32,6 +33,7 @@ import type {
   AlterReassignmentsRequest,
   AssignReplicasRequest,
   BrokerHeartbeat,
+  BrokerHeartbeatResult,
   BrokerRegistration,
   BrokerRun,
   ControllerRegistration,
@@ -62,6 +64,7 @@ export interface DecisionContext {
   readonly random: Random
   readonly sessions: BrokerSessions
   readonly stepBacks: StepBacks
+  readonly clocks: BrokerClocks
   readonly replicaReports: ReplicaReports
   readonly voterIds: (() => readonly number[]) | undefined
   /** The head image when the request arrived. The decision runs later, on a newer one. */
@@ -204,15 +207,16 @@ export const metadataRequests = {
   heartbeat: {
     shape: struct(
       { ...incarnation, appliedIndex: whole, wantFence: flag, wantShutdown: flag },
-      { offlineLogDirs: arrayOf(uuid), trouble: text, nearTrouble: text },
+      { offlineLogDirs: arrayOf(uuid), trouble: text, nearTrouble: text, wallMs: whole },
     ),
     isIdempotent: true,
-    decide(heartbeat: BrokerHeartbeat, { settings, clock, sessions, stepBacks, headOnArrival }) {
+    decide(heartbeat: BrokerHeartbeat, { settings, clock, sessions, stepBacks, clocks, headOnArrival }) {
       const nowMs = clock.monotonic()
-      const { brokerId, brokerEpoch } = heartbeat
+      const { brokerId, brokerEpoch, wallMs } = heartbeat
       // Count the heartbeat on arrival, however long the queue. Another incarnation must not replace the session.
       if (headOnArrival?.cluster.broker(brokerId)?.brokerEpoch === brokerEpoch) sessions.heard(heartbeat, nowMs)
-      return (head, nextIndex) => {
+      if (wallMs !== undefined) clocks.heard(brokerId, wallMs)
+      const decide: Decide<BrokerHeartbeatResult> = (head, nextIndex) => {
         const stepBack = stepBacks.decide(head, heartbeat, nextIndex, nowMs)
         if (stepBack !== undefined) return stepBack
         const fenceIndex = sessions.fenceIndexOf(heartbeat)
@@ -220,6 +224,11 @@ export const metadataRequests = {
           head.cluster.broker(brokerId)?.inControlledShutdown === true &&
           sessions.othersHave(heartbeat, otherActiveBrokers(head, brokerId), head.index, nowMs)
         return handleHeartbeat(head, heartbeat, { settings, othersKnowOfShutdown, fenceIndex })
+      }
+      return (head, nextIndex): Decision<BrokerHeartbeatResult> => {
+        const { records, response } = decide(head, nextIndex)
+        const comparesClocks = response.ok && wallMs !== undefined
+        return { records, response: comparesClocks ? { ...response, timesMs: clocks.timesMs() } : response }
       }
     },
   },

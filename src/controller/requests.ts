@@ -169,9 +169,9 @@ export interface BrokerRun {
 
 /**
  * The reason why a running broker cannot serve as a leader. 'disk': a sync is taking too long. 'unreachable': none of
- * its in-sync followers fetches from it.
+ * its in-sync followers fetches from it. 'clock': its wall clock is far from the other nodes'.
  */
-export type Trouble = 'disk' | 'unreachable'
+export type Trouble = 'disk' | 'unreachable' | 'clock'
 
 export interface BrokerHeartbeat extends BrokerRun {
   /** Last metadata entry that the broker's own image holds. */
@@ -186,6 +186,8 @@ export interface BrokerHeartbeat extends BrokerRun {
   readonly trouble?: Trouble
   /** Set from half the limit of a trouble on, so that a cause which all brokers share is known before one steps back. */
   readonly nearTrouble?: Trouble
+  /** The wall clock of the broker's machine. */
+  readonly wallMs?: number
 }
 
 export type BrokerHeartbeatResult =
@@ -197,6 +199,8 @@ export type BrokerHeartbeatResult =
       readonly mayStop: boolean
       /** Set while the broker is fenced because of this trouble. */
       readonly steppedBackFor?: Trouble
+      /** The time by the wall clock of each node that the controller hears, if the heartbeat had `wallMs`. */
+      readonly timesMs?: readonly number[]
     }
   /** The controller knows no such run: the broker must register again. */
   | { readonly ok: false; readonly reason: 'stale-broker-epoch' }

@@ -49,7 +49,8 @@ const forgivenMs = 1_800_000
  * - A step back is granted only while all other brokers are active and well. So there is at most one, and nothing moves
  *   if all disks stall.
  * - It fences the broker. If that would leave a partition without a leader, the broker only hands over the other
- *   leaderships, as in a controlled shutdown, and serves the rest.
+ *   leaderships, as in a controlled shutdown, and serves the rest. So does a broker with a wrong clock, which is a
+ *   sound follower.
  * - The broker stays fenced until it has been well for a while, or until the cluster needs it.
  */
 export class StepBacks {
@@ -108,7 +109,7 @@ export class StepBacks {
     const movesLeader = records.some(({ leader }) => leader !== undefined)
     // A broker that cannot store the hand-over keeps its clients waiting for partitions that it no longer leads.
     const isStuck = handOver !== undefined && appliedIndex < handOver.index && nowMs - handOver.atMs >= sessionTimeoutMs
-    const fences = isStuck || records.length === changes.length
+    const fences = isStuck || (trouble !== 'clock' && records.length === changes.length)
     if (!movesLeader && !(fences && trouble === 'disk')) return undefined
     // Raft's loop waits for its own write, so a controller with a stalled disk cannot commit anything.
     if (trouble === 'disk' && resignFor?.(brokerId) === true) return undefined
@@ -144,13 +145,13 @@ export class StepBacks {
     return health.heldFor === undefined ? undefined : steppedBack(health.heldFor, [])
   }
 
-  /** A stalled disk makes its leaders seem unreachable, so their reports don't count against it. */
+  /** A stalled disk makes its leaders seem unreachable, so their reports don't count against it. A wrong clock stops nobody. */
   #areOthersWell(image: MetadataImage, { brokerId }: BrokerRun, trouble: Trouble, nowMs: number): boolean {
     const others = othersOf(image, brokerId)
     const isWell = (other: BrokerImage) => {
       const { heardAtMs, unsteadyUntilMs, nearTrouble } = this.#healthOf(other)
       if (trouble === 'unreachable' && nowMs < unsteadyUntilMs) return false
-      const isExcused = trouble === 'disk' && nearTrouble === 'unreachable'
+      const isExcused = trouble === 'disk' ? nearTrouble !== 'disk' : trouble !== 'clock' && nearTrouble === 'clock'
       return isActive(image, other.brokerId) && nowMs - heardAtMs <= freshMs && (nearTrouble === undefined || isExcused)
     }
     const isAnyHeld = [...image.cluster.brokers()].some((each) => each.fenced && this.#healthOf(each).heldFor)

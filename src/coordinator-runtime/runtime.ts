@@ -1,5 +1,5 @@
 import { assert, type LeaderEpoch, messageOf, unreachable } from '../base/index.ts'
-import type { Clock, Offload, Time, Timer, Timers } from '../platform/index.ts'
+import { type Clock, type Offload, type Time, type Timer, type Timers, trustedNow } from '../platform/index.ts'
 import { buildBatch, buildMarkerBatch, type RecordInput, type TransactionMarker } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { loadShard } from './load.ts'
@@ -405,7 +405,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
 
   #now(): Now {
     const { clock } = this.#ruleTime
-    return { wallMs: clock.now(), monotonicMs: clock.monotonic() }
+    return { wallMs: clock.now(), expiryMs: trustedNow(clock), monotonicMs: clock.monotonic() }
   }
 }
 

@@ -45,6 +45,8 @@ export interface RecordCodec<R> {
 export interface Now {
   /** Milliseconds since 1970; for what is stored. */
   readonly wallMs: number
+  /** The wall time by which stored state expires. See `trustedNow`. */
+  readonly expiryMs: number
   /** Milliseconds since some moment; for deadlines. */
   readonly monotonicMs: number
 }

@@ -62,6 +62,8 @@ export interface ClusterNode {
   slowDisk(syncMs: number): void
   /** Ends a stall or a slowdown. `stop` and `kill` do so too. */
   healDisk(): void
+  /** Sets this node's wall clock `offsetMs` ahead, or behind if negative. It survives restarts, and 0 corrects it. */
+  setClockOffset(offsetMs: number): void
 }
 
 /** A running cluster. */
@@ -98,7 +100,7 @@ export interface Cluster extends TestHelpers, AsyncDisposable {
   /** Faults for the requests of clients, on whichever node they arrive. `times` counts across the nodes. */
   readonly faults: Faults
   /**
-   * Heals all links and disks, resumes or starts every node, and waits until the replicas are in sync. Then restores the initial
+   * Heals all links, disks and clocks, resumes or starts every node, and waits until the replicas are in sync. Then restores the initial
    * state as `Broker.reset` does. Throws `ResetError`.
    */
   reset(options?: ResetOptions): Promise<void>

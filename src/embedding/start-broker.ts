@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
 import { ConfigError, parseConfig } from '../config/index.ts'
 import { memoryRaftStorage, type NodeTime, raftStorageOnDisk, startNode, topicRequests } from '../node/index.ts'
-import { createMemoryFiles, createRealPlatform, type Platform } from '../platform/index.ts'
+import { createMemoryFiles, createRealPlatform, isDateFaked, type Platform } from '../platform/index.ts'
 import type { Broker, BrokerClock, BrokerOptions, BrokerWithClock, ManualClockOption } from './broker-types.ts'
 import { consoleOnDemand } from './console-on-demand.ts'
 import { groupRequests, setDeclaredGroups } from './declared-groups.ts'
@@ -163,7 +163,7 @@ export async function openBroker(
 
 function platformOf(inMemory: boolean): Platform {
   const real = createRealPlatform()
-  return inMemory ? { ...real, files: createMemoryFiles() } : real
+  return { ...real, clock: { ...real.clock, isFaked: isDateFaked }, files: inMemory ? createMemoryFiles() : real.files }
 }
 
 /** `log.message.timestamp.after.max.ms` that lets every timestamp pass. */

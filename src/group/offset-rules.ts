@@ -292,7 +292,7 @@ export class OffsetRules {
         break
       }
       looked += 1 + group.offsets.size
-      this.#expire(group, batch, now.wallMs)
+      this.#expire(group, batch, now.expiryMs)
       this.#unfinished = batch.isFull ? group : undefined
     }
     effects.records.push(...batch.records)
@@ -307,9 +307,9 @@ export class OffsetRules {
     return effects
   }
 
-  #expire(group: Group, batch: TombstoneBatch, wallMs: number): void {
+  #expire(group: Group, batch: TombstoneBatch, expiryMs: number): void {
     const { groupId, offsets, pendingOffsets } = group
-    const isExpired = this.#expiryOf(group, wallMs)
+    const isExpired = this.#expiryOf(group, expiryMs)
     let kept = 0
     for (const [topic, partitions] of offsets.byTopic) {
       for (const [partition, committed] of partitions) {
@@ -325,15 +325,15 @@ export class OffsetRules {
     }
   }
 
-  #expiryOf(group: Group, wallMs: number): (topic: string, committed: CommittedOffset) => boolean {
+  #expiryOf(group: Group, expiryMs: number): (topic: string, committed: CommittedOffset) => boolean {
     const { offsetsRetentionMs } = this.#config
     const { isEmpty, emptySinceMs } = group
     const subscribed = group.isStable ? group.subscribedTopics() : undefined
     return (topic, { commitTimestampMs, expireTimestampMs }) => {
       const isUnused = isEmpty || (subscribed !== undefined && !subscribed.has(topic))
       if (!isUnused) return false
-      if (expireTimestampMs >= 0) return wallMs >= expireTimestampMs
-      return wallMs - (emptySinceMs ?? commitTimestampMs) >= offsetsRetentionMs
+      if (expireTimestampMs >= 0) return expiryMs >= expireTimestampMs
+      return expiryMs - (emptySinceMs ?? commitTimestampMs) >= offsetsRetentionMs
     }
   }
 }

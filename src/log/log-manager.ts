@@ -1,6 +1,6 @@
 import { assert, type BrokerEpoch, partitionName, type TopicPartition, type Uuid, zeroUuid } from '../base/index.ts'
 import type { ParsedConfig, TopicConfig } from '../config/index.ts'
-import type { Timer, Timers } from '../platform/index.ts'
+import { type Timer, type Timers, trustedNow } from '../platform/index.ts'
 import { schemaRefusalOf } from './append-rules.ts'
 import { CleanerPace } from './cleaning/cleaner-pace.ts'
 import { LogCleaner } from './cleaning/log-cleaner.ts'
@@ -170,7 +170,7 @@ export class DirectoryLogManager implements LogManager {
     )
     const expirationIntervalMs = values.producerIdExpirationCheckIntervalMs
     const expire = async () => {
-      for (const log of this.#allLogs()) log.expireProducers(clock.now())
+      for (const log of this.#allLogs()) log.expireProducers(trustedNow(clock))
     }
     this.#every(expirationIntervalMs, expirationIntervalMs, expire, this.#retentionTimers)
     this.#every(diskFullProbeIntervalMs, diskFullProbeIntervalMs, () => this.#reopenFullDisks())
@@ -556,7 +556,7 @@ export class DirectoryLogManager implements LogManager {
     await directory.removeNow()
     this.#listener?.onStillFull?.()
     for (const log of [...directory.logs.values()]) {
-      if (this.#configured.has(log)) await enforceRetention(log, this.#environment.platform.clock.now())
+      if (this.#configured.has(log)) await enforceRetention(log, trustedNow(this.#environment.platform.clock))
       // The roll of the next log needs space for its indexes.
       await directory.removeNow()
     }

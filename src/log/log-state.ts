@@ -1,4 +1,5 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
+import { trustedNow } from '../platform/index.ts'
 import type { BatchView } from '../protocol/index.ts'
 import type { LogEnvironment } from './environment.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
@@ -66,7 +67,7 @@ export class LogState {
     const rebuilt = await replayProducers({ files, directory, segments, upTo, snapshots, highWatermark, cleanedOffset })
     this.#producers = rebuilt.producers
     store.noteSnapshot(rebuilt.snapshotOffset)
-    this.#producers.expire(clock.now(), environment.producerIdExpirationMs)
+    this.#producers.expire(trustedNow(clock), environment.producerIdExpirationMs)
   }
 
   /** Contents of a `.snapshot` file at the end of the log. */

@@ -1,6 +1,7 @@
 import { basename, join } from 'node:path'
 import type { Offset } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
+import { trustedNow } from '../platform/index.ts'
 import type { BatchView } from '../protocol/index.ts'
 import { partitionMetadataFile, readEpochs, writeEpochs } from './checkpoint-files.ts'
 import { EpochCache, type EpochEntry } from './epoch-cache.ts'
@@ -128,7 +129,7 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   })
   const bases = new Set(segments.map((segment) => segment.baseOffset))
   await removeSnapshots(options, snapshots, (offset) => offset !== snapshotOffset && !bases.has(offset))
-  producers.expire(environment.platform.clock.now(), environment.producerIdExpirationMs)
+  producers.expire(trustedNow(environment.platform.clock), environment.producerIdExpirationMs)
   if (!options.isClean && !areNamesDurable(options, segments)) {
     // A process that was killed may have left the first files of a partition in the page cache.
     await environment.scheduler.run('log', async () => {

@@ -16,6 +16,7 @@ import { askForIsrs } from './isr-answers.ts'
 import type { ListenerCertificates } from './listener-certificates.ts'
 import { interBrokerSecurity } from './listener-certificates.ts'
 import { Listeners } from './listeners.ts'
+import type { NodeClock } from './node-clock.ts'
 import type { NodeThreads } from './node-threads.ts'
 import { waitPlatformOf } from './node-time.ts'
 import { createReplicas, type ReplicaPorts, topicConfigAt } from './replicas.ts'
@@ -37,6 +38,7 @@ interface DataPlaneOptions
   readonly threads: NodeThreads
   readonly coordination: Coordination
   readonly followers: FollowerWatch
+  readonly nodeClock: NodeClock
   readonly tiering: ThreadTiering | undefined
   readonly voterReach: ControlPlane['voterReach']
   /** Whether the node has had a fatal error. */

@@ -6,6 +6,7 @@ import type {
   SteeringOrder,
   TieredReplicaInfo,
 } from '../api/index.ts'
+import type { ClockComparison } from '../control-plane/index.ts'
 import type { DirectoryClaims, LogManager, LogManagerOptions, RecoveryProgress } from '../log/index.ts'
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import type { Clock } from '../platform/index.ts'
@@ -43,7 +44,8 @@ export interface NodeThreads {
   openDataPlanes(dispatcher: Dispatcher, onBootstrap: (client: string, event: BootstrapEvent) => void): Promise<void>
   /** Call with every change of the metadata, before any response can show it. */
   publish(delta: MetadataDelta, image: MetadataImage): void
-  /** This method and the next five concern the other threads only. */
+  /** This method and the next six concern the other threads only. */
+  compareClocks(comparison: ClockComparison): void
   steerClients(order: SteeringOrder): void
   describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]>
   whenOpened(): Promise<void>

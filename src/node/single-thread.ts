@@ -50,6 +50,7 @@ export class SingleThread implements NodeThreads {
   }
 
   readonly publish = (): void => undefined
+  readonly compareClocks = (): void => undefined
   readonly steerClients = (): void => undefined
   readonly describeTieredReplicas = async () => []
   readonly openDataPlanes = nothingToDo

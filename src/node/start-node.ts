@@ -24,7 +24,7 @@ import {
   recoveryProgress,
 } from '../log/index.ts'
 import { type MetadataImage, tieredStorageVersion } from '../metadata/index.ts'
-import type { Timer } from '../platform/index.ts'
+import type { Platform, Timer } from '../platform/index.ts'
 import { FollowerWatch } from '../replication/index.ts'
 import { type LogFields, Metrics } from '../telemetry/index.ts'
 import { type BrokerAccess, restrictsClients } from './broker-access.ts'
@@ -43,6 +43,7 @@ import {
 import { countElections, type Instruments } from './instruments.ts'
 import { ListenerCertificates } from './listener-certificates.ts'
 import { bootstrapServersOf } from './listeners.ts'
+import { NodeClock } from './node-clock.ts'
 import type { NodeThreads } from './node-threads.ts'
 import { logPlatformOf } from './node-time.ts'
 import { handleLimitsOf, shareOpenFiles } from './open-files.ts'
@@ -103,7 +104,11 @@ type Stop = () => Promise<void>
 class Node implements RunningNode {
   readonly metrics: Metrics
   readonly instruments: Instruments
+  /** Its platform has `#clock`. */
   readonly #options: NodeOptions
+  /** The platform with the machine's own clock, which the nodes compare. */
+  readonly #machine: Platform
+  readonly #clock: NodeClock
   readonly #config: ParsedConfig
   readonly #dynamicConfig: DynamicConfig
   readonly #certificates: ListenerCertificates
@@ -132,7 +137,9 @@ class Node implements RunningNode {
   #bootstrapServers = ''
 
   constructor(options: NodeOptions) {
-    this.#options = options
+    this.#machine = options.platform
+    this.#clock = new NodeClock(options.platform.clock, options.config.isAlone)
+    this.#options = { ...options, platform: { ...options.platform, clock: this.#clock } }
     this.#config = options.config
     this.#dynamicConfig = new DynamicConfig(options.config, (warning) =>
       options.logger.warn({ warning }, 'check this setting'),
@@ -334,6 +341,7 @@ class Node implements RunningNode {
       threads: this.#threads,
       coordination,
       followers: this.#followers,
+      nodeClock: this.#clock,
       tiering: this.#tiering,
       voterReach: () => control.voterReach(),
       hasFailed: () => this.#fault !== undefined,
@@ -462,16 +470,16 @@ class Node implements RunningNode {
   async #openControlPlane(incarnationId: Uuid): Promise<ControlPlane> {
     if (this.#config.zookeeper !== undefined) {
       const { ZooKeeperControlPlane } = await loadZooKeeperMode()
-      return new ZooKeeperControlPlane(this.#options, this.#config.zookeeper)
+      return new ZooKeeperControlPlane({ ...this.#options, platform: this.#machine }, this.#config.zookeeper)
     }
-    const { platform, logger, openRaftStorage, loadPeerServices, onRaft, threads } = this.#options
+    const { logger, openRaftStorage, loadPeerServices, onRaft, threads } = this.#options
     const config = controlConfigOf(this.#config)
     const control =
       threads !== undefined && !namesOnlyItself(config)
         ? new ControlThread({ config, threads, logger, incarnationId })
         : new LocalControlPlane({
             config,
-            platform,
+            platform: this.#machine,
             logger,
             incarnationId,
             openRaftStorage,
@@ -544,14 +552,14 @@ class Node implements RunningNode {
   }
 
   async #openCoordination(control: ControlPlane, logs: NodeLogs): Promise<Coordination> {
-    const { platform, logger } = this.#options
+    const { logger } = this.#options
     const { values } = this.#config
     const { clusterId, metadataDirectory, metadataDirectoryId, isEmpty } = logs
     const quorum = await control.open({ clusterId, metadataDirectory, metadataDirectoryId, areEmpty: isEmpty })
     const coordination = createCoordination({
       mode: values.coordination,
       quorum,
-      platform,
+      platform: this.#machine,
       logger: logger.child({ part: 'coordination' }),
       brokerId: this.brokerId,
       heartbeatIntervalMs: values.brokerHeartbeatIntervalMs,
@@ -562,6 +570,11 @@ class Node implements RunningNode {
         takeLongestSyncMs: () =>
           Math.max(this.#scheduler.watch?.takeLongestMs() ?? 0, this.#threads.watch.longestSyncMs),
         isUnreachable: (limitMs) => this.#followers.isUnreachable(values.replicaFetchWaitMaxMs + limitMs),
+        hasWrongClock: () => this.#clock.isWrong,
+      },
+      onClocks: (comparison) => {
+        this.#clock.compare(comparison)
+        this.#threads.compareClocks(comparison)
       },
       wrapAdmin: (admin) => {
         const image = () => quorum.image

@@ -12,6 +12,7 @@
  *   replace-file.ts a small file as a whole, over the port
  *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
  *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
+ *   trusted-time.ts the time that every expiry goes by
  *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`
  *   memory/         files that live as long as the process: `createMemoryFiles`
@@ -69,13 +70,14 @@ export type {
   Time,
   Timer,
   Timers,
+  TimeUse,
 } from './ports.ts'
 export { directoryLockHolder } from './real/directory-lock.ts'
 export { machineFiles } from './real/files.ts'
 export { readUrl, tokenSource } from './real/identity-provider.ts'
 export { fileErrorOfLevel, loadLevel } from './real/level.ts'
 export { type AcceptTls, loadAcceptTls, loadTlsIdentity, selfSignedCertificate } from './real/load-tls.ts'
-export { areTimersFaked, nativeTimers } from './real/native-timers.ts'
+export { areTimersFaked, isDateFaked, nativeTimers } from './real/native-timers.ts'
 export { openObjectStore } from './real/open-store.ts'
 export { createRealPlatform } from './real/real-platform.ts'
 export { createRealThreads } from './real/threads.ts'
@@ -93,4 +95,5 @@ export {
   type TrustStoreConfig,
 } from './tls.ts'
 export { tlsText } from './tls-failures.ts'
+export { trustedNow } from './trusted-time.ts'
 export { nextTurn, pause, pauseUnlessAborted, within } from './waiting.ts'

@@ -16,11 +16,18 @@ export interface Platform {
 export type Time = Pick<Platform, 'clock' | 'timers'>
 
 export interface Clock {
-  /** Wall clock, whole milliseconds since 1970. May jump either way: use it for record timestamps and for display. */
+  /** Wall clock, whole milliseconds since 1970. May jump: use it for timestamps, and `trustedNow` for expiry. */
   now(): number
   /** Milliseconds since some fixed moment, with a fraction; never goes back. Use it for every duration and deadline. */
   monotonic(): number
+  /** See `trustedNow`. A clock without it is always believed, as a test's manual clock must be. */
+  trusted?(use: TimeUse): number
+  /** True while a test fakes the wall clock. A node then believes it. */
+  isFaked?(): boolean
 }
+
+/** 'expiry' destroys something, and 'delivery' makes a scheduled record due. */
+export type TimeUse = 'expiry' | 'delivery'
 
 export interface Timers {
   /**

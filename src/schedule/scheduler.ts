@@ -1,6 +1,6 @@
 import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../base/index.ts'
 import { scheduleTransactionalId, type TopicConfig } from '../config/index.ts'
-import { pause, type Timer } from '../platform/index.ts'
+import { pause, type Timer, trustedNow } from '../platform/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import type { Partition } from '../replication/index.ts'
 import type { Logger } from '../telemetry/index.ts'
@@ -32,6 +32,8 @@ const handoverMs = 250
 const maxBackoffMs = 2000
 /** A timer does not notice that the wall clock was set, so the scheduler also looks at it this often. */
 const clockCheckMs = 10_000
+/** Interval of the checks while a record is due only by a clock that is in doubt. */
+const doubtCheckMs = 250
 /** Refused records are tried again this often, since their schema may have been registered. */
 const refusedRetryMs = 60_000
 /** Records behind an open transaction may all be new ids. So many of them do not count towards the limit. */
@@ -214,7 +216,7 @@ export class Scheduler {
 
   async #takeRounds(): Promise<DueRecord[][]> {
     const { ruleTime, pace } = this.#options
-    const nowMs = ruleTime.clock.now()
+    const nowMs = trustedNow(ruleTime.clock, 'delivery')
     const rounds: DueRecord[][] = []
     while (rounds.length < roundsPerRead && this.#pending.nextDueMs <= nowMs) {
       const round: DueRecord[] = []
@@ -281,7 +283,9 @@ export class Scheduler {
 
   #sleep(): void {
     const { ruleTime, platform } = this.#options
-    const delayMs = Math.max(0, this.#pending.nextDueMs - ruleTime.clock.now())
+    const { nextDueMs } = this.#pending
+    const doubtMs = Math.min(doubtCheckMs, nextDueMs - trustedNow(ruleTime.clock, 'delivery'))
+    const delayMs = Math.max(0, doubtMs, nextDueMs - ruleTime.clock.now())
     if (delayMs === Number.POSITIVE_INFINITY) return
     const wake = () => this.#wake()
     this.#timers.push(ruleTime.timers.set(Math.min(delayMs, maxTimerMs), wake))

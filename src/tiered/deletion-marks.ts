@@ -1,5 +1,5 @@
 import { forEachBounded } from '../base/index.ts'
-import { pauseUnlessAborted } from '../platform/index.ts'
+import { pauseUnlessAborted, trustedNow } from '../platform/index.ts'
 import type { TieredEnvironment } from './environment.ts'
 import { PartitionKeys } from './keys.ts'
 
@@ -61,7 +61,7 @@ export class DeletionMarks {
       for (const { key, modifiedMs } of page) {
         const [, topicId, generation] = /^([\w-]{22})-(\d{1,10})$/.exec(key.slice(this.#prefix.length)) ?? []
         if (topicId === undefined) continue
-        const isOld = platform.clock.now() - modifiedMs > keptMs
+        const isOld = trustedNow(platform.clock) - modifiedMs > keptMs
         try {
           await this.#emptyTopic(topicId, Number(generation))
           if (isOld) await store.delete(key)

@@ -1,4 +1,5 @@
 import { forEachBounded, type Offset } from '../base/index.ts'
+import { trustedNow } from '../platform/index.ts'
 import { type Catalog, sizeOf } from './catalog.ts'
 import type { TieredEnvironment } from './environment.ts'
 import type { PartitionObject } from './keys.ts'
@@ -29,7 +30,7 @@ export class Expiry {
       if (replica.isLeader && replica.leaderEpoch === leaderEpoch && offset > log.logStartOffset)
         await replica.expireBefore(offset)
     }
-    const nowMs = this.#environment.platform.clock.now()
+    const nowMs = trustedNow(this.#environment.platform.clock)
     if (this.#catalog.isListed)
       await expireBefore(Math.max(this.#deletedEndOffset(), await this.#expiredEndOffset(nowMs)))
     // Records that were never uploaded expire too, when no older ones are left.

@@ -241,7 +241,7 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
         this.#sweep = undefined
         break
       }
-      if (isInProgress(each) || now.wallMs - each.updatedMs < this.#config.idExpirationMs) continue
+      if (isInProgress(each) || now.expiryMs - each.updatedMs < this.#config.idExpirationMs) continue
       records.push({ transactionalId: each.transactionalId, value: null })
       sizeBytes += Buffer.byteLength(each.transactionalId) + 32
     }
@@ -260,7 +260,7 @@ function timeoutTimer(transaction: Transaction, now: Now, minDelayMs = 0): Timer
   const key = `timeout\0${transactionalId}`
   if (state !== 'Ongoing') return { key }
   // The start may come from a broker whose clock is ahead.
-  const ageMs = Math.max(0, now.wallMs - startMs)
+  const ageMs = Math.max(0, now.expiryMs - startMs)
   return { key, delayMs: Math.max(minDelayMs, timeoutMs - ageMs), event: { kind: 'timeout', transactionalId } }
 }
 

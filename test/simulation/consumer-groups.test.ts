@@ -24,7 +24,7 @@ const bugs: Readonly<Record<string, () => () => void>> = {
   "a member's records are skipped until the group's epoch is known": () =>
     replacing(ConsumerGroups, 'replay', {
       call: (replay, [record], groups) => {
-        const { answers } = groups.describe(record.groupId, 0, { wallMs: 0, monotonicMs: 0 })
+        const { answers } = groups.describe(record.groupId, 0, { wallMs: 0, expiryMs: 0, monotonicMs: 0 })
         if (record.part === 'epoch' || (answers[0]!.response as { ok: boolean }).ok) replay(record)
       },
     }),

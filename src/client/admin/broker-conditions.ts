@@ -18,6 +18,7 @@ const advice: Readonly<Record<string, string>> = {
   'stalled-disk': "Check the node's disks, and the programs that share them",
   unreachable: 'Check that the other brokers can connect to its inter-broker listener',
   'slow-follower': "Check the follower's disk, and its link to this node",
+  'wrong-clock': 'Synchronize the clocks of all nodes (NTP)',
 } satisfies Record<BrokerCondition['kind'], string>
 
 /** Asks every registered broker, fenced ones too. Leaves out those that don't respond. Kafka reports no conditions. */

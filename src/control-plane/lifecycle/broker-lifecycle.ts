@@ -22,6 +22,13 @@ export interface DirectoryStates {
   readonly offline: readonly Uuid[]
 }
 
+/** The nodes' wall clocks, as a heartbeat response gave them. */
+export interface ClockComparison {
+  /** The present time by each clock. Empty if the controller is of an older release. */
+  readonly timesMs: readonly number[]
+  readonly isOnlyBroker: boolean
+}
+
 export interface BrokerLifecycleOptions {
   readonly ask: AskController
   readonly platform: { readonly clock: Clock; readonly timers: Timers }
@@ -42,6 +49,8 @@ export interface BrokerLifecycleOptions {
   readonly hungThreads?: ((limitMs: number) => Promise<readonly number[]>) | undefined
   /** Called before each periodic heartbeat, with the time by which that is late. */
   readonly findTrouble: (lateMs: number) => TroubleReport
+  /** Gets the `timesMs` of a heartbeat response. Without it, heartbeats carry no clock. */
+  readonly onTimes?: ((timesMs: readonly number[]) => void) | undefined
   /** The broker can't be part of the cluster any more. */
   readonly onFault: (error: Error) => void
 }
@@ -52,6 +61,8 @@ const askAgainMs = 50
 const hurriedIntervalMs = 125
 const maxHurriedBeats = 24
 const latenessProbeMs = 250
+/** The times in a slower response are too old to judge a clock by. */
+const maxClockTripMs = 10_000
 
 /**
  * One run of a broker, as the controller sees it. States, and what moves between them:
@@ -280,15 +291,19 @@ export class BrokerLifecycle {
   }
 
   async #heartbeat(deadlineMs: number, options?: AskOptions): Promise<BrokerHeartbeatResult> {
-    const { ask, appliedIndex, logDirectories } = this.#options
+    const { ask, appliedIndex, logDirectories, platform, onTimes } = this.#options
     const wantShutdown = this.#wantShutdown
     const wantFence = this.#hasHungThread
     const { offline } = logDirectories()
     const reported = offline.length === 0 ? {} : { offlineLogDirs: offline }
     const heartbeat = { ...this.run, appliedIndex: appliedIndex(), wantFence, wantShutdown, ...reported }
-    const result = await ask('heartbeat', { ...heartbeat, ...this.#report }, deadlineMs, options)
-    if (result.ok) this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
-    if (result.ok) this.#noteStanding(result)
+    const time = onTimes && { wallMs: platform.clock.now() }
+    const sentAtMs = platform.clock.monotonic()
+    const result = await ask('heartbeat', { ...heartbeat, ...this.#report, ...time }, deadlineMs, options)
+    if (!result.ok) return result
+    this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
+    this.#noteStanding(result)
+    if (platform.clock.monotonic() - sentAtMs <= maxClockTripMs) onTimes?.(result.timesMs ?? [])
     return result
   }
 

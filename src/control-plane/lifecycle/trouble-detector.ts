@@ -7,6 +7,7 @@ export interface Vitals {
   takeLongestSyncMs(): number
   /** True if the broker has in-sync followers, and the next fetch of each is overdue by `limitMs`. */
   isUnreachable(limitMs: number): boolean
+  hasWrongClock?(): boolean
 }
 
 export type TroubleReport = Pick<BrokerHeartbeat, 'trouble' | 'nearTrouble'>
@@ -22,6 +23,8 @@ const latenessMemoryMs = 10_000
 const syncMemoryMs = 2000
 /** Longer than any trouble is remembered. Otherwise the last broker to recover from a shared cause would step back. */
 const nearMemoryMs = 3500
+/** Clocks that all jump at once seem wrong until each has been heard. */
+const wrongClockMs = 2000
 
 /**
  * Compares vitals with their limits. A late event loop raises the limits, so that a busy broker doesn't seem sick. So
@@ -33,7 +36,8 @@ export class TroubleDetector {
   readonly #fetchLimitMs: number
   readonly #lateness = new RecentMaximum()
   readonly #syncs = new RecentMaximum()
-  readonly #nearUntilMs: Record<Trouble, number> = { disk: 0, unreachable: 0 }
+  readonly #nearUntilMs: Record<Trouble, number> = { disk: 0, unreachable: 0, clock: 0 }
+  #rightClockAtMs: number | undefined
 
   constructor(vitals: Vitals, sessionTimeoutMs: number) {
     this.#vitals = vitals
@@ -51,7 +55,9 @@ export class TroubleDetector {
       if (longestSyncMs >= part * Math.max(this.#syncLimitMs, busyMs)) return 'disk'
       return this.#vitals.isUnreachable(part * Math.max(this.#fetchLimitMs, busyMs)) ? 'unreachable' : undefined
     }
-    const trouble = reaching(1, this.#syncs.at(nowMs))
+    if (this.#rightClockAtMs === undefined || !this.#vitals.hasWrongClock?.()) this.#rightClockAtMs = nowMs
+    const clockTrouble = nowMs - this.#rightClockAtMs >= wrongClockMs ? 'clock' : undefined
+    const trouble = reaching(1, this.#syncs.at(nowMs)) ?? clockTrouble
     const near = reaching(0.5, syncMs)
     if (near !== undefined) this.#nearUntilMs[near] = nowMs + nearMemoryMs
     const nearTrouble = troubles.find((each) => nowMs < this.#nearUntilMs[each])

@@ -198,6 +198,7 @@ export class LocalCluster {
     for (const node of this.nodes) {
       node.resume()
       node.healDisk()
+      node.setClockOffset(0)
     }
     let failure: { readonly error: unknown } | undefined
     const starts = this.nodes.filter(({ state }) => state !== 'running').map((node) => node.start())

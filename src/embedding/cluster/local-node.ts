@@ -3,7 +3,7 @@ import type { Interceptor } from '../../api/index.ts'
 import { ConfigError, type ParsedConfig } from '../../config/index.ts'
 import { type RaftStorageRequest, raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type NodeOptions, type RunningNode, startNode } from '../../node/index.ts'
-import type { Platform } from '../../platform/index.ts'
+import { type Clock, isDateFaked, type Platform } from '../../platform/index.ts'
 import { MemoryStore, openDurableStorage, type RaftStorage } from '../../raft/index.ts'
 import type { NodeMessages, RpcNetwork } from '../../rpc/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
@@ -71,6 +71,7 @@ export class LocalNode {
   #run: Run | undefined
   #running: RunningNode | undefined
   #isPaused = false
+  #clockOffsetMs = 0
   #port = 0
   #schemaRegistryUrl: string | undefined
 
@@ -79,7 +80,12 @@ export class LocalNode {
     this.roles = options.roles
     const { platform } = options
     this.#disk = new SlowDisk(platform.timers)
-    this.#options = { ...options, platform: { ...platform, files: this.#disk.wrap(platform.files) } }
+    const clock: Clock = {
+      now: () => platform.clock.now() + this.#clockOffsetMs,
+      monotonic: () => platform.clock.monotonic(),
+      isFaked: () => this.#clockOffsetMs === 0 && isDateFaked(),
+    }
+    this.#options = { ...options, platform: { ...platform, clock, files: this.#disk.wrap(platform.files) } }
   }
 
   get state(): NodeState {
@@ -175,6 +181,15 @@ export class LocalNode {
 
   healDisk(): void {
     this.#disk.heal()
+  }
+
+  setClockOffset(offsetMs: number): void {
+    if (!Number.isSafeInteger(offsetMs)) {
+      throw new ConfigError([
+        { key: undefined, message: `setClockOffset: ${shown(offsetMs)} ms: expected a whole number` },
+      ])
+    }
+    this.#clockOffsetMs = offsetMs
   }
 
   #begin(): Run {

@@ -119,7 +119,7 @@ export const clusterMetrics: Sections = {
   Failover: [
     gauge(
       'rookery_broker_condition',
-      '1 while the broker has this condition: cut-off, stalled-disk, unreachable or slow-follower.',
+      '1 while the broker has this condition: cut-off, stalled-disk, unreachable, slow-follower or wrong-clock.',
       conditions,
     ),
     counter(

@@ -47,7 +47,9 @@ export interface FilterOptions {
   readonly upTo: Offset
   /** Tombstones and markers from here on stay, because a follower has yet to copy them. */
   readonly deletionsKeptFrom: Offset
+  /** New delete horizons count from `nowMs`. Old ones have passed by `expiryMs`, which is from `trustedNow`. */
   readonly nowMs: number
+  readonly expiryMs: number
   readonly offload: Offload
   readonly pace: CleanerPace
   readonly signal: AbortSignal
@@ -133,8 +135,8 @@ export class BatchFilter {
 
   /** True if the tombstones or the marker of the batch may go. */
   #hasExpired(view: BatchView): boolean {
-    const { nowMs, deletionsKeptFrom } = this.#options
-    return view.hasDeleteHorizon && nowMs >= view.baseTimestamp && view.lastOffset < deletionsKeptFrom
+    const { expiryMs, deletionsKeptFrom } = this.#options
+    return view.hasDeleteHorizon && expiryMs >= view.baseTimestamp && view.lastOffset < deletionsKeptFrom
   }
 
   #horizon(view: BatchView, { minDelta, maxDelta }: Retained): number | undefined {

@@ -1,4 +1,5 @@
 import type { Offset } from '../../base/index.ts'
+import { trustedNow } from '../../platform/index.ts'
 import { type BatchView, codecById, maxUnpackedBytes, openRecordBytesOff, RecordCursor } from '../../protocol/index.ts'
 import { AbortedRanges } from '../aborted-ranges.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -147,7 +148,8 @@ async function rewriteGroup(
   const { offload } = environment.platform
   const producers = log.committedBatches()
   const deletionsKeptFrom = log.deletionsKeptFrom()
-  const options = { keys, config, producers, upTo: plan.upTo, deletionsKeptFrom, nowMs, offload, pace, signal }
+  const times = { nowMs, expiryMs: Math.min(nowMs, trustedNow(environment.platform.clock)) }
+  const options = { keys, config, producers, upTo: plan.upTo, deletionsKeptFrom, ...times, offload, pace, signal }
   const cleaned = new CleanedSegment({
     environment,
     directory,

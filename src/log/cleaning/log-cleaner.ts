@@ -1,6 +1,6 @@
 import { messageOf } from '../../base/index.ts'
 import type { ParsedConfig } from '../../config/index.ts'
-import { FileError, nextTurn } from '../../platform/index.ts'
+import { FileError, nextTurn, trustedNow } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { LocalLog } from '../local-log.ts'
@@ -98,7 +98,7 @@ export class LogCleaner {
   async #due(tried: ReadonlySet<LocalLog>): Promise<LocalLog[]> {
     if (this.#isStopped) return []
     const { clock, timers } = this.#environment.platform
-    const nowMs = clock.now()
+    const nowMs = trustedNow(clock)
     const due: { readonly log: LocalLog; readonly dirtyRatio: number }[] = []
     let maxRatio = 0
     let plannedCount = 0
@@ -118,7 +118,7 @@ export class LogCleaner {
     const { clock } = this.#environment.platform
     const startedMs = clock.monotonic()
     const result = await this.#guarded(log, async (view) => {
-      const plan = await planCleaning(view, clock.now())
+      const plan = await planCleaning(view, trustedNow(clock))
       if (plan?.isDue !== true) return undefined
       const compaction = await this.#compact(view, plan)
       await log.noteCleaned(compaction.endOffset)
@@ -128,7 +128,7 @@ export class LogCleaner {
     const { topic, partition } = log
     const tookMs = Math.round(clock.monotonic() - startedMs)
     this.#logger.info({ topic, partition, ...result, tookMs }, 'log compacted')
-    if (log.config.cleanupPolicy.delete) await enforceRetention(log, clock.now())
+    if (log.config.cleanupPolicy.delete) await enforceRetention(log, trustedNow(clock))
     return result.endOffset
   }
 

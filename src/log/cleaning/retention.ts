@@ -1,6 +1,6 @@
 import { assert, deferred, forEachBounded, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
-import { type Files, nextTurn, type Time } from '../../platform/index.ts'
+import { type Files, nextTurn, type Time, trustedNow } from '../../platform/index.ts'
 import { Mutex } from '../mutex.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
@@ -50,7 +50,7 @@ export async function enforceRetentionOfAll(logs: readonly ExpiringLog[], { cloc
       if ((index + 1) % logsPerTurn === 0) await nextTurn(timers)
       if (!log.isOnline) return
       const moving = deferred<void>()
-      done = enforceRetention(log, clock.now(), moving.resolve)
+      done = enforceRetention(log, trustedNow(clock), moving.resolve)
       await Promise.race([moving.promise, done])
     })
     await done

@@ -1,5 +1,5 @@
 import type { Offset } from '../../base/index.ts'
-import type { Platform } from '../../platform/index.ts'
+import { type Platform, trustedNow } from '../../platform/index.ts'
 import { writtenMs } from '../cleaning/retention.ts'
 import { StorageError } from '../errors.ts'
 import type { LogTiering } from './log-tiering.ts'
@@ -35,7 +35,7 @@ export async function freeUploaded(
     log.isSpaceCritical = shortage.isCritical
     const spaceOffset = spaceOffsets.get(log) ?? -1
     if (spaceOffset < 0 && !log.hasSegmentsDue) continue
-    await log.enforceLocalRetention(platform.clock.now(), spaceOffset).catch((error: unknown) => {
+    await log.enforceLocalRetention(trustedNow(platform.clock), spaceOffset).catch((error: unknown) => {
       // The log was deleted, or has reported its fault.
       if (!(error instanceof StorageError)) throw error
     })

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { assert, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
+import { trustedNow } from '../../platform/index.ts'
 import { CorruptBatchError } from '../../protocol/index.ts'
 import { writeEpochs } from '../checkpoint-files.ts'
 import { countExpired } from '../cleaning/retention.ts'
@@ -166,7 +167,7 @@ export class LogTiering implements TierableLog {
   // Local retention
 
   removeUploaded(): Promise<void> {
-    return this.enforceLocalRetention(this.#parts.environment.platform.clock.now(), this.#parts.log.logEndOffset)
+    return this.enforceLocalRetention(trustedNow(this.#parts.environment.platform.clock), this.#parts.log.logEndOffset)
   }
 
   /**

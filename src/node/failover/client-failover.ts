@@ -7,6 +7,7 @@
  *   conditions.ts         names what impairs this broker, for health checks, metrics and tools
  *   bootstrap-history.ts  the Java producers that can safely be sent back to their bootstrap servers
  */
+
 import { type BootstrapEvent, ClientSteering, type SteeringOrder } from '../../api/index.ts'
 import type { BrokerCondition } from '../../base/index.ts'
 import type { ParsedConfig } from '../../config/index.ts'
@@ -14,6 +15,7 @@ import type { Coordination } from '../../control-plane/index.ts'
 import type { Platform } from '../../platform/index.ts'
 import type { FollowerWatch } from '../../replication/index.ts'
 import type { Logger, Metrics } from '../../telemetry/index.ts'
+import type { NodeClock } from '../node-clock.ts'
 import { BootstrapHistory } from './bootstrap-history.ts'
 import { conditionsOf } from './conditions.ts'
 import { CutOff } from './cut-off.ts'
@@ -26,6 +28,7 @@ interface ClientFailoverOptions {
   readonly metrics: Metrics
   readonly coordination: Coordination
   readonly followers: FollowerWatch
+  readonly nodeClock: Pick<NodeClock, 'condition'>
   /** Passes an order to the other data threads. */
   readonly publish: (order: SteeringOrder) => void
 }
@@ -38,7 +41,16 @@ export class ClientFailover {
   readonly #notices: FenceNotices
   readonly #bootstraps: BootstrapHistory
 
-  constructor({ config, platform, logger, metrics, coordination, followers, publish }: ClientFailoverOptions) {
+  constructor({
+    config,
+    platform,
+    logger,
+    metrics,
+    coordination,
+    followers,
+    nodeClock,
+    publish,
+  }: ClientFailoverOptions) {
     const { nodeId: brokerId, values } = config
     const { clock, timers } = platform
     const image = () => coordination.image
@@ -83,7 +95,8 @@ export class ClientFailover {
         order({ kind: 'access', access })
       },
     })
-    this.conditions = () => conditionsOf(this.#cutOff.isCutOff, coordination.standing, followers.slowIds)
+    this.conditions = () =>
+      conditionsOf(this.#cutOff.isCutOff, coordination.standing, followers.slowIds).concat(nodeClock.condition ?? [])
     coordination.onMetadata((delta, next) => {
       if (this.steering !== undefined) this.#notices.applyDelta(delta, next)
       this.#cutOff.onMetadata()

@@ -19,6 +19,7 @@ import { openAuthenticators } from '../../security/index.ts'
 import { type Logger, Metrics, type MetricValues, probeLoopDelay, silentLogger } from '../../telemetry/index.ts'
 import { ListenerCertificates } from '../listener-certificates.ts'
 import { Listeners } from '../listeners.ts'
+import { NodeClock } from '../node-clock.ts'
 import { logPlatformOf, waitPlatformOf } from '../node-time.ts'
 import { createReplicas, type Replicas } from '../replicas.ts'
 import { ScheduleHost } from '../schedule-host.ts'
@@ -58,6 +59,7 @@ interface DataPlane {
 
 class DataThread {
   readonly #member: GroupMember
+  readonly #clock: NodeClock
   readonly #input: DataThreadInput
   readonly #inline: InlineParts
   readonly #gate: StepGate
@@ -78,7 +80,6 @@ class DataThread {
 
   constructor(member: GroupMember, input: DataThreadInput) {
     const { index, ports, platform } = member
-    this.#member = member
     this.#input = input
     this.#inline = (member.shared ?? {}) as InlineParts
     this.#scheduler = new FlushScheduler({ maxConcurrent: input.maxConcurrentSyncs, clock: platform.clock })
@@ -95,6 +96,8 @@ class DataThread {
     })
     this.#first = this.#loop.channels[0]!.as()
     this.#config = receivedConfig(input.config, () => this.#first.call('interBrokerToken'))
+    this.#clock = new NodeClock(platform.clock, this.#config.isAlone)
+    this.#member = { ...member, platform: { ...platform, clock: this.#clock } }
     this.#logger = new PostedLogger((line) => this.#first.tell('log', line), { thread: index })
     // The first thread watches the same files, and logs what happens to them.
     this.#certificates = new ListenerCertificates(this.#config, platform, silentLogger)
@@ -106,6 +109,7 @@ class DataThread {
       openLogs: (...input) => this.#reportRecovery(this.#openLogs(...input)),
       openDataPlane: () => this.#openDataPlane(),
       applyStep: (step) => this.#applyStep(step),
+      compareClocks: (comparison) => this.#clock.compare(comparison),
       whenOpened: () => this.#opened.replicas.manager.whenOpened(),
       deleteStrays: async () => {
         await this.#opened.replicas.manager.deleteStrays()

@@ -15,7 +15,7 @@
 import type { Dispatcher, LogDirectoryFacts, SteeringOrder, TieredReplicaInfo } from '../../api/index.ts'
 import { allFinished, asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
 import { type ParsedConfig, sentConfig } from '../../config/index.ts'
-import { receivedError, sentError, writeSentLine } from '../../control-plane/index.ts'
+import { type ClockComparison, receivedError, sentError, writeSentLine } from '../../control-plane/index.ts'
 import {
   DirectoryClaims,
   type DirectoryFiles,
@@ -194,6 +194,10 @@ export class DataThreads implements NodeThreads {
       index: image.index,
       term: image.term,
     })
+  }
+
+  compareClocks(comparison: ClockComparison): void {
+    for (const other of this.#others) other.tell('compareClocks', comparison)
   }
 
   steerClients(order: SteeringOrder): void {

@@ -9,7 +9,7 @@ import type {
 } from '../../api/index.ts'
 import type { BrokerEpoch, Uuid } from '../../base/index.ts'
 import type { AppendRules, SentConfig } from '../../config/index.ts'
-import type { SentError, SentLogLine } from '../../control-plane/index.ts'
+import type { ClockComparison, SentError, SentLogLine } from '../../control-plane/index.ts'
 import type {
   DirectoryFiles,
   DirectoryLabels,
@@ -93,6 +93,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 'de
   openLogs(labels: DirectoryLabels, unopened: ReadonlyMap<string, SentError>): Promise<OpenedLogs>
   openDataPlane(): Promise<void>
   applyStep(step: Step): void
+  compareClocks(comparison: ClockComparison): void
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
   describeTieredReplicas(): readonly TieredReplicaInfo[]
   measure(): MetricValues

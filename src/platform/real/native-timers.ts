@@ -23,6 +23,11 @@ export function areTimersFaked(): boolean {
   return globalThis.setImmediate !== nativeTimers.setImmediate
 }
 
+/** True under fake timers, and with a spy on `Date.now`. */
+export function isDateFaked(): boolean {
+  return !Function.prototype.toString.call(Date.now).startsWith('function now() { [native code]')
+}
+
 export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => nativeTimers.setTimeout(resolve, ms))
 }

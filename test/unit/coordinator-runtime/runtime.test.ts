@@ -630,5 +630,5 @@ test('Now tells wall clock and monotonic time apart', async () => {
     seen = now
     return {}
   })
-  expect(seen).toEqual({ wallMs: time.nowMs, monotonicMs: 1234 })
+  expect(seen).toEqual({ wallMs: time.nowMs, expiryMs: time.nowMs, monotonicMs: 1234 })
 })

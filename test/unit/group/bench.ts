@@ -52,7 +52,7 @@ export class Bench {
   readonly log: { readonly key: Buffer; readonly value: Buffer | null }[] = []
   /** Refuse appends with this. */
   refusal: StoreFailure | undefined
-  now: Now = { wallMs: 1_700_000_000_000, monotonicMs: 0 }
+  now: Now = { wallMs: 1_700_000_000_000, expiryMs: 1_700_000_000_000, monotonicMs: 0 }
   readonly #answers = new Map<number, unknown>()
   readonly #timers = new Map<string, { readonly atMs: number; readonly event: GroupTimer }>()
   readonly #context: GroupContext | undefined
@@ -126,7 +126,8 @@ export class Bench {
   }
 
   #moveTo(monotonicMs: number): void {
-    this.now = { wallMs: this.now.wallMs + monotonicMs - this.now.monotonicMs, monotonicMs }
+    const wallMs = this.now.wallMs + monotonicMs - this.now.monotonicMs
+    this.now = { wallMs, expiryMs: wallMs, monotonicMs }
   }
 
   records(): GroupRecord[] {

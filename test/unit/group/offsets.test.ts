@@ -190,7 +190,7 @@ describe('Retention', () => {
     const { ids, generation } = bench.stable(1, reading('t'))
     bench.commit({ memberId: ids[0]!, generationId: generation })
     for (let ms = 0; ms < offsetsRetentionMs; ms += sessionMs / 2) {
-      bench.now = { ...bench.now, wallMs: bench.now.wallMs + sessionMs / 2 }
+      bench.now = { ...bench.now, wallMs: bench.now.wallMs + sessionMs / 2, expiryMs: bench.now.wallMs + sessionMs / 2 }
     }
     bench.leave(ids[0]!)
     bench.advance(offsetsRetentionMs - 1)
@@ -210,7 +210,11 @@ describe('Retention', () => {
     const { ids, generation } = bench.stable(1, request)
     const member = { memberId: ids[0]!, generationId: generation }
     bench.commit({ ...member, topics: [topic('read', 1), topic('unread', 1)] })
-    bench.now = { ...bench.now, wallMs: bench.now.wallMs + offsetsRetentionMs }
+    bench.now = {
+      ...bench.now,
+      wallMs: bench.now.wallMs + offsetsRetentionMs,
+      expiryMs: bench.now.wallMs + offsetsRetentionMs,
+    }
     bench.advance(offsetsRetentionCheckIntervalMs)
     expect(good(bench.fetchOffsets()).topics.map(({ topic }) => topic)).toEqual(['read'])
     expect(bench.state()).toBe('Stable')
@@ -221,7 +225,11 @@ describe('Retention', () => {
     const request = { sessionTimeoutMs: 1_800_000, rebalanceTimeoutMs: 1_800_000 }
     const { ids, generation } = bench.stable(1, request)
     bench.commit({ memberId: ids[0]!, generationId: generation })
-    bench.now = { ...bench.now, wallMs: bench.now.wallMs + offsetsRetentionMs }
+    bench.now = {
+      ...bench.now,
+      wallMs: bench.now.wallMs + offsetsRetentionMs,
+      expiryMs: bench.now.wallMs + offsetsRetentionMs,
+    }
     bench.advance(offsetsRetentionCheckIntervalMs)
     expect(bench.offset()).toBe(5)
     bench.join({ ...request, memberId: ids[0]!, ...reading('other') })

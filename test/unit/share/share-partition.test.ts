@@ -25,7 +25,7 @@ function coordinator() {
   return <Call extends StateCall>(call: Call, input: StateInput<Call>) => {
     const machine = new ShareStateMachine()
     if (last !== undefined) machine.replay(shareRecordCodec.decode(last.key, last.value)!)
-    const { result, records } = machine.decide(call, key, input, { wallMs: 0, monotonicMs: 0 })
+    const { result, records } = machine.decide(call, key, input, { wallMs: 0, expiryMs: 0, monotonicMs: 0 })
     for (const record of records) last = shareRecordCodec.encode(record)
     return result
   }
