@@ -4,9 +4,7 @@ import { type DynamicConfig, groupSettingsFrom } from '../config/index.ts'
 import type { ControlPlane, Coordination } from '../control-plane/index.ts'
 import type { LogManager } from '../log/index.ts'
 import { directoryOf } from '../metadata/index.ts'
-import { readUrl } from '../platform/index.ts'
 import type { FollowerWatch } from '../replication/index.ts'
-import { openAuthenticators } from '../security/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
 import { createCoordinators } from './coordinators.ts'
 import { DirectoryAssignments } from './directory-assignments.ts'
@@ -19,9 +17,9 @@ import { Listeners } from './listeners.ts'
 import type { NodeClock } from './node-clock.ts'
 import type { NodeThreads } from './node-threads.ts'
 import { waitPlatformOf } from './node-time.ts'
-import { createReplicas, type ReplicaPorts, topicConfigAt } from './replicas.ts'
+import { type ReplicaPorts, topicConfigAt } from './replicas.ts'
 import type { DataPlane, NodeOptions } from './running-node.ts'
-import { ScheduleHost } from './schedule-host.ts'
+import { assembleThread } from './thread-parts.ts'
 import type { ThreadTiering } from './tiering/thread-tiering.ts'
 
 interface DataPlaneOptions
@@ -77,18 +75,17 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
       if (config.logDirs.length > 1 || isAssigned) assignments.tell(topicId, partition, directoryId)
     },
   }
-  const own = createReplicas({
+  const parts = assembleThread({
     ...options,
     ...ports,
-    platform: waitPlatform,
     image: () => coordination.image,
     brokerEpoch: () => coordination.brokerEpoch,
     thread: threads.loop,
   })
-  const replicas = own.manager
-  addStop(async () => own.stop())
+  const replicas = parts.replicas.manager
+  addStop(async () => parts.stop())
   addStop(() => threads.stopReplicas())
-  const service = threads.joinReplicas(own, ports, waitPlatform.clock)
+  const service = threads.joinReplicas(parts.replicas, ports, waitPlatform.clock)
   coordination.onMetadata((delta, image) => threads.publish(delta, image))
   options.onAssembled?.({ coordination, replicas, logs })
   const groupSettings = groupSettingsFrom(
@@ -117,19 +114,10 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   instruments.replicas = threads.watch.viewWith(replicas)
   instruments.groups = groups
   instruments.share = share
-  coordination.onMetadata((delta, image) => replicas.applyDelta(delta, image))
-  if (tiering !== undefined) {
-    tiering.serveBroker(coordination)
-    coordination.onMetadata((delta, image) => tiering.applyDelta(delta, image, replicas))
-  }
-  const schedules = new ScheduleHost({
-    ...options,
-    replicas,
-    image: () => coordination.image,
-    call: ports.scheduleCall,
-  })
-  addStop(async () => schedules.stop())
-  coordination.onMetadata((delta, image) => schedules.applyDelta(delta, image))
+  coordination.onMetadata(parts.applyDelta)
+  tiering?.serveBroker(coordination)
+  // The schedulers use the coordinators, so they stop before those.
+  addStop(async () => parts.schedules.stop())
   addStop(async () => followers.stop())
   coordination.onMetadata((delta) => followers.applyDelta(delta))
   const failover = new ClientFailover({ ...options, publish: (order) => threads.steerClients(order) })
@@ -137,16 +125,13 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   instruments.conditions = failover.conditions
   addStop(async () => assignments.stop())
   coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))
-  const keyRefreshes = new AbortController()
-  addStop(async () => keyRefreshes.abort())
-  const logins = { platform, logger, metrics, readUrl, signal: keyRefreshes.signal, image: () => coordination.image }
   const services = createApiServices({
     brokerId,
     clusterId: options.clusterId,
     config,
     dynamicConfig,
     groupSettings,
-    authenticators: await openAuthenticators(config.saslListeners, logins),
+    authenticators: await parts.openAuthenticators(),
     replicas: service,
     traffic: replicas.probe.topics,
     voterReach: options.voterReach,
@@ -197,7 +182,6 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   const endpoints = await listeners.listen()
   coordination.onMetadata((_delta, image) => {
     listeners.applyConfig(dynamicConfig.at(image.configs), image)
-    own.applyConfig(image)
     onChange()
   })
   return { replicas, service, threads, groups, transactions, share, listeners, endpoints, clientChecks: services }

@@ -24,14 +24,14 @@ export interface ReplicaPorts {
   readonly membership: TransactionMembership
   /** A replica's log was opened in this directory, or has moved there. */
   readonly onPlaced: (topicId: Uuid, partition: number, directoryId: Uuid) => void
-  /** A follower's fetch has arrived, and may be held for `maxWaitMs`. */
+  /** A follower's fetch has arrived, and may wait for `maxWaitMs`. */
   readonly onFollowerFetch: (replica: BrokerId, maxWaitMs: number) => void
   /** A slow follower was removed from ISRs of this thread, or may return to them. */
   readonly onSlowFollower: (replica: BrokerId, isSlow: boolean) => void
   readonly scheduleCall: ScheduleCall
 }
 
-interface ReplicasOptions extends Omit<ReplicaPorts, 'scheduleCall'> {
+export interface ReplicasOptions extends Omit<ReplicaPorts, 'scheduleCall'> {
   readonly config: ParsedConfig
   readonly dynamicConfig: DynamicConfig
   readonly certificates: ListenerCertificates
@@ -103,7 +103,11 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     quotas,
   })
   const fullFollowers = new FullFollowers({
-    ...{ platform, logger, localId: nodeId, image: options.image, hosted: () => manager.allHosted() },
+    platform,
+    logger,
+    localId: nodeId,
+    image: options.image,
+    hosted: () => manager.allHosted(),
     listenerName: config.interBrokerListenerName,
     security: interBrokerSecurity(config, certificates),
   })

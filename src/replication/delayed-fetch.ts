@@ -1,7 +1,7 @@
 import type { LeaderEpoch } from '../base/index.ts'
 import type { Timer, Timers } from '../platform/index.ts'
 import type { Partition } from './partition.ts'
-import type { PartitionWatcher } from './partition-watchers.ts'
+import type { PartitionWatcher } from './partition-changes.ts'
 import type { ReadLimit } from './readable-bytes.ts'
 
 /** A partition that a waiting fetch watches, with its count of readable bytes and its role when the fetch last read. */
@@ -71,9 +71,10 @@ export class DelayedFetch implements PartitionWatcher {
     let availableBytes = 0
     for (const watched of this.#watched) {
       const { partition, limit } = watched
-      if (limit === 'stable' && partition.stableJumps !== watched.stableJumpsAtRead) return true
+      const { readable } = partition.changes
+      if (limit === 'stable' && readable.stableJumps !== watched.stableJumpsAtRead) return true
       if (partition.leaderEpoch !== watched.leaderEpochAtRead || partition.isOffline || partition.isRemoved) return true
-      availableBytes += Math.min(partition.readableBytes(limit) - watched.readableBytesAtRead, watched.maxBytes)
+      availableBytes += Math.min(readable[limit] - watched.readableBytesAtRead, watched.maxBytes)
       if (availableBytes >= this.#missingBytes) return true
     }
     return false

@@ -5,7 +5,6 @@ import { nextTurn, type Platform } from '../platform/index.ts'
 import type { WatchedPartition } from './delayed-fetch.ts'
 import { type Found, Partition } from './partition.ts'
 import type { ReadLimit } from './readable-bytes.ts'
-import { noteServed } from './refetches.ts'
 import type { ReplicationQuotas } from './replication-quota.ts'
 import type {
   FetchAnswer,
@@ -44,7 +43,7 @@ interface FetchReader {
   readonly brokerEpoch: BrokerEpoch | -1
 }
 
-/** A read at the end of a partition. It holds for the same reader until the partition changes. */
+/** A read at the end of a partition. It is valid for the same reader until the partition changes. */
 interface IdleRead {
   readonly reader: FetchReader
   readonly changeCount: number
@@ -155,12 +154,12 @@ export class FetchAttempt implements FetchAnswer {
       return
     }
     // Members of the ISR never wait for the quota, or they would not stay in it.
-    const isOutOfSync = follower !== undefined && !partition.isInSync(follower.replica)
+    const isOutOfSync = follower !== undefined && !partition.leadership?.inSync.has(follower.replica)
     const quotaMs = isOutOfSync && partition.isThrottledAsLeader ? this.#sources.quotas.leader.waitMs : 0
     if (follower !== undefined) {
       const { replica, brokerEpoch } = follower
       const { fetchOffset, logStartOffset = 0 } = asked
-      partition.onFollowerFetch({ replica, brokerEpoch, fetchOffset, logStartOffset }, this.#nowMs)
+      partition.leadership?.onFollowerFetch({ replica, brokerEpoch, fetchOffset, logStartOffset }, this.#nowMs)
     }
     if (quotaMs > 0) {
       // The follower's fetch offset still counts. Throttled bytes don't end its wait.
@@ -203,8 +202,8 @@ export class FetchAttempt implements FetchAnswer {
     const watched = {
       partition,
       limit,
-      readableBytesAtRead: partition.readableBytes(limit),
-      stableJumpsAtRead: partition.stableJumps,
+      readableBytesAtRead: partition.changes.readable[limit],
+      stableJumpsAtRead: partition.changes.readable.stableJumps,
       leaderEpochAtRead: partition.leaderEpoch,
       maxBytes,
     }
@@ -272,7 +271,7 @@ export class FetchAttempt implements FetchAnswer {
     const asked = this.#request.partitions[index]!
     const { follower } = this.#request
     if (follower !== undefined && asked.fetchOffset < partition.highWatermark && read.sizeBytes > 0) {
-      noteServed(partition.log, follower.replica, asked.fetchOffset)
+      partition.leadership?.noteServed(follower.replica, asked.fetchOffset)
     }
     const startOver = startOverEpochOf(partition, asked, this.#request, read)
     if (startOver !== undefined) {
@@ -316,7 +315,9 @@ export function checkFollower(
   const refused = partition.checkLeader(currentLeaderEpoch)
   if (refused !== undefined) return refused
   const isStale = brokerEpoch !== -1 && brokerEpoch < (image?.cluster.broker(replica)?.brokerEpoch ?? -1)
-  return isStale || !partition.mayFollow(replica) ? { ok: false, reason: 'not-leader-or-follower' } : undefined
+  return isStale || !partition.leadership!.inSync.mayFollow(replica)
+    ? { ok: false, reason: 'not-leader-or-follower' }
+    : undefined
 }
 
 /** Undefined if the reader's position is in this log. Otherwise a refusal, or the point at which the two logs diverge. */
@@ -350,19 +351,20 @@ export function sendToStore(
   follower: NonNullable<FetchRequest['follower']>,
   fetchOffset: Offset,
 ): ReplicaRefused {
-  partition.deletionWatch?.onFetch({ ...follower, fetchOffset, logStartOffset: fetchOffset }, partition.highWatermark)
+  const { leadership, highWatermark } = partition
+  leadership?.deletionWatch.onFetch({ ...follower, fetchOffset, logStartOffset: fetchOffset }, highWatermark)
   partition.tiered?.remote.wake()
   return { ok: false, reason: 'offset-moved-to-tiered-storage' }
 }
 
 /** A divergence at offset 0, which makes a follower copy the log again, if it would miss a deletion otherwise. */
 function startOverEpochOf(
-  { deletionWatch }: Partition,
+  { leadership }: Partition,
   { fetchOffset, lastFetchedEpoch = -1 as LeaderEpoch }: FetchPartition,
   { follower }: FetchRequest,
   { chunks }: ReadResult,
 ): FetchedPartition['divergingEpoch'] {
-  if (follower === undefined || deletionWatch?.wouldMiss(follower.replica, fetchOffset, chunks) !== true)
+  if (follower === undefined || leadership?.deletionWatch.wouldMiss(follower.replica, fetchOffset, chunks) !== true)
     return undefined
   return startOverEpoch(lastFetchedEpoch)
 }

@@ -1,26 +1,14 @@
-import type { BrokerEpoch, BrokerId, LeaderEpoch } from '../base/index.ts'
+import type { BrokerId, LeaderEpoch } from '../base/index.ts'
 import { type MetadataDelta, type MetadataImage, noLeader, type PartitionImage } from '../metadata/index.ts'
-import type { ClientSecurity } from '../network/index.ts'
-import type { Platform } from '../platform/index.ts'
-import type { Logger, Metrics } from '../telemetry/index.ts'
-import type { FetcherSettings } from './leader-connection.ts'
+import type { Metrics } from '../telemetry/index.ts'
+import type { LeaderOptions } from './leader-connection.ts'
 import { LeaderLink } from './leader-link.ts'
 import type { Partition } from './partition.ts'
-import type { ReplicationQuota } from './replication-quota.ts'
 
-export interface FetchersOptions {
-  readonly platform: Platform
-  readonly logger: Logger
+export interface FetchersOptions extends Omit<LeaderOptions, 'leaderId' | 'endpoint' | 'fetches'> {
   readonly metrics?: Metrics
-  readonly localId: BrokerId
-  /** This broker's epoch; undefined until it is registered. */
-  readonly brokerEpoch: () => BrokerEpoch | undefined
   /** The listener over which brokers replicate. */
   readonly listenerName: string
-  readonly security?: ClientSecurity | undefined
-  readonly settings: FetcherSettings
-  /** Quota for throttled replicas, shared by all fetchers. */
-  readonly quota: ReplicationQuota
 }
 
 /** One link to each leader that this broker follows. */

@@ -1,11 +1,11 @@
 import { type LeaderEpoch, messageOf, type Offset, partitionName, type Uuid } from '../base/index.ts'
-import { StorageError } from '../log/index.ts'
+import { StorageError, startsWithin } from '../log/index.ts'
 import { CorruptBatchError, ErrorCode } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import type { LeaderOptions } from './leader-connection.ts'
 import type { Partition } from './partition.ts'
 import { startAtUploadedState } from './tiering/state-start.ts'
-import { divergenceOf, outOfRangeOf, type Truncation } from './truncation.ts'
+import { divergenceOf, outOfRangeOf, type Truncation, truncate } from './truncation.ts'
 
 /** The first wait after a leader refused a partition; doubled up to a quarter of `replica.fetch.backoff.ms`. */
 const firstRefusedMs = 5
@@ -14,6 +14,25 @@ const firstStoreRetryMs = 100
 const maxStoreRetryMs = 10_000
 /** A leader needs a moment to upload a state, so the first failures are usual. */
 const quietStoreFailures = 4
+
+/** A leader's response for one partition, fetched or pushed. */
+interface LeaderResponse {
+  readonly errorCode: number
+  readonly divergingEpoch: { readonly epoch: number; readonly endOffset: Offset }
+  readonly highWatermark: Offset
+  readonly logStartOffset: Offset
+  readonly records: Buffer | null
+}
+
+/** Work that a response has begun. Pass the errors of `done` to `onFault`. */
+interface Followup {
+  /**
+   * 'log-start': the records were appended, and the log start is moving. After the other kinds the replica must ask for
+   * records anew, and for 'store' that may take long.
+   */
+  readonly kind: 'log-start' | 'position' | 'store'
+  readonly done?: Promise<void>
+}
 
 /** A replica that follows one leader in one leader epoch. It applies the leader's responses, whether fetched or pushed. */
 export class FollowedReplica {
@@ -26,6 +45,10 @@ export class FollowedReplica {
   isCaughtUp: boolean
   /** The log is offline and has reported that. A reopened log gets another `Partition`. */
   isOffline: boolean = false
+  /** The leader lacks records that this member of ISR or ELR knows as committed. It keeps them, and asks to lead. */
+  isAhead: boolean = false
+  /** From the leader's last response. */
+  leaderHighWatermark: Offset = 0
   readonly #options: LeaderOptions
   /** How often in a row the leader refused it. */
   #refusals = 0
@@ -39,6 +62,7 @@ export class FollowedReplica {
     this.partition = partition
     this.leaderEpoch = epoch
     this.isCaughtUp = isInSync
+    partition.following = this
     partition.tiered?.cancelStart()
   }
 
@@ -57,28 +81,67 @@ export class FollowedReplica {
   }
 
   /**
-   * Appends at once, unless `Partition.startsWithin` is true for the records. Returns a promise for that case, for a
-   * move of the log start, and if the log is offline. Pass its errors to `onFault`.
+   * Applies a response whose records were read from `offset`. With OFFSET_OUT_OF_RANGE, `offset` is the leader's log end.
+   * Returns undefined if it was appended and nothing more is to do. Pass its exceptions to `onFault`.
    */
-  append(records: Buffer | null, highWatermark: Offset, logStartOffset: Offset): Promise<void> | undefined {
-    const { partition, leaderEpoch } = this
+  onResponse(response: LeaderResponse, offset: Offset): Followup | undefined {
+    const { errorCode, divergingEpoch, records, highWatermark, logStartOffset } = response
+    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE)
+      return { kind: 'position', done: this.#reset(logStartOffset, offset) }
+    if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
+      return { kind: 'store', done: this.#startFromStore(logStartOffset, true) }
+    }
+    if (errorCode !== ErrorCode.NONE) {
+      this.#onRefused(errorCode)
+      return { kind: 'position' }
+    }
+    if (divergingEpoch.epoch >= 0) return { kind: 'position', done: this.#onDiverged(divergingEpoch) }
+    if (!this.continuesAt(offset)) return { kind: 'position' }
+    if (this.#prefersStore(highWatermark)) return { kind: 'store', done: this.#startFromStore(logStartOffset, false) }
+    return this.append(records, highWatermark, logStartOffset)
+  }
+
+  append(records: Buffer | null, highWatermark: Offset, logStartOffset: Offset): Followup | undefined {
+    const { partition } = this
+    const { log } = partition
     // A failed partition drops records without an error, and the leader would send them again and again.
     if (partition.hasFailed && records?.length) {
-      return Promise.reject(new StorageError('The log is offline', partitionName(partition.topic, partition.partition)))
+      const error = new StorageError('The log is offline', partitionName(partition.topic, partition.partition))
+      return { kind: 'log-start', done: Promise.reject(error) }
     }
     this.#refusals = 0
     // Replicas that are caught up count too, as in Kafka: the limit covers all listed replicas.
     if (partition.isThrottledAsFollower) this.#options.quota.record(records?.length ?? 0)
-    if (partition.startsWithin(records)) return partition.appendFirst(leaderEpoch, records, highWatermark)
-    if (!partition.appendFetched(leaderEpoch, records, highWatermark)) return undefined
-    this.isCaughtUp = highWatermark <= partition.log.logEndOffset
-    return logStartOffset > partition.log.logStartOffset
-      ? partition.followLogStart(leaderEpoch, logStartOffset)
+    if (records !== null && startsWithin(log, records)) {
+      // The append outlasts the response's memory.
+      return { kind: 'position', done: this.#appendFirst(Buffer.from(records), highWatermark) }
+    }
+    if (!partition.appendFetched(this.leaderEpoch, records, highWatermark)) return undefined
+    this.leaderHighWatermark = highWatermark
+    this.isCaughtUp = highWatermark <= log.logEndOffset
+    return logStartOffset > log.logStartOffset
+      ? { kind: 'log-start', done: this.followLogStart(logStartOffset) }
       : undefined
   }
 
+  /** The leader deleted the records below `logStartOffset`. */
+  async followLogStart(logStartOffset: Offset): Promise<void> {
+    const { log, highWatermark } = this.partition
+    await log.deleteRecordsBefore(Math.min(logStartOffset, highWatermark), highWatermark)
+  }
+
+  /** This replica is empty, and starts inside the first batch, as the leader's log does. */
+  async #appendFirst(records: Buffer, highWatermark: Offset): Promise<void> {
+    const { partition, leaderEpoch } = this
+    if (!partition.follows(leaderEpoch)) return
+    await partition.rewriteLog(() => partition.log.startWithin(records))
+    partition.traffic?.countReplicated(records.length)
+    partition.changes.onAppended(partition.log.logEndOffset, records.length)
+    if (partition.appendFetched(leaderEpoch, null, highWatermark)) this.leaderHighWatermark = highWatermark
+  }
+
   /** Truncates the log after a response with a diverging epoch. */
-  onDiverged({ epoch, endOffset }: { readonly epoch: number; readonly endOffset: Offset }): Promise<void> {
+  #onDiverged({ epoch, endOffset }: LeaderResponse['divergingEpoch']): Promise<void> {
     const { log } = this.partition
     this.#refusals = 0
     const message =
@@ -93,7 +156,7 @@ export class FollowedReplica {
   }
 
   /** This replica's end is outside the leader's log, which began later, or ends earlier after an unclean election. */
-  reset(startOffset: Offset, endOffset: Offset): Promise<void> {
+  #reset(startOffset: Offset, endOffset: Offset): Promise<void> {
     const { log } = this.partition
     const fields = { startOffset, endOffset, own: log.logEndOffset }
     return this.#cut(outOfRangeOf(log, startOffset, endOffset), (logger) =>
@@ -102,7 +165,7 @@ export class FollowedReplica {
   }
 
   /** True if this replica is new, and should look for an uploaded state before it copies the leader's whole log (KIP-1023). */
-  prefersStore(highWatermark: Offset): boolean {
+  #prefersStore(highWatermark: Offset): boolean {
     const { tiered, log } = this.partition
     if (tiered === undefined || this.isCaughtUp || this.#storeFailures !== undefined) return false
     return log.logEndOffset === log.logStartOffset && log.logEndOffset < highWatermark && tiered.startsAtLastState
@@ -110,13 +173,13 @@ export class FollowedReplica {
 
   /**
    * Starts the log at an uploaded state, if one fits. The replica is delayed meanwhile. `isRequired`: the leader no longer has
-   * the next records. Pass its errors to `onFault`.
+   * the next records.
    */
-  async startFromStore(logStartOffset: Offset, isRequired: boolean): Promise<void> {
+  async #startFromStore(logStartOffset: Offset, isRequired: boolean): Promise<void> {
     const { partition, leaderEpoch } = this
     const { tiered } = partition
     // This broker's metadata is behind the leader's, or ahead of it.
-    if (tiered === undefined) return this.onRefused(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
+    if (tiered === undefined) return this.#onRefused(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
     this.delayedUntilMs = Number.POSITIVE_INFINITY
     const start = { partition, tiered, leaderEpoch, logStartOffset, isRequired }
     const problem = await startAtUploadedState(this.#options, start).then(
@@ -134,7 +197,7 @@ export class FollowedReplica {
   }
 
   /** Leadership is moving, or one side's metadata lags, usually briefly. New metadata settles it. */
-  onRefused(errorCode: number): void {
+  #onRefused(errorCode: number): void {
     this.delay(firstRefusedMs * 2 ** this.#refusals++)
     this.#logger.debug({ errorCode }, 'leader rejected a fetch')
   }
@@ -156,18 +219,25 @@ export class FollowedReplica {
     this.delayedUntilMs = platform.clock.monotonic() + Math.min(delayMs, settings.backoffMs / 4)
   }
 
-  /** Backs off if nothing was truncated, because the leader would repeat its response at once. */
+  /**
+   * Drops the records that the leader lacks. A member of ISR or ELR keeps committed records, and `isAhead` instead: only a leader
+   * that has lost them would ask that. Backs off if nothing was truncated, because the leader would repeat its response at once.
+   */
   async #cut(truncation: Truncation, tell: (logger: Logger) => void): Promise<void> {
-    const { partition, leaderEpoch } = this
-    const { log, isAhead: wasAhead, highWatermark } = partition
+    const { partition, isAhead: wasAhead } = this
+    const { log, highWatermark } = partition
     const { logEndOffset, latestEpoch } = log
-    const truncated = partition.truncateToLeader(leaderEpoch, truncation)
-    if (!partition.isAhead) tell(this.#logger)
-    else if (!wasAhead) {
-      const fields = { offset: truncation.divergesAt, highWatermark }
-      this.#logger.error(fields, 'leader lacks committed records: asking the controller to replace it')
+    if (partition.follows(this.leaderEpoch)) {
+      this.isAhead = partition.isEligible && truncation.divergesAt < highWatermark
+      this.isAhead &&= this.#options.onAhead?.(partition) ?? false
+      if (!this.isAhead) {
+        tell(this.#logger)
+        await partition.rewriteLog(() => truncate(log, truncation))
+      } else if (!wasAhead) {
+        const fields = { offset: truncation.divergesAt, highWatermark }
+        this.#logger.error(fields, 'leader lacks committed records: asking the controller to replace it')
+      }
     }
-    await truncated
     if (log.logEndOffset === logEndOffset && log.latestEpoch === latestEpoch) this.delay()
   }
 

@@ -48,7 +48,9 @@ export class FullFollowers {
       if (leaderId === noLeader || leaderId === localId || this.#asked.has(leaderId)) continue
       this.#asked.add(leaderId)
       this.#follow(leaderId, led)
-        .catch((error: unknown) => logger.debug({ leaderId, error: messageOf(error) }, 'log starts were not followed'))
+        .catch((error: unknown) =>
+          logger.debug({ leaderId, error: messageOf(error) }, 'could not get log start offsets from the leader'),
+        )
         .finally(() => this.#asked.delete(leaderId))
     }
   }

@@ -13,7 +13,7 @@ export interface FollowerFetch {
   readonly hasMoreUnderWay?: boolean
 }
 
-/** Another ISR that this leader wants the controller to make so. */
+/** An ISR that this leader requests from the controller. */
 export interface WantedIsr {
   readonly isr: readonly BrokerId[]
   /** Epoch of the partition state that this change is based on. */
@@ -75,12 +75,16 @@ export class InSyncReplicas {
       this.#wanted = asked
       this.#partitionEpoch = asked.partitionEpoch
     }
-    // Members begin with a whole lag time to show themselves.
+    // Each member has the whole lag time for its first fetch.
     for (const replica of image.isr) if (replica !== localId) this.#followers.set(replica, unknownFollower(nowMs))
   }
 
   get committed(): readonly BrokerId[] {
     return this.#committed
+  }
+
+  get replicaCount(): number {
+    return this.#replicas.length
   }
 
   get partitionEpoch(): PartitionEpoch {
@@ -96,6 +100,11 @@ export class InSyncReplicas {
   /** Sent to the controller, or to be sent, and not answered. */
   get wanted(): WantedIsr | undefined {
     return this.#wanted
+  }
+
+  /** True for a member of the committed ISR. */
+  has(replica: BrokerId): boolean {
+    return this.#committed.includes(replica)
   }
 
   /** Another broker that has a replica. */
@@ -201,7 +210,7 @@ export class InSyncReplicas {
   }
 
   /** The highest offset that this leader and `count` members in all have stored. The ISR has at least `count`. */
-  offsetHeldBy(count: number, localOffset: Offset): Offset {
+  offsetStoredBy(count: number, localOffset: Offset): Offset {
     const offsets = this.#committed.map((each) => (each === this.#localId ? localOffset : this.offsetOf(each)))
     return Math.min(localOffset, offsets.sort((a, b) => b - a)[count - 1]!)
   }

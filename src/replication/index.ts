@@ -3,16 +3,17 @@
  *
  * In reading order: `ReplicaService` (the contract for the APIs), `ReplicaManager` (follows the metadata, opens logs),
  * `PendingAppends` (a Produce request), `ReplicaReads` and `FetchAttempt` (fetches),
- * `Partition` (role, high watermark, waiting answers), `partition-state.ts` (the high watermark's rule),
+ * `leader-writes.ts` (appends and DeleteRecords), `Partition` (role and high watermark), `partition-state.ts` (its rule),
  * `longPoll` and `DelayedFetch` (its wait), `FetchSessions` (state of incremental fetches),
- * `PartitionChanges` (wakes the readers of an idle partition).
+ * `PartitionChanges` (the feed that wakes all readers).
  *
- * A leader uses `InSyncReplicas` (progress of followers, and the ISR) and `IsrChanges` (requests to the controller). A follower
- * uses `Fetchers` (assigns partitions to leaders), `LeaderLink` (chooses the protocol for one) and `FollowedReplica` (applies responses).
+ * A leader has a `Leadership` for each epoch, with the waiting requests and `InSyncReplicas` (progress of followers, and the ISR).
+ * `IsrChanges` sends its requests to the controller. A follower uses
+ * `Fetchers` (assigns partitions to leaders), `LeaderLink` (chooses the protocol for one) and `FollowedReplica` (applies responses).
  * `push/` has both ends of the API Replicate; docs/internals/replication.md describes it. With a leader that does not push,
  * the follower uses `ReplicaFetcher` and `FetchSessionClient` (its fetch session).
  *
- * `SlowFollowers` removes a follower that holds up acks=all from the ISR. `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
+ * `SlowFollowers` removes a follower that delays acks=all from the ISR. `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
  *
  * `truncation.ts` fits a follower's log to its leader's. `ReplicaRepairs` repairs damaged replicas, and reports logs to the
  * controller for an election.
@@ -43,7 +44,7 @@
  * - Replicas that are throttled (`ReplicationQuotas`, KIP-73) are left out of fetches while above their rate, those in the ISR never.
  *   They come last in an answer, and their withheld bytes end no wait, so they slow no others.
  * - A consumer's session reads only its list of changes. A partition leaves the list only while its watch is started, and
- *   every change that a read could show goes through `PartitionChanges.tell`.
+ *   every change that a read could show goes through `PartitionChanges`.
  * - A fetch session may be evicted at any moment. Sessions add no cost to a fetch without one.
  *
  * Everything runs on the event loop. Called by `api/` (requests), by `node/` (metadata changes), by the logs (flushed offsets).

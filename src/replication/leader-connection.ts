@@ -1,4 +1,4 @@
-import type { BrokerEpoch, BrokerId } from '../base/index.ts'
+import type { BrokerEpoch, BrokerId, TopicPartition } from '../base/index.ts'
 import { type ClientSecurity, KafkaClient } from '../network/index.ts'
 import type { Platform } from '../platform/index.ts'
 import type { Counter, Logger } from '../telemetry/index.ts'
@@ -37,6 +37,8 @@ export interface LeaderOptions {
   readonly fetches?: Counter | undefined
   /** Quota for throttled replicas, shared by all fetchers of this broker. */
   readonly quota: ReplicationQuota
+  /** The leader lacks committed records of this replica. Returns false if the controller cannot be told. */
+  readonly onAhead?: (replica: TopicPartition) => boolean
 }
 
 /** The first wait after a failure; doubled up to the setting. */

@@ -130,8 +130,8 @@ export class LeaderLink {
 
   #assign(replica: FollowedReplica): void {
     const attempt = this.#attempt
-    const { topicId, partition, leaderEpoch, isCaughtUp } = replica
-    attempt.fetcher?.follow(topicId, partition, leaderEpoch, isCaughtUp)
+    const { partition } = replica
+    attempt.fetcher?.follow(replica)
     if (attempt.push === undefined) return
     const { threads, receivers } = attempt.push
     const thread = threads.threadOf(partition.topic, partition.partition)

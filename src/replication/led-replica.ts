@@ -1,6 +1,6 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
 import type { PartitionLog } from '../log/index.ts'
-import type { PartitionWatcher } from './partition-watchers.ts'
+import type { PartitionWatcher } from './partition-changes.ts'
 import type { ReplicaRefused, ReplicaService } from './service.ts'
 
 type ConsumerLimit = 'committed' | 'stable'

@@ -1,3 +1,6 @@
+import type { Offset } from '../base/index.ts'
+import { ReadableBytes, type ReadLimit } from './readable-bytes.ts'
+
 /** 'appended' moves only the log end, and 'committed' only the high watermark or the last stable offset. */
 export type ChangeKind = 'appended' | 'committed' | 'other'
 
@@ -37,12 +40,26 @@ export interface ChangeListener {
   onChanged(kind: ChangeKind): void
 }
 
-/** Reports every change of a partition's offsets, role or ISR. Between two changes a read has the same result. */
+/** Told when more can be read below one read limit, until it is removed. */
+export interface PartitionWatcher {
+  /** More can be read, or the partition changed its role or went offline. Must not call `unwatch` itself. */
+  onChanged(): void
+  /** Called only for watchers of 'committed'. */
+  onLogStartMoved?(): void
+}
+
+/**
+ * The feed of a partition's changes of offsets, role or ISR. Between two changes a read has the same result. Each event
+ * has one method, which decides who hears of it: push subscriptions, idle fetch sessions, and readers that wait.
+ */
 export class PartitionChanges implements ChangeSource {
   count = 0
+  readonly readable: ReadableBytes = new ReadableBytes()
+  readonly listeners: ChangeListener[] = []
   /** Each is told once. So a session that its client has left costs nothing after one change. */
   readonly #watches: ChangeWatch[] = []
-  readonly listeners: ChangeListener[] = []
+  /** Arrays, because a long poll joins and leaves all its partitions. */
+  readonly #watchers: Record<ReadLimit, PartitionWatcher[]> = { stable: [], committed: [], appended: [] }
 
   add(watch: ChangeWatch): void {
     this.#watches.push(watch)
@@ -60,7 +77,49 @@ export class PartitionChanges implements ChangeSource {
     removeFrom(this.listeners, listener)
   }
 
-  tell(kind: ChangeKind = 'other'): void {
+  watch(limit: ReadLimit, watcher: PartitionWatcher): void {
+    this.#watchers[limit].push(watcher)
+  }
+
+  unwatch(limit: ReadLimit, watcher: PartitionWatcher): void {
+    removeFrom(this.#watchers[limit], watcher)
+  }
+
+  onAppended(endOffset: Offset, sizeBytes: number): void {
+    this.#tell('appended')
+    this.readable.noteAppended(endOffset, sizeBytes)
+    wake(this.#watchers.appended)
+  }
+
+  onCommitted(highWatermark: Offset, lastStableOffset: Offset): void {
+    this.#advance(highWatermark, lastStableOffset)
+    wake(this.#watchers.committed)
+  }
+
+  /** The last stable offset may have moved with it. */
+  onLogStartMoved(highWatermark: Offset, lastStableOffset: Offset): void {
+    this.#advance(highWatermark, lastStableOffset)
+    this.#tell('other')
+    for (const watcher of this.#watchers.committed) watcher.onLogStartMoved?.()
+  }
+
+  /** The metadata or the ISR has changed, or the log was truncated. */
+  onStateChanged(): void {
+    this.#tell('other')
+  }
+
+  /** The leader epoch has ended, or the log has failed. */
+  onInterrupted(): void {
+    this.#tell('other')
+    for (const watchers of Object.values(this.#watchers)) wake(watchers)
+  }
+
+  #advance(highWatermark: Offset, lastStableOffset: Offset): void {
+    this.#tell('committed')
+    if (this.readable.advance(highWatermark, lastStableOffset)) wake(this.#watchers.stable)
+  }
+
+  #tell(kind: ChangeKind): void {
     this.count++
     for (const listener of this.listeners) listener.onChanged(kind)
     // Consumers see nothing of an append before its commit.
@@ -70,6 +129,10 @@ export class PartitionChanges implements ChangeSource {
       watch.onChanged()
     }
   }
+}
+
+function wake(watchers: readonly PartitionWatcher[]): void {
+  for (const watcher of watchers) watcher.onChanged()
 }
 
 function removeFrom<T>(items: T[], item: T): void {

@@ -1,4 +1,5 @@
 import type { Timer, Timers } from '../platform/index.ts'
+import { appendBatch } from './leader-writes.ts'
 import type { OffsetWaiter, WaitOutcome } from './offset-waiters.ts'
 import { type Found, Partition } from './partition.ts'
 import type { AppendOutcome, AppendRequest, AppendSettings, ReplicaRefused } from './service.ts'
@@ -88,7 +89,7 @@ export class PendingAppends implements OffsetWaiter {
       this.#answer(slot, partition)
       return
     }
-    const outcome = partition.append(records, settings)
+    const outcome = appendBatch(partition, records, settings)
     if (outcome instanceof Promise) this.#waitLater(slot, partition, outcome)
     else this.#wait(slot, partition, outcome)
   }
@@ -116,7 +117,9 @@ export class PendingAppends implements OffsetWaiter {
     this.#timer = undefined
     for (let slot = 0; slot < this.#isWaiting.length; slot++) {
       if (this.#isWaiting[slot] !== true) continue
-      this.#partitions[slot]!.stopWaiting(this, slot)
+      const { leadership } = this.#partitions[slot]!
+      leadership?.commitWaiters.remove(this, slot)
+      leadership?.flushWaiters.remove(this, slot)
       this.onWaited('request-timed-out', slot)
     }
   }

@@ -1,18 +1,13 @@
-import { type LeaderEpoch, messageOf, type Uuid } from '../base/index.ts'
+import { messageOf, type Offset, type Uuid } from '../base/index.ts'
 import type { KafkaClient } from '../network/index.ts'
 import type { Timer } from '../platform/index.ts'
 import { apis, ErrorCode, type FetchResponse } from '../protocol/index.ts'
 import { FetchSessionClient, type PartitionFetch } from './fetch-session-client.ts'
-import { FollowedReplica } from './followed-replica.ts'
+import type { FollowedReplica } from './followed-replica.ts'
 import { backoffMsOf, connectToLeader, type LeaderOptions } from './leader-connection.ts'
 import type { Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
 import { SilenceLimit } from './silence-limit.ts'
-
-class Followed extends FollowedReplica {
-  /** Number of the last fetch that included it. */
-  fetchNumber = -1
-}
 
 type PartitionAnswer = FetchResponse['responses'][number]['partitions'][number]
 
@@ -32,10 +27,11 @@ const interruptMs = 10
 export class ReplicaFetcher {
   readonly #options: LeaderOptions
   /** By topic name. */
-  readonly #followed = new PartitionMap<Followed>()
+  readonly #followed = new PartitionMap<FollowedReplica>()
   /** Topic names by id, for the partitions of the fetch under way. */
   readonly #fetchedTopics = new Map<Uuid, string>()
-  #fetchNumber = 0
+  /** The replicas of the fetch under way, with their fetch offsets. The response applies to no others. */
+  #fetchOffsets = new Map<FollowedReplica, Offset>()
   readonly #session = new FetchSessionClient()
   readonly #silence: SilenceLimit
   #client: KafkaClient | undefined
@@ -59,8 +55,8 @@ export class ReplicaFetcher {
     return this.#followed.size === 0
   }
 
-  follow(topicId: Uuid, partition: Partition, leaderEpoch: LeaderEpoch, isInSync = false): void {
-    const followed = new Followed(this.#options, topicId, partition, leaderEpoch, isInSync)
+  follow(followed: FollowedReplica): void {
+    const { partition } = followed
     this.#followed.set(partition.topic, partition.partition, followed)
     this.#hasNew = true
     this.#wake?.()
@@ -104,7 +100,7 @@ export class ReplicaFetcher {
   }
 
   /** Returns the partitions that may be fetched now, with their appends on disk. */
-  async #prepare(): Promise<readonly Followed[]> {
+  async #prepare(): Promise<readonly FollowedReplica[]> {
     this.#hasNew = false
     const nowMs = this.#options.platform.clock.monotonic()
     const { isExceeded } = this.#options.quota
@@ -131,7 +127,7 @@ export class ReplicaFetcher {
   }
 
   /** False: nothing came of it, and the next attempt should wait. */
-  async #fetchOnce(due: readonly Followed[]): Promise<boolean> {
+  async #fetchOnce(due: readonly FollowedReplica[]): Promise<boolean> {
     const client = await this.#connect()
     if (client === undefined) return false
     if (this.#hasNew) return true // more partitions may have come; a long poll without them would delay them
@@ -179,25 +175,24 @@ export class ReplicaFetcher {
   }
 
   /** A long poll ends when those that it leaves out may be fetched: they were delayed, or wait for the quota. */
-  #maxWaitMs(due: readonly Followed[]): number {
+  #maxWaitMs(due: readonly FollowedReplica[]): number {
     const { maxWaitMs } = this.#options.settings
     return due.length === this.#followed.size ? maxWaitMs : Math.min(maxWaitMs, Math.ceil(this.#nextDelayMs(due)))
   }
 
-  /** Notes the partitions of a fetch, so that the response applies to no others. */
-  #beginFetch(due: readonly Followed[]): PartitionFetch[] {
-    this.#fetchNumber++
+  #beginFetch(due: readonly FollowedReplica[]): PartitionFetch[] {
+    this.#fetchOffsets = new Map()
     this.#fetchedTopics.clear()
     let lastTopicId: Uuid | undefined
     return due.map((followed) => {
       if (followed.topicId !== lastTopicId) this.#fetchedTopics.set(followed.topicId, followed.partition.topic)
       lastTopicId = followed.topicId
-      followed.fetchNumber = this.#fetchNumber
+      this.#fetchOffsets.set(followed, followed.partition.log.logEndOffset)
       return this.#fetchOf(followed)
     })
   }
 
-  #fetchOf({ topicId, partition, leaderEpoch }: Followed): PartitionFetch {
+  #fetchOf({ topicId, partition, leaderEpoch }: FollowedReplica): PartitionFetch {
     const { log } = partition
     return {
       topicId,
@@ -216,48 +211,45 @@ export class ReplicaFetcher {
       const topic = this.#fetchedTopics.get(topicId) ?? ''
       for (const answer of partitions) {
         const followed = this.#followed.get(topic, answer.partitionIndex)
-        if (followed?.fetchNumber !== this.#fetchNumber || followed.topicId !== topicId) continue
-        const work = this.#onAnswer(followed, answer)
+        const offset = followed && this.#fetchOffsets.get(followed)
+        if (offset === undefined || followed?.topicId !== topicId) continue
+        const isOutOfRange = answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE
+        const work = isOutOfRange ? this.#onOutOfRange(followed, answer) : this.#onAnswer(followed, answer, offset)
         if (work !== undefined) slow.push(work.catch((error: unknown) => this.#onPartitionFault(followed, error)))
       }
     }
     await Promise.all(slow)
   }
 
-  /** Appends synchronously. Returns a promise for any slower work. */
-  #onAnswer(followed: Followed, answer: PartitionAnswer): Promise<void> | undefined {
-    const { errorCode, divergingEpoch, records, highWatermark, logStartOffset } = answer
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#startAnew(followed)
+  /** Appends synchronously. Returns a promise for any slower work that the next fetch waits for. */
+  #onAnswer(followed: FollowedReplica, answer: PartitionAnswer, offset: Offset): Promise<void> | undefined {
     try {
-      if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) this.#startFromStore(followed, logStartOffset, true)
-      else if (errorCode !== ErrorCode.NONE) followed.onRefused(errorCode)
-      else if (divergingEpoch.epoch >= 0) return followed.onDiverged(divergingEpoch)
-      else if (followed.prefersStore(highWatermark)) this.#startFromStore(followed, logStartOffset, false)
-      else return followed.append(records, highWatermark, logStartOffset)
+      const followup = followed.onResponse(answer, offset)
+      if (followup?.kind !== 'store') return followup?.done
+      followup.done!.then(
+        () => this.#wake?.(),
+        (error: unknown) => this.#onPartitionFault(followed, error),
+      )
     } catch (error) {
       this.#onPartitionFault(followed, error)
     }
     return undefined
   }
 
-  /** The other partitions do not wait for the store. */
-  #startFromStore(followed: Followed, logStartOffset: number, isRequired: boolean): void {
-    followed.startFromStore(logStartOffset, isRequired).then(
-      () => this.#wake?.(),
-      (error: unknown) => this.#onPartitionFault(followed, error),
-    )
-  }
-
-  async #startAnew(followed: Followed): Promise<void> {
-    const [startOffset, endOffset] = await Promise.all([
+  /** The response lacks the leader's log start and end. */
+  async #onOutOfRange(followed: FollowedReplica, answer: PartitionAnswer): Promise<void> {
+    const [logStartOffset, endOffset] = await Promise.all([
       this.#leaderOffset(followed, earliestTimestamp),
       this.#leaderOffset(followed, latestTimestamp),
     ])
-    if (startOffset === undefined || endOffset === undefined) followed.delay()
-    else await followed.reset(startOffset, endOffset)
+    if (logStartOffset === undefined || endOffset === undefined) followed.delay()
+    else await this.#onAnswer(followed, { ...answer, logStartOffset }, endOffset)
   }
 
-  async #leaderOffset({ topicId, partition, leaderEpoch }: Followed, timestamp: bigint): Promise<number | undefined> {
+  async #leaderOffset(
+    { topicId, partition, leaderEpoch }: FollowedReplica,
+    timestamp: bigint,
+  ): Promise<number | undefined> {
     const client = this.#client
     if (client === undefined || topicId === undefined) return undefined
     const answer = await client.request(apis.ListOffsets, listOffsetsVersion, {
@@ -322,7 +314,7 @@ export class ReplicaFetcher {
   // ---- waiting ----
 
   /** Until the first of those that are not `due` may be fetched. */
-  #nextDelayMs(due: readonly Followed[] = []): number {
+  #nextDelayMs(due: readonly FollowedReplica[] = []): number {
     const { platform, quota } = this.#options
     const nowMs = platform.clock.monotonic()
     const isDue = new Set(due)
@@ -348,11 +340,11 @@ export class ReplicaFetcher {
 
   // ---- faults of one partition ----
 
-  #isFollowed(followed: Followed): boolean {
+  #isFollowed(followed: FollowedReplica): boolean {
     return this.#followed.get(followed.partition.topic, followed.partition.partition) === followed
   }
 
-  #onPartitionFault(followed: Followed, error: unknown): void {
+  #onPartitionFault(followed: FollowedReplica, error: unknown): void {
     followed.onFault(error)
     // The partition may have another log by now.
     if (followed.isOffline && this.#isFollowed(followed)) this.unfollow(followed.partition)

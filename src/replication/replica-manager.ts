@@ -27,6 +27,7 @@ import type { FetchPart } from './fetch-part.ts'
 import { Fetchers, type FetchersOptions } from './fetchers.ts'
 import type { IsrAnswer, WantedIsr } from './in-sync-replicas.ts'
 import { type AskForIsrs, IsrChanges } from './isr-changes.ts'
+import { deleteRecords } from './leader-writes.ts'
 import type { LedReplica, LedReplicas } from './led-replica.ts'
 import { type Found, Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
@@ -120,7 +121,7 @@ export interface ReplicaManagerOptions extends TieringOptions {
   readonly owns?: ((topic: string, partition: number) => boolean) | undefined
 }
 
-/** A partition of the image that this broker holds, while its log opens and afterwards. */
+/** A partition of the image with a replica on this broker, while its log opens and afterwards. */
 interface Hosted {
   readonly topic: string
   readonly topicId: Uuid
@@ -132,7 +133,7 @@ interface Hosted {
   readonly isNew: boolean
   /** See `PartitionOptions.wasEmptied`. */
   readonly wasEmptied: boolean
-  /** The last that was asked of the controller and not refused; outlives the log's failure. */
+  /** The last ISR that was requested and not refused. It outlives a failure of the log. */
   askedIsr: WantedIsr | undefined
   /** Settles when `partition` or `failure` is set. */
   readonly opened: Promise<void>
@@ -168,6 +169,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       localId,
       brokerEpoch,
       quota: quotas.follower,
+      onAhead: ({ topic, partition }) => {
+        options.onReplicaChange?.(this.hosted(topic, partition)!)
+        return takesReplicaReports(this.#image!)
+      },
       ...options.fetching,
     })
     this.#slowFollowers = new SlowFollowers(
@@ -214,7 +219,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     for (const { topic, partitions } of delta.changedTopics.values()) {
       for (const index of partitions) this.#applyPartition(topic, topic.partitions[index]!, image, isNew)
     }
-    if (fenced.length > 0) for (const { partition } of this.#hosted.values()) partition?.onBrokerFenced()
+    // DeleteRecords does not wait for a fenced broker, even if its fence leaves the partition as it is.
+    if (fenced.length > 0) for (const { partition } of this.#hosted.values()) partition?.leadership?.checkProgress()
     const { brokers, topics } = delta.changedConfigs
     if (brokers.size > 0) this.#updateConfigs(image.topics.all(), image)
     else if (topics.size > 0) this.#updateConfigs(topicsNamed(topics, image), image)
@@ -254,7 +260,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     this.#open(name, topic, partitionImage, image, isNew)
   }
 
-  /** `before`: the deletion of the log that it has an empty one in place of. */
+  /** `before` is the deletion of the log that an empty one replaces. */
   #open(
     name: string,
     topic: TopicImage,
@@ -264,7 +270,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     before?: Promise<void>,
   ): Hosted {
     const opening = deferred<void>()
-    before?.catch(() => undefined) // seen when its turn comes
+    before?.catch(() => undefined) // `#openLog` handles it
     const hosted: Hosted = {
       topic: topic.name,
       topicId: topic.topicId,
@@ -315,12 +321,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       minInSyncReplicas: () => hosted.config.minInSyncReplicas,
       mayJoinIsr: (replica, brokerEpoch) =>
         this.#mayJoinIsr(replica, brokerEpoch) && this.#slowFollowers.admits(hosted.partition!, replica),
-      onHeld: (partition) => this.#slowFollowers.watch(partition),
+      onUncommitted: () => this.#slowFollowers.watch(hosted.partition!),
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),
-      onAhead: () => {
-        this.#options.onReplicaChange?.(hosted)
-        return takesReplicaReports(this.#image!)
-      },
       onFault: (error) => this.#options.logger.error({ partition: name, error }, 'request failed in a partition'),
     })
     this.#configure(hosted.partition, hosted)
@@ -371,7 +373,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const hosted = this.#hosted.get(name)
     if (hosted?.partition !== partition) return
     hosted.askedIsr = wanted
-    const epochOf = (replica: BrokerId) => (replica === localId ? brokerEpoch() : partition.brokerEpochOf(replica))
+    const epochOf = (replica: BrokerId) =>
+      replica === localId ? brokerEpoch() : partition.leadership?.inSync.brokerEpochOf(replica)
     const request = {
       topicId: hosted.topicId,
       partition: partition.partition,
@@ -388,7 +391,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (hosted?.askedIsr !== wanted) return
     // An accepted or outdated change is settled by the metadata. Until then a reopened log counts it.
     if (!answer.ok && answer.reason === 'refused') hosted.askedIsr = undefined
-    hosted.partition?.onIsrAnswer(wanted, answer)
+    hosted.partition?.changes.onStateChanged()
+    hosted.partition?.leadership?.onIsrAnswer(wanted, answer)
   }
 
   /** Looks at the followers' lag twice within the time that they may have. */
@@ -396,7 +400,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (this.#lagTimer !== undefined || this.#isStopped) return
     const { platform, maxLagMs } = this.#options
     const look = (): void => {
-      for (const { partition } of this.#hosted.values()) partition?.shrinkIsr(maxLagMs)
+      for (const { partition } of this.#hosted.values()) partition?.leadership?.shrinkIsr(maxLagMs)
       this.#lagTimer = platform.timers.set(maxLagMs / 2, look)
     }
     this.#lagTimer = platform.timers.set(maxLagMs / 2, look)
@@ -411,17 +415,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     }
   }
 
-  #forget(name: string): void {
-    const { topic, image } = this.#hosted.get(name)!
-    this.#hosted.delete(name)
-    this.#hostedByTopic.delete(topic, image.partition)
-  }
-
   #remove(name: string, hosted: Hosted): void {
-    this.#forget(name)
-    const { partition } = hosted
-    if (partition?.isLeader) this.#tellResigned(partition, partition.leaderEpoch)
-    if (partition !== undefined) this.#fetchers.unfollow(partition)
+    this.#leave(name, hosted)
     void this.#background.add(() => this.#removeLog(name, hosted))
   }
 
@@ -431,16 +426,15 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     await hosted.opened
     // A topic of the same name that was made meanwhile replaces the log itself.
     if (this.#hosted.has(name)) return
-    const separator = name.lastIndexOf('-')
-    await deleteLog(this.#options, name.slice(0, separator), Number(name.slice(separator + 1)))
+    await deleteLog(this.#options, hosted.topic, hosted.image.partition)
   }
 
-  /** Stops serving the partition and answers its waiting requests. */
-  #leave(name: string, { partition }: Hosted): void {
-    this.#forget(name)
+  /** Stops serving and following the partition. */
+  #leave(name: string, { topic, image, partition }: Hosted): void {
+    this.#hosted.delete(name)
+    this.#hostedByTopic.delete(topic, image.partition)
     if (partition?.isLeader) this.#tellResigned(partition, partition.leaderEpoch)
     if (partition !== undefined) this.#fetchers.unfollow(partition)
-    partition?.remove()
   }
 
   #updateConfigs(topics: Iterable<TopicImage>, image: MetadataImage): void {
@@ -456,7 +450,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
         const { minInSyncReplicas } = hosted.config
         hosted.config = config
         if (hosted.partition !== undefined) this.#configure(hosted.partition, hosted)
-        if (config.minInSyncReplicas !== minInSyncReplicas) hosted.partition?.onMinInSyncChanged()
+        // A lower minimum may commit records, and followers report nothing about an idle partition.
+        if (config.minInSyncReplicas !== minInSyncReplicas) hosted.partition?.leadership?.maybeCommit()
       }
     }
     this.#options.logs.updateTopicConfigs(configs, partitions)
@@ -475,7 +470,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (hosted.partition !== undefined) this.#fetchers.unfollow(hosted.partition)
     hosted.partition?.remove()
     if (topic === undefined) return
-    // Whether the controller has made it so by now isn't known: the high watermark counts it until that is.
+    // The controller may have accepted the requested ISR, so the high watermark goes on counting it.
     this.#open(partitionName(topicName, partition), topic, hosted.image, image, hosted.isNew).askedIsr = hosted.askedIsr
   }
 
@@ -504,6 +499,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
         const hosted = this.#hosted.get(name)
         if (hosted === undefined) continue
         this.#leave(name, hosted)
+        hosted.partition?.remove()
         const deleted = hosted.opened.then(() => this.#options.logs.delete(topic.name, partition))
         // A partition that could not be opened may have a log in a directory that allows no deletion.
         const isNew = hosted.isNew || hosted.partition !== undefined
@@ -646,7 +642,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
         resolve({ ok: false, reason: 'request-timed-out' })
       })
       const isAlive = (replica: BrokerId) => this.#image?.cluster.broker(replica)?.fenced === false
-      void partition.deleteRecords(request.beforeOffset, isAlive, overdue.signal).then((outcome) => {
+      void deleteRecords(partition, request.beforeOffset, isAlive, overdue.signal).then((outcome) => {
         timer.cancel()
         resolve(outcome)
       })

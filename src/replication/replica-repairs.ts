@@ -88,7 +88,10 @@ export class ReplicaRepairs {
   /** Call when a replica's metadata has changed, its log has opened or failed to, or it is ahead of its leader. */
   onChange(replica: HostedReplica): void {
     const { topic, image, failure, partition } = replica
-    if (image.replicas.length > 1 && (image.leader === noLeader || failure !== undefined || partition?.isAhead)) {
+    if (
+      image.replicas.length > 1 &&
+      (image.leader === noLeader || failure !== undefined || partition?.following?.isAhead)
+    ) {
       if (this.#watch(topic, image.partition).reportedEpoch !== image.partitionEpoch) this.#runSoon()
     } else if (this.#options.logs.isInDoubt(topic, image.partition)) {
       this.#watch(topic, image.partition)
@@ -172,7 +175,7 @@ export class ReplicaRepairs {
     if (partition === undefined || partition.hasFailed) return undefined
     // The doubt must outlast a crash while the log is restored.
     if (partition.tiered?.isRestoring) return 'wait'
-    if (partition.isAhead) return logReport(partition.log, 'ahead')
+    if (partition.following?.isAhead) return logReport(partition.log, 'ahead')
     if (!hasLeader || !isInSync || !logs.isInDoubt(topic, index)) return undefined
     return this.#start(watched, 'replica cannot be marked as intact', () => logs.clearDoubt(topic, index))
   }

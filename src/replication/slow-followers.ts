@@ -39,7 +39,7 @@ const minRepeatWindowMs = 30_000
  * Removes a follower from an ISR when it lacks a record that enough other replicas have had for `maxDelayMs`, so that acks=all
  * doesn't wait for one slow disk or link. Enough is a majority and min.insync.replicas, the leader included.
  *
- * Only partitions whose high watermark is held back are examined. Time is counted in timer ticks, so a pause of this event
+ * Only partitions with uncommitted records are examined. Time is counted in timer ticks, so a pause of this event
  * loop counts as one tick. A record counts once the leader has stored it, so a slow leader expels nobody (KAFKA-8733).
  *
  * Under light load a slow follower soon reaches the high watermark again. So it must keep up for a while before it returns,
@@ -50,7 +50,7 @@ export class SlowFollowers {
   readonly #maxDelayMs: number
   readonly #onChange: (replica: BrokerId, isSlow: boolean) => void
   /** Undefined until the first tick. */
-  readonly #held = new Map<WatchedLeader, (Mark & { readonly inSync: InSyncReplicas }) | undefined>()
+  readonly #waiting = new Map<WatchedLeader, (Mark & { readonly inSync: InSyncReplicas }) | undefined>()
   readonly #probations = new Map<BrokerId, Probation>()
   readonly #lastProbations = new Map<BrokerId, { readonly durationMs: number; readonly endedMs: number }>()
   #timer: Timer | undefined
@@ -65,8 +65,8 @@ export class SlowFollowers {
 
   /** Call when the leader has stored records that are not committed. */
   watch(partition: WatchedLeader): void {
-    if (this.#held.has(partition)) return
-    this.#held.set(partition, undefined)
+    if (this.#waiting.has(partition)) return
+    this.#waiting.set(partition, undefined)
     if (this.#timer === undefined) this.#scheduleTick()
   }
 
@@ -92,28 +92,28 @@ export class SlowFollowers {
     if (this.#isStopped) return
     this.#timer = this.#time.timers.set(tickMs, () => {
       for (const [replica, probation] of this.#probations) this.#checkProbation(replica, probation)
-      for (const partition of this.#held.keys()) this.#checkHeld(partition)
+      for (const partition of this.#waiting.keys()) this.#checkWaiting(partition)
       this.#timer = undefined
-      if (this.#held.size + this.#probations.size > 0) this.#scheduleTick()
+      if (this.#waiting.size + this.#probations.size > 0) this.#scheduleTick()
     })
   }
 
-  #checkHeld(partition: WatchedLeader): void {
+  #checkWaiting(partition: WatchedLeader): void {
     const { inSync, highWatermark, log } = partition
     const enoughCount = inSync?.enoughCount(partition.minInSyncReplicas()) ?? 0
     if (inSync === undefined || highWatermark >= log.storedOffset || inSync.committed.length <= enoughCount) {
-      this.#held.delete(partition)
+      this.#waiting.delete(partition)
       return
     }
-    const mark = this.#held.get(partition)
+    const mark = this.#waiting.get(partition)
     if (mark?.inSync !== inSync || inSync.below(mark.offset).length === 0) {
-      this.#held.set(partition, { inSync, offset: inSync.offsetHeldBy(enoughCount, log.storedOffset), ageMs: 0 })
+      this.#waiting.set(partition, { inSync, offset: inSync.offsetStoredBy(enoughCount, log.storedOffset), ageMs: 0 })
       return
     }
     mark.ageMs += tickMs
     if (mark.ageMs < this.#maxDelayMs) return
     const removed = inSync.shrinkEarly(mark.offset, enoughCount)
-    if (inSync.wanted === undefined || removed.length > 0) this.#held.set(partition, undefined)
+    if (inSync.wanted === undefined || removed.length > 0) this.#waiting.set(partition, undefined)
     if (removed.length === 0) return
     for (const replica of removed) this.#beginProbation(replica, partition)
     partition.requestIsr(inSync)
@@ -145,7 +145,7 @@ export class SlowFollowers {
         probation.partitions.set(partition, { offset: partition.highWatermark, ageMs: 0 })
       } else {
         mark.ageMs += tickMs
-        // A throttle holds back replicas outside the ISR on purpose.
+        // A throttle slows replicas outside the ISR on purpose.
         if (mark.ageMs >= this.#maxDelayMs && !partition.isThrottledAsLeader) probation.keptUpMs = 0
       }
     }

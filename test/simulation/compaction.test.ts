@@ -96,7 +96,7 @@ describe('a replica that missed tombstones and transaction markers of a compacte
     for (let i = 0; i < 20; i++) await commit()
     world.simulation.network.delay('n3', 'n1', 30)
     comeBack()
-    for (let i = 0; world.watch.leaderOf(place)?.isInSync(3 as never) !== true; i++) {
+    for (let i = 0; world.watch.leaderOf(place)?.inSync?.has(3 as never) !== true; i++) {
       expect(i, 'transactions during the copy').toBeLessThan(100)
       await commit([`${12 + i}.0`])
     }

@@ -13,16 +13,15 @@ import {
   type StorageError,
 } from '../../log/index.ts'
 import { decodeRecords, emptyImage, type MetadataImage } from '../../metadata/index.ts'
-import { type GivenSocket, type GroupMember, type GroupProgram, readUrl } from '../../platform/index.ts'
+import type { GivenSocket, GroupMember, GroupProgram } from '../../platform/index.ts'
 import { leaderCalls, surveyReplicas } from '../../replication/spread/index.ts'
-import { openAuthenticators } from '../../security/index.ts'
 import { type Logger, Metrics, type MetricValues, probeLoopDelay, silentLogger } from '../../telemetry/index.ts'
 import { ListenerCertificates } from '../listener-certificates.ts'
 import { Listeners } from '../listeners.ts'
 import { NodeClock } from '../node-clock.ts'
 import { logPlatformOf, waitPlatformOf } from '../node-time.ts'
-import { createReplicas, type Replicas } from '../replicas.ts'
-import { ScheduleHost } from '../schedule-host.ts'
+import type { Replicas } from '../replicas.ts'
+import { assembleThread, type ThreadParts } from '../thread-parts.ts'
 import type { ThreadTiering } from '../tiering/thread-tiering.ts'
 import { openTiering } from '../tiering-loading.ts'
 import { forwardingTo } from './forwarded-requests.ts'
@@ -51,7 +50,6 @@ const fetchReportMs = 100
 
 interface DataPlane {
   readonly replicas: Replicas
-  readonly schedules: ScheduleHost
   readonly listeners: Listeners
   readonly loader: MetadataLoader
   readonly steering: ClientSteering | undefined
@@ -70,10 +68,10 @@ class DataThread {
   readonly #metrics = new Metrics()
   readonly #certificates: ListenerCertificates
   readonly #scheduler: FlushScheduler
-  readonly #keyRefreshes = new AbortController()
   /** By follower: the monotonic time at which a fetch was last reported. */
   readonly #fetchReportedMs = new Map<BrokerId, number>()
   #logs: LogManager | undefined
+  #parts: ThreadParts | undefined
   #plane: DataPlane | undefined
   #tiering: ThreadTiering | undefined
   #isProbingLoop: boolean = false
@@ -129,10 +127,8 @@ class DataThread {
         await this.#loop.whenDelivered()
       },
       stopReplicas: () => {
-        this.#keyRefreshes.abort()
         this.#certificates.stop()
-        this.#plane?.schedules.stop()
-        this.#plane?.replicas.stop()
+        this.#parts?.stop()
       },
       closeLogs: async (brokerEpoch, hasServed) => {
         this.#loop.logs = undefined
@@ -238,31 +234,20 @@ class DataThread {
     const logs = this.#logs!
     const first = this.#first
     const image = () => this.#image
-    const parts = {
-      config: this.#config,
-      certificates: this.#certificates,
-      platform: waitPlatformOf(platform, this.#inline.time),
-      logger: this.#logger,
-      metrics: this.#metrics,
-    }
-    const { config, logger, metrics } = parts
-    await this.#certificates.start()
-    const logins = { platform, logger, metrics, readUrl, signal: this.#keyRefreshes.signal, image }
-    const authenticators = await openAuthenticators(config.saslListeners, logins)
-    const dynamicConfig = new DynamicConfig(config)
+    const [config, certificates, logger, metrics] = [this.#config, this.#certificates, this.#logger, this.#metrics]
+    const common = { config, certificates, platform, logger, metrics, dynamicConfig: new DynamicConfig(config) }
+    await certificates.start()
     const tiering = await openTiering({
       ...this.#inline,
-      ...parts,
-      platform,
-      dynamicConfig,
+      ...common,
       clusterId: logs.clusterId,
       threadCount: loop.threads.count,
     })
     this.#tiering = tiering
-    const replicas = createReplicas({
-      ...parts,
+    const parts = assembleThread({
+      ...common,
+      time: this.#inline.time,
       tiering,
-      dynamicConfig,
       logs,
       image,
       brokerEpoch: () => this.#brokerEpoch,
@@ -272,29 +257,19 @@ class DataThread {
       onPlaced: (...input) => first.tell('onPlaced', ...input),
       onFollowerFetch: (...input) => this.#reportFetch(...input),
       onSlowFollower: (...input) => first.tell('onSlowFollower', ...input),
+      scheduleCall: (request) => first.call('scheduleCall', request),
       thread: loop,
     })
+    this.#parts = parts
+    const { replicas } = parts
+    const authenticators = await parts.openAuthenticators()
     loop.channels[0]!.serve(
       leaderCalls(replicas.manager, loop.arena, platform.timers, {
         onLeadersChanged: (ids) => first.tell('onLeadersChanged', ids),
       }),
     )
-    const schedules = new ScheduleHost({
-      ...parts,
-      platform,
-      time: this.#inline.time,
-      dynamicConfig,
-      logs,
-      image,
-      replicas: replicas.manager,
-      call: (request) => first.call('scheduleCall', request),
-    })
-    const loader = new MetadataLoader(logs.clusterId, (delta, next) => {
-      replicas.manager.applyDelta(delta, next)
-      replicas.applyConfig(next)
-      schedules.applyDelta(delta, next)
-      tiering?.applyDelta(delta, next, replicas.manager)
-    })
+    const loader = new MetadataLoader(logs.clusterId, parts.applyDelta)
+    const waitPlatform = waitPlatformOf(platform, this.#inline.time)
     const steering = config.values.clientSteeringEnable
       ? new ClientSteering({
           brokerId: config.nodeId,
@@ -304,11 +279,12 @@ class DataThread {
         })
       : undefined
     const services = createDataServices({
-      ...parts,
+      ...common,
+      platform: waitPlatform,
       brokerId: config.nodeId,
       clusterId: logs.clusterId,
       authenticators,
-      replicas: loop.joinReplicas(replicas, parts.platform.clock),
+      replicas: loop.joinReplicas(replicas, waitPlatform.clock),
       traffic: replicas.manager.probe.topics,
       coordination: loader,
       log: logger,
@@ -321,15 +297,14 @@ class DataThread {
       forwardingTo(first),
     )
     const listeners = new Listeners({
-      ...parts,
-      platform,
+      ...common,
       handler: dispatcher,
       guard: (handler) => this.#gate.guard(handler),
       // The first thread counts the connections.
       maxConnections: Number.POSITIVE_INFINITY,
       threads: { count: loop.threads.count, arena: loop.arena },
     })
-    this.#plane = { replicas, schedules, listeners, loader, steering }
+    this.#plane = { replicas, listeners, loader, steering }
     this.#inline.onAssembled?.({ index, replicas: replicas.manager, logs })
   }
 

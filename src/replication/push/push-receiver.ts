@@ -288,43 +288,34 @@ export class PushReceiver {
   }
 
   #apply(subscribed: Subscribed, pushed: Pushed): void {
-    const { replica } = subscribed
-    const { errorCode, divergingEpoch, offset, records, highWatermark, logStartOffset } = pushed
-    if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) this.#restart(subscribed, replica.reset(logStartOffset, offset))
-    else if (errorCode === ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE) {
-      this.#restart(subscribed, replica.startFromStore(logStartOffset, true))
-    } else if (errorCode !== ErrorCode.NONE) {
-      replica.onRefused(errorCode)
-      this.#restart(subscribed)
-    } else if (divergingEpoch.epoch >= 0) this.#restart(subscribed, replica.onDiverged(divergingEpoch))
-    else if (!replica.continuesAt(offset)) this.#restart(subscribed)
-    else if (replica.prefersStore(highWatermark))
-      this.#restart(subscribed, replica.startFromStore(logStartOffset, false))
-    else if (replica.partition.startsWithin(records)) {
-      // The append outlasts the response's memory.
-      this.#restart(subscribed, replica.append(Buffer.from(records), highWatermark, logStartOffset))
-    } else this.#append(subscribed, pushed)
+    try {
+      const followup = subscribed.replica.onResponse(pushed, pushed.offset)
+      if (followup === undefined) this.#touched.add(subscribed)
+      else if (followup.kind === 'log-start') this.#tellAfter(subscribed, followup.done!)
+      else this.#restart(subscribed, followup.done)
+    } catch (error) {
+      this.#onFault(subscribed, error)
+    }
   }
 
-  #append(subscribed: Subscribed, { records, highWatermark, logStartOffset }: Pushed): void {
-    const { replica } = subscribed
-    const onFault = (error: unknown): void => {
-      replica.onFault(error)
-      if (this.#byId.has(subscribed.id)) this.#restart(subscribed)
-      this.#planSend()
-    }
-    try {
-      replica.append(records, highWatermark, logStartOffset)?.then(() => this.#tellSoon(subscribed), onFault)
-      this.#touched.add(subscribed)
-    } catch (error) {
-      onFault(error)
-    }
+  #tellAfter(subscribed: Subscribed, work: Promise<void>): void {
+    this.#touched.add(subscribed)
+    work.then(
+      () => this.#tellSoon(subscribed),
+      (error: unknown) => this.#onFault(subscribed, error),
+    )
+  }
+
+  #onFault(subscribed: Subscribed, error: unknown): void {
+    subscribed.replica.onFault(error)
+    if (this.#byId.has(subscribed.id)) this.#restart(subscribed)
+    this.#planSend()
   }
 
   async #acknowledge(appended: readonly FollowedReplica[], sizeBytes: number): Promise<void> {
     this.#storingCount++
     this.#watchStoring()
-    // Records of later responses must not hold up this one. The logs of a directory are stored together.
+    // Records of later responses must not delay this one. The logs of a directory are stored together.
     const endOffsets = appended.map(({ partition }) => partition.log.logEndOffset)
     for (const [index, replica] of appended.entries()) {
       const { log } = replica.partition

@@ -5,7 +5,6 @@ import type { ReplicateRequest } from '../../protocol/index.ts'
 import { checkFollower, checkPosition, isOnlyUploaded, type ReadSources, sendToStore } from '../fetch-attempt.ts'
 import { type Found, Partition } from '../partition.ts'
 import type { ChangeKind } from '../partition-changes.ts'
-import { noteServed } from '../refetches.ts'
 import type { PushedPartition, PushResponse, PushStream, ReplicaRefusal, ReplicaRefused } from '../service.ts'
 import { type DivergingEpoch, startOverEpoch } from '../truncation.ts'
 import { type Subscriber, Subscription } from './subscription.ts'
@@ -385,14 +384,14 @@ export class PushSender implements PushStream, Subscriber {
       // The log has no batch for the offsets before its end. The follower tries again after a pause.
       read.release()
       this.#end(subscription, 'offset-not-available')
-    } else if (partition.deletionWatch?.wouldMiss(replica, sentOffset, read.chunks) === true) {
+    } else if (partition.leadership!.deletionWatch.wouldMiss(replica, sentOffset, read.chunks)) {
       read.release()
       // The follower's last epoch is at most this leader's.
       this.#end(subscription, startOverEpoch(leaderEpoch))
     } else {
       // A follower that rejects a batch subscribes at it again.
       const isFirst = sentOffset === subscription.firstOffset
-      if (isFirst && sentOffset < partition.highWatermark) noteServed(partition.log, replica, sentOffset)
+      if (isFirst && sentOffset < partition.highWatermark) partition.leadership!.noteServed(replica, sentOffset)
       if (partition.isThrottledAsLeader) this.#options.quotas.leader.record(read.sizeBytes)
       this.#usedBytes += read.sizeBytes
       this.#reads.set(subscription, read)

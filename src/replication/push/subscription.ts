@@ -59,7 +59,7 @@ export class Subscription implements ChangeListener, Marked {
   }
 
   get isInSync(): boolean {
-    return this.partition.isInSync(this.subscriber.follower.replica)
+    return this.partition.leadership?.inSync.has(this.subscriber.follower.replica) ?? false
   }
 
   get hasNewLogStart(): boolean {
@@ -80,7 +80,7 @@ export class Subscription implements ChangeListener, Marked {
   /** Gives the partition the follower's progress, as a fetch does. */
   report(): void {
     this.#isAtEnd = this.storedOffset >= this.partition.log.logEndOffset
-    this.partition.onFollowerFetch(this.progress, this.subscriber.lastRequestMs)
+    this.partition.leadership?.onFollowerFetch(this.progress, this.subscriber.lastRequestMs)
   }
 
   onChanged(kind: ChangeKind): void {

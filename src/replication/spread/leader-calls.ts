@@ -55,7 +55,7 @@ export function leaderCalls(
     return replica?.log.topicId === topicId ? replica : undefined
   }
   const report = (): void => {
-    // A partition wakes its watchers before it takes a new leader epoch.
+    // A partition wakes its watchers in the middle of a change.
     for (const id of changed) watches.get(id)?.store()
     events.onLeadersChanged([...changed])
     changed.clear()

@@ -2,7 +2,7 @@ import { asBuffer, type BrokerId, type LeaderEpoch, type Offset, type Remote } f
 import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../../log/index.ts'
 import type { MetadataImage } from '../../metadata/index.ts'
 import type { LedReplica, LedReplicas } from '../led-replica.ts'
-import type { PartitionWatcher } from '../partition-watchers.ts'
+import type { PartitionWatcher } from '../partition-changes.ts'
 import type {
   AppendOutcome,
   AppendRequest,

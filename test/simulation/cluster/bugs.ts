@@ -3,6 +3,7 @@ import { PartitionRules } from '../../../src/controller/partition-change.ts'
 import { openLogManager } from '../../../src/log/index.ts'
 import { Followers } from '../../../src/raft/core/followers.ts'
 import { type LogIndex, RaftCore } from '../../../src/raft/index.ts'
+import { FollowedReplica } from '../../../src/replication/followed-replica.ts'
 import { InSyncReplicas } from '../../../src/replication/in-sync-replicas.ts'
 import { ReplicaManager } from '../../../src/replication/index.ts'
 import { Partition } from '../../../src/replication/partition.ts'
@@ -158,7 +159,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
 
   'a follower does not delete what its leader deleted': {
     options: aimed(deleteAtIsolatedLeader),
-    install: () => replacing(Partition, 'followLogStart', { call: () => Promise.resolve() }),
+    install: () => replacing(FollowedReplica, 'followLogStart', { call: () => Promise.resolve() }),
   },
 
   'deleted records are not waited for at the followers': {

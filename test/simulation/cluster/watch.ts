@@ -290,7 +290,7 @@ export class ClusterWatch {
         const message = `${nameOf(topic, partition)} was deleted up to offset ${deleted}, and begins at ${led.log.logStartOffset} at its leader, ${node}`
         fail('deleted records stay away', message)
       }
-      const { maximalIsr } = led
+      const maximalIsr = led.leadership?.inSync.maximal ?? []
       if (!newest.isr.every((member) => maximalIsr.includes(member))) {
         const message = `${nameOf(topic, partition)}: ISR ${newest.isr}, and ${node} counts with ${maximalIsr}`
         fail('the leader counts the whole ISR', message)

@@ -38,7 +38,7 @@ async function setUp() {
       ...settledReplicas,
     })
   const confirm = (fetchOffset: number) =>
-    partition.onFollowerFetch(
+    partition.leadership!.onFollowerFetch(
       { replica: other, brokerEpoch: -1, fetchOffset, logStartOffset: 0 },
       platform.clock.monotonic(),
     )

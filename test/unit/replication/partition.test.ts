@@ -4,6 +4,7 @@ import { StorageError } from '../../../src/log/index.ts'
 import type { PartitionImage } from '../../../src/metadata/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import type { WantedIsr } from '../../../src/replication/in-sync-replicas.ts'
+import { deleteRecords } from '../../../src/replication/leader-writes.ts'
 import { Partition } from '../../../src/replication/partition.ts'
 import { appendOne } from '../../../src/replication/pending-appends.ts'
 import { turn } from '../../support/condition.ts'
@@ -32,7 +33,10 @@ function setUp(options: { minInSyncReplicas?: number; image?: PartitionImage } =
   const time = new ManualTime()
   const isrsWanted: WantedIsr[] = []
   const fetchAs = (replica: BrokerId, fetchOffset: number) =>
-    partition.onFollowerFetch({ replica, brokerEpoch: -1, fetchOffset, logStartOffset: 0 }, time.monotonic())
+    partition.leadership!.onFollowerFetch(
+      { replica, brokerEpoch: -1, fetchOffset, logStartOffset: 0 },
+      time.monotonic(),
+    )
   const faults: unknown[] = []
   const partition = new Partition({
     topic: 'orders',
@@ -158,7 +162,7 @@ test('Partition whose disk is full is read on as by the leader, and changes noth
   const refused = { ok: false, reason: 'storage-error' }
   expect(await answer).toMatchObject(refused)
   expect(await append(1)).toMatchObject(refused)
-  expect(await partition.deleteRecords(0)).toMatchObject(refused)
+  expect(await deleteRecords(partition, 0)).toMatchObject(refused)
   expect(partition.checkLeader(-1)).toBeUndefined()
   expect([partition.isOffline, partition.hasFailed, partition.isLeader]).toEqual([false, true, false])
   partition.applyImage(image({ leader: other, leaderEpoch: 4 as LeaderEpoch }))
@@ -184,7 +188,7 @@ test('Partition tells a fault of the disk from a bug, which is shown and answere
   log.appendAsLeader = (() => Promise.reject(bug)) as unknown as FakeLog['appendAsLeader']
   expect(await append(-1)).toEqual({ ok: false, reason: 'unknown-server-error' })
   log.deleteRecordsBefore = () => Promise.reject(bug)
-  expect(await partition.deleteRecords(0)).toEqual({ ok: false, reason: 'unknown-server-error' })
+  expect(await deleteRecords(partition, 0)).toEqual({ ok: false, reason: 'unknown-server-error' })
   expect(faults).toEqual([bug, bug, bug])
   log.appendAsLeader = appendAsLeader
   expect(await append(0)).toMatchObject({ ok: true })
@@ -216,23 +220,23 @@ test('Partition answers a duplicate only when its original is committed', async 
   expect(await original).toMatchObject({ ok: true, baseOffset: 0 })
 })
 
-test('Partition.deleteRecords() deletes up to the high watermark at most', async () => {
+test('deleteRecords() deletes up to the high watermark at most', async () => {
   const { log, append, partition } = setUp()
   void append(1)
   log.completeFlush()
   void append(1)
   expect(partition.highWatermark).toBe(3)
   for (const offset of [4, 6, -2]) {
-    expect(await partition.deleteRecords(offset)).toEqual({ ok: false, reason: 'offset-out-of-range' })
+    expect(await deleteRecords(partition, offset)).toEqual({ ok: false, reason: 'offset-out-of-range' })
   }
   expect(log.logStartOffset).toBe(0)
-  expect(await partition.deleteRecords(-1)).toEqual({ ok: true, lowWatermark: 3 })
+  expect(await deleteRecords(partition, -1)).toEqual({ ok: true, lowWatermark: 3 })
 })
 
-test('Partition.deleteRecords() is refused by a follower, and answers a fault of the disk', async () => {
+test('deleteRecords() is refused by a follower, and answers a fault of the disk', async () => {
   const follower = setUp({ image: image({ leader: other, replicas: [self, other] }) })
-  expect(await follower.partition.deleteRecords(-1)).toEqual({ ok: false, reason: 'not-leader-or-follower' })
+  expect(await deleteRecords(follower.partition, -1)).toEqual({ ok: false, reason: 'not-leader-or-follower' })
   const { log, partition } = setUp()
   log.deleteRecordsBefore = () => Promise.reject(new StorageError('EIO', '/data'))
-  expect(await partition.deleteRecords(0)).toEqual({ ok: false, reason: 'storage-error', message: 'EIO' })
+  expect(await deleteRecords(partition, 0)).toEqual({ ok: false, reason: 'storage-error', message: 'EIO' })
 })

@@ -14,6 +14,8 @@ import {
   Reader,
   readRequestHeader,
 } from '../../../src/protocol/index.ts'
+import { FollowedReplica } from '../../../src/replication/followed-replica.ts'
+import type { LeaderOptions } from '../../../src/replication/leader-connection.ts'
 import { Partition } from '../../../src/replication/partition.ts'
 import { ReplicaFetcher } from '../../../src/replication/replica-fetcher.ts'
 import { ReplicationQuota } from '../../../src/replication/replication-quota.ts'
@@ -32,6 +34,7 @@ type PartitionAnswer = MessageInput<typeof FetchResponse>['responses'][number]['
 
 interface Started {
   readonly fetcher: ReplicaFetcher
+  readonly follow: (partition: Partition) => void
   readonly partition: Partition
   readonly partitionOf: (log: FakeLog, index?: number) => Partition
 }
@@ -102,7 +105,7 @@ async function setUp(
     return partition
   }
   const partition = partitionOf(log)
-  const fetcher = new ReplicaFetcher({
+  const options: LeaderOptions = {
     platform,
     logger: silentLogger,
     localId,
@@ -118,9 +121,12 @@ async function setUp(
       backoffMs: 1000,
       requestTimeoutMs: 30_000,
     },
-  })
-  fetcher.follow(topicId, partition, leaderEpoch)
-  await begin?.({ fetcher, partition, partitionOf })
+  }
+  const fetcher = new ReplicaFetcher(options)
+  const follow = (partition: Partition) =>
+    fetcher.follow(new FollowedReplica(options, topicId, partition, leaderEpoch, false))
+  follow(partition)
+  await begin?.({ fetcher, follow, partition, partitionOf })
   await simulation.runFor(1000)
   fetcher.stop()
   return { fetches: () => fetches, log }
@@ -155,9 +161,9 @@ test('a replica whose log was opened anew is followed, also when the log before 
   log.flush = () => sync.promise
   const { fetches } = await setUp(nothingDiverges, {
     log,
-    begin: async ({ fetcher, partition, partitionOf }) => {
+    begin: async ({ fetcher, follow, partition, partitionOf }) => {
       fetcher.unfollow(partition)
-      fetcher.follow(topicId, partitionOf(new FakeLog()), leaderEpoch)
+      follow(partitionOf(new FakeLog()))
       sync.reject(new StorageError('offline', '/data'))
       await sync.promise.catch(() => undefined)
     },
@@ -169,7 +175,7 @@ test('a replica whose leader has not heard of its leadership yet is asked for ag
   const refusedMs: number[] = []
   let servedMs: number | undefined
   await setUp(nothingDiverges, {
-    begin: async ({ fetcher, partitionOf }) => fetcher.follow(topicId, partitionOf(new FakeLog(), 1), leaderEpoch),
+    begin: async ({ follow, partitionOf }) => follow(partitionOf(new FakeLog(), 1)),
     answerOf: ({ topics }, nowMs) => {
       const asked = topics.flatMap(({ partitions }) => partitions.map(({ partition }) => partition))
       if (!asked.includes(1)) return undefined

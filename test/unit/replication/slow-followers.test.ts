@@ -21,7 +21,7 @@ function setUp({ replicaCount = 3, minIsr = 2 } = {}) {
     log: { storedOffset: 0 },
     isThrottledAsLeader: false,
     get highWatermark() {
-      return inSync.offsetHeldBy(inSync.committed.length, leader.log.storedOffset)
+      return inSync.offsetStoredBy(inSync.committed.length, leader.log.storedOffset)
     },
     minInSyncReplicas: () => minIsr,
     requestIsr() {

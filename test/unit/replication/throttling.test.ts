@@ -4,7 +4,9 @@ import type { TopicConfig } from '../../../src/config/index.ts'
 import type { TopicImage } from '../../../src/metadata/index.ts'
 import { type Platform, pause } from '../../../src/platform/index.ts'
 import { apis, decodeMessage, encodeResponse, Reader, readRequestHeader } from '../../../src/protocol/index.ts'
+import { FollowedReplica } from '../../../src/replication/followed-replica.ts'
 import { type FetchAnswer, ReplicaManager, ReplicationQuotas } from '../../../src/replication/index.ts'
+import type { LeaderOptions } from '../../../src/replication/leader-connection.ts'
 import { Partition } from '../../../src/replication/partition.ts'
 import { ReplicaFetcher } from '../../../src/replication/replica-fetcher.ts'
 import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
@@ -205,7 +207,7 @@ async function followerOf(ends: { slow: number; fast: number }, bytesPerSecond: 
   const metrics = new Metrics()
   const quota = new ReplicationQuotas(platform.clock, { count: 11, sizeMs: 1000 }, metrics).follower
   quota.bytesPerSecond = bytesPerSecond
-  const fetcher = new ReplicaFetcher({
+  const options: LeaderOptions = {
     platform,
     logger: silentLogger,
     localId: follower,
@@ -221,7 +223,10 @@ async function followerOf(ends: { slow: number; fast: number }, bytesPerSecond: 
       backoffMs: 1000,
       requestTimeoutMs: 30_000,
     },
-  })
+  }
+  const fetcher = new ReplicaFetcher(options)
+  const follow = (topicId: Uuid, partition: Partition, isInSync = false) =>
+    fetcher.follow(new FollowedReplica(options, topicId, partition, partition.leaderEpoch, isInSync))
   const [slow, fast] = names.map((topic, i) => {
     const partition = new Partition({
       topic,
@@ -246,7 +251,7 @@ async function followerOf(ends: { slow: number; fast: number }, bytesPerSecond: 
       partitionEpoch: 0 as PartitionEpoch,
       ...settledReplicas,
     })
-    fetcher.follow(topicIds[i]!, partition, leaderEpoch)
+    follow(topicIds[i]!, partition)
     return partition
   }) as [Partition, Partition]
   /** Milliseconds until the replica has all that the leader has of it. */
@@ -256,7 +261,7 @@ async function followerOf(ends: { slow: number; fast: number }, bytesPerSecond: 
     await simulation.runUntil(() => log.logEndOffset === ends[name])
     return platform.clock.monotonic() - startMs
   }
-  return { simulation, topicIds, slow, fast, quota, metrics, fetcher, untilEqual }
+  return { simulation, topicIds, slow, fast, quota, metrics, fetcher, follow, untilEqual }
 }
 
 describe('a follower', () => {
@@ -281,10 +286,10 @@ describe('a follower', () => {
 
   test('fetches a replica of the ISR at once in a new leader epoch, although the quota is used up', async () => {
     const ends = { slow: 500, fast: 0 }
-    const { topicIds, slow, quota, fetcher, untilEqual } = await followerOf(ends, 10_000)
+    const { topicIds, slow, quota, fetcher, follow, untilEqual } = await followerOf(ends, 10_000)
     await untilEqual('slow')
     quota.record(50_000)
-    fetcher.follow(topicIds[0]!, slow, 3 as LeaderEpoch, true)
+    follow(topicIds[0]!, slow, true)
     ends.slow += 500
     expect(await untilEqual('slow')).toBeLessThan(100)
     fetcher.stop()

@@ -191,7 +191,7 @@ describe('a fetch of many partitions', () => {
       time.advance(20)
     }
     commit(0)
-    partitions[0]!.shrinkIsr(300)
+    partitions[0]!.leadership!.shrinkIsr(300)
     expect(isrsWanted).toEqual([])
   })
 })
