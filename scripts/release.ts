@@ -9,6 +9,8 @@ Without a version, it releases the one in package.json if that has a section in 
 Otherwise the default is minor. --skip-tests is for a commit that has passed CI.`
 
 const unreleased = /^## Unreleased$/m
+/** npm refuses provenance without `repository`. */
+const ownerFields = ['repository', 'homepage', 'bugs']
 const versionedFiles = ['package.json', 'package-lock.json', 'CHANGELOG.md']
 
 try {
@@ -49,7 +51,11 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
     throw error
   }
   git('tag', '--annotate', '--message', version, tag)
-  console.log(`\n${tag} is packed and tagged. To publish it:\n\n  git push --follow-tags\n  npm publish ${tarball}`)
+  console.log(`\n${tag} is packed and tagged. \`git push --follow-tags\` publishes the package and the image.`)
+  console.log('\nBefore the first release, the owner must set:')
+  for (const field of ownerFields) if (!(field in manifest)) console.log(`  "${field}" in package.json`)
+  console.log('  the variables and secrets that .github/workflows/release.yml names')
+  console.log("  private vulnerability reporting in the repository's settings, for SECURITY.md")
 }
 
 function nextVersion(current: string, wanted: string): string {

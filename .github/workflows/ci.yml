@@ -4,12 +4,13 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.workflow }}-${{ github.ref }}
+  group: ci-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
@@ -33,10 +34,22 @@ jobs:
       - name: The smoke tests on the installed Node
         run: node scripts/test.ts test/smoke
 
-  all:
+  windows:
+    name: Smoke tests (Windows)
+    runs-on: windows-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          cache: npm
+      - run: npm test -- test/smoke
+
+  gate:
     name: .ci/run
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 60
     container:
       image: node:24-trixie
       # The system tier mounts small disks and makes network namespaces. An init process reaps killed nodes.
@@ -46,6 +59,9 @@ jobs:
         with:
           fetch-depth: 0 # the upgrade tests run released commits
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
       - run: bash .ci/run
         env:
           ROOKERY_TEST_REPORTS: /tmp/reports

@@ -44,6 +44,7 @@ test('a release packs and tags the next version, and publishes nothing', async (
   const { exitCode, output } = await release()
   expect(exitCode, output).toBe(0)
   expect(output).toContain('+ sample@0.10.0')
+  expect(output).toContain('"repository" in package.json')
   expect(await shell('git status --porcelain; git show v0.10.0:CHANGELOG.md')).toBe('## 0.10.0\n')
   expect(await shell('tar -xOf sample-0.10.0.tgz package/CHANGELOG.md')).toBe('## 0.10.0\n')
   expect(writes).toEqual([])
