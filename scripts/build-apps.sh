@@ -5,8 +5,9 @@ set -euo pipefail
 
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
 cache="$root/node_modules/.cache/apps"
-[ "$#" -gt 0 ] || set -- streams avro-oracle flink connect spring franz-go librdkafka kafka-python registry-node registry-python \
-  java-groups franz-go-groups confluent-kafka
+cd "$root/test/apps"
+[ "$#" -gt 0 ] || set -- */
+set -- "${@%/}"
 
 build_java() {
   if ! cmp -s jars.txt "$target/jars/jars.txt"; then

@@ -1,16 +1,13 @@
-// Prints `N passed, N failed` for vitest's JSON reports. A skipped test counts as failed, and so does a missing report.
+// Prints the slowest files of vitest's JSON reports, and then `N passed, N failed`. A missing report counts as failed. So
+// does a skipped test, unless it has the tag `long`.
 // usage: node scripts/test-summary.cjs REPORT...
 'use strict'
 const { readFileSync } = require('node:fs')
 const { relative } = require('node:path')
 
 let passed = 0
-let failed = 0
-
-function fail(line) {
-  console.error(line)
-  failed++
-}
+const failures = []
+const durations = []
 
 /** The start of the first error, and its place in the tests. Often only the end of a CI log is kept. */
 function reasonOf([message] = []) {
@@ -23,29 +20,37 @@ function reasonOf([message] = []) {
 }
 
 function count(report, path) {
-  const failedBefore = failed
+  const failedBefore = failures.length
   for (const file of report.testResults) {
     const name = relative('.', file.name)
-    for (const { status, fullName, failureMessages } of file.assertionResults) {
+    durations.push({ name, seconds: (file.endTime - file.startTime) / 1000 })
+    const tests = file.assertionResults.filter(({ status, tags }) => status !== 'skipped' || !tags.includes('long'))
+    for (const { status, fullName, failureMessages } of tests) {
       if (status === 'passed') passed++
-      else fail(`${status.toUpperCase()}: ${name} > ${fullName}${reasonOf(failureMessages)}`)
+      else failures.push(`${status.toUpperCase()}: ${name} > ${fullName}${reasonOf(failureMessages)}`)
     }
     // The file didn't load, or a hook failed.
-    if (file.status === 'failed' && file.assertionResults.every(({ status }) => status === 'passed')) {
-      fail(`FAILED: ${name}: ${file.message}`)
+    if (file.status === 'failed' && tests.every(({ status }) => status === 'passed')) {
+      failures.push(`FAILED: ${name}: ${file.message}`)
     }
   }
-  if (failed > failedBefore) return
-  if (report.numPassedTests === 0) fail(`FAILED: no test ran for ${path}`)
-  else if (!report.success) fail(`FAILED: a worker died, or an error was thrown outside of every test (${path})`)
+  if (failures.length > failedBefore) return
+  if (report.numPassedTests === 0) failures.push(`FAILED: no test ran for ${path}`)
+  else if (!report.success)
+    failures.push(`FAILED: a worker died, or an error was thrown outside of every test (${path})`)
 }
 
 for (const path of process.argv.slice(2)) {
   try {
     count(JSON.parse(readFileSync(path, 'utf8')), path)
   } catch (error) {
-    fail(`FAILED: the tests left no report: ${error.message}`)
+    failures.push(`FAILED: the tests left no report: ${error.message}`)
   }
 }
-console.log(`${passed} passed, ${failed} failed`)
-process.exit(failed > 0 || passed === 0 ? 1 : 0)
+console.log('Slowest files:')
+for (const { name, seconds } of durations.sort((a, b) => b.seconds - a.seconds).slice(0, 20)) {
+  console.log(`${seconds.toFixed(0).padStart(5)} s  ${name}`)
+}
+for (const line of failures) console.error(line)
+console.log(`${passed} passed, ${failures.length} failed`)
+process.exit(failures.length > 0 || passed === 0 ? 1 : 0)

@@ -27,6 +27,7 @@ export const tiers = {
     directories: ['integration', 'conformance'],
     files: [
       // These start programs or threads.
+      'long/run',
       'unit/{docker,docs-examples,index}',
       'unit/**/{control-plane,control-thread}',
       'unit/platform/real/*',

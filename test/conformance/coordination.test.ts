@@ -106,7 +106,9 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     }
   })
 
-  test('a broker whose data thread hangs loses its partitions, although its session lasts', async () => {
+  test('a broker whose data thread hangs loses its partitions, although its session lasts', {
+    tags: 'long',
+  }, async () => {
     await using cluster = await ClusterProcesses.start({
       nodeCount: 2,
       config: { ...modeAt('/hung'), 'data.threads': 3, 'broker.session.timeout.ms': 6000 },
@@ -127,7 +129,10 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     await cluster.untilInSync(['orders'])
   })
 
-  test('a cluster of 01d13cab is upgraded node by node under load, and then replicates by push', async () => {
+  test('a cluster of 01d13cab is upgraded node by node under load, and then replicates by push', {
+    tags: 'long',
+    timeout: 300_000,
+  }, async () => {
     await using cluster = await ClusterProcesses.start({
       checkout: await releasedCheckout('01d13cab'),
       config: {
@@ -140,7 +145,12 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     const topics = [{ name: 'orders', numPartitions: 3, replicationFactor: 3, assignments: [], configs: [] }]
     await cluster.with(1, (client) => client.request(apis.CreateTopics, 5, { topics, timeoutMs: 30_000 }))
     const addresses = cluster.ids.map((id) => cluster.address(id))
-    const workload = await ClusterWorkload.start({ addresses, topic: 'orders', partitionCount: 3, groupId: 'billing' })
+    const workload = await ClusterWorkload.start({
+      addresses,
+      topic: 'orders',
+      partitionCount: 3,
+      groupId: 'billing',
+    })
     onTestFinished(() => workload.stop())
     const httpPorts = await freePorts(3)
     for (const id of cluster.ids) {
@@ -155,7 +165,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     expect(scraped.sum('kafka_network_requestmetrics_requestspersec_total', { request: 'Replicate' })).toBeGreaterThan(
       0,
     )
-  }, 300_000)
+  })
 
   describe('under load, no acknowledged record is lost', () => {
     const root = '/faults'
@@ -211,7 +221,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
 
     afterAll(() => cluster?.[Symbol.asyncDispose]())
 
-    test(`through ${expiries} expiries in a row`, { timeout: 120_000 + expiries * 20_000 }, () =>
+    test(`through ${expiries} expiries in a row`, { timeout: 120_000 + expiries * 20_000, tags: 'long' }, () =>
       underLoad('expiries', async (workload) => {
         for (let round = 0; round < expiries; round++) {
           const { brokerid } = (await read('/controller')).content
@@ -256,10 +266,11 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
         await expect(write()).rejects.toMatchObject({ reason: 'bad-version', operationIndex: 0 })
       }))
 
-    test("when the ensemble's leader dies", () =>
-      underLoad('leader', async () => ensemble.kill(await ensemble.leader())))
+    test("when the ensemble's leader dies", { tags: 'long' }, () =>
+      underLoad('leader', async () => ensemble.kill(await ensemble.leader())),
+    )
 
-    test('without a quorum, while changes are refused with the reason', () =>
+    test('without a quorum, while changes are refused with the reason', { tags: 'long' }, () =>
       underLoad('quorum', async (workload) => {
         const reason = expect.stringContaining('is unreachable or has no quorum')
         const describeCluster = () => rookery(['cluster', '--bootstrap-server', cluster.address(1)])
@@ -283,6 +294,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
         expect(await describeCluster()).toMatchObject({ code: 1, stderr: reason })
         await workload.untilAllProgress()
         await ensemble.restart(killed)
-      }))
+      }),
+    )
   })
 })

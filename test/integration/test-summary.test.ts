@@ -13,8 +13,9 @@ test('the CI summary gives the reason of a failure, and counts skipped tests, br
   await writeFiles(directory.path, {
     'vitest.config.mjs': `import { SkippedTests } from ${reporter}
       const reporters = [new SkippedTests(), ['json', { outputFile: 'report.json' }]]
-      export default { cacheDir: 'cache', test: { globals: true, reporters } }`,
+      export default { cacheDir: 'cache', test: { globals: true, reporters, tags: [{ name: 'long' }] } }`,
     'a.test.mjs': "test('passes', () => {}); test('needs kcat', ({ skip }) => skip('no kcat'))",
+    'long.test.mjs': `test('takes an hour', { tags: ['long'] }, () => {})`,
     'b.test.mjs': "throw new Error('broken import')",
     'c.test.mjs': "test('adds', () => expect(1 + 1).toBe(3))",
   })
@@ -23,11 +24,12 @@ test('the CI summary gives the reason of a failure, and counts skipped tests, br
       cwd: directory.path,
       env: { VITEST: '', VITEST_WORKER_ID: '', VITEST_POOL_ID: '' },
     })
-  const run = await node('node_modules/vitest/vitest.mjs', 'run')
-  expect(run.stdout, run.output).toContain('Skipped:\n  a.test.mjs > needs kcat: no kcat\n')
+  const run = await node('node_modules/vitest/vitest.mjs', 'run', '--tags-filter=!long')
+  expect(run.stdout, run.output).toContain('Skipped:\n  a.test.mjs > needs kcat: no kcat\n\n')
 
   const { exitCode, stdout, stderr } = await node('scripts/test-summary.cjs', 'report.json', 'missing.json')
-  expect([exitCode, stdout]).toEqual([1, '1 passed, 4 failed\n'])
+  expect(exitCode).toBe(1)
+  expect(stdout).toMatch(/^Slowest files:\n( +\d+ s {2}\w+\.test\.mjs\n){4}1 passed, 4 failed\n$/)
   expect(stderr).toContain('SKIPPED: a.test.mjs > needs kcat')
   expect(stderr).toContain('FAILED: b.test.mjs: broken import')
   expect(stderr).toMatch(/FAILED: c\.test\.mjs > adds\n +AssertionError: expected 2 to be 3.*\n +at .*c\.test\.mjs:1/)

@@ -23,7 +23,10 @@ describeWithPeer('openssl', 'three processes with TLS, logins and ACLs', () => {
     expect(history.transactions.filter(({ outcome }) => outcome === 'committed').length).toBeGreaterThan(20)
   }, 360_000)
 
-  test('lose no connection while their CA is replaced under load, and use the new one afterwards', async () => {
+  test('lose no connection while their CA is replaced under load, and use the new one afterwards', {
+    tags: 'long',
+    timeout: 360_000,
+  }, async () => {
     await using cluster = await FaultyCluster.start({ isSecured: true })
     await cluster.createTopic(topic, nodeIds.length)
     await until(() => cluster.isInSync([topic]), 'all replicas are in sync')
@@ -52,10 +55,10 @@ describeWithPeer('openssl', 'three processes with TLS, logins and ACLs', () => {
     await cluster.kill(2)
     await cluster.launch(2).whenServing()
     await until(() => cluster.isInSync([topic]), 'all replicas are in sync again')
-  }, 360_000)
+  })
 })
 
-describe('three processes', () => {
+describe('three processes', { tags: 'long' }, () => {
   test('keep what was acknowledged while votes move and a disk is lost', async () => {
     const faults = ['vote taken and given', 'wiped disk', 'vote taken before the disk is wiped']
     const { violations, logs } = await runChaos({ seed: 4, faults, maxFaults: faults.length })
@@ -80,51 +83,48 @@ describe('three processes', () => {
 })
 
 describeWithPeer('kcat', 'kcat', (kcat) => {
-  test(
-    'delivers each record once and in order while each node in turn is restarted',
-    async () => {
-      await using cluster = await FaultyCluster.start()
-      await cluster.createTopic(topic, 1)
-      const servers = ['-b', [...cluster.addresses.values()].join(',')]
-      const idempotent = ['-X', 'enable.idempotence=true', '-X', 'acks=all', '-X', 'linger.ms=1']
-      // kcat gives up when no broker is connected. By itself it connects to one again only when it has to, and slowly.
-      const connected = ['-X', 'enable.sparse.connections=false', '-X', 'reconnect.backoff.max.ms=200']
-      const producer = startProgram(kcat.command, [
-        ...kcat.args,
-        '-P',
-        ...servers,
-        '-t',
-        topic,
-        '-p',
-        '0',
-        ...idempotent,
-        ...connected,
-      ])
-      let written = 0
-      const timer = setInterval(() => producer.write(`record ${written++}\n`), 5)
-      try {
-        for (let roll = 0; roll < rolls; roll++) {
-          for (const id of nodeIds) {
-            const before = written
-            await until(() => written > before + 50, 'records are written')
-            await cluster.stop(id)
-            await cluster.launch(id).whenServing()
-            await until(() => cluster.isInSync([topic]), 'all replicas are in sync')
-          }
+  test('delivers each record once and in order while each node in turn is restarted', {
+    tags: 'long',
+    timeout: 120_000 * rolls,
+  }, async () => {
+    await using cluster = await FaultyCluster.start()
+    await cluster.createTopic(topic, 1)
+    const servers = ['-b', [...cluster.addresses.values()].join(',')]
+    const idempotent = ['-X', 'enable.idempotence=true', '-X', 'acks=all', '-X', 'linger.ms=1']
+    // kcat gives up when no broker is connected. By itself it connects to one again only when it has to, and slowly.
+    const connected = ['-X', 'enable.sparse.connections=false', '-X', 'reconnect.backoff.max.ms=200']
+    const producer = startProgram(kcat.command, [
+      ...kcat.args,
+      '-P',
+      ...servers,
+      '-t',
+      topic,
+      '-p',
+      '0',
+      ...idempotent,
+      ...connected,
+    ])
+    let written = 0
+    const timer = setInterval(() => producer.write(`record ${written++}\n`), 5)
+    try {
+      for (let roll = 0; roll < rolls; roll++) {
+        for (const id of nodeIds) {
+          const before = written
+          await until(() => written > before + 50, 'records are written')
+          await cluster.stop(id)
+          await cluster.launch(id).whenServing()
+          await until(() => cluster.isInSync([topic]), 'all replicas are in sync')
         }
-      } finally {
-        clearInterval(timer)
-        producer.endInput()
       }
-      const { exitCode, output, stderr } = await producer.ended()
-      expect(exitCode, output).toBe(0)
-      expect(stderr).not.toMatch(/delivery failed/i)
-      expect(cluster.endings.filter(({ isExpected }) => !isExpected)).toEqual([])
-      const read = await runPeer(kcat, ['-C', ...servers, '-m', '30', '-t', topic, '-o', 'beginning', '-e', '-q'])
-      expect(read.stdout.trimEnd().split('\n')).toEqual(
-        Array.from({ length: written }, (_, index) => `record ${index}`),
-      )
-    },
-    120_000 * rolls,
-  )
+    } finally {
+      clearInterval(timer)
+      producer.endInput()
+    }
+    const { exitCode, output, stderr } = await producer.ended()
+    expect(exitCode, output).toBe(0)
+    expect(stderr).not.toMatch(/delivery failed/i)
+    expect(cluster.endings.filter(({ isExpected }) => !isExpected)).toEqual([])
+    const read = await runPeer(kcat, ['-C', ...servers, '-m', '30', '-t', topic, '-o', 'beginning', '-e', '-q'])
+    expect(read.stdout.trimEnd().split('\n')).toEqual(Array.from({ length: written }, (_, index) => `record ${index}`))
+  })
 })

@@ -40,7 +40,7 @@ const tsc = join(root, 'node_modules/typescript/bin/tsc')
  * `workspace` returns undefined when the registry can't be reached.
  */
 export function describeInstallMatrix(workspace: () => Workspace | undefined): void {
-  describe('the install matrix', { timeout: installTimeoutMs }, () => {
+  describe('the install matrix', { timeout: installTimeoutMs, tags: 'long' }, () => {
     let projects: Projects
     let tarball: string
     /** Installed by npm from the tarball, with the test tools. */

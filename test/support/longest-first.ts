@@ -10,8 +10,7 @@ const order = ['long', 'system', 'simulation', 'interop', 'integration', 'quick-
 export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rankOf = ({ project, moduleId }: TestSpecification) => {
-      // The longest file of all. It mostly waits for a registry, which leaves the processors to the simulations.
-      if (moduleId.endsWith('/package.test.ts')) return -1
+      if (/\/(package|oracle)\.test\.ts$/.test(moduleId)) return -1 // the longest of all
       return order.indexOf(project.name) + (moduleId.includes('/test/unit/') ? order.length : 0)
     }
     return (await super.sort(files)).toSorted((a, b) => rankOf(a) - rankOf(b))

@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, test } from 'vitest'
 import { zooKeeperJars } from './zookeeper/real-ensemble.ts'
@@ -20,6 +20,7 @@ export type PeerName =
   | 'kafka-compiled'
   | 'namespaces'
   | 'apps'
+  | 'all-apps'
   | 'zookeeper'
 
 /** How to start a peer: `spawn(peer.command, [...peer.args, ...])`. */
@@ -58,7 +59,7 @@ export const quickJvmFlags = [
 export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
   if (name === 'namespaces') return findNamespaces()
   if (name === 'zookeeper') return findZooKeeper()
-  if (name === 'apps') return findApps()
+  if (name === 'apps' || name === 'all-apps') return findApps(name)
   if (name === 'prlimit') return findPrlimit()
   if (name === 'protoc') return findProtoc()
   if (name === 'seaweedfs') return findSeaweedFs()
@@ -131,11 +132,13 @@ function findSeaweedFs(): Peer | MissingPeer {
   return existsSync(command) ? { command, args: [] } : { missing: 'SeaweedFS', remedy: 'scripts/seaweedfs.sh' }
 }
 
-/** The tests in test/apps need their programs, kcat and Apache Kafka's tools. Returns the tools. */
-function findApps(): Peer | MissingPeer {
-  const entries = readdirSync(join(import.meta.dirname, '../apps'), { withFileTypes: true })
-  const unbuilt = entries.find((entry) => entry.isDirectory() && !existsSync(join(builtApps, entry.name, '.complete')))
-  if (unbuilt !== undefined) return { missing: `the ${unbuilt.name} program`, remedy: 'scripts/build-apps.sh' }
+/** The tests in test/apps need their programs, kcat and Apache Kafka's tools. Returns the tools. `apps` are those of gate.txt. */
+function findApps(which: 'apps' | 'all-apps'): Peer | MissingPeer {
+  const sources = join(import.meta.dirname, '../apps')
+  const all = readdirSync(sources, { withFileTypes: true }).flatMap((entry) => (entry.isDirectory() ? entry.name : []))
+  const names = which === 'apps' ? readFileSync(join(sources, 'gate.txt'), 'utf8').trim().split(/\s+/) : all
+  const unbuilt = names.find((name) => !existsSync(join(builtApps, name, '.complete')))
+  if (unbuilt !== undefined) return { missing: `the ${unbuilt} program`, remedy: 'scripts/build-apps.sh' }
   const kcat = findPeer('kcat')
   return 'missing' in kcat ? kcat : findPeer('kafka-compiled')
 }

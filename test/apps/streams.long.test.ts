@@ -22,7 +22,7 @@ const endWords = [...'abcdefghijkl'].map((letter) => `end-${letter}`)
 
 let cluster: ClusterProcesses
 
-describeWithPeer('apps', 'Kafka Streams with exactly_once_v2 on three nodes', () => {
+describeWithPeer('all-apps', 'Kafka Streams with exactly_once_v2 on three nodes', () => {
   beforeAll(async () => {
     cluster = await ClusterProcesses.start({
       config: {

@@ -15,7 +15,7 @@ const topics = ['in', 'out']
 const slow = { timeout: 3 * patienceMs }
 const patiently = { timeout: patienceMs, interval: 200 }
 
-describeWithPeer('apps', 'exactly once', () => {
+describeWithPeer('all-apps', 'exactly once', () => {
   test("Flink's KafkaSink fails and is restored from a checkpoint", slow, async () => {
     await using folder = await temporaryFolder()
     await using broker = await startBroker({ topics })

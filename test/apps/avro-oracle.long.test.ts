@@ -8,7 +8,7 @@ import { engine, reasonsOf, sourceOf } from '../support/schemas.ts'
 /** A few pairs have an invalid schema, which both must refuse. */
 const pairCount = 10_500
 
-describeWithPeer('apps', "Apache Avro's Java library", () => {
+describeWithPeer('all-apps', "Apache Avro's Java library", () => {
   test("gives Rookery's verdict and stored text for 10,000 random pairs of schemas", async () => {
     const pairs = Array.from({ length: pairCount }, (_, seed) =>
       similarPair(seed, (choose) => JSON.stringify(randomAvro(choose))),

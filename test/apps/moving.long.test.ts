@@ -41,7 +41,7 @@ function useKafka(peer: Peer): void {
   })
 }
 
-describeWithPeer('apps', 'Kafka 4 as the source', (peer) => {
+describeWithPeer('all-apps', 'Kafka 4 as the source', (peer) => {
   useKafka(peer)
   test('a mirror and a restored backup have the same records as Kafka', slow, expectEqualCopies)
   test('Kafka as the target is refused', expectKafkaRefused)

@@ -1,0 +1,107 @@
+/** Runs the steps of `npm run test:long` within a time budget, and saves the result of each, so that a run can resume. */
+import { execFileSync, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+const root = join(import.meta.dirname, '../..')
+/** A step that takes longer hangs. */
+const maxStepMs = 30 * 60_000
+
+export interface Step {
+  readonly name: string
+  /** The program and its arguments. The step may use the seeds from `seed` on, at most one for each millisecond that it runs. */
+  command(seed: number): readonly string[]
+  /** The command line that repeats a failure. */
+  replay(seed: number, output: string): string
+}
+
+export interface LongRunOptions {
+  /** Each runs once. */
+  readonly required: readonly Step[]
+  /** Each runs once too, and then again and again until the time is up. */
+  readonly explorations: readonly Step[]
+  readonly budgetMs: number
+  readonly resume: boolean
+  readonly jobs: number
+  readonly directory: string
+  /** Ends the running steps. They count as not run. */
+  readonly signal: AbortSignal
+  readonly print: (line: string) => void
+}
+
+/** The latest result of a step. */
+interface Result {
+  readonly commit: string
+  readonly seed: number
+  /** Present if the step failed. */
+  readonly replay?: string
+}
+
+/** Returns the numbers of steps that failed, and that have not run. */
+export async function runLong(options: LongRunOptions): Promise<{ failed: number; left: number }> {
+  const { required, explorations, directory, signal, print } = options
+  const statePath = join(directory, 'state.json')
+  const saved = options.resume && existsSync(statePath) ? readFileSync(statePath, 'utf8') : '{}'
+  const results = JSON.parse(saved) as Record<string, Result>
+  const hasFailed = ({ name }: Step) => results[name]?.replay !== undefined
+  const steps = [...required, ...explorations]
+  const isDue = (step: Step) => results[step.name] === undefined || hasFailed(step)
+  const queue = [...steps.filter(isDue), ...explorations.filter((step) => !isDue(step))]
+  const commit = execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' }).trim()
+  const endMs = performance.now() + options.budgetMs
+  mkdirSync(directory, { recursive: true })
+
+  async function work(): Promise<void> {
+    for (let step = queue.shift(); step !== undefined; step = queue.shift()) {
+      if (performance.now() >= endMs || signal.aborted) return
+      // The clock gives seeds that no earlier run had, on any machine.
+      const seed = hasFailed(step) ? results[step.name]!.seed : Date.now()
+      const outputPath = join(directory, `${step.name.replace(/\W+/g, '-')}-${seed}.log`)
+      const startMs = performance.now()
+      const hasPassed = await execute(step.command(seed), outputPath, signal)
+      if (signal.aborted) return
+      print(`${hasPassed ? 'passed' : 'FAILED'} in ${Math.round((performance.now() - startMs) / 1000)} s: ${step.name}`)
+      if (hasPassed) {
+        results[step.name] = { commit, seed }
+        rmSync(outputPath)
+        if (explorations.includes(step)) queue.push(step)
+      } else {
+        results[step.name] = { commit, seed, replay: step.replay(seed, readFileSync(outputPath, 'utf8')) }
+        print(`  output: ${outputPath}\n  replay: ${results[step.name]!.replay}`)
+      }
+      writeFileSync(`${statePath}.tmp`, `${JSON.stringify(results, undefined, 2)}\n`)
+      renameSync(`${statePath}.tmp`, statePath)
+    }
+  }
+  await Promise.all(Array.from({ length: options.jobs }, work))
+
+  const done = steps.filter(({ name }) => results[name] !== undefined)
+  const failed = done.filter(hasFailed)
+  const left = steps.length - done.length
+  for (const { name } of failed) print(`FAILED: ${name}\n  ${results[name]!.replay}`)
+  if (left > 0) print(`${left} steps have not run: \`npm run test:long -- --resume\` continues`)
+  print(`Commits: ${[...new Set(done.map(({ name }) => results[name]!.commit))].join(', ')}`)
+  print(`${done.length - failed.length} passed, ${failed.length} failed`)
+  return { failed: failed.length, left }
+}
+
+async function execute(
+  [program, ...args]: readonly string[],
+  outputPath: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const output = openSync(outputPath, 'w')
+  // A process group of its own lets one signal end the step's brokers too.
+  const child = spawn(program!, args, { cwd: root, stdio: ['ignore', output, output], detached: true })
+  const kill = () => process.kill(-child.pid!, 'SIGKILL')
+  const timer = setTimeout(kill, maxStepMs)
+  signal.addEventListener('abort', kill)
+  try {
+    return (await once(child, 'exit'))[0] === 0
+  } finally {
+    clearTimeout(timer)
+    signal.removeEventListener('abort', kill)
+    closeSync(output)
+  }
+}
