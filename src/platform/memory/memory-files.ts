@@ -1,4 +1,4 @@
-import { posix } from 'node:path'
+import { sep } from 'node:path'
 import { DirectoryLockedError, FileError } from '../errors.ts'
 import { FileContent } from '../file-content.ts'
 import type { DirectoryEntry, DirectoryLock, FileHandle, FileStat, Files, OpenMode } from '../ports.ts'
@@ -45,7 +45,7 @@ class MemoryFiles implements Files {
     const { entries } = this.#parent('open', path)
     if (mode !== 'create') throw new FileError('open', path, 'ENOENT')
     const file: MemoryFile = { kind: 'file', content: new FileContent(), modifiedMs: Date.now() }
-    entries.set(posix.basename(path), file)
+    entries.set(lastNameOf(path), file)
     return new MemoryHandle(path, mode, file)
   }
 
@@ -90,9 +90,9 @@ class MemoryFiles implements Files {
 
   makeDirectorySync(path: string): void {
     const { entries } = this.#parent('make directory', path)
-    const found = entries.get(posix.basename(path))
+    const found = entries.get(lastNameOf(path))
     if (found?.kind === 'file') throw new FileError('make directory', path, 'EEXIST')
-    if (found === undefined) entries.set(posix.basename(path), newDirectory())
+    if (found === undefined) entries.set(lastNameOf(path), newDirectory())
   }
 
   async rename(from: string, to: string): Promise<void> {
@@ -105,18 +105,19 @@ class MemoryFiles implements Files {
     const target = this.#parent('rename', to).entries
     const replaced = this.#find(to)
     if (replaced === node) return
-    if (to.startsWith(`${from}/`)) throw new FileError('rename', from, 'EINVAL')
+    const targetNames = namesOf(to)
+    if (namesOf(from).every((name, i) => name === targetNames[i])) throw new FileError('rename', from, 'EINVAL')
     if (replaced?.kind === 'directory' && node.kind === 'file') throw new FileError('rename', from, 'EISDIR')
     if (replaced?.kind === 'file' && node.kind === 'directory') throw new FileError('rename', from, 'ENOTDIR')
     if (replaced?.kind === 'directory' && replaced.entries.size > 0) throw new FileError('rename', from, 'ENOTEMPTY')
-    this.#parent('rename', from).entries.delete(posix.basename(from))
-    target.set(posix.basename(to), node)
+    this.#parent('rename', from).entries.delete(lastNameOf(from))
+    target.set(lastNameOf(to), node)
   }
 
   async remove(path: string): Promise<void> {
     const found = this.#find(path)
     if (found?.kind === 'directory') throw new FileError('remove', path, 'EISDIR')
-    if (found !== undefined) this.#parent('remove', path).entries.delete(posix.basename(path))
+    if (found !== undefined) this.#parent('remove', path).entries.delete(lastNameOf(path))
   }
 
   async removeDirectory(path: string): Promise<void> {
@@ -125,15 +126,15 @@ class MemoryFiles implements Files {
   }
 
   async removeTree(path: string): Promise<void> {
-    if (this.#find(path) !== undefined) this.#parent('remove', path).entries.delete(posix.basename(path))
+    if (this.#find(path) !== undefined) this.#parent('remove', path).entries.delete(lastNameOf(path))
   }
 
   async syncDirectory(path: string): Promise<void> {
-    this.#directory('sync', path)
+    this.#directory('sync', namesOf(path), path)
   }
 
   async lockDirectory(path: string): Promise<DirectoryLock> {
-    this.#directory('lock', path)
+    this.#directory('lock', namesOf(path), path)
     if (this.#locked.has(path)) throw new DirectoryLockedError(path, process.pid, true)
     this.#locked.add(path)
     return { release: async () => void this.#locked.delete(path) }
@@ -163,13 +164,13 @@ class MemoryFiles implements Files {
   }
 
   #parent(operation: string, path: string): MemoryDirectory {
-    return this.#directory(operation, posix.dirname(path), path)
+    return this.#directory(operation, namesOf(path).slice(0, -1), path)
   }
 
-  /** The folder `path`; `shownPath` is what an error names. */
-  #directory(operation: string, path: string, shownPath = path): MemoryDirectory {
+  /** The directory that `names` lead to. An error names `shownPath`. */
+  #directory(operation: string, names: readonly string[], shownPath: string): MemoryDirectory {
     let node: MemoryNode = this.#root
-    for (const name of namesOf(path)) {
+    for (const name of names) {
       const next: MemoryNode | undefined = node.entries.get(name)
       if (next === undefined) throw new FileError(operation, shownPath, 'ENOENT')
       if (next.kind === 'file') throw new FileError(operation, shownPath, 'ENOTDIR')
@@ -255,6 +256,11 @@ function newDirectory(): MemoryDirectory {
   return { kind: 'directory', entries: new Map() }
 }
 
+/** Windows has two separators, and `join` turns one into the other. A drive counts as a directory below the root. */
 function namesOf(path: string): string[] {
-  return path.split('/').filter((name) => name !== '')
+  return (sep === '/' ? path : path.replaceAll(sep, '/')).split('/').filter((name) => name !== '')
+}
+
+function lastNameOf(path: string): string {
+  return namesOf(path).at(-1) ?? ''
 }
