@@ -62,6 +62,16 @@ export class SimulatedDisk {
   syncUs: readonly [least: number, most: number] = [200, 1000]
   /** How long any other asynchronous call takes. */
   callUs: readonly [least: number, most: number] = [10, 100]
+  /** As on macOS and Windows: a name keeps the case that it was created with, and any spelling finds it. */
+  ignoresCase = false
+  /**
+   * As on Windows, with EPERM: an open file can't be renamed, replaced or removed, and neither can a directory above it
+   * be renamed. Real Windows lets Node rename and remove its own open files, but not those of a virus scanner.
+   * Set it before the files are opened.
+   */
+  protectsOpenFiles = false
+  /** The handles that are open. Those of a dead process don't count. */
+  readonly openHandles = new Map<object, { readonly file: DiskFile; readonly process: { readonly isDead: boolean } }>()
   readonly #random: Prng
   readonly #root: DiskDirectory = newDirectory()
   readonly #dirtyFiles = new Set<DiskFile>()
@@ -182,7 +192,7 @@ export class SimulatedDisk {
     let node: DiskNode | undefined = this.#root
     for (const name of namesOf(path)) {
       if (node?.kind !== 'directory') return undefined
-      node = node.entries.get(name)
+      node = node.entries.get(this.#spelling(node, name))
     }
     return node
   }
@@ -235,7 +245,7 @@ export class SimulatedDisk {
     let directory = this.#root
     const names = namesOf(path)
     for (const [i, name] of names.entries()) {
-      let next = directory.entries.get(name)
+      let next = directory.entries.get(this.#spelling(directory, name))
       if (next === undefined) {
         next = newDirectory()
         this.#change([{ directory, name, node: next }])
@@ -253,6 +263,8 @@ export class SimulatedDisk {
     const replaced = target.directory.entries.get(target.name)
     if (replaced === node) return
     if (to.startsWith(`${from}/`)) throw new FileError('rename', from, 'EINVAL')
+    this.#checkClosed('rename', from, node)
+    this.#checkClosed('rename', from, replaced)
     if (replaced?.kind === 'directory') {
       if (node.kind !== 'directory') throw new FileError('rename', from, 'EISDIR')
       if (replaced.entries.size > 0) throw new FileError('rename', from, 'ENOTEMPTY')
@@ -271,6 +283,7 @@ export class SimulatedDisk {
     const node = directory?.entries.get(name)
     if (directory === undefined || node === undefined) return
     if (node.kind === 'directory') throw new FileError('remove', path, 'EISDIR')
+    this.#checkClosed('remove', path, node)
     this.#usedBytes -= node.sizeBytes
     this.#change([{ directory, name, node: undefined }])
   }
@@ -297,6 +310,21 @@ export class SimulatedDisk {
   checkFault(operation: string, path: string): void {
     const code = this.#takeFault(operation, path)
     if (code !== undefined) throw new FileError(operation, path, code)
+  }
+
+  #checkClosed(operation: string, path: string, node: DiskNode | undefined): void {
+    if (!this.protectsOpenFiles || node === undefined) return
+    if (node.kind === 'directory') {
+      for (const child of node.entries.values()) this.#checkClosed(operation, path, child)
+    } else if ([...this.openHandles.values()].some(({ file, process }) => file === node && !process.isDead)) {
+      throw new FileError(operation, path, 'EPERM')
+    }
+  }
+
+  /** The name of the entry that `name` finds; `name` itself if there is none. */
+  #spelling({ entries }: DiskDirectory, name: string): string {
+    if (!this.ignoresCase || entries.has(name)) return name
+    return [...entries.keys()].find((other) => other.toLowerCase() === name.toLowerCase()) ?? name
   }
 
   #takeFault(operation: string, path: string): string | undefined {
@@ -358,9 +386,9 @@ export class SimulatedDisk {
     assert(name !== undefined, 'the root of a disk is not changed')
     let directory: DiskNode | undefined = this.#root
     for (const parent of names) {
-      directory = directory?.kind === 'directory' ? directory.entries.get(parent) : undefined
+      directory = directory?.kind === 'directory' ? directory.entries.get(this.#spelling(directory, parent)) : undefined
     }
-    if (directory?.kind === 'directory') return { directory, name }
+    if (directory?.kind === 'directory') return { directory, name: this.#spelling(directory, name) }
     if (mayMiss) return { directory: undefined, name }
     throw new FileError(operation, path, directory === undefined ? 'ENOENT' : 'ENOTDIR')
   }

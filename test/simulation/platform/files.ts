@@ -240,6 +240,7 @@ class SimulatedFileHandle implements FileHandle {
     this.#mode = mode
     this.#file = file
     this.#context = context
+    if (context.disk.protectsOpenFiles) context.disk.openHandles.set(this, { file, process: context.process })
   }
 
   sizeSync(): number {
@@ -304,14 +305,19 @@ class SimulatedFileHandle implements FileHandle {
     )
     return this.#call(() => {
       this.#begin('close', 0, 0)
-      this.#isOpen = false
+      this.#end()
     })
   }
 
   closeSync(): void {
     assert(this.#inFlight === 0, 'a file is closed only when no call on it is in flight')
     this.#begin('close', 0, 0)
+    this.#end()
+  }
+
+  #end(): void {
     this.#isOpen = false
+    this.#context.disk.openHandles.delete(this)
   }
 
   #write(chunks: readonly Uint8Array[], position: number): void {

@@ -368,3 +368,36 @@ test('a disk that was wiped holds nothing, after a crash neither', async () => {
   await simulation.run(makeDurableFile(files))
   expect(host.disk.find(path)).toBeDefined()
 })
+
+test('a disk that ignores case finds a name by any spelling, and lists the first', async () => {
+  const simulation = createSimulation({ seed: 1 })
+  const { disk, platform } = simulation.host('a')
+  disk.ignoresCase = true
+  for (const name of ['Orders', 'orders']) {
+    platform.files.makeDirectorySync(`/data/${name}`)
+    platform.files.openSync(`/data/${name}/${name}`, 'create').closeSync()
+  }
+  expect(disk.filesUnder('/data')).toEqual(['/data/Orders/Orders'])
+  await simulation.run(platform.files.remove('/data/ORDERS/ORDERS'))
+  expect(disk.filesUnder('/data')).toEqual([])
+})
+
+test('a disk that protects open files renames and removes them only after the close, or the end of the process', async () => {
+  const simulation = createSimulation({ seed: 1 })
+  const host = simulation.host('a')
+  host.disk.protectsOpenFiles = true
+  const { files } = host.platform
+  files.makeDirectorySync('/data/a')
+  files.openSync('/data/other', 'create').closeSync()
+  const file = files.openSync('/data/a/file', 'create')
+  const refused = { systemCode: 'EPERM' }
+  await expect(simulation.run(files.rename('/data/a', '/data/b'))).rejects.toMatchObject(refused)
+  await expect(simulation.run(files.rename('/data/other', '/data/a/file'))).rejects.toMatchObject(refused)
+  await expect(simulation.run(files.remove('/data/a/file'))).rejects.toMatchObject(refused)
+  file.closeSync()
+  files.renameSync('/data/a', '/data/b')
+  files.openSync('/data/b/file', 'read')
+  host.kill()
+  await simulation.run(host.restart().files.remove('/data/b/file'))
+  expect(host.disk.filesUnder('/data')).toEqual(['/data/other'])
+})
