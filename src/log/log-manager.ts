@@ -12,6 +12,7 @@ import { freeDirectories } from './foreign-entries.ts'
 import { IdleLogs } from './integrity/idle-logs.ts'
 import { ReplicaIntegrity } from './integrity/replica-integrity.ts'
 import { Scrubber, scrubCheckMs } from './integrity/scrubber.ts'
+import { LetterCase } from './letter-case.ts'
 import type { LocalLog } from './local-log.ts'
 import { LogDirectory } from './log-directory.ts'
 import type { PacedIo } from './log-share.ts'
@@ -47,6 +48,7 @@ export class DirectoryLogManager implements LogManager {
   readonly #cleaner: LogCleaner
   readonly #integrity: ReplicaIntegrity
   readonly #scrubber: Scrubber
+  readonly #letterCase: LetterCase
   readonly #moves: LogMoves
   readonly #movePace: CleanerPace
   /** Requested directory paths for partitions that don't exist here yet, by partition name. */
@@ -62,7 +64,7 @@ export class DirectoryLogManager implements LogManager {
    * that the topic keeps. A node can wait for its metadata for any time.
    */
   readonly #configured = new WeakSet<LocalLog>()
-  /** Creation and deletion of one partition come one after the other. */
+  /** Creation and deletion of one partition come one after the other. Keys are in lower case: see `LetterCase`. */
   readonly #changes = new Map<string, Promise<unknown>>()
   #clusterId = ''
   #isEmpty: boolean = true
@@ -82,6 +84,7 @@ export class DirectoryLogManager implements LogManager {
     this.metadataDirectory = claims.metadataDirectory
     this.#cleaner = new LogCleaner({ environment, settings: config.values, logs: () => this.#configuredLogs() })
     this.#integrity = new ReplicaIntegrity(environment, this.#directories)
+    this.#letterCase = new LetterCase(environment.platform.files, this.#directories)
     this.#scrubber = new Scrubber({
       ...{ environment, directories: this.#directories, integrity: this.#integrity },
       intervalMs: config.values.logScrubIntervalMs,
@@ -140,6 +143,7 @@ export class DirectoryLogManager implements LogManager {
       await this.close(undefined, false)
       throw error
     }
+    for (const { topic, partition } of this.partitions()) this.#letterCase.add(partitionName(topic, partition))
     this.#isEmpty = this.#directories.every(({ logs, faults }) => logs.size === 0 && faults.size === 0)
     this.#countOffline()
   }
@@ -259,6 +263,7 @@ export class DirectoryLogManager implements LogManager {
       if (holder !== undefined) throw holder.faults.get(name)?.error
       const assigned = this.#directories.find(({ directoryId }) => directoryId === spec.directoryId)
       this.#checkCanBeNew(name, spec, assigned)
+      this.#letterCase.claim(name)
       await this.#moves.forget(name)
       await this.#discardOthers(name, spec)
       const free = await freeDirectories(this.#environment.platform.files, this.#directories, name)
@@ -274,6 +279,10 @@ export class DirectoryLogManager implements LogManager {
       this.#listener?.onPlaced(log, home.directoryId)
       return log
     })
+  }
+
+  ignoresCase(): boolean {
+    return this.#letterCase.isIgnored
   }
 
   async collisionOf(topic: string, partition: number): Promise<StorageError | undefined> {
@@ -372,6 +381,7 @@ export class DirectoryLogManager implements LogManager {
       this.#preferred.delete(name)
       this.#missing.delete(name)
       this.#topicIds.delete(name)
+      this.#letterCase.delete(name)
       for (const directory of this.#directories) {
         const log = directory.logs.get(name)
         if (log === undefined && !directory.faults.has(name)) continue
@@ -610,14 +620,15 @@ export class DirectoryLogManager implements LogManager {
   }
 
   #inTurn<T>(name: string, work: () => Promise<T>): Promise<T> {
-    const result = (this.#changes.get(name) ?? Promise.resolve()).then(work)
+    const key = name.toLowerCase()
+    const result = (this.#changes.get(key) ?? Promise.resolve()).then(work)
     const settled = result.then(
       () => {},
       () => {},
     )
-    this.#changes.set(name, settled)
+    this.#changes.set(key, settled)
     void settled.then(() => {
-      if (this.#changes.get(name) === settled) this.#changes.delete(name)
+      if (this.#changes.get(key) === settled) this.#changes.delete(key)
     })
     return result
   }

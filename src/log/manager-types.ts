@@ -120,9 +120,11 @@ export interface LogManager {
    * the fewest partitions. Any log of the same name with another topic id is deleted first, even a damaged one.
    *
    * Throws `StorageError` if no directory is online, the partition's directory is offline, its folder is damaged, it
-   * may be in a directory that could not be opened, or a foreign entry has its name.
+   * may be in a directory that could not be opened, or its directory's name is taken.
    */
   getOrCreate(spec: LogSpec): Promise<PartitionLog>
+  /** True if a log directory is on a disk that doesn't tell `orders` from `Orders`. */
+  ignoresCase(): boolean
   /** The error that `getOrCreate` would throw because a foreign entry has the name of the partition's directory. */
   collisionOf(topic: string, partition: number): Promise<StorageError | undefined>
   /**

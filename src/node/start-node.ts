@@ -581,7 +581,7 @@ class Node implements RunningNode {
         const guarded = this.#hasSchemaRegistry ? keepingSchemaStore(admin, image) : admin
         const tiering = this.#tiering
         const checked = tiering ? checkingStore(guarded, { image, accessError: () => tiering.accessError() }) : guarded
-        return refusingCollisions(checked, { logs, image, defaultPartitionCount: values.numPartitions })
+        return refusingCollisions(checked, { logs, logger, image, defaultPartitionCount: values.numPartitions })
       },
       logDirectories: () =>
         directoryStates(logs, namesOnlyItself(this.#config) && [...quorum.image.cluster.brokers()].length <= 1),

@@ -21,6 +21,7 @@ export type NodeLogs = Pick<
   | 'directories'
   | 'directoryStates'
   | 'collisionOf'
+  | 'ignoresCase'
   | 'move'
   | 'close'
 >
@@ -90,6 +91,10 @@ export class SpreadLogs implements NodeLogs {
       const damaged = all.flatMap((each) => each.damaged ?? [])
       return { path: own.path, error: own.error, partitions, damaged, copies: all.flatMap(({ copies }) => copies) }
     })
+  }
+
+  ignoresCase(): boolean {
+    return this.#own.ignoresCase()
   }
 
   collisionOf(topic: string, partition: number): Promise<StorageError | undefined> {

@@ -36,7 +36,9 @@ export class PartitionThreads {
     if (isInternalTopic(topic)) return -1
     // FNV-1a, with a last step that mixes the high bits into the low ones.
     let hash = 0x811c9dc5
-    for (let i = 0; i < topic.length; i++) hash = Math.imul(hash ^ topic.charCodeAt(i), 0x01000193)
+    // Names that differ only by case may mean one directory, so one log manager must see both.
+    const name = topic.toLowerCase()
+    for (let i = 0; i < name.length; i++) hash = Math.imul(hash ^ name.charCodeAt(i), 0x01000193)
     return ((hash ^ (hash >>> 15)) >>> 0) % this.count
   }
 }

@@ -20,6 +20,8 @@ interface QuietClusterOptions {
   /** The time that a message between two threads takes. */
   readonly threadDelayMs?: number
   readonly settingsOf?: (nodeId: number) => readonly string[]
+  /** The nodes whose disks ignore case. */
+  readonly ignoringCase?: readonly number[]
   /** The store of tiered topics, as one process sees it. */
   readonly storeOf?: (platform: Platform) => ObjectStore
 }
@@ -35,6 +37,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const start = (id: number): Promise<RunningNode> => {
     const host = simulation.host(`n${id}`)
     const platform = host.isUp ? host.platform : host.restart()
+    host.disk.ignoresCase = options.ignoringCase?.includes(id) ?? false
     const overrides = [
       `node.id=${id}`,
       'log.dirs=/data',
