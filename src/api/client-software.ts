@@ -23,6 +23,7 @@ export class ClientSoftware {
   identify(session: Session, name: string, version: string): void {
     session.isLibrdkafka ||= librdkafkaNames.test(name) || librdkafkaNames.test(version)
     session.isJava ||= name === 'apache-kafka-java'
+    session.isFranzGo ||= name === 'kgo'
     if (!this.#keyOfSession.has(session) || !plainText.test(name) || !plainText.test(version)) return
     this.close(session)
     const key = keyOf(session, name, version)

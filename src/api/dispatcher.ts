@@ -187,7 +187,6 @@ export class Dispatcher implements RequestHandler {
     const probe = this.#probes.get(header.apiKey)!
     probe.countRequest(apiVersion)
     this.#classify(header, request, session)
-    if (header.apiKey === apis.ApiVersions.key) steered?.onIdentified()
     // A data thread gets here only for the handlers that take a `DataContext`.
     const services = this.#services as ApiServices
     const permissions = services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted

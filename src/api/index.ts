@@ -7,7 +7,7 @@
  *   dispatcher.ts    `Dispatcher`: from a frame to its API and back
  *   login-gate.ts    `LoginGate`: the SASL login of a connection
  *   session.ts       `Session`: the state of one connection
- *   client-steering.ts  moves clients away from a failed broker; with refused-batches.ts and java-producer.ts
+ *   client-steering.ts  moves clients away from a failed broker; with refused-batches.ts
  *   access.ts        `Access`: the resources that an API touches, and the ACL operations that it needs
  *   enforcement.ts   applies those rules; access-services.ts creates the authorizer and the quotas
  *   throttling.ts    counts a request against its client's quota; request-quota.ts and mutation-quota.ts add the rules of two kinds
@@ -33,7 +33,7 @@
 
 export { type Fields, joinAnswers, type Split, splitRequest, type TopicNames, topicOf } from './access.ts'
 export type { Reply, RequestContext, ServedApi } from './api.ts'
-export { type BootstrapEvent, type ClientAccess, ClientSteering, type SteeringOrder } from './client-steering.ts'
+export { type ClientAccess, ClientSteering, type SteeringOrder } from './client-steering.ts'
 export { Dispatcher, type Interceptor } from './dispatcher.ts'
 export type { Forward, ForwardedClient, Forwarding } from './forwarding.ts'
 export { finalEpoch, replicaOf } from './handlers/fetch.ts'

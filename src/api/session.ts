@@ -12,6 +12,8 @@ export class Session {
   isLibrdkafka = false
   /** True if ApiVersions named Kafka's Java client. */
   isJava = false
+  /** True if ApiVersions named franz-go. */
+  isFranzGo = false
   /** Its signal replaces the connection's in a long poll. Undefined for a client that is not steered. */
   steering: { readonly waitSignal: AbortSignal } | undefined
 

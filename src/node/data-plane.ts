@@ -166,7 +166,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     threads: threads.loop?.usage,
   })
   const dispatcher = new Dispatcher({ ...services, steering: failover.steering }, nodeApis, options.interceptor)
-  await threads.openDataPlanes(dispatcher, failover.onBootstrap)
+  await threads.openDataPlanes(dispatcher)
   const listeners = new Listeners({
     config,
     platform,

@@ -1,11 +1,4 @@
-import type {
-  ApiThreads,
-  BootstrapEvent,
-  Dispatcher,
-  LogDirectoryFacts,
-  SteeringOrder,
-  TieredReplicaInfo,
-} from '../api/index.ts'
+import type { ApiThreads, Dispatcher, LogDirectoryFacts, SteeringOrder, TieredReplicaInfo } from '../api/index.ts'
 import type { ClockComparison } from '../control-plane/index.ts'
 import type { DirectoryClaims, LogManager, LogManagerOptions, RecoveryProgress } from '../log/index.ts'
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
@@ -41,7 +34,7 @@ export interface NodeThreads {
   /** Returns the leading replicas of all threads, for share groups. */
   joinLeaders(own: LedReplicas, service: ReplicaService, image: () => MetadataImage): LedReplicas
   /** The other threads get their replicas and servers. Requests wait until the listeners resume. */
-  openDataPlanes(dispatcher: Dispatcher, onBootstrap: (client: string, event: BootstrapEvent) => void): Promise<void>
+  openDataPlanes(dispatcher: Dispatcher): Promise<void>
   /** Call with every change of the metadata, before any response can show it. */
   publish(delta: MetadataDelta, image: MetadataImage): void
   /** This method and the next six concern the other threads only. */

@@ -81,7 +81,7 @@ export const brokerKeys = declareKeys({
   }),
   clientSteeringEnable: boolean('client.steering.enable', {
     default: true,
-    doc: 'After a leader fails, the other brokers refuse one request of each client, which makes it refresh its metadata. A broker that is cut off from the cluster closes its client connections and refuses writes. If false, clients wait for their own timeouts, as with Kafka. Only Rookery has this key',
+    doc: 'After a leader fails, the other brokers refuse one request of each librdkafka client and Java consumer that uses its topics, which makes it refresh its metadata. A broker that is cut off from the cluster closes its client connections and refuses writes. If false, clients wait for their own timeouts, as with Kafka. Only Rookery has this key',
   }),
   brokerHeartbeatIntervalMs: int('broker.heartbeat.interval.ms', {
     default: 500,

@@ -5,10 +5,9 @@
  *   fence-notices.ts      decides when clients are told about another broker's failure
  *   cut-off.ts            decides when this broker turns its clients away
  *   conditions.ts         names what impairs this broker, for health checks, metrics and tools
- *   bootstrap-history.ts  the Java producers that can safely be sent back to their bootstrap servers
  */
 
-import { type BootstrapEvent, ClientSteering, type SteeringOrder } from '../../api/index.ts'
+import { ClientSteering, type SteeringOrder } from '../../api/index.ts'
 import type { BrokerCondition } from '../../base/index.ts'
 import type { ParsedConfig } from '../../config/index.ts'
 import type { Coordination } from '../../control-plane/index.ts'
@@ -16,7 +15,6 @@ import type { Platform } from '../../platform/index.ts'
 import type { FollowerWatch } from '../../replication/index.ts'
 import type { Logger, Metrics } from '../../telemetry/index.ts'
 import type { NodeClock } from '../node-clock.ts'
-import { BootstrapHistory } from './bootstrap-history.ts'
 import { conditionsOf } from './conditions.ts'
 import { CutOff } from './cut-off.ts'
 import { FenceNotices } from './fence-notices.ts'
@@ -39,7 +37,6 @@ export class ClientFailover {
   readonly conditions: () => readonly BrokerCondition[]
   readonly #cutOff: CutOff
   readonly #notices: FenceNotices
-  readonly #bootstraps: BootstrapHistory
 
   constructor({
     config,
@@ -60,20 +57,17 @@ export class ClientFailover {
       publish(order)
       this.steering.apply(order)
     }
-    this.steering = values.clientSteeringEnable
-      ? new ClientSteering({ brokerId, clock, image, onBootstrap: this.onBootstrap })
-      : undefined
-    this.#bootstraps = new BootstrapHistory(platform, (clients) => order({ kind: 'bootstrapped', clients }))
+    this.steering = values.clientSteeringEnable ? new ClientSteering({ brokerId, clock, image }) : undefined
     this.#notices = new FenceNotices({
       brokerId,
       listenerName: config.interBrokerListenerName,
       platform,
       image,
       onFence: () => order({ kind: 'fence' }),
-      onNotice: (fencedIds, orphanedTopics) => {
+      onNotice: (fencedIds, topics) => {
         noticeCount.value++
         logger.info({ fencedIds }, 'making clients refresh their metadata')
-        order({ kind: 'notice', bootstraps: this.#bootstraps.snapshot(), orphanedTopics })
+        order({ kind: 'notice', topics })
       },
     })
     this.#cutOff = new CutOff({
@@ -103,11 +97,7 @@ export class ClientFailover {
     })
   }
 
-  /** For the connections of all threads. */
-  readonly onBootstrap = (client: string, event: BootstrapEvent): void => this.#bootstraps.record(client, event)
-
   stop(): void {
-    this.#bootstraps.stop()
     this.#notices.stop()
     this.#cutOff.stop()
   }

@@ -10,8 +10,8 @@ interface FenceNoticesOptions {
   readonly image: () => MetadataImage
   /** Called in the turn of the fence. */
   readonly onFence: () => void
-  /** `orphanedTopics` had a leader among those brokers, and its address no longer accepts connections. */
-  readonly onNotice: (fencedIds: readonly BrokerId[], orphanedTopics: ReadonlySet<string>) => void
+  /** `topics` had a leader among those brokers. */
+  readonly onNotice: (fencedIds: readonly BrokerId[], topics: ReadonlySet<string>) => void
 }
 
 const minNoticeIntervalMs = 10_000
@@ -21,7 +21,7 @@ const probeTimeoutMs = 100
 /** Decides when clients get a notice: after a leader was fenced, unless its clients can tell by themselves. */
 export class FenceNotices {
   readonly #options: FenceNoticesOptions
-  /** Fenced brokers whose notice waits for the end of the interval, with their orphaned topics. */
+  /** Fenced brokers whose notice waits for the end of the interval, with the topics in which they led. */
   readonly #pending = new Map<BrokerId, readonly string[]>()
   /** Set during the interval after a notice. */
   #timer: Timer | undefined
@@ -55,18 +55,16 @@ export class FenceNotices {
   }
 
   async #noticeUnlessCrashed(broker: BrokerImage, topics: readonly string[]): Promise<void> {
-    const outcome = await this.#probe(broker)
-    if (outcome === 'refused' || this.#isStopped) return
-    // The kernel of a hung process accepts connections. A producer that bootstrapped there would wait 30 s for metadata.
-    this.#pending.set(broker.brokerId, outcome === 'accepted' ? [] : topics)
+    if ((await this.#refusesConnections(broker)) || this.#isStopped) return
+    this.#pending.set(broker.brokerId, topics)
     if (this.#timer === undefined) this.#notice()
   }
 
   /** After a refusal, its process has ended, and its kernel has reset the connections of its clients. */
-  async #probe({ endpoints }: BrokerImage): Promise<'accepted' | 'refused' | 'silent'> {
+  async #refusesConnections({ endpoints }: BrokerImage): Promise<boolean> {
     const { listenerName, platform } = this.#options
     const endpoint = endpoints.find(({ name }) => name === listenerName)
-    if (endpoint === undefined) return 'silent'
+    if (endpoint === undefined) return false
     try {
       const socket = await platform.network.connect({
         host: endpoint.host,
@@ -75,20 +73,20 @@ export class FenceNotices {
       })
       socket.start({ onData() {}, onClose() {} })
       socket.destroy()
-      return 'accepted'
+      return false
     } catch (error) {
-      return error instanceof NetworkError && error.systemCode === 'ECONNREFUSED' ? 'refused' : 'silent'
+      return error instanceof NetworkError && error.systemCode === 'ECONNREFUSED'
     }
   }
 
   #notice(): void {
     const { image, platform, onNotice } = this.#options
     const fencedIds = [...this.#pending.keys()].filter((brokerId) => image().cluster.broker(brokerId)?.fenced !== false)
-    const orphanedTopics = new Set(fencedIds.flatMap((brokerId) => this.#pending.get(brokerId)!))
+    const topics = new Set(fencedIds.flatMap((brokerId) => this.#pending.get(brokerId)!))
     this.#pending.clear()
     this.#timer = undefined
     if (fencedIds.length === 0) return
     this.#timer = platform.timers.set(minNoticeIntervalMs, () => this.#notice())
-    onNotice(fencedIds, orphanedTopics)
+    onNotice(fencedIds, topics)
   }
 }

@@ -271,12 +271,7 @@ class DataThread {
     const loader = new MetadataLoader(logs.clusterId, parts.applyDelta)
     const waitPlatform = waitPlatformOf(platform, this.#inline.time)
     const steering = config.values.clientSteeringEnable
-      ? new ClientSteering({
-          brokerId: config.nodeId,
-          clock: platform.clock,
-          image,
-          onBootstrap: (...input) => first.tell('onBootstrap', ...input),
-        })
+      ? new ClientSteering({ brokerId: config.nodeId, clock: platform.clock, image })
       : undefined
     const services = createDataServices({
       ...common,

@@ -180,8 +180,7 @@ export class DataThreads implements NodeThreads {
     return leaders
   }
 
-  async openDataPlanes(dispatcher: Dispatcher, onBootstrap: FirstThreadCalls['onBootstrap']): Promise<void> {
-    this.#serve(() => ({ onBootstrap }))
+  async openDataPlanes(dispatcher: Dispatcher): Promise<void> {
     this.#serve(() => forwardCalls((connection) => dispatcher.openForwarded(connection)))
     await allFinished(this.#others.map((other) => other.call('openDataPlane')))
   }

@@ -1,6 +1,5 @@
 /** The calls between the threads of a broker. `ReplicaCalls` and `LeaderCalls` are among them too. */
 import type {
-  BootstrapEvent,
   ForwardedClient,
   Interceptor,
   LogDirectoryFacts,
@@ -83,7 +82,6 @@ export interface FirstThreadCalls
   ): Promise<SentAnswer>
   /** The connection's signal was aborted. No request follows. */
   endForwarding(connectionId: number): void
-  onBootstrap(client: string, event: BootstrapEvent): void
   /** The socket that came with this id has closed. */
   onSocketClosed(socketId: number): void
 }

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
 import { ClientSteering, Dispatcher, servedApis } from '../../../src/api/index.ts'
-import { BootstrapHistory } from '../../../src/node/failover/bootstrap-history.ts'
 import {
   type Api,
   type ApiMessage,
@@ -16,7 +15,7 @@ import {
 } from '../../../src/protocol/index.ts'
 import { brokerImage, harness, topicId } from './harness.ts'
 
-const { NONE, NOT_LEADER_OR_FOLLOWER, REBOOTSTRAP_REQUIRED, FETCH_SESSION_TOPIC_ID_ERROR } = ErrorCode
+const { NONE, NOT_LEADER_OR_FOLLOWER, FETCH_SESSION_TOPIC_ID_ERROR } = ErrorCode
 const java = 'apache-kafka-java'
 const ordersMetadata = { topics: [{ name: 'orders' }], allowAutoTopicCreation: false }
 
@@ -32,16 +31,15 @@ function numbered(baseSequence: number, producerEpoch = 0): Buffer {
 function setUp() {
   const { services, coordination, replicas, time } = harness()
   coordination.addTopic('orders')
-  const history = new BootstrapHistory(time, (clients) => steering.apply({ kind: 'bootstrapped', clients }))
-  const steering: ClientSteering = new ClientSteering({
+  coordination.addTopic('payments')
+  const steering = new ClientSteering({
     brokerId: services.brokerId,
     clock: time.clock,
     image: () => coordination.image,
-    onBootstrap: (client, event) => history.record(client, event),
   })
   const dispatcher = new Dispatcher({ ...services, steering }, servedApis)
 
-  async function connect(software: string, { clientId = 'app', isInProcess = false } = {}) {
+  async function connect(software: string | undefined, { clientId = 'app', isInProcess = false } = {}) {
     const state = { isClosed: false }
     const conversation = dispatcher.open({
       peer: '10.0.0.9:50000',
@@ -73,10 +71,10 @@ function setUp() {
       expect(readResponseHeader(api, version, reader)).toBe(5)
       return decodeMessage(api.response, version, reader) as MessageType<Response>
     }
-    await ask(apis.ApiVersions, 3, { clientSoftwareName: software, clientSoftwareVersion: '1' })
-    const produceResponse = async (records: Buffer, { index = 0, acks = -1, timeoutMs = 30_000 } = {}) => {
-      const topicData = [{ name: 'orders', partitionData: [{ index, records }] }]
-      const response = await ask(apis.Produce, 12, { transactionalId: null, acks, timeoutMs, topicData })
+    await ask(apis.ApiVersions, software ? 3 : 2, { clientSoftwareName: software ?? '', clientSoftwareVersion: '1' })
+    const produceResponse = async (records: Buffer, { name = 'orders', index = 0, acks = -1 } = {}) => {
+      const topicData = [{ name, partitionData: [{ index, records }] }]
+      const response = await ask(apis.Produce, 12, { transactionalId: null, acks, timeoutMs: 30_000, topicData })
       return response?.responses[0]?.partitionResponses[0]
     }
     const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }]
@@ -85,16 +83,15 @@ function setUp() {
       state,
       ask,
       produceResponse,
-      close: () => conversation.close?.(),
       produce: async (...input: Parameters<typeof produceResponse>) => (await produceResponse(...input))?.errorCode,
       metadata: async () => (await ask(apis.Metadata, 13, ordersMetadata))?.errorCode,
       fetch: (changes: Partial<MessageInput<typeof apis.Fetch.request>> = {}, version = 16) =>
         ask(apis.Fetch, version, { maxWaitMs: 500, minBytes: 1, topics, forgottenTopicsData: [], ...changes }),
     }
   }
-  const notify = (orphanedTopics = ['orders']) => {
+  const notify = (topics = ['orders']) => {
     steering.apply({ kind: 'fence' })
-    steering.apply({ kind: 'notice', bootstraps: history.snapshot(), orphanedTopics: new Set(orphanedTopics) })
+    steering.apply({ kind: 'notice', topics: new Set(topics) })
   }
   return { steering, coordination, replicas, time, connect, notify }
 }
@@ -128,7 +125,7 @@ describe('a notice', () => {
 
   test("refuses an idempotent producer's later batches until the first is back, on the open connection", async () => {
     const { connect, notify } = setUp()
-    const client = await connect('kgo')
+    const client = await connect('librdkafka')
     notify()
     const errors = []
     for (const sequence of [0, 1, 2, 0, 1, 2]) errors.push(await client.produce(numbered(sequence)))
@@ -138,11 +135,11 @@ describe('a notice', () => {
 
   test('ends the connection of an idempotent producer that has retried elsewhere, and takes a new epoch', async () => {
     const { connect, notify, time } = setUp()
-    const [moved, bumped] = [await connect('kgo'), await connect('kgo')]
+    const [moved, bumped] = [await connect('librdkafka'), await connect('librdkafka')]
     notify()
     for (const client of [moved, bumped]) await client.produce(numbered(4))
     time.advance(2000)
-    expect([await moved.produce(numbered(5)), moved.state.isClosed]).toEqual([undefined, true])
+    expect([await moved.produce(numbered(5)), moved.state.isClosed]).toEqual([NOT_LEADER_OR_FOLLOWER, true])
     expect(await bumped.produce(numbered(0, 1))).toBe(NONE)
   })
 
@@ -153,7 +150,7 @@ describe('a notice', () => {
     steering.apply({ kind: 'fence' })
     await informed.metadata()
     const later = await connect('librdkafka')
-    steering.apply({ kind: 'notice', bootstraps: new Map(), orphanedTopics: new Set() })
+    steering.apply({ kind: 'notice', topics: new Set(['orders']) })
     await unacknowledged.produce(plain('a'), { acks: 0 })
     for (const client of [other, inProcess, informed, later]) await client.produce(plain('a'))
     expect(replicas.appends).toHaveLength(5)
@@ -188,94 +185,45 @@ describe('a notice', () => {
     expect(full!.responses[0]!.partitions[0]!.errorCode).toBe(NOT_LEADER_OR_FOLLOWER)
   })
 
-  /** A producer whose bootstrap connection the broker has closed. */
-  async function bootstrapped({ connect, time }: ReturnType<typeof setUp>) {
-    const [bootstrap, producer] = [await connect(java), await connect(java)]
-    await producer.produce(numbered(0))
-    time.advance(1000)
-    bootstrap.close()
-    return producer
-  }
-
-  test("sends Java's producer back to a bootstrap server, once", async () => {
-    const world = setUp()
-    const producer = await bootstrapped(world)
-    world.notify()
-    expect(await producer.produce(numbered(1))).toBe(NOT_LEADER_OR_FOLLOWER)
-    expect([await producer.metadata(), await producer.metadata()]).toEqual([REBOOTSTRAP_REQUIRED, NONE])
-    expect(await producer.produce(numbered(1))).toBe(NONE)
-  })
-
-  test("does not send Java's producer back if none of its topics has lost a leader", async () => {
-    const world = setUp()
-    const producer = await bootstrapped(world)
-    world.notify(['payments'])
-    const response = await producer.ask(apis.Metadata, 13, ordersMetadata)
-    expect([response!.errorCode, response!.brokers.length]).toEqual([NONE, 1])
-  })
-
-  test("needs the bootstrap connection of Java's producer closed, and closes no other", async () => {
-    const { connect, time, notify, coordination } = setUp()
-    coordination.brokers.push(brokerImage(2))
-    const [bootstrap, producer, member] = [await connect(java), await connect(java), await connect(java)]
-    const stranger = await connect(java, { clientId: 'other' })
-    await bootstrap.metadata()
-    await member.ask(apis.ListGroups, 0, {})
-    await producer.produce(numbered(0))
-    time.advance(999)
+  test.each([undefined, 'sarama', 'kgo', 'platformatic-kafka'])('spares a client named %s', async (software) => {
+    const { connect, notify } = setUp()
+    const [producer, consumer] = [await connect(software), await connect(software)]
     notify()
-    expect([await producer.produce(numbered(1)), bootstrap.state.isClosed]).toEqual([NONE, false])
-    const newcomer = await connect(java)
-    time.advance(1)
-    const all = [bootstrap, producer, member, stranger, newcomer]
-    expect(all.map(({ state }) => state.isClosed)).toEqual([true, false, false, false, false])
+    expect(await producer.produce(numbered(0))).toBe(NONE)
+    expect((await consumer.fetch())!.responses[0]!.partitions).toMatchObject([{ errorCode: NONE }])
   })
 
-  test('keeps bootstrap connections open on the only broker', async () => {
-    const { connect, time } = setUp()
-    const [bootstrap, producer] = [await connect(java), await connect(java)]
-    await producer.produce(numbered(0))
-    time.advance(5000)
-    expect(bootstrap.state.isClosed).toBe(false)
-  })
-
-  test("makes Java's producer ask elsewhere for 2 s if it did not bootstrap here, and refuses nothing", async () => {
-    const { connect, notify, time } = setUp()
-    ;(await connect(java)).close()
-    time.advance(1)
-    const producer = await connect(java)
-    await producer.produce(numbered(0))
-    notify()
-    const metadata = () => producer.ask(apis.Metadata, 13, ordersMetadata)
-    expect(await producer.produce(numbered(1))).toBe(NONE)
-    time.advance(5000)
-    expect(await metadata()).toMatchObject({ errorCode: NONE, brokers: [] })
-    time.advance(1999)
-    expect((await metadata())!.brokers).toEqual([])
-    time.advance(1)
-    expect((await metadata())!.brokers).toHaveLength(1)
-  })
-
-  test("leaves Java's producer alone if it has no idempotence, or a short timeout", async () => {
+  test("spares Java's producers, also two with one name and address", async () => {
     const { connect, notify, time, coordination } = setUp()
     coordination.brokers.push(brokerImage(2))
-    const bootstrap = await connect(java)
-    const [unnumbered, tuned] = [await connect(java), await connect(java)]
-    const produce = async () => [
-      await unnumbered.produce(plain('a')),
-      await tuned.produce(numbered(0), { timeoutMs: 2000 }),
-    ]
-    await produce()
+    const [bootstrap, ...twins] = [await connect(java), await connect(java), await connect(java)]
+    for (const twin of twins) await twin.produce(numbered(0))
     time.advance(5000)
-    expect(bootstrap.state.isClosed).toBe(false)
-    bootstrap.close()
     notify()
-    expect([...(await produce()), await unnumbered.metadata(), await tuned.metadata()]).toEqual([
-      NONE,
-      NONE,
-      NONE,
-      NONE,
-    ])
+    for (const twin of twins) {
+      expect(await twin.produce(numbered(1))).toBe(NONE)
+      const { errorCode, brokers } = (await twin.ask(apis.Metadata, 13, ordersMetadata))!
+      expect([errorCode, brokers.length]).toEqual([NONE, 2])
+    }
+    expect(bootstrap.state.isClosed).toBe(false)
+  })
+
+  test('waits for a Produce to a topic that has lost a leader', async () => {
+    const { connect, notify } = setUp()
+    const producer = await connect('librdkafka')
+    notify(['payments'])
+    expect(await producer.produce(plain('a'))).toBe(NONE)
+    expect(await producer.produce(plain('a'), { name: 'payments' })).toBe(NOT_LEADER_OR_FOLLOWER)
+  })
+
+  test.each([12, 16])('refuses a Fetch %i only if it or its session has such a topic', async (version) => {
+    const { connect, notify } = setUp()
+    const consumer = await connect(java)
+    const { sessionId } = (await consumer.fetch({ sessionEpoch: 0 }, version))!
+    notify(['payments'])
+    expect((await consumer.fetch({ sessionId, sessionEpoch: 1, topics: [] }, version))!.errorCode).toBe(NONE)
+    notify(['orders'])
+    expect((await consumer.fetch({ sessionId, sessionEpoch: 2, topics: [] }, version))!.errorCode).not.toBe(NONE)
   })
 })
 
@@ -312,6 +260,18 @@ describe('a broker that is cut off', () => {
     expect(await (await connect('none', { clientId: 'rookery-cli' })).metadata()).toBe(NONE)
     steering.apply({ kind: 'access', access: 'read-only' })
     expect(await (await connect(java)).metadata()).toBe(NONE)
+  })
+
+  test('never closes a connection of franz-go before its first response', async () => {
+    const { connect, steering } = setUp()
+    const [fresh, used] = [await connect('kgo'), await connect('kgo')]
+    for (const client of [used, used]) await client.metadata()
+    steering.apply({ kind: 'access', access: 'closed' })
+    expect([fresh.state.isClosed, used.state.isClosed]).toEqual([false, true])
+    expect([await fresh.metadata(), await fresh.metadata()]).toEqual([NONE, undefined])
+    expect(await (await connect('kgo')).produce(numbered(0))).toBe(NOT_LEADER_OR_FOLLOWER)
+    expect(await (await connect('kgo')).fetch()).toBeDefined()
+    expect(await (await connect('kgo')).ask(apis.FindCoordinator, 1, { key: 'group' })).toBeDefined()
   })
 
   test('serves the records that it has, and closes after an empty fetch', async () => {

@@ -160,13 +160,10 @@ describe('FenceNotices', () => {
     expect(notices).toEqual([[2], [3]])
   })
 
-  test.each([
-    ['ETIMEDOUT', ['led-by-2']],
-    ['accepted', []],
-  ])('names the topics of a dead machine, but not of a hung process (connection: %s)', async (outcome, topics) => {
+  test.each(['ETIMEDOUT', 'accepted'])('names the topics of the fenced leader (connection: %s)', async (outcome) => {
     const { notices, orphanedTopics, change } = setUp(outcome)
     await change(imageWith({ 2: fenced }))
-    expect([notices, orphanedTopics]).toEqual([[[2]], topics])
+    expect([notices, orphanedTopics]).toEqual([[[2]], ['led-by-2']])
   })
 
   test('gives none for a crash, a shutdown, a restart, a broker that led nothing, or itself', async () => {
