@@ -8,6 +8,7 @@
  * - `LogWriter` appends. `journal/` makes small appends of all logs durable with one sync, and `Flusher` syncs one log's segments.
  * - `partition-loader.ts` loads a folder, and `integrity/` recovers it after a crash. `integrity/` also knows which replicas
  *   may have lost records, and has the scrubber and the repair of damaged logs.
+ * - `removal/removal.ts` lists every cause for which records leave a replica, and checks each removal.
  * - `cleaning/` has retention and compaction. `moving/` takes logs to other directories.
  * - `tiering/` has the local half of tiered storage: a local start above the log start, local retention, and a start at an
  *   uploaded state. `remote-log.ts` is its contract with the store's half.
@@ -105,6 +106,7 @@ export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { snapshotsIn } from './producer-replay.ts'
 export { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 export type { LogStartState, PendingRead, RemoteLog } from './remote-log.ts'
+export type { Divergence, LogRemoval, Restore, StartOver } from './removal/removal.ts'
 export { AbortedIndex, abortedEntryBytes } from './segments/aborted-index.ts'
 export { type Scan, scanBatches } from './segments/batch-scan.ts'
 export { HandlePool, type PooledFile } from './segments/handle-pool.ts'

@@ -3,28 +3,27 @@ import type { TopicConfig } from '../config/index.ts'
 import { BatchView, CorruptBatchError } from '../protocol/index.ts'
 import { AppendQueue } from './append-queue.ts'
 import { checkReplicated, startsWithin } from './batch-validator.ts'
-import { writeEpochs } from './checkpoint-files.ts'
 import { CleaningTurn } from './cleaning/cleaning-turn.ts'
 import type { LogInCleaning } from './cleaning/compaction.ts'
 import { removeExpired } from './cleaning/retention.ts'
 import { findAborted, readWithAborted } from './committed-reads.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
-import { StorageError } from './errors.ts'
+import type { StorageError } from './errors.ts'
 import { Flusher } from './flusher.ts'
-import { keepTruncated } from './integrity/cut-records.ts'
 import type { SegmentReader } from './integrity/verify-segment.ts'
 import { journalKey } from './journal/format.ts'
 import type { Journal } from './journal/journal.ts'
 import { JournaledLog } from './journal/journaled-log.ts'
 import { LeaderAppends } from './leader-appends.ts'
-import type { LocalLogOptions } from './local-log-options.ts'
 import { LogHealth } from './log-health.ts'
 import { LogReader } from './log-reader.ts'
 import { LogState } from './log-state.ts'
 import { LogWriter } from './log-writer.ts'
 import { Mutex } from './mutex.ts'
+import type { LoadedLog } from './partition-loader.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
-import type { LogStartState } from './remote-log.ts'
+import { LogRemover } from './removal/log-remover.ts'
+import type { LogRemoval } from './removal/removal.ts'
 import type { BufferedFile } from './segments/buffered-file.ts'
 import type { Segment } from './segments/segment.ts'
 import { SegmentStore } from './segments/segment-store.ts'
@@ -33,13 +32,26 @@ import { LogTiering } from './tiering/log-tiering.ts'
 import type { LoadedTiering } from './tiering/tiering-marker.ts'
 import type { ActiveProducer, AppendOptions, AppendResult, LogListener, PartitionLog } from './types.ts'
 
+interface LocalLogOptions {
+  readonly environment: LogEnvironment
+  readonly host: LogHost
+  readonly journal: Journal
+  readonly topic: string
+  readonly topicId: Uuid
+  readonly partition: number
+  readonly directory: string
+  readonly config: TopicConfig
+  readonly loaded: LoadedLog
+  readonly cleanedOffset: Offset
+}
+
 /**
  * `PartitionLog` over segments in a directory. It decides when files may change. `SegmentStore` holds the files,
  * `LeaderAppends` checks batches, `LogWriter` appends them, `JournaledLog` and `Flusher` make them durable, `LogState`
- * follows them, `LogReader` reads, and `LogHealth` judges errors.
+ * follows them, `LogReader` reads, `LogRemover` removes, and `LogHealth` judges errors.
  *
- * Sync, truncation, retention and close share
- * one mutex. Compaction takes it only to put a segment in place; truncation and close abort a compaction first.
+ * Sync, truncation, retention and close share one mutex. Compaction takes it only to put a segment in place. Truncation
+ * and close abort a compaction first.
  */
 export class LocalLog implements PartitionLog {
   readonly topic: string
@@ -59,16 +71,12 @@ export class LocalLog implements PartitionLog {
   readonly #cleaning = new CleaningTurn()
   readonly #flusher: Flusher
   readonly #health: LogHealth
+  readonly #remover: LogRemover
   /** Undefined for a log that was never tiered. */
   usedTiering: LogTiering | undefined
   #config: TopicConfig
   #listener: LogListener | undefined
-  #logStartOffset: Offset
-  /** The new log start offset, while it is being made durable. */
-  #nextLogStart: Offset | undefined
   #highWatermark: Offset
-  /** Caps the recovery point while a truncation is under way: -1 for none. */
-  #recoveryPointCap: Offset = -1
   /** End offset of the last compaction, exclusive; -1 if there was none. */
   #cleanedOffset: Offset
 
@@ -82,20 +90,28 @@ export class LocalLog implements PartitionLog {
     this.#config = options.config
     this.#logState = new LogState(loaded.epochs, loaded.producers)
     this.#cleanedOffset = options.cleanedOffset
-    this.#logStartOffset = loaded.logStartOffset
     const endOffset = loaded.segments.at(-1)?.endOffset ?? loaded.logStartOffset
     this.#highWatermark =
-      loaded.highWatermark < 0 ? 0 : Math.max(this.#logStartOffset, Math.min(loaded.highWatermark, endOffset))
+      loaded.highWatermark < 0 ? 0 : Math.max(loaded.logStartOffset, Math.min(loaded.highWatermark, endOffset))
     const { environment, host, directory, topicId } = options
     const { segments, snapshotOffset } = loaded
     this.#health = new LogHealth(this, environment.logger, (error) => this.#host.fail(error))
     this.#store = new SegmentStore({
-      ...{ environment, host, directory, topicId, segments, snapshotOffset },
+      environment,
+      host,
+      directory,
+      topicId,
+      segments,
+      snapshotOffset,
       onSyncWanted: () => this.#flusher.request(),
     })
     this.#tail = environment.tailCache.openTail()
     this.#reader = new LogReader({
-      ...{ log: this, health: this.#health, store: this.#store, tail: this.#tail, environment },
+      log: this,
+      health: this.#health,
+      store: this.#store,
+      tail: this.#tail,
+      environment,
       onDamage: (error) => this.#host.onDamage(this, error),
     })
     const store = this.#store
@@ -104,13 +120,17 @@ export class LocalLog implements PartitionLog {
       environment,
       mutex: this.#mutex,
       flushedOffset: endOffset,
-      syncSegments: () => this.#syncEverything(),
+      syncSegments: () => this.syncSegments(),
       onMoved: (offset) => this.#listener?.onFlushed(offset),
       onSynced: () => this.#host.syncNotes.note(this),
       onSyncFailed: (error) => this.#health.fail(error),
     })
     const journaled = new JournaledLog({
-      ...{ log: this, environment, journal: options.journal, store, flusher },
+      log: this,
+      environment,
+      journal: options.journal,
+      store,
+      flusher,
       key: journalKey(topicId, this.topic, this.partition),
       health: this.#health,
     })
@@ -118,6 +138,7 @@ export class LocalLog implements PartitionLog {
     this.#journaled = journaled
     const parts = { environment, store, state: this.#logState, tail: this.#tail, flusher, journaled }
     this.#writer = new LogWriter({ ...parts, health: this.#health }, this.#config, endOffset)
+    this.#remover = new LogRemover(this, parts, this.#writer, loaded.logStartOffset)
     this.#leaderAppends = new LeaderAppends({
       log: this,
       environment,
@@ -138,14 +159,21 @@ export class LocalLog implements PartitionLog {
 
   #newTiering(loaded?: LoadedTiering): LogTiering {
     return new LogTiering({
-      ...{ log: this, environment: this.#environment, store: this.#store, state: this.#logState, reader: this.#reader },
+      log: this,
+      environment: this.#environment,
+      store: this.#store,
+      state: this.#logState,
+      reader: this.#reader,
       loaded,
       exclusive: (work) => this.#exclusive(work, true),
-      roll: () => this.#rollDurably(),
-      moveLogStart: (offset) => this.#moveLogStart(offset),
+      roll: () => this.rollDurably(),
       rewrite: (work) => this.#rewrite(work),
-      startAt: (state) => this.#startAfresh(state.offset, state.logStartOffset, state),
+      remover: this.#remover,
     })
+  }
+
+  get host(): LogHost {
+    return this.#host
   }
 
   /** The partition's folder. */
@@ -154,16 +182,16 @@ export class LocalLog implements PartitionLog {
   }
 
   get logStartOffset(): Offset {
-    return this.#logStartOffset
+    return this.#remover.logStartOffset
   }
 
   get localStartOffset(): Offset {
-    return Math.max(this.#logStartOffset, this.usedTiering?.hasHistory ? this.#firstSegmentOffset : 0)
+    return Math.max(this.logStartOffset, this.usedTiering?.hasHistory ? (this.segments[0]?.baseOffset ?? 0) : 0)
   }
 
   /** The log start offset to write to the checkpoint. */
   get logStartToStore(): Offset {
-    return this.#nextLogStart ?? this.#logStartOffset
+    return this.#remover.logStartToStore
   }
 
   get logEndOffset(): Offset {
@@ -179,7 +207,7 @@ export class LocalLog implements PartitionLog {
   }
 
   get lastStableOffset(): Offset {
-    return this.#logState.producers.transactions.lastStableOffset(this.#highWatermark, this.#logStartOffset)
+    return this.#logState.producers.transactions.lastStableOffset(this.#highWatermark, this.logStartOffset)
   }
 
   get latestEpoch(): LeaderEpoch {
@@ -220,16 +248,13 @@ export class LocalLog implements PartitionLog {
   /** Everything below is synced in the segments and was checked: recovery begins here. */
   get recoveryPoint(): Offset {
     const { syncedOffset } = this.#flusher
-    return this.#recoveryPointCap < 0 ? syncedOffset : Math.min(syncedOffset, this.#recoveryPointCap)
+    const { recoveryPointCap } = this.#remover
+    return recoveryPointCap < 0 ? syncedOffset : Math.min(syncedOffset, recoveryPointCap)
   }
 
   /** End offset of the last compaction, exclusive; -1 if there was none. */
   get cleanedOffset(): Offset {
     return this.#cleanedOffset
-  }
-
-  get #firstSegmentOffset(): Offset {
-    return this.#store.segments[0]?.baseOffset ?? this.#logStartOffset
   }
 
   /** A sync failed. Records above the flushed offset may never reach the disk, even if they can be read back. */
@@ -276,8 +301,8 @@ export class LocalLog implements PartitionLog {
     return this.storedOffset >= offset ? Promise.resolve() : this.#flusher.whenStored(offset)
   }
 
-  /** Makes durable, in the segments, all that the log holds when this is called. */
-  async #syncEverything(): Promise<void> {
+  /** Makes all appends so far durable in the segments. Only under the mutex. */
+  async syncSegments(): Promise<void> {
     const active = this.#store.segments.at(-1)
     const sizeBytes = active?.sizeBytes ?? 0
     await this.#store.sync(this.#store.hasFiles ? this.#logState.takeUnstoredEpochs(this.logEndOffset) : undefined)
@@ -342,61 +367,28 @@ export class LocalLog implements PartitionLog {
     this.#logState.producers.expire(nowMs, this.#environment.producerIdExpirationMs)
   }
 
-  // Truncation and deletion
+  // Removing
 
   setHighWatermark(offset: Offset): void {
     this.#highWatermark = offset
     this.#logState.producers.transactions.settle(offset)
   }
 
-  async truncateKeeping(offset: Offset): Promise<string | undefined> {
-    let keptIn: string | undefined
-    await this.truncateTo(offset, async () => {
-      keptIn = await keepTruncated(this.#environment, this.segments, offset)
-      if (keptIn !== undefined) this.#environment.probe.keptTruncations.value++
-    })
-    return keptIn
-  }
-
-  truncateTo(offset: Offset, beforeRemoval?: () => Promise<void>): Promise<void> {
-    return this.#rewrite(async () => {
-      if (offset >= this.logEndOffset) {
-        // An epoch that began here and has no record: the leader of now need not know it.
-        this.#logState.endAt(this.logEndOffset)
-        return
-      }
-      await beforeRemoval?.()
-      // A tiered log goes back to its log start. A start at `offset` would give up the uploaded records below it.
-      const startOffset = Math.max(0, Math.min(offset, this.#logStartOffset))
-      if (offset < this.#firstSegmentOffset) return await this.#startAfresh(startOffset)
-      await this.#journaled.fenced(() => this.#truncate(offset))
-    })
-  }
-
-  async #truncate(offset: Offset): Promise<void> {
-    // A segment that begins at the offset stays, empty: after a compaction hole, only its name records the log end.
-    const cut = this.#store.segments.findLast((segment) => segment.baseOffset <= offset)
-    assert(cut !== undefined, 'the first segment begins below the offset')
-    const end = await cut.endBefore(offset)
-    await this.#lowerRecoveryPoint(end.endOffset)
-    const logStartBefore = this.#logStartOffset
-    this.#beginTruncation()
-    await this.#store.truncateTo(cut, end)
-    this.#endAt(end.endOffset)
-    await this.#logState.rebuildProducers(this.#environment, this.#store, this)
-    await this.#finishTruncation()
-    if (this.#logStartOffset !== logStartBefore) await this.#host.saveLogStarts()
-  }
-
-  truncateFullyAndStartAt(offset: Offset): Promise<void> {
-    return this.#rewrite(() => this.#startAfresh(offset))
+  async remove(removal: LogRemoval): Promise<boolean> {
+    const remover = this.#remover
+    if (removal.cause === 'divergence') return await this.#rewrite(() => remover.removeSuffix(removal))
+    if (removal.cause === 'start-over') return await this.#rewrite(() => remover.empty(removal))
+    // Retention and the leader's log start free a full disk.
+    const evenIfFull = removal.cause !== 'delete-records'
+    if (!evenIfFull) this.#health.requireOnline()
+    return await this.#exclusive(() => remover.moveLogStart(removal), evenIfFull)
   }
 
   /** Runs `work` after the appends that wait, while nothing else uses the files. */
-  async #rewrite(work: () => Promise<void>): Promise<void> {
+  async #rewrite<T>(work: () => Promise<T>): Promise<T> {
     this.#health.requireOnline()
     await this.#appendQueue.drained()
-    await this.#exclusiveWithoutCleaning(work)
+    return await this.#exclusiveWithoutCleaning(work)
   }
 
   async startWithin(records: Buffer): Promise<void> {
@@ -405,122 +397,45 @@ export class LocalLog implements PartitionLog {
     const { baseOffset } = new BatchView(records)
     checkReplicated(records, baseOffset)
     if (!startsWithin(this, records)) {
-      const range = `${this.#logStartOffset} to ${this.logEndOffset}`
+      const range = `${this.logStartOffset} to ${this.logEndOffset}`
       throw new CorruptBatchError(`Batch at offset ${baseOffset} is not the first one of a log from offset ${range}`)
     }
     await this.#exclusiveWithoutCleaning(async () => {
       if (!startsWithin(this, records)) return // the log start moved meanwhile; the next fetch begins there
-      await this.#startAfresh(baseOffset, this.#logStartOffset)
+      await this.#remover.rewindEmpty(baseOffset)
       this.appendAsFollower(records)
     })
   }
 
-  /**
-   * At every moment a crash finds the old log, an early end of it, or an empty one at `logStartOffset`: the log start says where it
-   * goes on when no segment does, and segments go from the end. The next append gets `offset`, which may be lower for as long as that takes.
-   */
-  async #startAfresh(offset: Offset, logStartOffset = offset, state?: LogStartState): Promise<void> {
-    const tiering = this.usedTiering
-    if (!this.#store.hasFiles && state !== undefined) await this.#rollDurably()
-    if (!this.#store.hasFiles && logStartOffset === 0) return
-    await this.#journaled.fenced(async () => {
-      await this.#lowerRecoveryPoint(Math.min(offset, logStartOffset, this.#firstSegmentOffset))
-      this.#beginTruncation()
-      this.#logStartOffset = logStartOffset
-      await this.#host.saveLogStarts()
-      await this.#store.startAfresh(offset, tiering && (() => tiering.onEmptied(state)))
-      this.#endAt(offset)
-      this.#logStartOffset = logStartOffset
-      this.#logState.clear(state)
-      await this.#finishTruncation()
-    })
-    await this.#host.saveLogStarts()
-    this.#listener?.onLogStartMoved(logStartOffset)
-  }
-
-  #beginTruncation(): void {
-    this.#store.beginTruncation()
-    this.#journaled.reset()
-    this.#tail.clear()
-  }
-
-  /** Lowers the stored recovery point before records below it are removed. */
-  async #lowerRecoveryPoint(offset: Offset): Promise<void> {
-    const before = this.recoveryPoint
-    this.#recoveryPointCap = offset
-    if (before > offset) await this.#host.saveRecoveryPoints()
-  }
-
-  #endAt(endOffset: Offset): void {
-    this.#writer.endOffset = endOffset
-    this.#flusher.truncateTo(endOffset)
+  onEndLowered(endOffset: Offset): void {
     if (this.#highWatermark > endOffset) this.#highWatermark = endOffset
-    if (this.#logStartOffset > endOffset) this.#logStartOffset = endOffset
     if (this.#cleanedOffset > endOffset) this.#cleanedOffset = endOffset
-    this.#logState.endAt(endOffset)
   }
 
-  async #finishTruncation(): Promise<void> {
-    if (this.#cleanedOffset >= 0) await this.#host.saveCleanedOffsets()
-    await writeEpochs(this.#environment.platform.files, this.directory, this.#logState.takeEpochs(this.logEndOffset))
-    this.#flusher.beginSync()
-    await this.#syncEverything()
-    this.#recoveryPointCap = -1
-    this.#flusher.moveSyncedTo(this.logEndOffset)
-    this.#flusher.rejectWaiters(
-      new StorageError(`Records of ${this.topic}-${this.partition} were truncated`, this.directory),
-    )
-  }
-
-  async deleteRecordsBefore(offset: Offset, limit: Offset): Promise<void> {
-    this.#health.requireOnline()
-    assert(offset <= limit && limit <= this.logEndOffset, 'records are deleted up to the high watermark at most')
-    await this.#exclusive(() => this.#moveLogStart(offset))
-  }
-
-  discardBelow(offset: Offset): Promise<void> {
-    return this.#exclusive(() => this.#moveLogStart(Math.min(offset, this.logEndOffset)), true)
-  }
-
-  /**
-   * Writes the checkpoint first. After a crash, files below it are then removed instead of reported missing, and the
-   * log starts no lower than was announced.
-   */
-  async #moveLogStart(offset: Offset): Promise<void> {
-    if (offset <= this.#logStartOffset) return
-    if (this.localStartOffset > this.#logStartOffset) await this.tiering.storeLogStart(offset)
-    this.#nextLogStart = offset
-    try {
-      if (this.#store.hasFiles) await this.#host.saveLogStarts()
-    } finally {
-      this.#nextLogStart = undefined
-    }
-    this.#logStartOffset = offset
-    this.#logState.startAt(offset)
+  onLogStartMoved(offset: Offset): void {
     this.#listener?.onLogStartMoved(offset)
   }
 
   /** Drops segments at the start that are too old, too much, or below the log start. Also on a full disk. */
   async enforceRetention(nowMs: number, onMovingStart?: () => void): Promise<void> {
-    const store = this.#store
     // A cleaning needs the segments, and retention follows it.
-    if (!store.hasFiles || !this.isReadable || this.#cleaning.isTaken) return
+    if (!this.hasFiles || !this.isReadable || this.#cleaning.isTaken) return
     if (this.#config.remoteStorageEnable || this.usedTiering?.hasHistory)
       return await this.tiering.enforceLocalRetention(nowMs)
     const steps = {
-      store,
       files: this.#environment.platform.files,
       stableOffset: () => Math.min(this.#highWatermark, this.flushedOffset),
-      roll: () => this.#rollDurably(),
-      moveLogStart: (offset: Offset) => this.#moveLogStart(offset),
+      roll: () => this.rollDurably(),
+      remove: (offset: Offset) => this.#remover.removeExpired(offset, this.#config.fileDeleteDelayMs),
       onMovingStart,
     }
     await this.#cleaning.without(() => this.#exclusive(() => removeExpired(this, steps, nowMs), !this.isOnline))
   }
 
-  #rollDurably(): Promise<void> {
+  /** Begins a new segment, durably. Only under the mutex. */
+  rollDurably(): Promise<void> {
     this.#writer.roll(this.logEndOffset)
-    return this.#environment.scheduler.run('log', () => this.#syncEverything())
+    return this.#environment.scheduler.run('log', () => this.syncSegments())
   }
 
   // Compaction
@@ -563,10 +478,9 @@ export class LocalLog implements PartitionLog {
           // The cleaned segment takes the file name of an old one.
           await this.#journaled.fenced(async () => {
             if (signal.aborted) return
-            this.#listener?.deletionWatch?.onRemoved(deletionsEnd)
-            const replaced = this.#store.replace(old, cleaned, this.#config.fileDeleteDelayMs)
-            this.#tail.dropBelow(cleaned.endOffset)
-            await replaced
+            const onRemoving = () => this.#listener?.deletionWatch?.onRemoved(deletionsEnd)
+            const isReplaced = await this.#remover.compact(old, cleaned, this.#config.fileDeleteDelayMs, onRemoving)
+            if (!isReplaced) this.#cleaning.abort()
           })
         })
         signal.throwIfAborted()
@@ -619,8 +533,8 @@ export class LocalLog implements PartitionLog {
   }
 
   /** `#exclusive`, for work on segments that a cleaning may be reading: it is aborted first. */
-  async #exclusiveWithoutCleaning(work: () => Promise<void>): Promise<void> {
-    await this.#cleaning.without(() => this.#exclusive(work))
+  async #exclusiveWithoutCleaning<T>(work: () => Promise<T>): Promise<T> {
+    return await this.#cleaning.without(() => this.#exclusive(work))
   }
 
   /** Syncs, and stores indexes and producer state, so that a start after a crash needn't read the active segment. */

@@ -34,8 +34,10 @@ export class LogProbe {
   readonly uncleanablePartitions: Gauge
   /** The largest cleanable part of any log at the last check, in percent. */
   readonly maxDirtyPercent: Gauge
+  readonly #metrics: Metrics
 
   constructor(metrics: Metrics) {
+    this.#metrics = metrics
     this.appendedBytes = metrics.counter('LogAppendedBytes')
     this.movedBytes = metrics.counter('ThrottledBytes,type=AlterLogDirsReplication')
     this.movingPartitions = metrics.gauge('MovingLogs')
@@ -56,6 +58,10 @@ export class LogProbe {
     this.cleanerWrittenBytes = metrics.counter('LogCleanerWrittenBytes')
     this.uncleanablePartitions = metrics.gauge('uncleanable-partitions-count')
     this.maxDirtyPercent = metrics.gauge('max-dirty-percent')
+  }
+
+  countRemoval(cause: string): void {
+    this.#metrics.counter(`LogRemovals,cause=${cause}`).value++
   }
 }
 

@@ -1,6 +1,7 @@
 import type { Offset } from '../base/index.ts'
 import type { EpochEntry } from './epoch-cache.ts'
 import type { ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
+import type { Restore, StartOver } from './removal/removal.ts'
 
 /** The records are being downloaded. */
 export interface PendingRead {
@@ -56,8 +57,8 @@ export interface TierableLog {
   leaderEpochs(): readonly EpochEntry[]
   /** The state at the last segment start that is above `after` and at most `atMost`; undefined without one. */
   stateAtSegmentStart(after: Offset, atMost: Offset): Promise<LogStartState | undefined>
-  /** Empties the log. It then has the state's log start, epochs and producers, and the next append gets `state.offset`. Does nothing unless attached. */
-  startAtState(state: LogStartState): Promise<void>
+  /** Empties the log. It then has the state's log start, epochs and producers, and the next append gets `state.offset`. Returns false if it is not attached, or `removal` is refused. */
+  startAtState(state: LogStartState, removal: StartOver | Restore): Promise<boolean>
   /**
    * Reads below the local start go to `remote`. The log stores `generation` before it deletes a segment above its log start.
    * With a later generation than the stored one, the log first starts at its local start. With an earlier one nothing

@@ -1,6 +1,7 @@
 import type { LeaderEpoch, Offset, ProducerEpoch, ProducerId, Uuid } from '../base/index.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
 import type { TierableLog } from './remote-log.ts'
+import type { LogRemoval } from './removal/removal.ts'
 
 export type { AbortedTransaction, OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
 
@@ -181,22 +182,17 @@ export interface PartitionLog {
   endOffsetForEpoch(leaderEpoch: LeaderEpoch): { readonly leaderEpoch: LeaderEpoch; readonly endOffset: Offset }
   /** The leader epoch in which the record at `offset` was written (or would be, at the LEO); -1 when unknown. */
   epochForOffset(offset: Offset): LeaderEpoch
-  /** Nothing is appended until it resolves. Keeps the batches below `offset`; drops the others with their producer state and epochs, also an epoch without batches. */
-  truncateTo(offset: Offset): Promise<void>
-  /** As `truncateTo`, but the dropped batches are first copied to `cut-records/`. Returns their directory, if there are any. */
-  truncateKeeping(offset: Offset): Promise<string | undefined>
-  /** Empties the log; the next append gets `offset`. */
-  truncateFullyAndStartAt(offset: Offset): Promise<void>
+  /**
+   * Removes records, if their cause allows it: see `removal/removal.ts`. Returns false otherwise. Nothing may be appended
+   * during a divergence or a start-over. Throws `StorageError`.
+   */
+  remove(removal: LogRemoval): Promise<boolean>
   /**
    * Appends the first batches of a leader whose log starts inside a batch, as after DeleteRecords. This log must be
    * empty with the same start offset, which it keeps. Nothing else is appended until it resolves. Rejects with
    * `CorruptBatchError`.
    */
   startWithin(records: Buffer): Promise<void>
-  /** Moves the log start up (DeleteRecords): at most to `limit`, the high watermark. */
-  deleteRecordsBefore(offset: Offset, limit: Offset): Promise<void>
-  /** Moves the log start up to a leader's, at most to the LEO. Also on a full disk, where the segments below it go at once. */
-  discardBelow(offset: Offset): Promise<void>
   /** Retention doesn't delete segments at or above the high watermark, and the checkpoint remembers it. */
   setHighWatermark(offset: Offset): void
 

@@ -5,7 +5,7 @@ import type { Logger } from '../telemetry/index.ts'
 import type { LeaderOptions } from './leader-connection.ts'
 import type { Partition } from './partition.ts'
 import { startAtUploadedState } from './tiering/state-start.ts'
-import { divergenceOf, outOfRangeOf, type Truncation, truncate } from './truncation.ts'
+import { divergenceOf, outOfRangeOf, removalOf, type Truncation } from './truncation.ts'
 
 /** The first wait after a leader refused a partition; doubled up to a quarter of `replica.fetch.backoff.ms`. */
 const firstRefusedMs = 5
@@ -127,7 +127,7 @@ export class FollowedReplica {
   /** The leader deleted the records below `logStartOffset`. */
   async followLogStart(logStartOffset: Offset): Promise<void> {
     const { log, highWatermark } = this.partition
-    await log.deleteRecordsBefore(Math.min(logStartOffset, highWatermark), highWatermark)
+    await log.remove({ cause: 'leader-log-start', offset: Math.min(logStartOffset, highWatermark) })
   }
 
   /** This replica is empty, and starts inside the first batch, as the leader's log does. */
@@ -232,7 +232,7 @@ export class FollowedReplica {
       this.isAhead &&= this.#options.onAhead?.(partition) ?? false
       if (!this.isAhead) {
         tell(this.#logger)
-        await partition.rewriteLog(() => truncate(log, truncation))
+        await partition.rewriteLog(() => log.remove(removalOf(truncation, partition.isEligible)))
       } else if (!wasAhead) {
         const fields = { offset: truncation.divergesAt, highWatermark }
         this.#logger.error(fields, 'leader lacks committed records: asking the controller to replace it')

@@ -78,7 +78,10 @@ export class FullFollowers {
     const moves = response.topics.flatMap(({ name, partitions }) => {
       const logs = new Map(byTopic.get(name)?.map(({ log }) => [log.partition, log]))
       const found = partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
-      return found.map(({ partitionIndex, offset }) => logs.get(partitionIndex)?.discardBelow(offset))
+      return found.map(({ partitionIndex, offset }) => {
+        const log = logs.get(partitionIndex)
+        return log?.remove({ cause: 'leader-log-start', offset: Math.min(offset, log.logEndOffset) })
+      })
     })
     await Promise.all(moves)
   }

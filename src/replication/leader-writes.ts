@@ -80,7 +80,7 @@ export async function deleteRecords(
   const offset = beforeOffset === -1 ? highWatermark : beforeOffset
   if (offset < 0 || offset > highWatermark) return { ok: false, reason: 'offset-out-of-range' }
   try {
-    await log.deleteRecordsBefore(offset, highWatermark)
+    await log.remove({ cause: 'delete-records', offset })
   } catch (error) {
     return partition.refusalOf(error)
   }

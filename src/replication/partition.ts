@@ -351,7 +351,7 @@ export class Partition implements LogListener {
   }
 
   /** Runs `work`, which truncates or empties the log. A follower fetches nothing meanwhile. */
-  async rewriteLog(work: () => Promise<void>): Promise<void> {
+  async rewriteLog(work: () => Promise<unknown>): Promise<void> {
     this.isTruncating = true
     await work().finally(() => {
       this.isTruncating = false

@@ -1,5 +1,5 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
-import type { PartitionLog } from '../log/index.ts'
+import type { Divergence, PartitionLog, StartOver } from '../log/index.ts'
 
 /** The change that makes a follower's log fit its leader's. */
 export interface Truncation {
@@ -44,10 +44,9 @@ export function outOfRangeOf(log: PartitionLog, leaderStartOffset: Offset, leade
   return { divergesAt: Math.min(logEndOffset, leaderEndOffset) }
 }
 
-/** Truncates the log. If that removes committed records, it saves them in a file first. */
-export async function truncate(log: PartitionLog, { divergesAt, restartOffset }: Truncation): Promise<void> {
-  if (divergesAt < log.highWatermark) await log.truncateKeeping(divergesAt)
-  if (restartOffset === undefined) await log.truncateTo(divergesAt)
-  else if (restartOffset === 0 && log.logStartOffset === 0) await log.truncateTo(0)
-  else await log.truncateFullyAndStartAt(restartOffset)
+/** `isEligible`: the replica is in the ISR or the ELR. */
+export function removalOf({ divergesAt, restartOffset }: Truncation, isEligible: boolean): Divergence | StartOver {
+  return restartOffset !== undefined && divergesAt === Number.POSITIVE_INFINITY
+    ? { cause: 'start-over', offset: restartOffset, isEligible }
+    : { cause: 'divergence', offset: divergesAt, restartOffset }
 }

@@ -6,6 +6,7 @@ import { ReplicaMarks } from '../../src/log/integrity/replica-marks.ts'
 import { SyncNotes } from '../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../src/log/local-log.ts'
 import { BufferedFile } from '../../src/log/segments/buffered-file.ts'
+import { truncateTo } from '../support/removals.ts'
 import {
   append,
   batchOf,
@@ -89,7 +90,7 @@ class Run {
         const offset = this.#draw(log.logEndOffset + 1)
         const values = this.#acknowledged[log.partition]!
         for (const at of values.keys()) if (at >= offset) values.delete(at)
-        await this.#run(log.truncateTo(offset))
+        await this.#run(truncateTo(log, offset))
       }
       if (this.#draw(20) === 0) await this.#simulation.runFor(this.#draw(40_000))
     }

@@ -1,5 +1,5 @@
 import type { LeaderEpoch, Offset, Uuid } from '../../src/base/index.ts'
-import type { AppendResult, LogListener, PartitionLog, ReadResult } from '../../src/log/index.ts'
+import type { AppendResult, LogListener, LogRemoval, PartitionLog, ReadResult } from '../../src/log/index.ts'
 
 /**
  * A log whose syncs end when the test says so. Each "batch" is a buffer that stands for one record per byte; nothing is
@@ -118,32 +118,19 @@ export class FakeLog implements PartitionLog {
     return this.latestEpoch
   }
 
-  async truncateTo(offset: Offset): Promise<void> {
-    this.logEndOffset = offset
-  }
-
-  async truncateKeeping(offset: Offset): Promise<string | undefined> {
-    await this.truncateTo(offset)
-    return 'cut-records'
-  }
-
-  async truncateFullyAndStartAt(offset: Offset): Promise<void> {
-    this.batches.length = 0
-    this.logStartOffset = offset
-    this.logEndOffset = offset
+  async remove({ cause, offset }: LogRemoval): Promise<boolean> {
+    if (cause === 'divergence') this.logEndOffset = offset
+    else if (cause === 'start-over') {
+      this.batches.length = 0
+      this.logStartOffset = this.logEndOffset = offset
+    } else if (offset > this.logStartOffset) {
+      this.logStartOffset = offset
+      this.activeListener?.onLogStartMoved(offset)
+    }
+    return true
   }
 
   async startWithin(): Promise<void> {}
-
-  async deleteRecordsBefore(offset: Offset): Promise<void> {
-    if (offset <= this.logStartOffset) return
-    this.logStartOffset = offset
-    this.activeListener?.onLogStartMoved(offset)
-  }
-
-  discardBelow(offset: Offset): Promise<void> {
-    return this.deleteRecordsBefore(offset)
-  }
 
   setHighWatermark(offset: Offset): void {
     this.highWatermark = offset

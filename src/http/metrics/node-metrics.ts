@@ -62,6 +62,7 @@ export const nodeMetrics: Sections = {
       'Truncations that removed committed records and kept them in files.',
       probed('LogKeptTruncations'),
     ),
+    counter('rookery_log_removals_total', 'Removals of records, by cause.', probed('LogRemovals', ['cause'])),
     counter('rookery_log_scrubbed_bytes_total', 'Bytes that the scrubber has checked.', probed('LogScrubbedBytes')),
     summary(
       'kafka_log_logflushstats_logflushrateandtimems',

@@ -3,7 +3,6 @@ import type { TopicConfig } from '../../config/index.ts'
 import { type Files, nextTurn, type Time, trustedNow } from '../../platform/index.ts'
 import { Mutex } from '../mutex.ts'
 import type { Segment } from '../segments/segment.ts'
-import type { SegmentStore } from '../segments/segment-store.ts'
 
 /** The log that retention looks at. */
 interface RetainedLog {
@@ -18,13 +17,13 @@ interface RetainedLog {
 
 /** The parts of a log that retention changes. */
 interface RetentionSteps {
-  readonly store: SegmentStore
   readonly files: Files
   /** End of the committed and flushed records; exclusive. Nothing from here on is deleted. */
   stableOffset(): Offset
   /** Begins a new segment, durably. */
   roll(): Promise<void>
-  moveLogStart(offset: Offset): Promise<void>
+  /** Removes the segments below `offset`. */
+  remove(offset: Offset): Promise<void>
   readonly onMovingStart?: (() => void) | undefined
 }
 
@@ -68,25 +67,23 @@ export async function enforceRetention(log: ExpiringLog, nowMs: number, onMoving
 
 /** Drops the segments at the start that have expired. The caller holds the log's mutex. */
 export async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: number): Promise<void> {
-  const { store } = steps
   const { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline } = log
   // A full log syncs no more, and records below its start need no sync.
   const stableOffset = () => Math.max(steps.stableOffset(), log.isOnline ? 0 : log.logStartOffset)
   const before = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline }
   let count = await countExpired(before, stableOffset(), nowMs, steps.files)
   // A roll writes, so on a full disk the closed segments go first.
-  if (!log.isOnline && count > 1) count = Math.min(count, store.segments.length - 1)
-  if (count === store.segments.length) {
+  if (!log.isOnline && count > 1) count = Math.min(count, log.segments.length - 1)
+  if (count === log.segments.length) {
     // The active one too, unless something was appended meanwhile.
     if (log.logEndOffset > stableOffset()) count--
     else await steps.roll()
   }
   if (count === 0) return
-  const next = store.segments[count]
+  const next = log.segments[count]
   assert(next !== undefined, 'a segment stays')
   steps.onMovingStart?.()
-  await steps.moveLogStart(next.baseOffset)
-  await store.removeFirst(count, log.config.fileDeleteDelayMs)
+  await steps.remove(next.baseOffset)
 }
 
 /** Counts the oldest segments that may be deleted: too old, above the size limit, or below the log start. */

@@ -11,6 +11,8 @@ import type { LogState } from '../log-state.ts'
 import { maxSnapshotBytes, snapshotName } from '../producer-replay.ts'
 import { decodeProducerSnapshot } from '../producer-snapshot.ts'
 import type { LogStartState, PendingRead, RemoteLog, TierableLog } from '../remote-log.ts'
+import type { LogRemover } from '../removal/log-remover.ts'
+import type { Restore, StartOver } from '../removal/removal.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 import type { ReadOptions, ReadResult } from '../types.ts'
@@ -34,12 +36,10 @@ interface LogTieringParts extends TieredReadsParts {
   exclusive<T>(work: () => Promise<T>): Promise<T>
   /** Begins a new segment, durably. Only within `exclusive`. */
   roll(): Promise<void>
-  /** Only within `exclusive`. */
-  moveLogStart(offset: Offset): Promise<void>
   /** As `exclusive`, for a log that is online, and after the appends that wait. */
-  rewrite(work: () => Promise<void>): Promise<void>
-  /** Empties the log, and calls `LogTiering.onEmptied`. Only within `rewrite`. */
-  startAt(state: LogStartState): Promise<void>
+  rewrite<T>(work: () => Promise<T>): Promise<T>
+  /** Only within `exclusive` or `rewrite`. */
+  readonly remover: LogRemover
 }
 
 /**
@@ -140,8 +140,8 @@ export class LogTiering implements TierableLog {
   }
 
   async #forgetHistory(): Promise<void> {
-    const { log, environment, store, moveLogStart } = this.#parts
-    await moveLogStart(log.localStartOffset)
+    const { log, environment, store, remover } = this.#parts
+    await remover.moveLogStart({ cause: 'tiering-off', offset: log.localStartOffset })
     if (this.#hasMarker) await removeMarker(environment, store.directory)
     this.#hasMarker = false
     this.#generation = undefined
@@ -208,7 +208,7 @@ export class LogTiering implements TierableLog {
   }
 
   async #removeFirst(unwantedCount: number): Promise<void> {
-    const { log, store, roll } = this.#parts
+    const { log, store, roll, remover } = this.#parts
     if (unwantedCount === store.segments.length && log.isOnline) await roll()
     const { segments } = store
     this.#awaitedUploadOffset = unwantedCount === 0 ? -1 : (segments[unwantedCount] ?? store.active).baseOffset
@@ -217,9 +217,10 @@ export class LogTiering implements TierableLog {
     let count = Math.min(unwantedCount, store.closed.length)
     while (count > 0 && segments[count]!.baseOffset > safeOffset) count--
     if (count === 0) return
-    const { baseOffset } = segments[count]!
-    if (baseOffset > log.logStartOffset) await this.#writeMarker(log.logStartOffset, baseOffset)
-    await store.removeFirst(count, segments[0]!.baseOffset < this.#spaceOffset ? 0 : log.config.fileDeleteDelayMs)
+    const { baseOffset: offset } = segments[count]!
+    const removal = { cause: 'local-retention', offset, uploadedEndOffset: this.uploadedEndOffset } as const
+    const delayMs = segments[0]!.baseOffset < this.#spaceOffset ? 0 : log.config.fileDeleteDelayMs
+    await remover.removeUploaded(removal, delayMs, () => this.#writeMarker(log.logStartOffset, offset))
   }
 
   // For the uploader
@@ -270,15 +271,15 @@ export class LogTiering implements TierableLog {
     })
   }
 
-  async startAtState(state: LogStartState): Promise<void> {
-    assert(state.logStartOffset <= state.offset, 'a state lies within its log')
+  async startAtState(state: LogStartState, removal: StartOver | Restore): Promise<boolean> {
+    assert(state.logStartOffset <= state.offset && state.offset === removal.offset, 'a state lies within its log')
     if (decodeProducerSnapshot(state.producerSnapshot) === undefined) {
       throw new CorruptBatchError(`The producer snapshot of the state at offset ${state.offset} is damaged`)
     }
     const remote = this.#remote
-    await this.#parts.rewrite(async () => {
+    return await this.#parts.rewrite(async () => {
       // The state belongs to the generation that was attached at the call.
-      if (remote !== undefined && remote === this.#remote) await this.#parts.startAt(state)
+      return remote !== undefined && remote === this.#remote && (await this.#parts.remover.empty(removal, state))
     })
   }
 

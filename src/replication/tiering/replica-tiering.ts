@@ -1,6 +1,6 @@
 import { type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
-import type { LogStartState, PartitionLog } from '../../log/index.ts'
+import type { LogStartState, PartitionLog, Restore, StartOver } from '../../log/index.ts'
 import { noLeader, type PartitionImage } from '../../metadata/index.ts'
 import { pauseUnlessAborted, type Timers, within } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
@@ -102,7 +102,8 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
   }
 
   async expireBefore(offset: Offset): Promise<void> {
-    if (this.isLeader) await this.log.discardBelow(Math.min(offset, this.#partition.highWatermark))
+    if (!this.isLeader) return
+    await this.log.remove({ cause: 'retention', offset: Math.min(offset, this.#partition.highWatermark) })
   }
 
   status(): TieringStatus {
@@ -142,8 +143,8 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
       if (!isWanted()) break
       const logStartOffset = Math.max(state.logStartOffset, leader.logStartOffset, log.logStartOffset)
       this.#options.logger.info({ offset: state.offset, own: logEndOffset }, 'starting the log from tiered storage')
-      await this.#start({ ...state, logStartOffset })
-      return true
+      const removal = { cause: 'start-over', offset: state.offset, isEligible: this.#partition.isEligible } as const
+      return await this.#start({ ...state, logStartOffset }, removal)
     }
     return false
   }
@@ -153,16 +154,18 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
   }
 
   /** Committed records from `divergesAt` on are saved in a file first. */
-  async #start(state: LogStartState, divergesAt = Number.POSITIVE_INFINITY): Promise<void> {
+  async #start(state: LogStartState, removal: StartOver | Restore, divergesAt = Infinity): Promise<boolean> {
     const { log } = this
+    let hasStarted = false
     const started = this.#partition.rewriteLog(async () => {
-      if (divergesAt < log.highWatermark) await log.truncateKeeping(divergesAt)
-      await log.tiering.startAtState(state)
+      if (divergesAt < log.highWatermark) await log.remove({ cause: 'divergence', offset: divergesAt })
+      hasStarted = await log.tiering.startAtState(state, removal)
     })
     this.#starting = started.catch(() => {})
     await started.finally(() => {
       this.#starting = undefined
     })
+    return hasStarted
   }
 
   // As a new leader
@@ -230,7 +233,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     const { log } = this
     const partition = this.#partition
     const { logStartOffset, logEndOffset: own } = log
-    await this.#start(state, divergenceFrom(log, state))
+    await this.#start(state, { cause: 'restore', offset: state.offset }, divergenceFrom(log, state))
     for await (const records of history.batches()) {
       if (signal.aborted) return
       partition.appendFetched(partition.leaderEpoch, records, 0)
@@ -239,7 +242,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
       await log.flush()
     }
     if (signal.aborted) return
-    await log.discardBelow(logStartOffset)
+    await log.remove({ cause: 'leader-log-start', offset: Math.min(logStartOffset, log.logEndOffset) })
     this.#options.logger.warn({ own, logEndOffset: log.logEndOffset }, 'log restored from tiered storage')
   }
 }

@@ -49,7 +49,13 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
     scenario: 'rollback',
     firstSeed: 1,
     property: /dropped silently/,
-    install: () => replacing(LocalLog, 'truncateKeeping', { call: () => Promise.resolve(undefined) }),
+    install: () =>
+      replacing(LocalLog, 'remove', {
+        call: (remove, [removal], log) => {
+          if (removal.cause === 'divergence') log.setHighWatermark(Math.min(log.highWatermark, removal.offset))
+          return remove(removal)
+        },
+      }),
   },
 
   'a copy from an earlier clean stop counts as intact': {

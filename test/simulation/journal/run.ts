@@ -10,6 +10,7 @@ import type { LocalLog } from '../../../src/log/local-log.ts'
 import { type Platform, pause } from '../../../src/platform/index.ts'
 import { buildBatch } from '../../../src/protocol/index.ts'
 import { Metrics } from '../../../src/telemetry/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import { smallJournal } from '../../support/small-journal.ts'
 import { drawing, openLogs, readAll, recordsOf, topicConfig } from '../../unit/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
@@ -242,7 +243,7 @@ class Run {
     const draw = this.#draw
     if (change === 'truncate') {
       const offset = Math.max(log.logStartOffset, log.logEndOffset - 1 - draw(4))
-      await this.#remove(model, offset, () => log.truncateTo(offset))
+      await this.#remove(model, offset, () => truncateTo(log, offset))
     } else if (change === 'recreate') {
       await this.#remove(model, 0, async () => {
         await this.#logs.delete('orders', model.partition)
@@ -253,7 +254,7 @@ class Run {
       })
     } else if (change === 'deleteRecords') {
       model.isBusy = true
-      await log.deleteRecordsBefore(draw(log.highWatermark + 1), log.highWatermark)
+      await deleteBefore(log, draw(log.highWatermark + 1))
       await (log as LocalLog).enforceRetention(this.#host.platform.clock.now())
       model.isBusy = false
     } else if (change === 'compact') {

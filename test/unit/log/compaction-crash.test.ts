@@ -4,6 +4,7 @@ import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { buildBatch, type Codec } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { directory, drawing, openLog, openLogs, readAll, recordsOf, replaceFiles } from './support.ts'
 
@@ -140,7 +141,7 @@ async function work(
     } else if (action === 4 && draw(4) === 0) {
       const offset = draw(model.highWatermark + 1)
       model.logStartOffset = Math.max(model.logStartOffset, offset)
-      await simulation.run(log.deleteRecordsBefore(offset, model.highWatermark))
+      await simulation.run(deleteBefore(log, offset))
     } else if (action === 5 && draw(8) === 0) {
       await simulation.run(logs.close())
       return held
@@ -193,7 +194,7 @@ async function truncate(log: PartitionLog, model: Model, offset: Offset): Promis
   const kept = [...model.batchEnds].filter((end) => end <= offset).reduce((a, b) => Math.max(a, b), 0)
   model.flushedOffset = Math.min(model.flushedOffset, kept)
   log.setListener(undefined)
-  await log.truncateTo(offset)
+  await truncateTo(log, offset)
   if (log.logEndOffset > kept && log.logEndOffset > offset) throw new Error('the log was not truncated')
   forget(model, log.logEndOffset)
   model.flushedOffset = log.flushedOffset

@@ -5,6 +5,7 @@ import { Segment } from '../../../src/log/segments/segment.ts'
 import { BatchView, buildBatch, buildControlBatch, type Codec } from '../../../src/protocol/index.ts'
 import { Metrics } from '../../../src/telemetry/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, startOverAt, truncateTo } from '../../support/removals.ts'
 import { append, directory, idempotent, type Keys, openLog, openLogs, readAll, recordsOf } from './support.ts'
 
 const folder = `${directory}/orders-0`
@@ -357,7 +358,7 @@ describe('batches that a leader has not committed', () => {
       const { highWatermark } = log
       await clean()
       expect((await contents()).slice(0, 3)).toEqual(['0:keep=1', '2:a=2', '3:filler=xxxx'])
-      await simulation.run(log.truncateTo(highWatermark))
+      await simulation.run(truncateTo(log, highWatermark))
       const other = await simulation.run(openLog(logs, compacted, 1))
       for (const batch of await simulation.run(readAll(log))) other.appendAsFollower(batch)
       expect(other.activeProducers()).toMatchObject([{ producerId: 9, lastSequence: 1 }])
@@ -542,7 +543,7 @@ describe('a cleaning under way', () => {
 
   test('ends when the log is truncated, which then holds what lies below the offset', async () => {
     await begin()
-    await simulation.run(log.truncateTo(60))
+    await simulation.run(truncateTo(log, 60))
     await expectNothingLeft()
     expect(log.logEndOffset).toBe(60)
     expect((await contents()).filter((text) => text.includes('k'))).toHaveLength(30)
@@ -554,7 +555,7 @@ describe('a cleaning under way', () => {
 
   test('ends when the log is emptied', async () => {
     await begin()
-    await simulation.run(log.truncateFullyAndStartAt(500))
+    await simulation.run(startOverAt(log, 500))
     await expectNothingLeft()
     await put(['c=1'])
     expect(await contents()).toEqual(['500:c=1'])
@@ -588,7 +589,7 @@ describe('a cleaning under way', () => {
 
   test('moves on with DeleteRecords, whose log start stays', async () => {
     await begin()
-    await simulation.run(log.deleteRecordsBefore(70, log.highWatermark))
+    await simulation.run(deleteBefore(log, 70))
     await simulation.run(cleaning)
     expect(log.logStartOffset).toBe(70)
     expect((await contents(70)).filter((text) => text.includes('k'))).toHaveLength(15)
@@ -674,7 +675,7 @@ test('a read that crosses a hole skips no segment when retention removes an earl
     return await this.read(...args)
   })
   const reading = readAll(log, 3).then(recordsOf)
-  await simulation.run(log.deleteRecordsBefore(2, log.logEndOffset))
+  await simulation.run(deleteBefore(log, 2))
   await simulation.run(logs.enforceRetention())
   disk.resolve()
   expect((await simulation.run(reading)).map(({ offset }) => offset)).toEqual([4, 5, 6, 7, 8, 9, 10, 11])

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { BatchView } from '../../../src/protocol/index.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
+import { truncateTo } from '../../support/removals.ts'
 import { batchOf, directory, offsetsOf, openLog, openLogs, read } from './support.ts'
 
 const far = 5_000_000_000
@@ -29,7 +30,7 @@ test.each([
     let log = await open()
     if (isEmptied) {
       log.appendAsFollower(batchAt(0))
-      await simulation.run(log.truncateTo(0))
+      await simulation.run(truncateTo(log, 0))
     }
     for (const offset of before ?? []) log.appendAsFollower(batchAt(offset))
     const bases = [...(before === undefined ? [0] : []), far, far + 2, far + 4]

@@ -4,6 +4,7 @@ import type { LogManager } from '../../../src/log/index.ts'
 import { decodeProducerSnapshot, encodeProducerSnapshot } from '../../../src/log/producer-snapshot.ts'
 import { crc32c } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore } from '../../support/removals.ts'
 import { appended, batchOf, directory, idempotent, openLog, openLogs } from './support.ts'
 
 let simulation: Simulation
@@ -29,7 +30,7 @@ test('every file of a folder that was shut down cleanly has the bytes that Kafka
       leaderEpoch,
     })
   }
-  await simulation.run(log.deleteRecordsBefore(3, 8))
+  await simulation.run(deleteBefore(log, 3))
   log.setHighWatermark(6)
   await simulation.run(logs.close())
   const entries = (await simulation.run(host.platform.files.list(`${directory}/orders-0`)))!
@@ -72,7 +73,7 @@ test('a log start is told to nobody before it is durable', async () => {
   await simulation.run(log.flush())
   log.setHighWatermark(3)
   host.disk.failNext({ operation: 'rename', path: /log-start-offset-checkpoint/, code: 'EIO' })
-  const deleted = log.deleteRecordsBefore(2, 3)
+  const deleted = deleteBefore(log, 2)
   expect(log.logStartOffset).toBe(0)
   await expect(simulation.run(deleted)).rejects.toThrow('EIO')
   expect(log.logStartOffset).toBe(0)

@@ -14,6 +14,7 @@ import { replaceFile } from '../../../src/platform/index.ts'
 import { crc32c } from '../../../src/protocol/index.ts'
 import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import {
   appended,
   batchOf,
@@ -115,7 +116,7 @@ describe('a directory', () => {
   test('deletes no record for a flipped bit in its log starts', async () => {
     await startInSync()
     await fill(12)
-    await simulation.run(log.deleteRecordsBefore(1, 12))
+    await simulation.run(deleteBefore(log, 1))
     await simulation.run(logs.close())
     host.disk.flipBit(`${directory}/log-start-offset-checkpoint`, '0\n2\norders 0 '.length, 3)
     await start()
@@ -526,11 +527,12 @@ test('retention deletes no segment for a flipped bit in its time index', async (
   expect(log.logStartOffset).toBe(12)
 })
 
-test('truncateKeeping() saves the batches that it drops', async () => {
+test('a divergence saves the committed batches that it removes', async () => {
   await startInSync()
   await fill(12)
   const dropped = Buffer.concat(await simulation.run(readAll(log, 3)))
-  await simulation.run(log.truncateKeeping(3))
+  log.setHighWatermark(4)
+  await simulation.run(truncateTo(log, 3))
   crash()
   const kept = await simulation.run(Promise.all(cutFiles().map((path) => host.platform.files.readFile(path, 1 << 20))))
   expect(Buffer.concat(kept as Buffer[]).equals(dropped)).toBe(true)
@@ -544,7 +546,7 @@ test('a full log drops its only segment below the start of its leader, though no
   host.disk.capacityBytes = host.disk.usedBytes + 500
   expect(() => appended(log, batchOf(1, 'v'.repeat(1000)))).toThrow(/^Disk full/)
   host.disk.capacityBytes += 2000 // as when the reserve is removed
-  await simulation.run(log.discardBelow(100))
+  await simulation.run(log.remove({ cause: 'leader-log-start', offset: 12 }))
   await simulation.runFor(6000)
   expect([log.logStartOffset, host.disk.find(firstLog)]).toEqual([12, undefined])
 })

@@ -1,5 +1,6 @@
 import type { Offset, Uuid } from '../../../src/base/index.ts'
 import type { PartitionLog } from '../../../src/log/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 
 /** What is known of one partition's log from outside. */
 export interface Model {
@@ -28,7 +29,7 @@ export function observe(log: PartitionLog, model: Model): void {
 
 export async function deleteRecords(log: PartitionLog, model: Model, offset: Offset): Promise<void> {
   model.isBusy = true
-  await log.deleteRecordsBefore(offset, log.flushedOffset)
+  await deleteBefore(log, offset)
   model.logStartOffset = Math.max(model.logStartOffset, offset)
   model.isBusy = false
 }
@@ -41,7 +42,7 @@ export async function truncate(log: PartitionLog, model: Model, offset: Offset):
   model.flushedOffset = Math.min(model.flushedOffset, kept)
   model.logStartOffset = Math.min(model.logStartOffset, kept)
   log.setListener(undefined)
-  await log.truncateTo(offset)
+  await truncateTo(log, offset)
   model.batches = model.batches.filter((batch) => batch.endOffset <= log.logEndOffset)
   model.flushedOffset = log.flushedOffset // a cut at the end, or past it, makes nothing durable
   model.logStartOffset = log.logStartOffset

@@ -4,6 +4,7 @@ import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import type { FileHandle, Files, Platform } from '../../../src/platform/index.ts'
 import { BatchView } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore } from '../../support/removals.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { deleteRecords, type Model, observe, truncate } from './log-model.ts'
 import { batchOf, drawing, type Keys, openLogs, readAll, replaceFiles, topicConfig, topicId } from './support.ts'
@@ -113,7 +114,7 @@ async function crashAt(call: number, seed: number, ends: 'crash' | 'kill'): Prom
   observe(log, model)
   for (let i = 0; i < 20; i++) append(log, model, `first${i}`, 1 as LeaderEpoch)
   await simulation.run(log.flush())
-  await simulation.run(log.deleteRecordsBefore(9, log.logEndOffset))
+  await simulation.run(deleteBefore(log, 9))
   model.logStartOffset = 9
   calls = 0
   void logs.move('orders', partition, paths[1]).catch(() => {})

@@ -4,6 +4,7 @@ import { parseConfig } from '../../../src/config/index.ts'
 import { type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
 import { pause, replaceFile } from '../../../src/platform/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import {
   appended,
   batchOf,
@@ -604,9 +605,9 @@ describe('a log that moves to another directory', () => {
     log.setHighWatermark(30)
     await move(b)
     await simulation.runFor(3)
-    await simulation.run(log.truncateTo(60))
+    await simulation.run(truncateTo(log, 60))
     for (let i = 0; i < 50; i++) appended(log, batchOf(3, `other${i}`), { leaderEpoch: 2 as LeaderEpoch })
-    await simulation.run(log.truncateTo(90))
+    await simulation.run(truncateTo(log, 90))
     for (let i = 0; i < 50; i++) appended(log, batchOf(3, `last${i}`), { leaderEpoch: 3 as LeaderEpoch })
     const before = await simulation.run(readAll(log))
     await untilIn(log, b)
@@ -623,10 +624,10 @@ describe('a log that moves to another directory', () => {
   test('begins within a batch there too, when records before were deleted', async () => {
     const log = await logIn()
     fill(log, 50)
-    await simulation.run(log.deleteRecordsBefore(31, 150))
+    await simulation.run(deleteBefore(log, 31))
     await move(b)
     await simulation.runFor(1)
-    await simulation.run(log.deleteRecordsBefore(40, 150))
+    await simulation.run(deleteBefore(log, 40))
     const before = await simulation.run(readAll(log))
     await untilIn(log, b)
     expect(log.logStartOffset).toBe(40)

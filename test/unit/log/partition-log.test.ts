@@ -3,6 +3,7 @@ import type { LeaderEpoch, Offset } from '../../../src/base/index.ts'
 import { type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
 import { BatchView, buildBatch } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, startOverAt, truncateTo } from '../../support/removals.ts'
 import { appended, batchOf, directory, type Keys, offsetsOf, openLog, openLogs, read, readAll } from './support.ts'
 
 let simulation: Simulation
@@ -268,7 +269,7 @@ describe('looking for a time', () => {
     expect(await simulation.run(log.offsetOfMaxTimestamp(0))).toBeUndefined()
     appended(log, batchOf(3, 'old', { timestamp: first - 1000 }))
     expect(await simulation.run(log.offsetOfMaxTimestamp(63))).toMatchObject({ offset: 59 })
-    await simulation.run(log.deleteRecordsBefore(31, 63))
+    await simulation.run(deleteBefore(log, 31))
     expect(await find(0)).toMatchObject({ offset: 31, timestamp: first + 101 })
   })
 
@@ -285,7 +286,7 @@ test('finds the largest timestamp of a deleted record too, as long as its segmen
   appended(log, batchOf(3, 'young', { timestamp }))
   appended(log, batchOf(3, 'old', { timestamp: timestamp - 1000 }))
   for (const start of [2, 4, 6]) {
-    await simulation.run(log.deleteRecordsBefore(start, 6))
+    await simulation.run(deleteBefore(log, start))
     expect(await simulation.run(log.offsetOfMaxTimestamp(6))).toMatchObject({ timestamp, leaderEpoch: 1 })
   }
   expect(await simulation.run(log.offsetForTimestamp(timestamp, 6))).toBeUndefined()
@@ -296,7 +297,7 @@ describe('truncation', () => {
     await start({ 'internal.segment.bytes': 600, 'index.interval.bytes': 100 }, 1 << 20)
     fill(20)
     await simulation.run(log.flush())
-    await simulation.run(log.truncateTo(offset))
+    await simulation.run(truncateTo(log, offset))
     const end = Math.min(40, offset - (offset % 2))
     expect(log.logEndOffset).toBe(end)
     expect(log.flushedOffset).toBe(end)
@@ -313,7 +314,7 @@ describe('truncation', () => {
     fill(20)
     await simulation.run(log.flush())
     await restart({ 'internal.segment.bytes': 600 })
-    await simulation.run(log.truncateTo(10))
+    await simulation.run(truncateTo(log, 10))
     await crash()
     expect(logs.faultOf('orders', 0)).toBeUndefined()
     expect(log.logEndOffset).toBe(10)
@@ -327,7 +328,7 @@ describe('truncation', () => {
     expect(log.endOffsetForEpoch(4 as LeaderEpoch)).toEqual({ leaderEpoch: 3, endOffset: 6 })
     expect(log.endOffsetForEpoch(5 as LeaderEpoch)).toEqual({ leaderEpoch: 5, endOffset: 8 })
     expect(log.endOffsetForEpoch(6 as LeaderEpoch)).toEqual({ leaderEpoch: -1, endOffset: -1 })
-    await simulation.run(log.truncateTo(6))
+    await simulation.run(truncateTo(log, 6))
     expect(log.latestEpoch).toBe(3)
     await restart()
     expect(log.endOffsetForEpoch(3 as LeaderEpoch)).toEqual({ leaderEpoch: 3, endOffset: 6 })
@@ -340,14 +341,14 @@ describe('truncation', () => {
     const before = log.latestEpoch
     log.assignEpochStart(3 as LeaderEpoch)
     expect(log.latestEpoch).toBe(3)
-    await simulation.run(log.truncateTo(log.logEndOffset))
+    await simulation.run(truncateTo(log, log.logEndOffset))
     expect(log.latestEpoch).toBe(before)
   })
 
   test('starting afresh empties the log and survives restarts', async () => {
     await start({ 'internal.segment.bytes': 600 })
     fill(20)
-    await simulation.run(log.truncateFullyAndStartAt(1000))
+    await simulation.run(startOverAt(log, 1000))
     expect([log.logStartOffset, log.logEndOffset, log.sizeBytes]).toEqual([1000, 1000, 0])
     await crash()
     expect([log.logStartOffset, log.logEndOffset]).toEqual([1000, 1000])
@@ -363,7 +364,7 @@ describe('an empty log that starts within the first batch of its leader', () => 
     fill(4)
     await simulation.run(log.flush())
     const records = await simulation.run(read(log, 2))
-    await simulation.run(log.truncateFullyAndStartAt(3))
+    await simulation.run(startOverAt(log, 3))
     return records
   }
 
@@ -387,15 +388,15 @@ describe('an empty log that starts within the first batch of its leader', () => 
       await crash()
       expect(log.logStartOffset).toBe(3)
       expect([3, 4, 6, 8]).toContain(log.logEndOffset)
-      await simulation.run(log.truncateFullyAndStartAt(3))
+      await simulation.run(startOverAt(log, 3))
     }
   })
 
   test('refuses a batch that does not reach over its start, and one when it is not empty', async () => {
     const records = await startWithin()
-    await simulation.run(log.truncateFullyAndStartAt(20))
+    await simulation.run(startOverAt(log, 20))
     await expect(simulation.run(log.startWithin(records))).rejects.toThrow('offset 20 to 20')
-    await simulation.run(log.truncateFullyAndStartAt(3))
+    await simulation.run(startOverAt(log, 3))
     await simulation.run(log.startWithin(records))
     await expect(simulation.run(log.startWithin(records))).rejects.toThrow('offset 3 to 8')
     expect([log.logStartOffset, log.logEndOffset]).toEqual([3, 8])
@@ -478,7 +479,7 @@ describe('deleting records', () => {
       onFailed: () => {},
       onLogStartMoved: (offset) => void told.push(offset),
     })
-    await simulation.run(log.deleteRecordsBefore(15, 40))
+    await simulation.run(deleteBefore(log, 15))
     expect([log.logStartOffset, told]).toEqual([15, [15]])
     expect(log.read({ fetchOffset: 14, endOffset: 40, maxBytes: 1, minOneBatch: true })).toMatchObject({
       outOfRange: true,
@@ -491,10 +492,12 @@ describe('deleting records', () => {
     expect(log.logStartOffset).toBe(15)
   })
 
-  test('beyond the limit is a mistake of the caller', async () => {
+  test('is refused above the high watermark', async () => {
     await start()
     fill(2)
-    await expect(log.deleteRecordsBefore(3, 2)).rejects.toThrow('up to the high watermark')
+    log.setHighWatermark(2)
+    expect(await simulation.run(log.remove({ cause: 'delete-records', offset: 3 }))).toBe(false)
+    expect(log.logStartOffset).toBe(0)
   })
 })
 
@@ -503,7 +506,7 @@ describe('a log that is deleted while it is used', () => {
     ['a read', (log) => log.read({ fetchOffset: 0, endOffset: 400, maxBytes: 1000, minOneBatch: true })],
     ['a search for a time', (log) => log.offsetForTimestamp(nowMs(), 400)],
     ['a search for the largest time', (log) => log.offsetOfMaxTimestamp(400)],
-    ['a truncation', (log) => log.truncateTo(100)],
+    ['a truncation', (log) => truncateTo(log, 100)],
     ['a sync', (log) => log.flush()],
   ]
   test.each(uses)('tells %s, at whatever step, that it is closed', async (_name, use) => {

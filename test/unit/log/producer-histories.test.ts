@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import type { Offset } from '../../../src/base/index.ts'
 import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, startOverAt, truncateTo } from '../../support/removals.ts'
 import { appended, batchOf, drawing, idempotent, type Keys, openLog, openLogs } from './support.ts'
 
 const producerIds = [7, 8, 9]
@@ -98,11 +99,11 @@ class History {
     const way = this.#draw(8)
     if (way < 5) {
       const offset = this.#draw(3) === 0 ? logEndOffset : logStartOffset + this.#draw(logEndOffset - logStartOffset + 1)
-      await log.deleteRecordsBefore(offset, logEndOffset)
+      await deleteBefore(log, offset)
     } else if (way < 7) {
-      await log.truncateTo(logStartOffset + this.#draw(logEndOffset - logStartOffset + 1))
+      await truncateTo(log, logStartOffset + this.#draw(logEndOffset - logStartOffset + 1))
     } else {
-      await log.truncateFullyAndStartAt(this.#beginBehind(logEndOffset))
+      await startOverAt(log, this.#beginBehind(logEndOffset))
     }
     this.#forgetAbove(log.logEndOffset)
     this.#settle()

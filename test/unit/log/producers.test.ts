@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { PartitionLog } from '../../../src/log/index.ts'
 import { BatchView } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import { append, appended, batchOf, directory, idempotent, openLog, openLogs, readAll } from './support.ts'
 
 async function start(host: SimulatedHost, simulation: Simulation) {
@@ -111,7 +112,7 @@ describe('the state of producers survives', () => {
     const { simulation, log } = await fresh()
     for (let i = 0; i < 12; i++) await send(log, i)
     await simulation.run(log.flush())
-    await simulation.run(log.truncateTo(5))
+    await simulation.run(truncateTo(log, 5))
     expect(log.activeProducers()).toEqual([
       {
         producerId: 7,
@@ -131,7 +132,7 @@ describe('the state of producers survives', () => {
       for (let i = 0; i < count; i++) await send(log, i)
       await append(log, batchOf(1, 'of another', idempotent(8, 0, 0)))
       await simulation.run(log.flush())
-      await simulation.run(log.deleteRecordsBefore(count, count + 1))
+      await simulation.run(deleteBefore(log, count))
       host.kill()
       host.restart()
       const again = await start(host, simulation)
@@ -146,14 +147,14 @@ describe('the state of producers survives', () => {
     for (let i = 0; i < 12; i++) await send(log, i)
     await simulation.run(log.flush())
     log.setHighWatermark(12)
-    await simulation.run(log.deleteRecordsBefore(9, 12))
+    await simulation.run(deleteBefore(log, 9))
     await simulation.run(logs.enforceRetention())
     const files = await simulation.run(host.platform.files.list(`${directory}/orders-0`))
     const firstOffset = Math.min(
       ...files!.filter(({ name }) => /^\d+\.log$/.test(name)).map(({ name }) => Number.parseInt(name, 10)),
     )
     expect(firstOffset).toBeGreaterThan(0)
-    await simulation.run(log.truncateTo(firstOffset))
+    await simulation.run(truncateTo(log, firstOffset))
     expect(log.logEndOffset).toBe(firstOffset)
     expect(log.activeProducers()).toMatchObject([{ producerId: 7, lastSequence: firstOffset - 1 }])
   })
@@ -178,7 +179,7 @@ test('what a crash took together with its deletion leaves no older state of its 
     for (let i = 0; i < 7; i++) await send(log, i)
     await simulation.run(log.flush())
     for (let i = 7; i < 12; i++) await send(log, i)
-    await simulation.run(log.deleteRecordsBefore(12, 12))
+    await simulation.run(deleteBefore(log, 12))
     host.crash()
     host.restart()
     const again = await simulation.run(openLog(await simulation.run(openLogs(host.platform)), keys))

@@ -10,6 +10,7 @@ import {
 } from '../../../src/log/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import {
   append,
   appended,
@@ -573,12 +574,12 @@ test('records have their epoch after a crash in a truncation to below the log st
   fill(20)
   await simulation.run(log.flush())
   log.setHighWatermark(40)
-  await simulation.run(log.deleteRecordsBefore(30, 40))
+  await simulation.run(deleteBefore(log, 30))
   await simulation.run(logs.enforceRetention())
   fill(1)
   await simulation.run(log.flush())
   host.disk.failNext({ operation: 'remove', path: /\.log$/, code: 'EIO' })
-  await expect(simulation.run(log.truncateTo(2))).rejects.toThrow(StorageError)
+  await expect(simulation.run(truncateTo(log, 2))).rejects.toThrow(StorageError)
   await kill()
   await start()
   expect(log.epochForOffset(log.logStartOffset)).toBe(1)

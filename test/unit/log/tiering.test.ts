@@ -5,6 +5,7 @@ import { type PartitionLog, type ReadOptions, type RemoteLog, RemoteStorageError
 import { replaceFile } from '../../../src/platform/index.ts'
 import { buildBatch } from '../../../src/protocol/index.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import {
   directory,
@@ -98,7 +99,7 @@ function node(seed = 1, brokerKeys: Keys = {}) {
 test.each([12, 30])('a log start that has moved to %i, at most the local start, outlasts a restart', async (offset) => {
   const { open, openShortened, run } = node()
   const { logs, log } = await openShortened()
-  await run(log.deleteRecordsBefore(offset, 40))
+  await run(deleteBefore(log, offset))
   await run(logs.close())
   expect((await open(keepsLittle)).log.logStartOffset).toBe(offset)
 })
@@ -226,7 +227,7 @@ describe('the log start of a tiered log', () => {
     const { host, remote, run, open, fill, expectWhole } = node()
     const { logs, log } = await open(keepsLittle)
     await fill(log, 40)
-    await run(log.deleteRecordsBefore(3, 40))
+    await run(deleteBefore(log, 3))
     remote.uploadedEndOffset = 40
     await run(logs.enforceRetention())
     await run(logs.close())
@@ -292,7 +293,7 @@ describe('the log start of a tiered log', () => {
   test('stays when the log is truncated below its local start', async () => {
     const { run, openShortened } = node()
     const { log } = await openShortened()
-    await run(log.truncateTo(20))
+    await run(truncateTo(log, 20))
     expect([log.logStartOffset, log.logEndOffset, log.latestEpoch]).toEqual([0, 0, -1])
   })
 
@@ -329,12 +330,12 @@ test.each(seedsOf(seeds))(
       await fill(log, log.logEndOffset + draw(25))
       const state = await run(source.tiering.stateAtSegmentStart(0, Math.min(400, log.logEndOffset + 5 + draw(10))))
       remote.uploadedEndOffset = Math.max(remote.uploadedEndOffset, state!.offset)
-      const works = [
+      const works: (() => Promise<unknown>)[] = [
         () => logs.enforceRetention(),
         () => log.tiering.removeUploaded(),
-        () => log.tiering.startAtState(state!),
-        () => log.tiering.startAtState(state!),
-        () => log.truncateTo(draw(log.logEndOffset + 1)),
+        () => log.tiering.startAtState(state!, { cause: 'restore', offset: state!.offset }),
+        () => log.tiering.startAtState(state!, { cause: 'restore', offset: state!.offset }),
+        () => truncateTo(log, draw(log.logEndOffset + 1)),
       ]
       const work = works[draw(works.length)]!()
       work.catch(() => {})

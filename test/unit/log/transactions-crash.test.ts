@@ -3,6 +3,7 @@ import type { Offset } from '../../../src/base/index.ts'
 import type { PartitionLog } from '../../../src/log/index.ts'
 import { buildBatch, buildControlBatch } from '../../../src/protocol/index.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import { seedsOf } from '../../support/seeds.ts'
 import { directory, drawing, openLog, openLogs } from './support.ts'
 import { readCommitted } from './transaction-support.ts'
@@ -94,7 +95,7 @@ test.each(seedsOf(seeds))('read_committed sees exactly the committed records (se
     entries.length = log.logEndOffset
     log.setHighWatermark(highWatermark)
     const verify = () => simulation.run(check(log, entries, isCompacted, 1 + draw(2000)))
-    const truncate = () => log.truncateTo(highWatermark + draw(log.logEndOffset - highWatermark + 1))
+    const truncate = () => truncateTo(log, highWatermark + draw(log.logEndOffset - highWatermark + 1))
     await verify()
     for (let steps = 10 + draw(60); steps > 0; steps--) {
       const action = draw(100)
@@ -102,7 +103,7 @@ test.each(seedsOf(seeds))('read_committed sees exactly the committed records (se
         await simulation.run(truncate())
         entries.length = log.logEndOffset
       } else if (action < 5) {
-        await simulation.run(log.deleteRecordsBefore(draw(highWatermark + 1), highWatermark))
+        await simulation.run(deleteBefore(log, draw(highWatermark + 1)))
         await simulation.run(logs.enforceRetention())
       } else if (action < 10) {
         await verify()

@@ -3,6 +3,7 @@ import type { AppendOptions, LogManager, PartitionLog } from '../../../src/log/i
 import { replaceFile } from '../../../src/platform/index.ts'
 import { BatchView, buildBatch, buildControlBatch } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
+import { deleteBefore, truncateTo } from '../../support/removals.ts'
 import { appended, directory, epoch, idempotent, type Keys, openLog, openLogs, readAll, recordsOf } from './support.ts'
 import { readCommitted } from './transaction-support.ts'
 
@@ -118,7 +119,7 @@ describe('the last stable offset', () => {
   test('follows the log start when the first records of a transaction are deleted', async () => {
     await start(tiny)
     await write(data(1, 'a=1'), plain('b=1'), data(1, 'c=1'), plain('d=1'))
-    await simulation.run(log.deleteRecordsBefore(2, 4))
+    await simulation.run(deleteBefore(log, 2))
     await simulation.run(logs.enforceRetention())
     expect(log.lastStableOffset).toBe(2)
     await write(marker(1, 'abort'))
@@ -144,7 +145,7 @@ describe('a producer', () => {
     await stop('crash')
     await start(tiny)
     log.setHighWatermark(2)
-    await simulation.run(log.deleteRecordsBefore(1, 2))
+    await simulation.run(deleteBefore(log, 1))
     await simulation.run(logs.enforceRetention())
     await stop('crash')
     await start(tiny)
@@ -250,7 +251,7 @@ describe('the index of aborted transactions', () => {
   test('loses the entry of a marker that is truncated', async () => {
     await start(tiny)
     await write(data(1, 'a=1'), marker(1, 'abort'), plain('b=1'))
-    await simulation.run(log.truncateTo(1))
+    await simulation.run(truncateTo(log, 1))
     expect([log.lastStableOffset, await indexFiles()]).toEqual([0, []])
     await write(marker(1, 'commit'))
     expect(await committed()).toEqual(['a=1'])
@@ -261,7 +262,7 @@ describe('the index of aborted transactions', () => {
     await write(data(1, 'a=1'), marker(1, 'abort'), plain('b=1'))
     const { files } = host.platform
     const [removals, syncs] = [vi.spyOn(files, 'remove').mock, vi.spyOn(files, 'syncDirectory').mock]
-    await simulation.run(log.truncateTo(0))
+    await simulation.run(truncateTo(log, 0))
     const removedAt = (end: string) =>
       removals.invocationCallOrder[removals.calls.findIndex(([path]) => path.endsWith(end))]!
     // Some file systems reorder the changes to a directory between two syncs.
@@ -285,7 +286,7 @@ describe('the index of aborted transactions', () => {
     await start(tiny)
     await write(data(1, 'a=1'), marker(1, 'abort'), plain('b=1'))
     expect(await indexFiles()).toHaveLength(1)
-    await simulation.run(log.deleteRecordsBefore(2, 3))
+    await simulation.run(deleteBefore(log, 2))
     await simulation.run(logs.enforceRetention())
     expect(await indexFiles()).toEqual([])
   })
@@ -344,7 +345,7 @@ describe('compaction', () => {
     await write(plain('a=1'), plain('b=1'), data(1, 'x=1'), marker(1, 'abort'), plain('c=1'), plain('d=1'))
     await write(marker(1, 'abort', { producerEpoch: 1 }), plain('e=1'), plain('f=1'))
     await clean(12)
-    await simulation.run(log.truncateTo(5))
+    await simulation.run(truncateTo(log, 5))
     expect(log.lastStableOffset).toBe(5)
   })
 })

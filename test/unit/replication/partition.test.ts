@@ -187,7 +187,7 @@ test('Partition tells a fault of the disk from a bug, which is shown and answere
   expect(await append(1)).toEqual({ ok: false, reason: 'unknown-server-error' })
   log.appendAsLeader = (() => Promise.reject(bug)) as unknown as FakeLog['appendAsLeader']
   expect(await append(-1)).toEqual({ ok: false, reason: 'unknown-server-error' })
-  log.deleteRecordsBefore = () => Promise.reject(bug)
+  log.remove = () => Promise.reject(bug)
   expect(await deleteRecords(partition, 0)).toEqual({ ok: false, reason: 'unknown-server-error' })
   expect(faults).toEqual([bug, bug, bug])
   log.appendAsLeader = appendAsLeader
@@ -237,6 +237,6 @@ test('deleteRecords() is refused by a follower, and answers a fault of the disk'
   const follower = setUp({ image: image({ leader: other, replicas: [self, other] }) })
   expect(await deleteRecords(follower.partition, -1)).toEqual({ ok: false, reason: 'not-leader-or-follower' })
   const { log, partition } = setUp()
-  log.deleteRecordsBefore = () => Promise.reject(new StorageError('EIO', '/data'))
+  log.remove = () => Promise.reject(new StorageError('EIO', '/data'))
   expect(await deleteRecords(partition, 0)).toEqual({ ok: false, reason: 'storage-error', message: 'EIO' })
 })

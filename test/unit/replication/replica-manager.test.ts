@@ -588,7 +588,7 @@ test('ReplicaManager.deleteRecords() answers when its time is up while the disk 
   const { log, time, manager, create } = setUp()
   create()
   await turn()
-  log.deleteRecordsBefore = () => new Promise(() => {})
+  log.remove = () => new Promise(() => {})
   const answer = manager.deleteRecords(deletion)
   await turn()
   time.advance(500)

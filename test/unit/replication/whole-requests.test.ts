@@ -11,6 +11,7 @@ import { turn } from '../../support/condition.ts'
 import { FakeLog } from '../../support/fake-log.ts'
 import { ManualTime } from '../../support/manual-time.ts'
 import { settledReplicas } from '../../support/partition-image.ts'
+import { startOverAt } from '../../support/removals.ts'
 
 const [self, other] = [1 as BrokerId, 2 as BrokerId]
 const settings = { requiredAcks: -1, timeoutMs: 1000, origin: 'client' } as const
@@ -167,7 +168,7 @@ describe('a fetch of many partitions', () => {
     partitions[1]!.remove()
     logs[2]!.isReadable = false
     partitions[2]!.onFailed(new Error('EIO'))
-    await logs[3]!.truncateFullyAndStartAt(9)
+    await startOverAt(logs[3]!, 9)
     partitions[3]!.onLogStartMoved(9)
     expect((await fetch()).map(({ outcome }) => outcome)).toMatchObject([
       { reason: 'fenced-leader-epoch' },

@@ -1,0 +1,156 @@
+/**
+ * Every way in which a record leaves a replica. A caller names its cause, and `admit` checks, counts and logs the removal.
+ * `LogRemover` then changes an open log, and `FolderRemover` a partition's directory. No other code removes records.
+ *
+ * | cause            | asked by                        | may remove                                                            |
+ * |------------------|---------------------------------|-----------------------------------------------------------------------|
+ * | retention        | the periodic task, the uploader | a prefix below the high watermark                                     |
+ * | delete-records   | a client, on the leader         | a prefix below the high watermark                                     |
+ * | leader-log-start | a follower                      | a prefix below the high watermark; on a full disk, below the log end  |
+ * | local-retention  | a tiered log                    | segments that are committed and uploaded; the log start stays         |
+ * | tiering-off      | a log that was tiered           | the prefix that is only in the store                                  |
+ * | compaction       | the cleaner                     | superseded records and old tombstones below the last stable offset    |
+ * | divergence       | a follower, a restore           | a suffix; committed records are first saved in `cut-records/`         |
+ * | start-over       | a follower                      | everything, only outside ISR and ELR                                  |
+ * | restore          | a new leader                    | everything, to copy a longer history from the store                   |
+ * | repair           | `ReplicaRepairs`                | a damaged suffix, only outside ISR and ELR; saved in `cut-records/`   |
+ * | deletion         | the metadata                    | the replica of a deleted topic, or one that is assigned elsewhere     |
+ * | superseded       | a move between directories      | the older of two copies on this node                                  |
+ *
+ * A start only finishes removals that were admitted before a crash, and cuts a torn tail, which was never synced.
+ * `rookery log repair` works on a stopped node, and saves all that it cuts.
+ */
+import type { Offset, TopicPartition } from '../../base/index.ts'
+import type { Logger } from '../../telemetry/index.ts'
+
+/** Raises the log start to `offset`. */
+export interface PrefixRemoval {
+  readonly cause: 'retention' | 'delete-records' | 'leader-log-start' | 'tiering-off'
+  readonly offset: Offset
+}
+
+/** Removes the segments below `offset`, which is the base offset of one. */
+export interface LocalRetention {
+  readonly cause: 'local-retention'
+  readonly offset: Offset
+  readonly uploadedEndOffset: Offset
+}
+
+/** Replaces segments that end at `offset` with their compacted form. */
+interface Compaction {
+  readonly cause: 'compaction'
+  readonly offset: Offset
+}
+
+/** Removes the batches from `offset` on, with their producer state and epochs. */
+export interface Divergence {
+  readonly cause: 'divergence'
+  readonly offset: Offset
+  /** Set if no record stays. The next append gets this offset. */
+  readonly restartOffset?: Offset | undefined
+}
+
+/** Empties a log whose records are the leader's. The next append gets `offset`. */
+export interface StartOver {
+  readonly cause: 'start-over'
+  readonly offset: Offset
+  /** True if the replica is in the ISR or the ELR. */
+  readonly isEligible: boolean
+}
+
+/** Empties the log. The next append gets `offset`. */
+export interface Restore {
+  readonly cause: 'restore'
+  readonly offset: Offset
+}
+
+/** Cuts a damaged log at `offset`. */
+interface Repair {
+  readonly cause: 'repair'
+  readonly offset: Offset
+  /** True if the replica is in the ISR or the ELR. */
+  readonly isEligible: boolean
+}
+
+interface ReplicaRemoval {
+  readonly cause: 'deletion' | 'superseded'
+}
+
+export type Removal =
+  | PrefixRemoval
+  | LocalRetention
+  | Compaction
+  | Divergence
+  | StartOver
+  | Restore
+  | Repair
+  | ReplicaRemoval
+
+/** The removals that a higher layer may ask of an open log. */
+export type LogRemoval = PrefixRemoval | Divergence | StartOver
+
+/** The state of a replica that the rules look at. */
+export interface RemovalTarget extends TopicPartition {
+  readonly logStartOffset: Offset
+  readonly localStartOffset: Offset
+  readonly logEndOffset: Offset
+  readonly highWatermark: Offset
+  readonly lastStableOffset: Offset
+  readonly isOnline: boolean
+}
+
+interface Witnesses {
+  readonly logger: Logger
+  readonly probe: { countRemoval(cause: string): void }
+}
+
+/** Returns false, with a warning, if the cause may not remove these records. Call it in the turn that begins the removal. */
+export function admit({ logger, probe }: Witnesses, log: RemovalTarget, removal: Removal): boolean {
+  const { topic, partition, logStartOffset, logEndOffset, highWatermark } = log
+  const fields = { topic, partition, ...removal, logStartOffset, logEndOffset, highWatermark }
+  const reason = refusalOf(log, removal)
+  if (reason !== undefined) {
+    logger.warn({ ...fields, reason }, 'removal of records refused')
+    return false
+  }
+  probe.countRemoval(removal.cause)
+  logger[logEndOffset > logStartOffset ? 'info' : 'debug'](fields, 'removing records')
+  return true
+}
+
+function refusalOf(log: RemovalTarget, removal: Removal): string | undefined {
+  // Records below the log start are deleted already, whatever the high watermark says after a restart.
+  const committedEnd = Math.max(log.highWatermark, log.logStartOffset)
+  switch (removal.cause) {
+    case 'retention':
+    case 'delete-records':
+      return removal.offset > committedEnd ? 'the records are not committed' : undefined
+    case 'leader-log-start':
+      // A follower with a full disk doesn't fetch, so it never learns that its last records are committed.
+      return removal.offset > (log.isOnline ? committedEnd : log.logEndOffset)
+        ? 'the records are not committed'
+        : undefined
+    case 'local-retention':
+      return removal.offset > Math.max(log.logStartOffset, Math.min(removal.uploadedEndOffset, log.highWatermark))
+        ? 'the records are not both committed and uploaded'
+        : undefined
+    case 'tiering-off':
+      return removal.offset > log.localStartOffset ? 'the records are on this disk' : undefined
+    case 'compaction':
+      return removal.offset > Math.max(log.lastStableOffset, log.logStartOffset)
+        ? 'the records are not stable'
+        : undefined
+    case 'divergence':
+      return removal.restartOffset !== undefined && removal.offset > log.logStartOffset
+        ? 'the records below the divergence must stay'
+        : undefined
+    case 'start-over':
+      return removal.isEligible && log.logEndOffset > log.logStartOffset ? 'the replica may be elected' : undefined
+    case 'repair':
+      return removal.isEligible ? 'the replica may be elected' : undefined
+    case 'restore':
+    case 'deletion':
+    case 'superseded':
+      return undefined
+  }
+}
