@@ -110,6 +110,10 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
         const { groups } = await import('./groups.ts')
         return await groups({ ...(await sideBySide(40, {})), seconds: seconds(1), rows })
       }
+      case 'herd': {
+        const { herd } = await import('./herd.ts')
+        return await herd()
+      }
       case 'tls':
       case 'throughput': {
         const { throughput } = await import('./throughput.ts')

@@ -21,6 +21,7 @@ npm run bench -- registry [options]        the schema registry: start, load of 1
 npm run bench -- console [options]         the web console with 10,000 partitions and groups
 npm run bench -- failover [options]        one of three nodes dies, hangs or is stopped: how long clients wait
 npm run bench -- failover --compare        Raft against ZooKeeper, in Rookery and in Kafka (docs/reference/benchmarks.md)
+npm run bench -- herd                      the herd effect and split brain on a ZooKeeper ensemble, and under a group coordinator
 npm run bench -- partitions [options]      thousands of replicated partitions on three nodes
 npm run bench -- schedules [options]       the lateness of scheduled records, and the cost of a million pending ones
 npm run bench -- drain [options]           the time of a plan, and producers' latency while a broker is drained
@@ -107,6 +108,7 @@ const optionsOf = {
   registry: ['runs', 'save'],
   console: ['runs', 'save', 'seconds'],
   failover: ['save', 'against', 'rows', 'runs', 'peer-runs', 'peer', 'kafka-jars', 'peers-only', 'profile'],
+  herd: [],
   partitions: ['seconds', 'rows', 'profile'],
   schedules: ['seconds', 'profile'],
   drain: ['runs', 'save', 'seconds'],
