@@ -20,18 +20,18 @@ import { type AnyKey, brokerKeys, brokerSynonymsOf, groupKeys, saslKeys, topicKe
 import { metricSections } from '../src/http/metrics/index.ts'
 import { acceptedDifferences } from '../test/oracle/accepted-differences.ts'
 
-const comparisonFolder = join(import.meta.dirname, '../bench/results/failover-comparison')
-const comparison = summaryIn(comparisonFolder)
 const clientsFolder = join(import.meta.dirname, '../bench/results/failover-applications')
 const clients = summaryIn(clientsFolder)
+const applicationCells = readApplicationCells(join(import.meta.dirname, '../bench/results/applications.json'))
 const speed = {
-  ...applicationTables(readApplicationCells(join(import.meta.dirname, '../bench/results/applications.json'))),
+  // The manual shows no earlier version.
+  ...applicationTables(applicationCells.filter(({ side }) => side !== 'before')),
   ...throughputTables(readCells(join(import.meta.dirname, '../bench/results/throughput.json'))),
 }
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
   'README.md': { ...speedTables('speed'), headline: () => `${tablesOf(clients).headline}\n` },
-  'docs/internals/benchmarks.md': { ...speedTables('counts'), ...comparisonTables('requests', 'totals') },
+  'docs/internals/benchmarks.md': speedTables('counts'),
   'docs/internals/protocol-differences.md': { differences },
   'docs/reference/api.md': {
     'broker-options': members('Option', 'broker-types.ts', 'BrokerOptions'),
@@ -47,7 +47,6 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
     ...speedTables('applications', 'rates', 'origin', 'loads', 'loadsOrigin'),
     cores,
     clients: () => `${tablesOf(clients).machine}\n\n${tablesOf(clients).applications}\n`,
-    ...comparisonTables('machine', 'producers', 'consumers'),
   },
   'docs/reference/commands.md': { commands },
   'docs/reference/kafka.md': { apis },
@@ -73,10 +72,6 @@ export function withGeneratedParts(document: string, text: string): string {
     result = `${result.slice(0, from + begin.length)}\n${generate()}\n${result.slice(to)}`
   }
   return result
-}
-
-function comparisonTables(...names: (keyof ReturnType<typeof tablesOf>)[]): Record<string, () => string> {
-  return Object.fromEntries(names.map((name) => [name, () => `${tablesOf(comparison)[name]}\n`]))
 }
 
 function speedTables(...names: (keyof typeof speed)[]): Record<string, () => string> {
@@ -209,10 +204,7 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 }
 
 if (import.meta.main) {
-  const files = filesOf(comparison)
-  for (const [name, text] of Object.entries(files)) await writeFile(join(comparisonFolder, name), text)
   await writeFile(join(clientsFolder, 'report.md'), filesOf(clients)['report.md'])
-  await writeFile(join(import.meta.dirname, '../docs/images/failover-phases.svg'), files['phases.svg'])
   for (const document of Object.keys(parts)) {
     const path = join(import.meta.dirname, '..', document)
     await writeFile(path, withGeneratedParts(document, await readFile(path, 'utf8')))

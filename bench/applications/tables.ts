@@ -64,11 +64,9 @@ function originText(cells: readonly Cell[]): string {
   const peakMegabytes = Math.max(...own.flatMap(({ figures }) => figures['peak MB'] ?? []))
   const dates = distinct(cells, ({ date }) => date.slice(0, 10))
   const seconds = distinct(cells, ({ runSeconds }) => String(runSeconds))
-  const sentences = [
-    `Measured on ${dates} with ${distinct(cells, ({ machine }) => machine)}, in runs of ${seconds} s.`,
-    `A node of commit ${distinct(own, ({ version }) => version)} took at most ${figure(peakMegabytes)} MB.`,
-  ]
-  return sentences.slice(0, own.length === 0 ? 1 : 2).join('\n')
+  const origin = `Measured on ${dates} with ${distinct(cells, ({ machine }) => machine)}, in runs of ${seconds} s`
+  if (own.length === 0) return `${origin}.`
+  return `${origin}, at commit ${distinct(own, ({ version }) => version)}.\nA node took at most ${figure(peakMegabytes)} MB.`
 }
 
 function distinct(cells: readonly Cell[], read: (cell: Cell) => string | undefined): string {

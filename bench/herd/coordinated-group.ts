@@ -22,7 +22,8 @@ interface Protocol {
 export async function coordinatedGroups(protocol: 'classic' | 'consumer'): Promise<Groups> {
   const broker = await startBroker({ config: { 'offsets.topic.num.partitions': 1 } })
   const { bootstrapServers } = broker
-  const connect = (clientId: string) => Cluster.connect({ platform: createRealPlatform(), bootstrapServers, clientId, timeoutMs: 60_000 })
+  const connect = (clientId: string) =>
+    Cluster.connect({ platform: createRealPlatform(), bootstrapServers, clientId, timeoutMs: 60_000 })
   let count = 0
   return {
     async create(partitionCount) {

@@ -105,6 +105,9 @@ test('every example that is marked is run here or from the package', () => {
     ],
     ...['file=order.avsc', 'schema-first', 'schema-change', 'schema-validate', 'backup', 'restore', 'mirror-copy'],
     ...['settings', 'commands', 'off'].map((step) => `tiered-${step}`),
+    'zookeeper-mode',
+    'compare-failover',
+    'herd',
     'chaos',
     'simulate',
   ]

@@ -37,7 +37,13 @@ export class OldConsumer {
   }
 
   async start(): Promise<void> {
-    for (const path of ['/consumers', this.#group, `${this.#group}/ids`, `${this.#group}/owners`, `${this.#group}/owners/${topic}`])
+    for (const path of [
+      '/consumers',
+      this.#group,
+      `${this.#group}/ids`,
+      `${this.#group}/owners`,
+      `${this.#group}/owners/${topic}`,
+    ])
       await this.#tryCreate(path, 'persistent')
     await this.session.create(`${this.#group}/ids/${this.#id}`, null, 'ephemeral')
     this.#queueRebalance()
@@ -65,7 +71,8 @@ export class OldConsumer {
       const shares = assignRanges(members, new Map([[topic, this.#partitionCount]]))
       this.claimed = shares.get(this.#id)!.map(({ partition }) => partition)
       for (const partition of this.claimed) {
-        if (await this.#tryCreate(`${this.#group}/owners/${topic}/${partition}`, 'ephemeral')) this.owned.push(partition)
+        if (await this.#tryCreate(`${this.#group}/owners/${topic}/${partition}`, 'ephemeral'))
+          this.owned.push(partition)
       }
       if (this.owned.length === this.claimed.length) return
       await this.#release()
@@ -76,7 +83,8 @@ export class OldConsumer {
 
   async #release(): Promise<void> {
     this.releaseCount += this.owned.length
-    for (const partition of this.owned.splice(0)) await this.session.delete(`${this.#group}/owners/${topic}/${partition}`)
+    for (const partition of this.owned.splice(0))
+      await this.session.delete(`${this.#group}/owners/${topic}/${partition}`)
   }
 
   async #tryCreate(path: string, mode: 'persistent' | 'ephemeral'): Promise<boolean> {

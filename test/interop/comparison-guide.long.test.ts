@@ -1,0 +1,52 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { describeWithPeer } from '../support/peers.ts'
+import { runProgram, startProgram } from '../support/programs.ts'
+import { manualPages, readmeExample, root } from '../support/readme.ts'
+import { rookery } from '../support/rookery-process.ts'
+
+const timeoutMs = 900_000
+
+async function run(mark: string): Promise<string> {
+  const { exitCode, stdout, output } = await runProgram('sh', ['-ec', readmeExample(mark, '')], {
+    cwd: root,
+    timeoutMs,
+  })
+  expect(exitCode, output).toBe(0)
+  return stdout
+}
+
+describeWithPeer('zookeeper', 'the guide that compares Raft and ZooKeeper', () => {
+  test('starts three brokers in ZooKeeper mode, and Ctrl-C stops them', { timeout: timeoutMs }, async () => {
+    // Ctrl-C goes to a process group.
+    const program = startProgram('setsid', ['sh', '-c', readmeExample('zookeeper-mode', '')], { cwd: root })
+    onTestFinished(async () => {
+      process.kill(-program.pid, 'SIGINT')
+      await program.ended()
+    })
+    await program.until(({ stdout }) => stdout.includes('Ctrl-C'), 'the brokers serve', timeoutMs)
+    const addresses = /Brokers +(\S+)/.exec(program.stdout)![1]!.split(',')
+    expect(addresses).toHaveLength(3)
+    const created = await rookery(['topics', 'create', 'orders', '--replication-factor', '3', '-b', addresses[0]!])
+    expect(created.code, created.stderr).toBe(0)
+  })
+
+  test('measures a failover of each system', { timeout: timeoutMs }, async () => {
+    const output = await run('compare-failover')
+    for (const system of ['Rookery, Raft', 'Rookery, ZooKeeper', 'KRaft', 'Kafka 3.9']) expect(output).toContain(system)
+    expect(output).toMatch(/\| … lost( \| 0)+ \|/)
+  })
+
+  test('has the figures of the herd effect and of split brain that its command prints', {
+    timeout: timeoutMs,
+  }, async () => {
+    const printed = [...(await run('herd')).matchAll(/^ {2}(\S.*?) +(\d+) +(\d+) +(\d+)$/gm)].map(
+      ([, ...cells]) => cells,
+    )
+    const { text } = manualPages().find(({ name }) => name === 'docs/raft-and-zookeeper.md')!
+    expect(printed).toHaveLength(4)
+    for (const cells of printed) {
+      if (cells[0] === 'replicated writes') expect(Number(cells[1])).toBeGreaterThanOrEqual(40)
+      else expect(text).toContain(`| ${cells.join(' | ')} |`)
+    }
+  })
+})
