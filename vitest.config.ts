@@ -36,7 +36,8 @@ export default defineConfig({
         'quick-isolated',
         quickFiles.filter((path) => !canShareProcess(path)),
       ),
-      ...Object.entries(slowTiers).map(([name, tier]) => project(name, testFilesOf(tier))),
+      // Simulations share a process: loading and compiling the sources costs more than most of their files.
+      ...Object.entries(slowTiers).map(([name, tier]) => project(name, testFilesOf(tier), name !== 'simulation')),
     ],
     maxWorkers: 2,
     sequence: { sequencer: LongestFirst },

@@ -4,10 +4,8 @@ import { MissedDeletions } from '../../src/replication/missed-deletions.ts'
 import { readTable, TransactionalProducer, TransactionHistory, table } from '../jepsen/transactions/index.ts'
 import { assembleCluster, untilWhole } from './cluster/assembly.ts'
 import { replacing } from './cluster/replacing.ts'
-import { runCluster } from './cluster/run.ts'
 import { nodeIdOf } from './cluster/world.ts'
 import { Client } from './node/client.ts'
-import { hasThreads } from './node/threads.ts'
 import { createTable, simulatedTransport, transactionSettings } from './transactions/workload.ts'
 
 const timeout = 3_600_000
@@ -104,14 +102,4 @@ describe('a replica that missed tombstones and transaction markers of a compacte
     await run(world.watch.compareLogs())
     expect(restarts).toBe(1)
   })
-})
-
-test('replicas of a compacted topic show the same records under random faults', { timeout }, async () => {
-  for (const seed of [1, 2]) {
-    const threads = hasThreads(seed)
-    await runCluster({ seed, compaction: true, threads }).catch((cause: Error) => {
-      const replay = `npm run simulate -- --compaction${threads ? ' --threads' : ''} --seeds 1 --from ${seed}`
-      throw new Error(`Seed ${seed} failed: ${cause.message}\nReplay it alone: ${replay}`, { cause })
-    })
-  }
 })

@@ -1,30 +1,11 @@
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { createTopics } from '../../src/client/admin/topics.ts'
 import { Mirror } from '../../src/operations/mirror/index.ts'
 import { endOffsets } from '../../src/operations/mirror/quiet.ts'
-import { copyBugs } from './copies/bugs.ts'
-import { runCopies } from './copies/run.ts'
 import { Site } from './copies/site.ts'
 import { places, topic, writePlain } from './copies/workload.ts'
 import { History } from './node/history.ts'
 import { createSimulation } from './platform/index.ts'
-
-const seedCount = Number(process.env.ROOKERY_COPY_SEEDS ?? 3)
-const firstSeed = Number(process.env.ROOKERY_COPY_SEED ?? 1)
-/** Most seeds show each bug. */
-const seedsForABug = 20
-const timeout = 3_600_000
-
-test('a mirror and every restore are a prefix of the source under random faults', { timeout }, async () => {
-  const totals = { faults: 0, kills: 0, batches: 0, markers: 0, restores: 0 }
-  for (let seed = firstSeed; seed < firstSeed + seedCount; seed++) {
-    const result = await runCopies(seed).catch((cause: Error) => {
-      throw new Error(`ROOKERY_COPY_SEED=${seed} failed: ${cause.message}`, { cause })
-    })
-    for (const key of Object.keys(totals) as (keyof typeof totals)[]) totals[key] += result[key]
-  }
-  for (const [key, total] of Object.entries(totals)) expect(total, key).toBeGreaterThanOrEqual(seedCount)
-})
 
 test('a mirror waits while it asks a replaced leader whose log is shorter than the copy', async () => {
   const simulation = createSimulation({ seed: 1, tracing: 'none' })
@@ -60,12 +41,4 @@ test('a mirror waits while it asks a replaced leader whose log is shorter than t
   await simulation.runFor(5000)
   expect(notices.filter((text) => text.includes('has stopped'))).toEqual([])
   await simulation.run(second.follower.catchUp(ends))
-})
-
-test.each(Object.entries(copyBugs))('the simulation of copies finds the bug when %s', { timeout }, async (_, bug) => {
-  onTestFinished(bug.install())
-  const search = async () => {
-    for (let seed = 1; seed <= seedsForABug; seed++) await runCopies(seed)
-  }
-  await expect(search()).rejects.toThrow(bug.property)
 })

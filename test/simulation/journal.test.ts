@@ -1,12 +1,10 @@
-import { afterEach, describe, expect, test, vi } from 'vitest'
-import { journalBugs } from './journal/bugs.ts'
-import { type JournalRun, runJournal } from './journal/run.ts'
+import { describe, expect, test } from 'vitest'
+import { crashPointOf, type JournalRun, runJournal } from './journal/run.ts'
 
 /** Seeds that crash step by step, from 1 on. Each takes about 20 seconds for all steps. */
 const sweptSeeds = Number(process.env.ROOKERY_JOURNAL_SEEDS ?? 1)
 /** The long series leaves out no step. */
 const stride = process.env.ROOKERY_JOURNAL_SEEDS === undefined ? 3 : 1
-const seedsForABug = 300
 
 async function run(options: JournalRun) {
   try {
@@ -15,13 +13,6 @@ async function run(options: JournalRun) {
     throw new Error(`${JSON.stringify(options)}: ${(cause as Error).message}`, { cause })
   }
 }
-
-/** A point of the workload that differs from seed to seed. */
-const crashPointOf = (seed: number) => 100 + ((seed * 7919) % 700)
-
-afterEach(() => {
-  vi.restoreAllMocks()
-})
 
 describe('with the write-ahead journal, no acknowledged record is lost and no removed record comes back', {
   timeout: 3_600_000,
@@ -55,28 +46,3 @@ describe('with the write-ahead journal, no acknowledged record is lost and no re
     expect(total.journalBytes).toBeGreaterThan(seeds * 20_000)
   })
 })
-
-describe('the crash simulation of the write-ahead journal detects the deliberately planted bug in which', () => {
-  test.each(Object.entries(journalBugs))('%s', { timeout: 3_600_000 }, async (_name, { plant, ...bug }) => {
-    plant?.()
-    for (let seed = 1; seed <= seedsForABug; seed++) {
-      const options = { seed, crashAfter: crashPointOf(seed), ...bug }
-      if (!(await runJournal(options).then(() => false, isFinding))) continue
-      // The same run passes without the bug.
-      vi.restoreAllMocks()
-      await run({
-        seed,
-        crashAfter: options.crashAfter,
-        ...(bug.changes === undefined ? {} : { changes: bug.changes }),
-      })
-      return
-    }
-    expect.fail(`not within ${seedsForABug} seeds`)
-  })
-})
-
-/** A finding is a failed check of the run, or a log that the start reports as damaged. Anything else is rethrown. */
-function isFinding(error: { code?: string }): true {
-  if (error.code === 'ERR_ASSERTION' || error.code === 'STORAGE_FAILED') return true
-  throw error
-}

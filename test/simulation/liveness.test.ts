@@ -11,12 +11,12 @@ import { FollowerWatch } from '../../src/replication/follower-watch.ts'
 import { InSyncReplicas } from '../../src/replication/in-sync-replicas.ts'
 import { SlowFollowers } from '../../src/replication/slow-followers.ts'
 import { readPartition } from '../support/kafka-connection.ts'
+import { firstSeed } from '../support/seeds.ts'
 import { controlPort, dataPort, ProbedCluster, voterIds } from './cluster/probed-cluster.ts'
 import { replacing } from './cluster/replacing.ts'
 import { UntunedProducer, type WrittenPartition } from './cluster/untuned-producer.ts'
 
 const seedCount = Number(process.env.ROOKERY_LIVENESS_SEEDS ?? 1)
-const firstSeed = Number(process.env.ROOKERY_LIVENESS_SEED ?? 1)
 const maxGapMs = 5000
 const settleMs = 20_000
 const restMs = 10_000
@@ -132,7 +132,7 @@ describe('a client that refreshes only after errors writes again within 5 s of',
   })
 })
 
-describe('the simulation catches', () => {
+describe('the simulation catches', { tags: 'long' }, () => {
   const bugs: readonly (readonly [name: string, FaultName, violation: string, install: () => () => void])[] = [
     [
       'survivors that give no notice',

@@ -1,5 +1,4 @@
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { runCluster } from './cluster/run.ts'
 import { nodeNames } from './cluster/world.ts'
 import { hasThreads } from './node/threads.ts'
 import { transactionBugs } from './transactions/bugs.ts'
@@ -8,7 +7,6 @@ import { runToStep, type Step, steps } from './transactions/steps.ts'
 
 /** The scripts must hold for any seed. */
 const seed = Number(process.env.ROOKERY_TRANSACTION_SEED ?? 1)
-const randomSeedCount = 5
 const timeout = 3_600_000
 
 const cases = (['coordinator', 'partition', 'group'] as const).flatMap((role) =>
@@ -60,17 +58,4 @@ describe.each(Object.entries(transactionBugs))('the script for "%s"', { timeout 
     onTestFinished(bug.install())
     await expect(play()).rejects.toThrow(`${bug.property}: `)
   })
-})
-
-test('transactions are atomic and end under random faults', { timeout }, async () => {
-  const totals = { transactionsCommitted: 0, transactionsAborted: 0, zombies: 0 }
-  for (let each = seed; each < seed + randomSeedCount; each++) {
-    const threads = hasThreads(each)
-    const result = await runCluster({ seed: each, transactions: true, threads }).catch((cause: Error) => {
-      const replay = `npm run simulate -- --transactions${threads ? ' --threads' : ''} --seeds 1 --from ${each}`
-      throw new Error(`Seed ${each} failed: ${cause.message}\nReplay it alone: ${replay}`, { cause })
-    })
-    for (const key of Object.keys(totals) as (keyof typeof totals)[]) totals[key] += result[key]
-  }
-  for (const [key, total] of Object.entries(totals)) expect(total, key).toBeGreaterThan(randomSeedCount)
 })

@@ -1,18 +1,16 @@
 import { ActiveController } from '../../../src/controller/index.ts'
 import { PartitionRules } from '../../../src/controller/partition-change.ts'
+import { ReplicaMarks } from '../../../src/log/integrity/replica-marks.ts'
+import { SyncNotes } from '../../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'
+import { BufferedFile } from '../../../src/log/segments/buffered-file.ts'
 import { FullFollowers, Partition, ReplicaManager } from '../../../src/replication/index.ts'
 import { replacing } from '../cluster/replacing.ts'
+import type { PlantedBug } from '../series.ts'
 import type { BadDiskScenario } from './run.ts'
 
-interface BadDiskBug {
+interface BadDiskBug extends PlantedBug {
   readonly scenario: BadDiskScenario
-  /** The search begins here: one of the next seeds is known to show the bug. */
-  readonly firstSeed: number
-  /** The property that it violates. */
-  readonly property: RegExp
-  /** Makes every node of the process wrong. The result makes them right again. */
-  install(): () => void
 }
 
 /** Changes the registrations that the controller gets. */
@@ -25,21 +23,18 @@ function registering(fields: object): () => void {
 export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
   'an intact replica is not eligible after a crash': {
     scenario: 'twoReturn',
-    firstSeed: 1,
     property: /take writes within 10 s/,
     install: () => registering({ intactLogDirs: [] }),
   },
 
   'the last leader leads, and not the longest log': {
     scenario: 'allInDoubt',
-    firstSeed: 1,
-    property: /records/,
+    property: /^(acknowledged records are kept|a leader has all committed records)/,
     install: () => replacing(PartitionRules, 'ranksLogs', { call: () => false }),
   },
 
   'an eligible follower truncates committed records': {
     scenario: 'rollback',
-    firstSeed: 1,
     property: /dropped silently/,
     install: () =>
       replacing(Partition, 'applyImage', { call: (applyImage, [image]) => applyImage({ ...image, elr: [] }) }),
@@ -47,7 +42,6 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
 
   'a follower does not save the committed records that it truncates': {
     scenario: 'rollback',
-    firstSeed: 1,
     property: /dropped silently/,
     install: () =>
       replacing(LocalLog, 'remove', {
@@ -60,22 +54,19 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
 
   'a copy from an earlier clean stop counts as intact': {
     scenario: 'restoredCopy',
-    firstSeed: 1,
-    property: /records/,
+    property: /^(acknowledged records are kept|a leader has all committed records)/,
     install: () => registering({ previousBrokerEpoch: null }),
   },
 
   'a full follower does not ask for the log start of its leader': {
     scenario: 'fullFollower',
-    firstSeed: 1,
     property: /returns to the ISR/,
     install: () => replacing(FullFollowers, 'followLogStarts', { call: () => {} }),
   },
 
   'a damaged replica is cut while it is in the ISR': {
     scenario: 'damageWhileRunning',
-    firstSeed: 1,
-    property: /records/,
+    property: /^(acknowledged records are kept|a leader has all committed records)/,
     install: () =>
       replacing(ReplicaManager, 'hosted', {
         call: (hosted, [topic, partition]) => {
@@ -83,6 +74,51 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
           if (replica?.failure === undefined) return replica
           const { image } = replica
           return { ...replica, image: { ...image, isr: [], leaderEpoch: image.leaderEpoch + 1 } }
+        },
+      }),
+  },
+}
+
+export const oneDiskBugs: Readonly<Record<string, PlantedBug>> = {
+  'marks are not stored before a log stops syncing': {
+    property: /an intact replica has all its records/,
+    install: () =>
+      replacing(ReplicaMarks, 'set', { call: (set, [name, marks]) => set(name, { ...marks, isUnsynced: undefined }) }),
+  },
+  'doubt is stored only at a clean stop': {
+    property: /doubt outlives a crash|an intact replica has all its records|a repaired replica is in doubt/,
+    install: () =>
+      replacing(ReplicaMarks, 'save', { call: async (save, [always]) => (always ? await save(true) : undefined) }),
+  },
+  'recovery trusts the page cache': {
+    property: /a power loss (is no damage|takes no synced record)|damaged/,
+    install: () =>
+      replacing(Object.getPrototypeOf(BufferedFile) as typeof BufferedFile, 'write', {
+        call: async (write, [chunks, position], file) =>
+          file.path.endsWith('.log') && file.behindBytes === 0 ? undefined : await write(chunks, position),
+      }),
+  },
+  'the scrubber passes over closed segments': {
+    property: /is damaged at byte|an intact replica has all its records/,
+    install: () =>
+      replacing(LocalLog, 'verify', {
+        call: async (verify, [baseOffset, readerOf], log) =>
+          readerOf !== undefined && baseOffset !== log.segments.at(-1)?.baseOffset
+            ? undefined
+            : await verify(baseOffset, readerOf),
+      }),
+  },
+  'syncs are not noted': {
+    property: /damage is not cut/,
+    install: () => replacing(SyncNotes, 'note', { call: () => {} }),
+  },
+  'notes outlive a truncation': {
+    property: /a power loss is no damage|damaged/,
+    install: () =>
+      replacing(SyncNotes, 'replaceBy', {
+        call: (_, [save], notes) => {
+          notes.close()
+          return save()
         },
       }),
   },

@@ -9,6 +9,7 @@ import { ReplicaManager } from '../../../src/replication/index.ts'
 import { Partition } from '../../../src/replication/partition.ts'
 import { bugs as nodeBugs } from '../node/bugs.ts'
 import { overriding } from '../node/overriding.ts'
+import type { PlantedBug } from '../series.ts'
 import {
   aimed,
   deleteAtIsolatedLeader,
@@ -28,26 +29,27 @@ import { replacing } from './replacing.ts'
 import type { ClusterRunOptions } from './run.ts'
 
 /** What a wrong node would do. */
-export interface ClusterBug {
+export interface ClusterBug extends PlantedBug {
   /** Faults and clients that show the bug with most seeds, whatever the order of events. */
   readonly options?: Partial<ClusterRunOptions>
-  /** Makes every node of the process wrong; the result makes them right again. */
-  readonly install?: () => () => void
 }
 
 export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   ...pushBugs,
 
   'the high watermark counts the committed ISR only': {
+    property: 'the leader counts the whole ISR',
     install: () => replacing(InSyncReplicas, 'maximal', { get: (isr) => isr.committed }),
   },
 
   'min.insync.replicas counts replicas that are only asked for': {
+    property: 'candidates have all that is committed',
     options: aimed(pauseFollowers, { separateRoles: true }),
     install: () => replacing(InSyncReplicas, 'committed', { get: (isr) => isr.maximal }),
   },
 
   'a follower joins the ISR without what is committed': {
+    property: 'candidates have all that is committed',
     options: aimed(returnWithSlowDisk, { separateRoles: true }),
     install: () =>
       replacing(InSyncReplicas, 'expand', {
@@ -56,6 +58,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a follower acknowledges more than it has': {
+    property: 'candidates have all that is committed',
     install: () =>
       replacing(InSyncReplicas, 'onFetch', {
         call: (onFetch, [fetch, leaderEndOffset, nowMs]) =>
@@ -64,6 +67,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'an answer does not wait for the high watermark': {
+    property: /^(acknowledged records stay|idempotent producers go on)/,
     options: aimed(killLeaderThatIsAhead),
     install: () =>
       replacing(Partition, 'waitFor', {
@@ -72,11 +76,13 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a new leader gives its end before it knows it': {
+    property: 'an end never goes back',
     options: { faults: ['power-loss-of-all', 'kill-two', 'kill'] },
     install: () => replacing(Partition, 'isEndKnown', { get: () => true }),
   },
 
   'a follower does not say in which epoch its log ends': {
+    property: /^(replicas are equal|everything goes on: .*(ISR|not all is committed))/,
     options: {
       ...aimed(killLeaderThatIsAhead),
       openLogs: async (options) => {
@@ -98,11 +104,13 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a leader takes what a leader of another epoch was asked for': {
+    property: 'watermarks rise',
     options: aimed(readFromRestartedLeader, { separateRoles: true }),
     install: () => replacing(Partition, 'checkReplica', { call: (checkReplica) => checkReplica(-1) }),
   },
 
   'replicas that lack records are elected': {
+    property: 'candidates have all that is committed',
     options: aimed(killLeaderWhileFollowerLags, { separateRoles: true }),
     install: () =>
       replacing(PartitionRules, 'change', {
@@ -116,16 +124,19 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'votes and copies count by node id, whatever the disk': {
+    property: 'a majority has what is committed',
     options: aimed(wipeVoterAndPauseAnother, withChangingVoters),
     install: countingAnyDisk,
   },
 
   'a voter that was removed still counts': {
+    property: 'a majority has what is committed',
     options: aimed(removeVoterAndPauseAnother, withChangingVoters),
     install: countingFollowers,
   },
 
   'a topic that takes the name of another keeps its log': {
+    property: 'a new topic is empty',
     options: {
       scenario: { hasChurn: true },
       openLogs: async (options) => {
@@ -139,6 +150,7 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a reassignment does not wait until the new replicas are in sync': {
+    property: 'candidates have all that is committed',
     options: { scenario: { hasMoves: true } },
     install: () =>
       replacing(PartitionRules, 'change', {
@@ -153,16 +165,19 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a broker keeps what moved to others while it was away': {
+    property: /^everything goes on: .* is still at n/,
     options: aimed(moveAwayFromDeadBroker),
     install: () => replacing(ReplicaManager, 'deleteStrays', { call: () => Promise.resolve() }),
   },
 
   'a follower does not delete what its leader deleted': {
+    property: /^everything goes on: .* begins at/,
     options: aimed(deleteAtIsolatedLeader),
     install: () => replacing(FollowedReplica, 'followLogStart', { call: () => Promise.resolve() }),
   },
 
   'deleted records are not waited for at the followers': {
+    property: 'deleted records stay away',
     options: aimed(deleteAtIsolatedLeader),
     install: () =>
       replacing(InSyncReplicas, 'lowWatermark', {
@@ -171,8 +186,9 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'an answer comes before the sync': {
+    property: 'candidates have all that is committed',
     options: aimed(losePowerDuringSyncs, {
-      ...nodeBugs['an answer comes before the sync'],
+      wrapPlatform: nodeBugs['an answer comes before the sync']!.wrapPlatform!,
       // The bug is in the syncs of segments, which small appends wait for only while the journal is out of use.
       openLogs: (options) => openLogManager({ ...options, settings: { journal: { minFreeBytes: Infinity } } }),
     }),

@@ -8,6 +8,7 @@ import { replacing } from './replacing.ts'
 /** Bugs of replication by push. `push.test.ts` has scripts for two more, which random faults seldom show. */
 export const pushBugs: Readonly<Record<string, ClusterBug>> = {
   'the sent offset counts as an acknowledgement': {
+    property: 'candidates have all that is committed',
     options: aimed(killLeaderThatIsAhead),
     install: () => {
       const { get } = Object.getOwnPropertyDescriptor(Subscription.prototype, 'progress')!
@@ -18,6 +19,7 @@ export const pushBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a follower drops a pushed response and appends the next': {
+    property: /^(replicas are equal|everything goes on: .*(ISR|not all is committed))/,
     install: () => {
       const pushed = new WeakSet<FollowedReplica>()
       let count = 0
@@ -32,6 +34,7 @@ export const pushBugs: Readonly<Record<string, ClusterBug>> = {
   },
 
   'a new high watermark misses its list': {
+    property: 'no partition off a list has news',
     install: () =>
       replacing(PushSender, 'onChanged', {
         call: (onChanged, [subscription, kind]) => kind === 'committed' || onChanged(subscription, kind),

@@ -11,6 +11,7 @@ import { overriding } from '../node/overriding.ts'
 import type { JournalRun } from './run.ts'
 
 interface JournalBug extends Pick<JournalRun, 'changes' | 'wrapPlatform'> {
+  readonly property: RegExp
   plant?(): void
 }
 
@@ -31,10 +32,14 @@ function inReplay(overrides: (handle: FileHandle) => Partial<FileHandle>) {
   }))
 }
 
+const lost = /ends at \d+, but \d+ was acknowledged/
+const damaged = /is damaged at/
+
 const withoutFences = () => void vi.spyOn(Journal.prototype, 'fence').mockResolvedValue()
 
 export const journalBugs: Readonly<Record<string, JournalBug>> = {
   'a commit is acknowledged before its sync': {
+    property: lost,
     changes: [],
     wrapPlatform: withFiles((files) => ({
       open: async (path, mode) => {
@@ -44,10 +49,12 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
     })),
   },
   'a commit without a sync is acknowledged while it is in memory only': {
+    property: lost,
     changes: [],
     plant: () => void vi.spyOn(JournalFile.prototype, 'append').mockReturnValue(),
   },
   'the recovery point covers records that only the journal has': {
+    property: damaged,
     changes: ['compact'],
     plant() {
       vi.spyOn(LocalLog.prototype, 'recoveryPoint', 'get').mockImplementation(function (this: LocalLog) {
@@ -56,6 +63,7 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
     },
   },
   'an entry is acknowledged past a large append that is not synced yet': {
+    property: lost,
     changes: [],
     plant() {
       const segments = new WeakMap<JournaledLog, Segment>()
@@ -76,14 +84,16 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
       })
     },
   },
-  'a truncation has no fence': { changes: ['truncate'], plant: withoutFences },
-  'a deletion has no fence': { changes: ['recreate'], plant: withoutFences },
-  'a compaction has no fence': { changes: ['compact'], plant: withoutFences },
+  'a truncation has no fence': { property: /has removed records again/, changes: ['truncate'], plant: withoutFences },
+  'a deletion has no fence': { property: damaged, changes: ['recreate'], plant: withoutFences },
+  'a compaction has no fence': { property: damaged, changes: ['compact'], plant: withoutFences },
   'a move has no fence': {
+    property: /were truncated|has removed records again/,
     changes: ['move', 'truncate'],
     plant: () => void vi.spyOn(LocalLog.prototype, 'withoutJournal').mockImplementation((work) => work()),
   },
   'the replay truncates a segment after its last entry': {
+    property: damaged,
     changes: [],
     wrapPlatform: inReplay((handle) => ({
       write: async (chunks, position) => {
@@ -93,10 +103,12 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
     })),
   },
   'the replay removes the journal before the segments are synced': {
+    property: lost,
     changes: [],
     wrapPlatform: inReplay(() => ({ sync: async () => {} })),
   },
   'a reused file keeps its salt': {
+    property: lost,
     changes: ['truncate'],
     wrapPlatform: (platform) => ({
       ...platform,
@@ -104,6 +116,7 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
     }),
   },
   'a commit overwrites the one before': {
+    property: damaged,
     changes: [],
     plant() {
       const { appendDurably } = JournalFile.prototype
@@ -115,14 +128,17 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
     },
   },
   'a checkpoint frees the journal without syncing the segments': {
+    property: lost,
     changes: [],
     plant: () => void vi.spyOn(JournaledLog.prototype, 'checkpoint').mockResolvedValue(),
   },
   'a directory that was full comes back without the bytes behind': {
+    property: /lost batches while the node ran/,
     changes: ['fullDisk'],
     plant: () => void vi.spyOn(LocalLog.prototype, 'writeBehind').mockResolvedValue(),
   },
   'a failed directory frees its journal': {
+    property: lost,
     changes: ['fullDisk'],
     plant() {
       const { checkpoint } = JournaledLog.prototype
@@ -133,6 +149,7 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
     },
   },
   'the tail cache reuses memory that is not written yet': {
+    property: lost,
     changes: [],
     plant() {
       const { appendBehind } = BufferedFile.prototype
@@ -147,6 +164,7 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
     },
   },
   'meta.properties stays at version 1': {
+    property: /an older release would open it/,
     changes: [],
     wrapPlatform: withFiles((files) => ({
       rename: async (from, to) => {

@@ -37,6 +37,9 @@ export interface JournalResult {
   readonly journalBytes: number
 }
 
+/** A point of the workload that differs from seed to seed. */
+export const crashPointOf = (seed: number) => 100 + ((seed * 7919) % 700)
+
 const directories = ['/data/a', '/data/b']
 const compactedPartition = 0
 const steps = 30

@@ -1,21 +1,26 @@
 import { HandlePool, type LogManagerOptions, openLogManager, type PooledFile } from '../../../src/log/index.ts'
 import type { FileHandle, Files, OpenMode, Platform } from '../../../src/platform/index.ts'
+import type { PlantedBug } from '../series.ts'
 import { overriding } from './overriding.ts'
 import type { RunOptions } from './run.ts'
 
 /** What a wrong node would do: put between the real one and its parts, so that nothing in the node knows of it. */
-export type InjectedBug = Pick<RunOptions, 'wrapPlatform' | 'openLogs'>
+type InjectedBug = PlantedBug & Pick<RunOptions, 'wrapPlatform' | 'openLogs'>
 
 /** Not the metadata log's. */
 const partitionFolder = /^\/data\/kafka\/(?!__cluster)[\w.-]+-\d+$/
+const loss =
+  /^(acknowledged records stay|the last record of each key stays|idempotent producers go on|what was read stays)/
 const segmentFile = /\.log$/
 
 export const bugs: Readonly<Record<string, InjectedBug>> = {
   'an answer comes before the sync': {
+    property: loss,
     wrapPlatform: (platform) => withFiles(platform, (files) => overriding(files, withEarlySync(files))),
   },
 
   "a partition's directory is not synced": {
+    property: loss,
     wrapPlatform: (platform) =>
       withFiles(platform, (files) =>
         overriding(files, {
@@ -25,6 +30,8 @@ export const bugs: Readonly<Record<string, InjectedBug>> = {
   },
 
   'a compacted segment replaces others before it is synced': {
+    // The torn segment is reported as damaged.
+    property: 'everything can be read',
     wrapPlatform: (platform) =>
       withFiles(platform, (files) =>
         overriding(files, {
@@ -37,6 +44,7 @@ export const bugs: Readonly<Record<string, InjectedBug>> = {
   },
 
   'a duplicate is answered before its original is durable': {
+    property: loss,
     openLogs: async (options) => {
       const logs = await openLogManager(options)
       return overriding(logs, {
@@ -55,6 +63,7 @@ export const bugs: Readonly<Record<string, InjectedBug>> = {
   },
 
   'a handle with unsynced bytes is evicted': {
+    property: loss,
     openLogs: (options: LogManagerOptions) =>
       openLogManager({ ...options, handles: new CarelessPool(options.platform.files, { maxOpen: 2 }) }),
   },

@@ -1,17 +1,11 @@
 import { type DirectoryFiles, SharedDirectory } from '../../../src/log/index.ts'
 import { StepGate } from '../../../src/node/threads/step-gate.ts'
 import { replacing } from '../cluster/replacing.ts'
-
-interface ThreadBug {
-  /** The property that it breaks. */
-  readonly property: string
-  /** Makes every node of the process wrong; the result makes them right again. */
-  readonly install: () => () => void
-}
+import type { PlantedBug } from '../series.ts'
 
 const allThreads = [0, 1, 2, 3]
 
-export const threadBugs: Readonly<Record<string, ThreadBug>> = {
+export const threadBugs: Readonly<Record<string, PlantedBug>> = {
   'a thread serves requests before it has the newest metadata': {
     property: 'topics stay as they were acknowledged',
     install: () => replacing(StepGate, 'admit', { call: (_admit, [run]) => run() }),

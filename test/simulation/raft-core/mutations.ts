@@ -6,6 +6,7 @@ import {
   RaftLog,
   type Term,
 } from '../../../src/raft/index.ts'
+import type { PlantedBug } from '../series.ts'
 import type { Mutation } from './simulator.ts'
 
 class TruncatesMatchingSuffix extends RaftLog {
@@ -64,83 +65,133 @@ class TrustsWhatWasCommittedBefore extends RaftLog {
   }
 }
 
+const lost = /^Committed entry \d+ is missing/
+
 /** Bugs that real implementations had, put in from outside. */
-export const mutations: Readonly<Record<string, () => Mutation>> = {
-  'an entry is committed without a quorum': () => ({
-    onSend(core, message) {
-      if (message.type !== 'append' || core.role !== 'leader' || core.term !== message.term) return
-      const index = (message.prevIndex + message.entries.length) as LogIndex
-      core.step({
-        type: 'appendAnswer',
-        from: message.to,
-        fromDirectoryId: core.directoryId,
-        to: message.from,
-        term: message.term,
-        index,
-        rejection: null,
-      })
-    },
-  }),
-  'messages leave before the write they depend on is durable': () => ({ sendsBeforeSync: true }),
-  'a vote is not written': () => ({ alterHardState: (hardState) => ({ ...hardState, votedFor: null }) }),
-  'the term is not written': () => ({
-    alterHardState: (hardState) => ({ ...hardState, term: 0 as Term, votedFor: null }),
-  }),
-  'an append cuts off the matching entries after it': () => ({
-    makeLog: (durable, commitIndex) => new TruncatesMatchingSuffix(durable, commitIndex),
-  }),
-  "an earlier term's entry is committed by counting": () => ({
-    needs: 'elections',
-    makeLog: (durable, commitIndex) => new CommitsOldTerms(durable, commitIndex),
-  }),
-  'a vote goes to a shorter log': () => ({
-    makeLog: (durable, commitIndex) => new VotesForShorterLogs(durable, commitIndex),
-  }),
-  'a heartbeat commits what was not verified': () => {
-    const commitOfTerm = new Map<Term, LogIndex>()
-    return {
+export const mutations: Readonly<Record<string, PlantedBug & { make(): Mutation }>> = {
+  'an entry is committed without a quorum': {
+    property: lost,
+    make: () => ({
       onSend(core, message) {
-        if (core.role === 'leader') commitOfTerm.set(message.term, core.commitIndex)
+        if (message.type !== 'append' || core.role !== 'leader' || core.term !== message.term) return
+        const index = (message.prevIndex + message.entries.length) as LogIndex
+        core.step({
+          type: 'appendAnswer',
+          from: message.to,
+          fromDirectoryId: core.membership.voters.find(({ id }) => id === message.to)?.directoryId ?? core.directoryId,
+          to: message.from,
+          term: message.term,
+          index,
+          rejection: null,
+        })
       },
-      onStep(log, message) {
-        const commitIndex = commitOfTerm.get(message.term)
-        if (message.type !== 'heartbeat' || commitIndex === undefined) return
-        log.commitTo(Math.min(commitIndex, log.lastIndex) as LogIndex)
-      },
-    }
+    }),
   },
-  'a change of voters counts only when it is committed': () => ({
-    needs: 'changes',
-    makeLog: (durable, commitIndex) => new FollowsCommittedMembership(durable, commitIndex),
-  }),
-  'a change of voters stays when its entry is replaced': () => ({
-    needs: 'changes',
-    makeLog: (durable, commitIndex) => new KeepsReplacedMembership(durable, commitIndex),
-  }),
-  'a change of voters does not wait for the one before': () => ({
-    needs: 'changes',
-    makeLog: (durable, commitIndex) => new ForgetsChangeUnderWay(durable, commitIndex),
-  }),
-  "a leader changes voters before its term's first entry is committed": () => ({
-    needs: 'changes',
-    makeLog: (durable, commitIndex) => new TrustsWhatWasCommittedBefore(durable, commitIndex),
-  }),
-  'a wiped voter goes on as the voter it was': () => ({ needs: 'changes', keepsDirectoryId: true }),
-  'votes and copies count by node id, whatever the disk': () => ({
-    needs: 'changes',
-    alterMessage(core, message) {
-      const voter = core.membership.voters.find(({ id }) => id === message.from)
-      return voter === undefined ? message : { ...message, fromDirectoryId: voter.directoryId }
+  'messages leave before the write they depend on is durable': {
+    property: lost,
+    make: () => ({ sendsBeforeSync: true }),
+  },
+  'a vote is not written': {
+    property: /voted for \d+ and for/,
+    make: () => ({ alterHardState: (hardState) => ({ ...hardState, votedFor: null }) }),
+  },
+  'the term is not written': {
+    property: /of a term not on its disk/,
+    make: () => ({
+      alterHardState: (hardState) => ({ ...hardState, term: 0 as Term, votedFor: null }),
+    }),
+  },
+  'an append cuts off the matching entries after it': {
+    property: lost,
+    make: () => ({
+      makeLog: (durable, commitIndex) => new TruncatesMatchingSuffix(durable, commitIndex),
+    }),
+  },
+  "an earlier term's entry is committed by counting": {
+    property: /an entry of an earlier term by counting/,
+    make: () => ({
+      needs: 'elections',
+      makeLog: (durable, commitIndex) => new CommitsOldTerms(durable, commitIndex),
+    }),
+  },
+  'a vote goes to a shorter log': {
+    property: /was elected without committed entry/,
+    make: () => ({
+      makeLog: (durable, commitIndex) => new VotesForShorterLogs(durable, commitIndex),
+    }),
+  },
+  'a heartbeat commits what was not verified': {
+    property: /was committed with term/,
+    make: () => {
+      const commitOfTerm = new Map<Term, LogIndex>()
+      return {
+        onSend(core, message) {
+          if (core.role === 'leader') commitOfTerm.set(message.term, core.commitIndex)
+        },
+        onStep(log, message) {
+          const commitIndex = commitOfTerm.get(message.term)
+          if (message.type !== 'heartbeat' || commitIndex === undefined) return
+          log.commitTo(Math.min(commitIndex, log.lastIndex) as LogIndex)
+        },
+      }
     },
-  }),
-  "an observer's copy is counted": () => ({
-    alterMessage(core, message) {
-      const { voters } = core.membership
-      if (message.type !== 'appendAnswer' || message.rejection !== null) return message
-      if (core.role !== 'leader' || voters.some(({ id }) => id === message.from)) return message
-      const counted = voters.find(({ id }) => id !== core.id)
-      return counted === undefined ? message : { ...message, from: counted.id, fromDirectoryId: counted.directoryId }
-    },
-  }),
-  'what is left of another snapshot is kept': () => ({ keepsStaleChunks: true }),
+  },
+  'a change of voters counts only when it is committed': {
+    property: /goes by another membership/,
+    make: () => ({
+      needs: 'changes',
+      makeLog: (durable, commitIndex) => new FollowsCommittedMembership(durable, commitIndex),
+    }),
+  },
+  'a change of voters stays when its entry is replaced': {
+    property: /goes by another membership/,
+    make: () => ({
+      needs: 'changes',
+      makeLog: (durable, commitIndex) => new KeepsReplacedMembership(durable, commitIndex),
+    }),
+  },
+  'a change of voters does not wait for the one before': {
+    property: /changes of voters under way|without a vote$/,
+    make: () => ({
+      needs: 'changes',
+      makeLog: (durable, commitIndex) => new ForgetsChangeUnderWay(durable, commitIndex),
+    }),
+  },
+  "a leader changes voters before its term's first entry is committed": {
+    property: /changed the voters before it committed/,
+    make: () => ({
+      needs: 'changes',
+      makeLog: (durable, commitIndex) => new TrustsWhatWasCommittedBefore(durable, commitIndex),
+    }),
+  },
+  'a wiped voter goes on as the voter it was': {
+    property: lost,
+    make: () => ({ needs: 'changes', keepsDirectoryId: true }),
+  },
+  'votes and copies count by node id, whatever the disk': {
+    property: /was elected without committed entry|leads term \d+, as node/,
+    make: () => ({
+      needs: 'changes',
+      alterMessage(core, message) {
+        const voter = core.membership.voters.find(({ id }) => id === message.from)
+        return voter === undefined ? message : { ...message, fromDirectoryId: voter.directoryId }
+      },
+    }),
+  },
+  "an observer's copy is counted": {
+    property: lost,
+    make: () => ({
+      alterMessage(core, message) {
+        const { voters } = core.membership
+        if (message.type !== 'appendAnswer' || message.rejection !== null) return message
+        if (core.role !== 'leader' || voters.some(({ id }) => id === message.from)) return message
+        const counted = voters.find(({ id }) => id !== core.id)
+        return counted === undefined ? message : { ...message, from: counted.id, fromDirectoryId: counted.directoryId }
+      },
+    }),
+  },
+  'what is left of another snapshot is kept': {
+    property: /A snapshot is a mixture/,
+    make: () => ({ keepsStaleChunks: true }),
+  },
 }

@@ -2,14 +2,9 @@ import { AbortedRanges } from '../../../src/log/index.ts'
 import { PendingRecords } from '../../../src/schedule/pending-records.ts'
 import { ScheduleLog } from '../../../src/schedule/schedule-log.ts'
 import { replacing } from '../cluster/replacing.ts'
+import type { PlantedBug } from '../series.ts'
 
-interface ScheduleBug {
-  /** Puts the bug into every node. The result removes it. */
-  readonly install: () => () => void
-  readonly property: RegExp
-}
-
-export const scheduleBugs: Readonly<Record<string, ScheduleBug>> = {
+export const scheduleBugs: Readonly<Record<string, PlantedBug>> = {
   'a tombstone overwrites a later record of its id': {
     install: () => replacing(ScheduleLog, 'isUnsettled', { call: () => false }),
     property: /^exactly once/,

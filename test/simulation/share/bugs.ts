@@ -1,15 +1,10 @@
 import { DeadLetters } from '../../../src/share/dead-letters.ts'
 import { SharePartition } from '../../../src/share/share-partition.ts'
 import { replacing } from '../cluster/replacing.ts'
+import type { PlantedBug } from '../series.ts'
 import { lockMs } from './ledger.ts'
 
-interface ShareBug {
-  /** Puts the bug into every node. The result removes it. */
-  readonly install: () => () => void
-  readonly property: RegExp
-}
-
-export const shareBugs: Readonly<Record<string, ShareBug>> = {
+export const shareBugs: Readonly<Record<string, PlantedBug>> = {
   'one expired lock ends all others': {
     install: () =>
       replacing(SharePartition, 'expire', { call: (expire, [nowMs, rules]) => expire(nowMs + lockMs, rules) }),

@@ -4,14 +4,12 @@ import { Catalog } from '../../../src/tiered/catalog.ts'
 import { UploadedPartition } from '../../../src/tiered/uploaded-partition.ts'
 import { Uploader } from '../../../src/tiered/uploader.ts'
 import { replacing } from '../cluster/replacing.ts'
+import type { PlantedBug } from '../series.ts'
 import type { TieredStep } from './run.ts'
 import { invariants } from './watch.ts'
 
-interface TieredBug {
+interface TieredBug extends PlantedBug {
   readonly steps: readonly TieredStep[]
-  readonly property: string
-  /** Makes every node of the process wrong. The result makes them right again. */
-  install(): () => void
 }
 
 export const tieredBugs: Readonly<Record<string, TieredBug>> = {

@@ -1,12 +1,8 @@
 /** One node's logs on a disk that loses power, fails a sync, flips a bit or loses a file. No other node helps. */
-import { expect, test } from 'vitest'
-import { assert } from '../../src/base/index.ts'
-import { type LogManager, type PartitionLog, StorageError } from '../../src/log/index.ts'
-import { ReplicaMarks } from '../../src/log/integrity/replica-marks.ts'
-import { SyncNotes } from '../../src/log/integrity/sync-notes.ts'
-import { LocalLog } from '../../src/log/local-log.ts'
-import { BufferedFile } from '../../src/log/segments/buffered-file.ts'
-import { truncateTo } from '../support/removals.ts'
+import { expect } from 'vitest'
+import { assert } from '../../../src/base/index.ts'
+import { type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
+import { truncateTo } from '../../support/removals.ts'
 import {
   append,
   batchOf,
@@ -17,14 +13,16 @@ import {
   openLogs,
   read,
   recordsOf,
-} from '../unit/log/support.ts'
-import { replacing } from './cluster/replacing.ts'
-import { createSimulation } from './platform/index.ts'
+} from '../../unit/log/support.ts'
+import { createSimulation } from '../platform/index.ts'
 
-const seedCount = Number(process.env.ROOKERY_BAD_DISK_SEEDS ?? 30)
 const partitions = [0, 1, 2]
 /** This partition acknowledges without a sync. */
 const unsynced = 2
+
+export function runOneDisk(seed: number): Promise<void> {
+  return new Run(seed).play()
+}
 
 class Run {
   readonly #simulation
@@ -218,64 +216,3 @@ class Run {
 }
 
 const noListener = { onDirectoryOffline: () => {}, onDirectoryOnline: () => {}, onPlaced: () => {} }
-
-async function playSeeds(count: number): Promise<void> {
-  for (let seed = 1; seed <= count; seed++) {
-    await new Run(seed).play().catch((cause: Error) => {
-      throw new Error(`Seed ${seed}: ${cause.message}`, { cause })
-    })
-  }
-}
-
-test('a replica has every record that it acknowledged, or knows that it may not', { timeout: 3_600_000 }, async () => {
-  await expect(playSeeds(seedCount)).resolves.toBeUndefined()
-})
-
-test.each([
-  [
-    'marks are not stored before a log stops syncing',
-    () =>
-      replacing(ReplicaMarks, 'set', { call: (set, [name, marks]) => set(name, { ...marks, isUnsynced: undefined }) }),
-    'an intact replica has all its records',
-  ],
-  [
-    'doubt is stored only at a clean stop',
-    () => replacing(ReplicaMarks, 'save', { call: async (save, [always]) => (always ? await save(true) : undefined) }),
-    /doubt outlives a crash|an intact replica has all its records|a repaired replica is in doubt/,
-  ],
-  [
-    'recovery trusts the page cache',
-    () =>
-      replacing(Object.getPrototypeOf(BufferedFile) as typeof BufferedFile, 'write', {
-        call: async (write, [chunks, position], file) =>
-          file.path.endsWith('.log') && file.behindBytes === 0 ? undefined : await write(chunks, position),
-      }),
-    /a power loss (is no damage|takes no synced record)|damaged/,
-  ],
-  [
-    'the scrubber passes over closed segments',
-    () =>
-      replacing(LocalLog, 'verify', {
-        call: async (verify, [baseOffset, readerOf], log) =>
-          readerOf !== undefined && baseOffset !== log.segments.at(-1)?.baseOffset
-            ? undefined
-            : await verify(baseOffset, readerOf),
-      }),
-    /is damaged at byte|an intact replica has all its records/,
-  ],
-  ['syncs are not noted', () => replacing(SyncNotes, 'note', { call: () => {} }), 'damage is not cut'],
-  [
-    'notes outlive a truncation',
-    () =>
-      replacing(SyncNotes, 'replaceBy', {
-        call: (_, [save], notes) => {
-          notes.close()
-          return save()
-        },
-      }),
-    /a power loss is no damage|damaged/,
-  ],
-])('the planted bug is caught: %s', { timeout: 600_000 }, async (_, plant, property) => {
-  const takeBack = plant()
-  await expect(playSeeds(200).finally(takeBack)).rejects.toThrow(property)
-})

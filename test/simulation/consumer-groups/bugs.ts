@@ -1,0 +1,36 @@
+import { ConsumerGroup } from '../../../src/group/consumer/consumer-group.ts'
+import { ConsumerGroups } from '../../../src/group/consumer/consumer-groups.ts'
+import { GroupChange } from '../../../src/group/consumer/group-change.ts'
+import { replacing } from '../cluster/replacing.ts'
+import type { PlantedBug } from '../series.ts'
+
+export const ignoresHolders: PlantedBug = {
+  property: 'a partition has at most one owner',
+  install: () =>
+    replacing(ConsumerGroup, 'goalOf', { call: (goalOf, args) => ({ ...goalOf(...args), holderCount: () => 0 }) }),
+}
+
+export const groupBugs: Readonly<Record<string, PlantedBug>> = {
+  'a partition is assigned while another member holds it': ignoresHolders,
+  'a heartbeat without a report counts as a release': {
+    property: 'a partition has at most one owner',
+    install: () =>
+      replacing(GroupChange, 'reconcile', {
+        call: (reconcile, [member, report]) => reconcile(member, { ...report, owned: report.owned ?? [] }),
+      }),
+  },
+  'loaded members get no session': {
+    property: 'every partition is owned in the end',
+    install: () => replacing(ConsumerGroups, 'onLoaded', { call: () => {} }),
+  },
+  "a member's records are skipped until the group's epoch is known": {
+    property: 'a new coordinator finds the same group',
+    install: () =>
+      replacing(ConsumerGroups, 'replay', {
+        call: (replay, [record], groups) => {
+          const { answers } = groups.describe(record.groupId, 0, { wallMs: 0, expiryMs: 0, monotonicMs: 0 })
+          if (record.part === 'epoch' || (answers[0]!.response as { ok: boolean }).ok) replay(record)
+        },
+      }),
+  },
+}

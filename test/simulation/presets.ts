@@ -1,0 +1,131 @@
+/** The flags of `npm run simulate`, and the simulation that they select. Each simulation is loaded when it is first run. */
+import type { ClusterOptions } from './cluster/assembly.ts'
+
+/** At most one of these. */
+export const simulations = {
+  node: 'one node; the default',
+  cluster: 'three nodes, and in a tenth of the seeds three brokers and three controllers',
+  queues: 'a cluster whose only clients are a share group',
+  schedules: 'a cluster whose only clients schedule, replace and cancel records',
+  'bad-disks': 'short scenarios of three brokers whose disks fail',
+  tiered: 'short scenarios of a tiered topic whose store fails',
+  copies: 'two mirrors and a backup between two clusters',
+  backups: 'backup jobs while topics, groups and queues change',
+  journal: 'the write-ahead journal, with a crash',
+  'raft-core': 'Raft cores alone',
+} as const
+
+export const variants = {
+  transactions: 'transactional writers and read_committed readers',
+  compaction: 'tombstones and transactions in a topic that is compacted all the time',
+  'consumer-groups': 'members with the consumer protocol',
+  zookeeper: 'ZooKeeper mode, with faults of the ensemble',
+  'separate-roles': 'three brokers and three controllers',
+  threads: '1 to 4 data threads for each start of a broker, with late messages between them',
+  'power-losses': 'every fault is a power loss',
+} as const
+
+type Simulation = keyof typeof simulations
+type Variant = keyof typeof variants
+export type Flag = Simulation | Variant
+
+const variantsOf: Readonly<Record<Simulation, readonly Variant[]>> = {
+  node: ['threads', 'power-losses'],
+  cluster: Object.keys(variants) as Variant[],
+  queues: ['threads'],
+  schedules: ['threads', 'zookeeper'],
+  'bad-disks': ['threads'],
+  tiered: ['threads'],
+  copies: [],
+  backups: [],
+  journal: [],
+  'raft-core': [],
+}
+
+/** The command lines that the long run explores. */
+export const presets: readonly string[] = [
+  '--node',
+  '--node --threads --power-losses',
+  '--cluster',
+  '--cluster --separate-roles --threads',
+  '--transactions',
+  '--compaction --threads',
+  '--consumer-groups',
+  '--zookeeper',
+  '--queues',
+  '--schedules',
+  '--bad-disks',
+  '--tiered',
+  '--copies',
+  '--backups',
+  '--journal',
+  '--raft-core',
+]
+
+export type SeedOptions = Pick<ClusterOptions, 'seed' | 'recordTrace' | 'createLogger'>
+
+/** Counts of a run, and its trace if that was asked for. */
+export interface SeedResult {
+  readonly traceLines?: readonly string[]
+  readonly [count: string]: unknown
+}
+
+/** Throws if the flags don't go together. */
+export function simulationOf(flags: readonly Flag[]): Simulation {
+  const named = flags.filter((flag): flag is Simulation => flag in simulations)
+  if (named.length > 1) throw new Error(`Choose one of ${named.map((name) => `--${name}`).join(' and ')}`)
+  const fits = (name: Simulation) => (flag: Flag) => flag === name || variantsOf[name].includes(flag as Variant)
+  const name = named[0] ?? (flags.every(fits('node')) ? 'node' : 'cluster')
+  const unfit = flags.find((flag) => !fits(name)(flag))
+  if (unfit === undefined) return name
+  const allowed = variantsOf[name].map((variant) => `--${variant}`).join(', ') || 'no variant'
+  throw new Error(`--${unfit} does not go with --${name}, which takes ${allowed}`)
+}
+
+/** Throws the first violation. */
+export async function runSeed(flags: readonly Flag[], given: SeedOptions): Promise<SeedResult> {
+  const has = (flag: Flag) => flags.includes(flag)
+  const { seed, createLogger, recordTrace = false } = given
+  const options = { ...given, threads: has('threads'), zookeeper: has('zookeeper') }
+  const runs: Record<Simulation, () => Promise<object>> = {
+    node: async () =>
+      (await import('./node/run.ts')).runNode({
+        ...{ seed, recordTrace, threads: has('threads'), powerLossesOnly: has('power-losses') },
+        ...(createLogger && { createLogger: (clock) => createLogger('node', clock) }),
+      }),
+    cluster: async () =>
+      (await import('./cluster/run.ts')).runCluster({
+        ...options,
+        transactions: has('transactions'),
+        compaction: has('compaction'),
+        consumerGroups: has('consumer-groups'),
+        ...(has('separate-roles') && { separateRoles: true }),
+        ...(has('power-losses') && { faults: ['power-loss'] }),
+      }),
+    queues: async () => (await import('./share/run.ts')).runQueue(options),
+    schedules: async () => (await import('./schedules/run.ts')).runSchedules(options),
+    'bad-disks': async () => (await import('./bad-disks/run.ts')).runBadDisks(options),
+    tiered: async () => (await import('./tiered/run.ts')).runTiered(options),
+    copies: async () => (await import('./copies/run.ts')).runCopies(seed),
+    backups: async () => (await import('./copies/backup-run.ts')).runBackups(seed),
+    journal: async () => {
+      const { crashPointOf, runJournal } = await import('./journal/run.ts')
+      return await runJournal({ seed, crashAfter: crashPointOf(seed) })
+    },
+    'raft-core': async () => new (await import('./raft-core/simulator.ts')).Simulator(seed).run(5000),
+  }
+  return { ...(await runs[simulationOf(flags)]()) }
+}
+
+/** Runs a seed twice, and throws at the first call that differs. */
+export async function runSeedTwice(flags: readonly Flag[], options: SeedOptions): Promise<SeedResult> {
+  const { traceLines: lines = [], ...result } = await runSeed(flags, { ...options, recordTrace: true })
+  const { traceLines: linesAgain = [], ...again } = await runSeed(flags, { ...options, recordTrace: true })
+  if (JSON.stringify(result) === JSON.stringify(again)) return result
+  const at = lines.findIndex((line, i) => line !== linesAgain[i])
+  throw new Error(`Two runs of seed ${options.seed} part at call ${at}:\n  ${lines[at]}\n  ${linesAgain[at]}`)
+}
+
+export function commandOf(flags: readonly string[]): string {
+  return ['npm run simulate --', ...flags.map((flag) => `--${flag}`)].join(' ')
+}

@@ -1,0 +1,91 @@
+/** A few seeds of each simulation. `npm run test:long` runs fresh ones. */
+import { describe, expect, test } from 'vitest'
+import { runSeedTwice } from './presets.ts'
+import { expectSeedsPass, timeout } from './series.ts'
+
+/** `npm run test:crashes` raises these. */
+const nodeSeeds = Number(process.env.ROOKERY_NODE_SEEDS ?? 8)
+const powerLosses = Number(process.env.ROOKERY_POWER_LOSSES ?? 20)
+const clusterSeeds = Number(process.env.ROOKERY_CLUSTER_SEEDS ?? 3)
+
+describe('a simulated node', { timeout }, () => {
+  test('keeps its promises under faults of every kind, and serves after them', async () => {
+    const least = { acked: 800, resumes: 16, refused: 1, commits: 1, topicsDeleted: 1, compactedAway: 1 }
+    await expectSeedsPass(['node'], { seeds: nodeSeeds, least, threadsEvery: 2 })
+  })
+
+  test('keeps all that it acknowledged through power losses', async () => {
+    await expectSeedsPass(['power-losses'], { seeds: powerLosses / 5, least: { powerLosses }, threadsEvery: 2 })
+  })
+
+  test('does the same again for the same seed, with one thread and with several', async () => {
+    const { traceHash } = await runSeedTwice(['threads'], { seed: 2 })
+    expect((await runSeedTwice(['node'], { seed: 4 })).traceHash).not.toBe(traceHash)
+  })
+})
+
+describe('a simulated cluster', { timeout }, () => {
+  test('keeps its promises under faults of every kind, and is whole after them', async () => {
+    const least = { acked: 150, fetched: 60, resumes: 12, commits: 1 }
+    await expectSeedsPass(['cluster'], { seeds: clusterSeeds, least, threadsEvery: 2 })
+  })
+
+  test('keeps them with brokers that are no controllers, too', async () => {
+    await expectSeedsPass(['separate-roles'], { seeds: clusterSeeds / 2, least: { acked: 50 }, threadsEvery: 2 })
+  })
+
+  test('does the same again for the same seed, also with data threads', async () => {
+    expect((await runSeedTwice(['cluster', 'threads'], { seed: 4 })).traceHash).toMatch(/^[\da-f]{16}$/)
+  })
+
+  test('keeps transactions atomic, and ends them', async () => {
+    const least = { transactionsCommitted: 2, transactionsAborted: 2, zombies: 2 }
+    await expectSeedsPass(['transactions'], { seeds: 2, least, threadsEvery: 2 })
+  })
+
+  test('shows the same records on all replicas of a compacted topic', async () => {
+    await expectSeedsPass(['compaction'], { seeds: 1, least: { acked: 1 } })
+  })
+
+  test('never has two owners of a partition in a consumer group, and has all partitions owned in the end', async () => {
+    const least = { handovers: 1, lostResponses: 1, coordinatorLoads: 1, offsetCompactions: 1 }
+    await expectSeedsPass(['consumer-groups'], { seeds: 1, least })
+  })
+
+  test('loses nothing with ZooKeeper, and keeps transactions whole there', async () => {
+    const least = { acked: 1, transactionsCommitted: 1 }
+    await expectSeedsPass(['zookeeper', 'transactions'], { seeds: 2, least, threadsEvery: 2 })
+  })
+
+  test("delivers every record of a share group within the group's rules", async () => {
+    const least = { acceptances: 2, redeliveries: 2, deadLetters: 2, loads: 2 }
+    await expectSeedsPass(['queues'], { seeds: 1, least })
+  })
+
+  test.for([[], ['threads', 'zookeeper']] as const)(
+    'delivers each due record of a schedule topic once, and no cancelled one %j',
+    async (variants) => {
+      const least = { deliveries: 1, replacements: 1, cancellations: 1 }
+      await expectSeedsPass(['schedules', ...variants], { seeds: 1, least })
+    },
+  )
+})
+
+test('three brokers with failing disks keep acknowledged records', { timeout }, async () => {
+  // The seed also chooses the scenario, by its last digit.
+  await expectSeedsPass(['bad-disks'], { seeds: 20, least: { acked: 200, repairs: 1 }, threadsEvery: 3 })
+})
+
+test('a tiered topic keeps its records under a store that fails', { timeout }, async () => {
+  const least = { remoteRecords: 1, transactions: 1, storeErrors: 1, deletedSlices: 1 }
+  await expectSeedsPass(['tiered'], { seeds: 5, least, threadsEvery: 3 })
+})
+
+test('a mirror and every restore are a prefix of the source under random faults', { timeout }, async () => {
+  await expectSeedsPass(['copies'], { seeds: 1, least: { faults: 1, kills: 1, batches: 1, markers: 1, restores: 1 } })
+})
+
+test('a restore gives back whatever a job reported, or verify and the metrics say why not', { timeout }, async () => {
+  const least = { reports: 1, restoredTopics: 1, deletedTopics: 1, kills: 1 }
+  await expectSeedsPass(['backups'], { seeds: 2, least })
+})
