@@ -19,6 +19,8 @@ export interface ListOptions {
 export interface ObjectStore {
   /** For messages. It holds no secret. */
   readonly url: string
+  /** The last deletion has shown a versioned bucket, which hides an object and frees no space. */
+  readonly keepsDeleted?: boolean
   /** Durable when it resolves. Nobody ever sees a part of an object. */
   put(key: string, chunks: readonly Uint8Array[], signal?: AbortSignal): Promise<void>
   /** The object, or the bytes from `range.start` to `range.end`, exclusive. Undefined if there is none. The caller owns the memory. */

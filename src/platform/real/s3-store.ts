@@ -6,6 +6,7 @@ import type * as sdk from '@aws-sdk/client-s3'
 import { messageOf, UsageError, unlessAborted } from '../../base/index.ts'
 import { systemCodeOf } from '../errors.ts'
 import { type ListOptions, type ObjectStore, ObjectStoreError, type StoredObject } from '../object-store.ts'
+import { configuredRegion } from './aws-region.ts'
 import { nativeTimers } from './native-timers.ts'
 
 export interface S3Location {
@@ -42,31 +43,33 @@ export async function openS3Store(location: S3Location): Promise<ObjectStore> {
       'A bucket needs the package @aws-sdk/client-s3: run `npm install @aws-sdk/client-s3` beside rookery',
     )
   }
-  return new S3Store(loaded, location)
+  return new S3Store(loaded, { ...location, region: location.region ?? (await configuredRegion()) })
 }
 
 class S3Store implements ObjectStore {
   readonly url: string
+  keepsDeleted = false
   readonly #sdk: typeof sdk
   readonly #client: sdk.S3Client
   readonly #location: S3Location
 
   constructor(loaded: typeof sdk, location: S3Location) {
     const { bucket, prefix, credentials } = location
-    const { AWS_REGION, AWS_DEFAULT_REGION, AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env
+    const { AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL } = process.env
     const endpoint = location.endpoint ?? (AWS_ENDPOINT_URL_S3 || AWS_ENDPOINT_URL || undefined)
     this.url = `s3://${bucket}/${prefix}`
     this.#sdk = loaded
     this.#location = { ...location, endpoint }
     this.#client = new loaded.S3Client({
-      region: location.region ?? (AWS_REGION || AWS_DEFAULT_REGION || 'us-east-1'),
+      region: location.region ?? 'us-east-1',
       followRegionRedirects: true,
       requestHandler: { connectionTimeout: idleTimeoutMs, socketTimeout: idleTimeoutMs },
       // Other stores refuse the SDK's newer checksums.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
       ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
-      ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
+      // The SDK passes `ignoreCache` to its providers. Without it they read a credentials file only once in a process.
+      ...(credentials === undefined ? { ignoreCache: true } : { credentials: { ...credentials } }),
     })
   }
 
@@ -145,7 +148,16 @@ class S3Store implements ObjectStore {
 
   async delete(key: string, signal?: AbortSignal): Promise<void> {
     const command = new this.#sdk.DeleteObjectCommand(this.#named(key))
-    await this.#attempt('delete from', signal, (options) => this.#client.send(command, options))
+    await this.#attempt('delete from', signal, async (options) => {
+      try {
+        const { DeleteMarker } = await this.#client.send(command, options)
+        this.keepsDeleted = DeleteMarker === true
+      } catch (error) {
+        // Google Cloud Storage responds with 404 for a missing object, where S3 responds with 204.
+        const { name, $metadata } = error as Partial<sdk.S3ServiceException>
+        if ($metadata?.httpStatusCode !== 404 || name === 'NoSuchBucket') throw error
+      }
+    })
   }
 
   close(): void {
@@ -187,17 +199,31 @@ class S3Store implements ObjectStore {
     work: (options: { abortSignal: AbortSignal }) => Promise<T>,
   ): Promise<T> {
     try {
-      return await work({ abortSignal: signal ?? AbortSignal.timeout(timeoutMs) })
+      const options = { abortSignal: signal ?? AbortSignal.timeout(timeoutMs) }
+      return await work(options).catch(async (error: unknown) => {
+        if (await this.#renewCredentials(error)) return await work(options)
+        throw error
+      })
     } catch (error) {
       const { name = '', $metadata } = error as Partial<sdk.S3ServiceException>
       const status = $metadata?.httpStatusCode ?? 0
       const isRefused = name === 'CredentialsProviderError' || (status >= 400 && status < 500 && status !== 429)
       const { endpoint } = this.#location
       const where = endpoint === undefined ? this.url : `${this.url} at ${endpoint}`
-      const reason = explanations[name] ?? (messageOf(error) || systemCodeOf(error))
       const retriable = !isRefused || name === 'RequestTimeout' || name === 'ExpiredToken'
-      throw new ObjectStoreError(this.#withoutCredentials(`Cannot ${verb} ${where}: ${reason}`), { retriable })
+      const message = `Cannot ${verb} ${where}: ${reasonOf(error, name)}`
+      throw new ObjectStoreError(this.#withoutCredentials(message), { retriable })
     }
+  }
+
+  /** Reads the credentials again if the store has refused them. True if the call is worth another attempt. */
+  async #renewCredentials(error: unknown): Promise<boolean> {
+    const { name = '' } = error as Partial<Error>
+    if (this.#location.credentials !== undefined || !credentialErrors.includes(name)) return false
+    return await this.#client.config.credentials({ forceRefresh: true }).then(
+      () => true,
+      () => false,
+    )
   }
 
   /** A store may quote the Authorization header, and an endpoint from the environment may have a password. */
@@ -217,10 +243,20 @@ function piecesOf(chunk: Uint8Array): Uint8Array[] {
   return Array.from({ length: count }, (_, index) => chunk.subarray(index * pieceBytes, (index + 1) * pieceBytes))
 }
 
+/** Some stores respond with AccessDenied to a key that they no longer know. */
+const credentialErrors = ['InvalidAccessKeyId', 'SignatureDoesNotMatch', 'ExpiredToken', 'InvalidToken', 'AccessDenied']
+
+function reasonOf(error: unknown, name: string): string {
+  const own = messageOf(error) || systemCodeOf(error)
+  if (name !== 'AccessDenied') return explanations[name] ?? own
+  // The store's own reason may name a KMS key, a policy or an object lock.
+  const isBare = /^(?:access ?denied|unknown ?error)\.?$/i.test(own)
+  return `Access is denied${isBare ? '. Allow ListBucket, GetObject, PutObject and DeleteObject' : `: ${own}`}`
+}
+
 const checkKeys = 'Check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY'
 const explanations: Readonly<Record<string, string>> = {
   NoSuchBucket: 'The bucket does not exist. Create it first',
-  AccessDenied: 'Access is denied. Allow ListBucket, GetObject, PutObject and DeleteObject',
   InvalidAccessKeyId: `The store does not know the access key. ${checkKeys}`,
   SignatureDoesNotMatch: `The secret key is wrong. ${checkKeys}`,
   CredentialsProviderError: `No credentials were found. ${checkKeys}`,
