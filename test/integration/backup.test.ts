@@ -75,6 +75,17 @@ test('restore --until says so if it takes a later snapshot', async () => {
   expect(await contents(target)).toEqual(['0 a'])
 })
 
+test('a repeated restore fails if it would end elsewhere than the first one', async () => {
+  const { source, target, backUp, restore } = await setUp()
+  for (const timestamp of [1000, 2000, 3000]) await source.produce('orders', { value: 'a', timestamp }, inTime)
+  await backUp()
+  const until = (timeMs: number) => restore('--until', new Date(timeMs).toISOString())
+  expect([(await until(2000)).code, (await until(2500)).code]).toEqual([0, 0])
+  const stderr = expect.stringContaining('orders-0 up to offset 2, and this restore would end at 3')
+  for (const result of [await until(3000), await restore()]) expect(result).toMatchObject({ code: 1, stderr })
+  expect([(await until(1000)).code, await contents(target)]).toEqual([1, ['0 a', '1 a']])
+})
+
 test('a restore changes nothing if the backup is missing, damaged, incomplete or newer, or the target has other data', async () => {
   const { source, target, path, backUp, restore, files } = await setUp({ topics: ['a', 'orders'] })
   const errorOf = async () => (await restore()).stderr

@@ -1,5 +1,5 @@
 import { freeBuffer } from '../../base/index.ts'
-import { type ObjectStore, ObjectStoreError } from '../../platform/index.ts'
+import { type ObjectStore, ObjectStoreError, type StoredObject } from '../../platform/index.ts'
 import {
   ArchiveError,
   batchesOfSlice,
@@ -27,11 +27,20 @@ export interface View {
 /** With more, the store or its permissions are at fault, and no single object. */
 const maxUnreadableInARow = 8
 
-/** Reads the objects of one cluster in a store. A read throws `DamagedObjectError` if only that object is at fault. */
+/** `currentInventory` lists this many objects for each call, on average. That is 20 requests. */
+const listedPerCall = 20_000
+
+/** Reads and writes the objects of one cluster in a store. A read throws `DamagedObjectError` if only that object is at fault. */
 export class Archive {
   readonly store: PatientStore
   readonly clusterId: string
   #unreadableInARow = new Set<string>()
+  /** The last listing by key, with the writes and deletions that have succeeded since. */
+  #known = new Map<string, StoredObject>()
+  /** The calls of `currentInventory` that may still do without a listing. */
+  #reusesLeft = 0
+  /** The writes during each listing that is under way. The listing may lack them. */
+  readonly #writesInListings = new Set<StoredObject[]>()
 
   constructor(store: PatientStore, clusterId: string) {
     this.store = store
@@ -45,9 +54,39 @@ export class Archive {
   /** A listing is not atomic. The snapshots come first, so that none is seen without its slices. */
   async readInventory(): Promise<Inventory> {
     const snapshots = await this.listSnapshots()
-    const inventory = inventoryOf(this.clusterId, await this.store.list(`${this.clusterId}/`))
+    const written: StoredObject[] = []
+    this.#writesInListings.add(written)
+    const objects = await this.store.list(`${this.clusterId}/`).finally(() => this.#writesInListings.delete(written))
+    this.#reusesLeft = Math.floor(objects.length / listedPerCall)
+    this.#known = new Map(this.#reusesLeft === 0 ? [] : [...objects, ...written].map((each) => [each.key, each]))
+    const inventory = inventoryOf(this.clusterId, objects)
     const remaining = new Set(inventory.snapshots.map(({ key }) => key))
     return { ...inventory, snapshots: snapshots.filter(({ key }) => remaining.has(key)) }
+  }
+
+  /**
+   * As `readInventory`, but a large backup is listed only now and then, and this job's own writes are added in between. A
+   * snapshot of another job causes a listing, since that job writes and deletes too.
+   */
+  async currentInventory(): Promise<Inventory> {
+    if (this.#reusesLeft === 0) return await this.readInventory()
+    const snapshots = await this.listSnapshots()
+    if (snapshots.some(({ key }) => !this.#known.has(key))) return await this.readInventory()
+    this.#reusesLeft--
+    const objects = [...this.#known.values()].sort((left, right) => (left.key < right.key ? -1 : 1))
+    return { ...inventoryOf(this.clusterId, objects), snapshots }
+  }
+
+  async put(key: string, chunks: readonly Uint8Array[]): Promise<void> {
+    await this.store.put(key, chunks)
+    const object = { key, sizeBytes: chunks.reduce((sum, { length }) => sum + length, 0), modifiedMs: 0 }
+    if (this.#reusesLeft > 0) this.#known.set(key, object)
+    for (const written of this.#writesInListings) written.push(object)
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.store.delete(key)
+    this.#known.delete(key)
   }
 
   /** Merges each selection's last readable snapshot up to `untilMs`. `names` are sorted, the oldest first. */

@@ -227,7 +227,8 @@ export class Backup {
   }
 
   async #write(merged: Snapshot, { slices, snapshots }: Inventory): Promise<Snapshot> {
-    const { store, clusterId } = this.#archive
+    const archive = this.#archive
+    const { clusterId } = archive
     // A deletion is remembered while the store has a slice of the topic, or a snapshot that may name it.
     const stored = new Set(slices.map(({ topicId }) => topicId))
     const oldestMs = snapshots[0]?.timeMs ?? 0
@@ -235,9 +236,9 @@ export class Backup {
     const snapshot = { ...merged, deletedTopics }
     const selectionId = selectionIdOf(this.#options.topics)
     if (selectionId !== '' && this.#last === undefined)
-      await store.put(formatMarkerKey(clusterId), [encodeFormatMarker()])
+      await archive.put(formatMarkerKey(clusterId), [encodeFormatMarker()])
     const key = snapshotKey(clusterId, snapshot.timeMs, selectionId)
-    await store.put(key, [encodeSnapshot(snapshot)])
+    await archive.put(key, [encodeSnapshot(snapshot)])
     this.#last = { key, snapshot }
     return snapshot
   }

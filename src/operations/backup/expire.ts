@@ -35,16 +35,12 @@ export async function expire(archive: Archive, inventory: Inventory, newest: Sna
   await deleteAll(archive, expiredSlices(inventory.slices, kept, newest, limitMs), maxConcurrentDeletions)
 }
 
-async function deleteAll(
-  { store }: Archive,
-  objects: readonly { readonly key: string }[],
-  lanes: number,
-): Promise<void> {
+async function deleteAll(archive: Archive, objects: readonly { readonly key: string }[], lanes: number): Promise<void> {
   const failures: ObjectStoreError[] = []
   await forEachBounded(objects, lanes, async ({ key }) => {
     if (failures.length >= maxFailures || failures.at(-1)?.retriable === true) return
     try {
-      await store.delete(key)
+      await archive.delete(key)
     } catch (error) {
       if (!(error instanceof ObjectStoreError)) throw error
       failures.push(error)

@@ -66,13 +66,10 @@ async function fillPartition(
       continue
     }
     const batches = await archive.readSlice(slice)
-    const view = new BatchView(batches)
-    let end = 0
-    for (; end < batches.length && view.moveTo(batches, end).maxTimestamp <= untilMs; end += view.sizeBytes) {
-      endOffset = Math.max(endOffset, view.lastOffset + 1)
-      lastTimeMs = Math.max(lastTimeMs, view.maxTimestamp)
-    }
-    await writer.append(batches.subarray(0, end), endOffset)
+    const prefix = prefixUntil(batches, untilMs)
+    endOffset = Math.max(endOffset, prefix.endOffset)
+    lastTimeMs = Math.max(lastTimeMs, prefix.lastTimeMs)
+    await writer.append(batches.subarray(0, prefix.sizeBytes), endOffset)
     break
   }
   await writer.append(noBytes, endOffset)
@@ -82,6 +79,33 @@ async function fillPartition(
     )
   }
   return { topic, partition, startOffset, endOffset, lastTimeMs: lastTimeMs < 0 ? null : lastTimeMs }
+}
+
+/** The offset at which `fill` would end the partition. */
+export async function filledEndOffset(
+  archive: Archive,
+  { startOffset, slices }: StoredPartition,
+  untilMs = Number.POSITIVE_INFINITY,
+): Promise<Offset> {
+  let endOffset = startOffset
+  for (const slice of slices) {
+    if (slice.maxTimestamp > untilMs)
+      return Math.max(endOffset, prefixUntil(await archive.readSlice(slice), untilMs).endOffset)
+    endOffset = slice.endOffset
+  }
+  return endOffset
+}
+
+/** The batches before the first one with a record after `untilMs`. */
+function prefixUntil(batches: Buffer, untilMs: number) {
+  const view = new BatchView(batches)
+  const prefix = { sizeBytes: 0, endOffset: 0, lastTimeMs: -1 }
+  while (prefix.sizeBytes < batches.length && view.moveTo(batches, prefix.sizeBytes).maxTimestamp <= untilMs) {
+    prefix.sizeBytes += view.sizeBytes
+    prefix.endOffset = view.lastOffset + 1
+    prefix.lastTimeMs = Math.max(prefix.lastTimeMs, view.maxTimestamp)
+  }
+  return prefix
 }
 
 /** Appends to one partition of the target, and finds its end again after a failure. */

@@ -5,12 +5,12 @@
  *   record-copier.ts  the mirror's `Follower` with a `SliceSink`; scrubber.ts reads the slices back
  *   expire.ts         the only file that deletes
  *   restore.ts        the mirror's `TargetLog`, fed from slices; verify.ts reads the same without a cluster
- *   archive.ts        reads the objects, whose format is in `format/`
+ *   archive.ts        reads and writes the objects, whose format is in `format/`
  *
  * Invariants:
  * - Nothing is deleted on a guess. A topic expires only after every broker has said that it is gone.
  * - Whatever a backup or a restore leaves out, it names. `mirror/cluster-state.ts` lists all that a cluster holds.
- * - A snapshot is reported only after a listing has shown all of its slices.
+ * - A snapshot is reported only after all of its slices were listed, or written since the last listing.
  * - A restored partition is a prefix of the source's. Partitions end at different moments, so a restore is no snapshot.
  * - A restore changes nothing if the target has other data, or if the backup is damaged and it was not told to skip that.
  * - A restored topic takes no other writes until it is complete.

@@ -65,7 +65,7 @@ export class RecordCopier {
     await this.#sink.flush()
   }
 
-  /** Resolves when the store lists slices with all that the source has now. A topic that fails holds up no other. */
+  /** Resolves when the store has slices with all that the source has now. A topic that fails holds up no other. */
   async copy(topics: readonly SourceTopic[], base: Snapshot | undefined, timeMs: number): Promise<CopiedRecords> {
     await this.#follow(topics, base, timeMs)
     await this.#rewriteCompacted(topics)
@@ -81,7 +81,7 @@ export class RecordCopier {
       const refusals = await this.#sink.flush()
       for (const { name, topicId } of topics)
         if (refusals.has(topicId)) failed.set(name, refusals.get(topicId)!.message)
-      const inventory = await this.#archive.readInventory()
+      const inventory = await (round === 1 ? this.#archive.currentInventory() : this.#archive.readInventory())
       if (round === 1) await this.#scrub(inventory, base)
       const unsound = copied
         .filter(({ place }) => !failed.has(place.topic))

@@ -1,6 +1,7 @@
-import { partitionName, UsageError } from '../../base/index.ts'
+import { partitionName, type TopicPartition, UsageError } from '../../base/index.ts'
 import type { Cluster, OpenTransaction } from '../../client/index.ts'
 import { RequestRefusedError } from '../../client/index.ts'
+import { isTieredTopic } from '../../config/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
 import type { CopiedGroups } from '../mirror/group-offsets.ts'
@@ -19,11 +20,12 @@ import {
   weakeningsOf,
 } from '../mirror/target-topics.ts'
 import { isoTime } from './archive.ts'
-import { fill, type RestoredPartition } from './fill.ts'
+import { fill, filledEndOffset, type RestoredPartition } from './fill.ts'
 import { ArchiveError, type SnapshotTopic } from './format/index.ts'
 import { checkNoWorkers, restoreAccess, restoreGroupSettings, restoreGroups } from './restore-parts.ts'
 import {
   type BackupSelection,
+  bytesOf,
   findBackup,
   lastSnapshotWith,
   noTopicsText,
@@ -81,14 +83,23 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   )
   const topics: SnapshotTopic[] = []
   for (const topic of backup.topics) {
-    if (await needsRestore(target, topic, sourceOf(topic), existing.get(topic.name))) topics.push(topic)
-    else options.onNotice(`Topic ${topic.name} was restored before. Delete it here to restore it again`)
+    const there = existing.get(topic.name)
+    if (await needsRestore(target, topic, sourceOf(topic), there)) topics.push(topic)
+    else await checkRestoredAlike(options, backup, topic, there!)
   }
   const byName = new Map(topics.map((topic) => [topic.name, topic]))
   await checkNoWorkers(target, snapshot, new Set(byName.keys()))
   const stored = await planSlices(options, backup, topics, existing)
 
   const copies = await createCopies(options, topics, sourceOf, existing)
+  for (const [index, { name, skippedSettings = [] }] of topics.entries()) {
+    if (!skippedSettings.includes('remote.storage.enable=true') || isTieredTopic(copies[index]!.own)) continue
+    const sizeMiB = Math.ceil(bytesOf(stored.flatMap((each) => (each.topic === name ? each.slices : []))) / 2 ** 20)
+    const way = `rookery topics alter ${name} --config remote.storage.enable=true`
+    options.onNotice(
+      `Topic ${name} was tiered. Here each replica keeps its ${sizeMiB} MiB on disk, unless you run: ${way}`,
+    )
+  }
   const log = new TargetLog(target, (name) => {
     const topic = byName.get(name)!
     return { writer: sourceOf(topic), ...policiesOf(settingsOf(topic)) }
@@ -166,7 +177,7 @@ async function planSlices(
 ): Promise<StoredPartition[]> {
   const planner = new SlicePlanner(archive)
   const done = await endOffsets(target, placesOf(topics.flatMap(({ name }) => existing.get(name) ?? [])))
-  const doneOffsetOf = (place: Parameters<typeof partitionName>[0]) => done.get(partitionName(place)) ?? 0
+  const doneOffsetOf = (place: TopicPartition) => done.get(partitionName(place)) ?? 0
   const report = (doneBytes: number, totalBytes: number) => onProgress?.('verified', doneBytes, totalBytes)
   const stored =
     verifies || skipsDamaged === true
@@ -217,6 +228,29 @@ async function needsRestore(
   throw new MirrorError(
     `Topic ${name} has ${existing.partitionCount} partitions here and ${partitions.length} in the backup. ${remedy}`,
   )
+}
+
+/** Throws if this restore would end `topic` elsewhere than the earlier one did. Producers may have written to it since. */
+async function checkRestoredAlike(
+  { untilMs, skipsDamaged, onNotice }: RestoreOptions,
+  { archive, inventory }: StoredBackup,
+  topic: SnapshotTopic,
+  existing: DescribedTopic,
+): Promise<void> {
+  const doneOffsetOf = ({ partition }: TopicPartition) => mirrorSettingsOf(existing)!.promotedOffsets[partition] ?? 0
+  const planner = new SlicePlanner(archive)
+  const stored = skipsDamaged
+    ? await planner.verify(inventory, rangesOf([topic]), { untilMs, doneOffsetOf })
+    : planner.plan(inventory, rangesOf([topic]), untilMs)
+  const remedy = 'Delete it here to restore it again'
+  for (const each of stored) {
+    const [doneOffset, endOffset] = [doneOffsetOf(each), await filledEndOffset(archive, each, untilMs)]
+    // A promoted mirror of the same topic may have more than the backup.
+    if (endOffset === doneOffset || (endOffset < doneOffset && untilMs === undefined)) continue
+    const ends = `${partitionName(each)} up to offset ${doneOffset}, and this restore would end at ${endOffset}`
+    throw new MirrorError(`Topic ${topic.name} was restored before, with ${ends}. ${remedy}. Nothing was changed`)
+  }
+  onNotice(`Topic ${topic.name} was restored before. ${remedy}`)
 }
 
 async function createCopies(

@@ -277,10 +277,7 @@ export class SliceSink implements BatchSink {
     const name = { ...stream, firstOffset: stream.storedOffset, endOffset, leaderEpoch, maxTimestamp }
     const key = sliceKey(this.#archive.clusterId, name)
     const parts = taken.map(({ batches }) => batches)
-    await this.#archive.store.put(key, [
-      ...parts,
-      footerOf(parts, sizeBytes - last.batches.length + last.lastBatchPosition),
-    ])
+    await this.#archive.put(key, [...parts, footerOf(parts, sizeBytes - last.batches.length + last.lastBatchPosition)])
     stream.chunks = stream.chunks.slice(taken.length)
     stream.bufferedBytes -= sizeBytes
     stream.storedOffset = endOffset
