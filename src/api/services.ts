@@ -74,6 +74,13 @@ export interface TieredReplicaInfo {
   readonly newReplicaSize: number
   /** How long a due upload has waited; 0 if none waits. */
   readonly overdueMs: number
+  /** How long an expired object has waited for its deletion; 0 if none waits. */
+  readonly deleteOverdueMs: number
+  /** The first offsets that a leader has neither on its disk nor in the store; -1 without any. The end is exclusive. */
+  readonly holeStartOffset: number
+  readonly holeEndOffset: number
+  /** The log begins in the store, and no listing has shown its objects yet. */
+  readonly missesUploads: boolean
   /** The last error of the store; empty once a call has succeeded. */
   readonly error: string
 }
@@ -81,6 +88,8 @@ export interface TieredReplicaInfo {
 /** The tiered storage of a broker. */
 interface TieringService {
   readonly url: string
+  /** `wrongStore` is set while the store lacks the cluster's marker. `keepsDeleted` is true for a versioned bucket. */
+  readonly storage: { readonly wrongStore: string | undefined; readonly keepsDeleted: boolean }
   /** Those of all threads. */
   replicas(): Promise<readonly TieredReplicaInfo[]>
   /** The ids of all topics with objects in the store. Rejects if the store fails or is slow. */

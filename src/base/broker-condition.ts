@@ -1,5 +1,12 @@
 /** The ways in which a running broker can be impaired. They are labels of a metric, and go over the wire. */
-export const brokerConditionKinds = ['cut-off', 'stalled-disk', 'unreachable', 'slow-follower', 'wrong-clock'] as const
+export const brokerConditionKinds = [
+  'cut-off',
+  'stalled-disk',
+  'unreachable',
+  'slow-follower',
+  'wrong-clock',
+  'wrong-store',
+] as const
 
 export interface BrokerCondition {
   readonly kind: (typeof brokerConditionKinds)[number]

@@ -7,12 +7,13 @@ import {
   MetadataDeltaBuilder,
   type MetadataImage,
   type MetadataRecord,
+  tieredStoreResource,
 } from '../metadata/index.ts'
 import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { minInSyncKey, PartitionRules, uncleanKey } from './partition-change.ts'
 import type { AlterConfigRequest, AlterConfigResult, ConfigChange } from './requests.ts'
 import { ScheduleTargets } from './schedule-topics.ts'
-import { TieredTopics, withTieringFeature } from './tiered-topics.ts'
+import { changedStoreNotes, TieredTopics, withTieringFeature } from './tiered-topics.ts'
 
 type Refusal = Extract<AlterConfigResult, { ok: false }>
 
@@ -41,6 +42,10 @@ export function alterConfigs(
   const tiering = new TieredTopics(image, context.configRules.tiering)
   const response = requests.map((request): AlterConfigResult => {
     if ((counts.get(resourceOf(request)) ?? 0) > 1) return invalid(`${resourceOf(request)} is in the request twice`)
+    if (request.resourceType === 'broker' && request.resourceName === tieredStoreResource.resourceName) {
+      records.push(...changedStoreNotes(image, request))
+      return { ok: true }
+    }
     const configs = changedConfigs(image, request, context.configRules)
     if ('ok' in configs) return configs
     const refusal =

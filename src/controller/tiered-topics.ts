@@ -7,14 +7,20 @@ import {
   topicKeys,
 } from '../config/index.ts'
 import {
+  deletionKeyOf,
   featureFault,
   type MetadataImage,
   type MetadataRecord,
   metadataVersion,
+  pendingDeletionsOf,
   type SupportedFeature,
+  storeIdKey,
+  storeIdOf,
   tieredStorageVersion,
+  tieredStoreResource,
 } from '../metadata/index.ts'
 import type { TieringRules } from './decision.ts'
+import type { AlterConfigRequest } from './requests.ts'
 
 type Configs = ReadonlyMap<string, string>
 
@@ -86,7 +92,8 @@ export class TieredTopics {
 
 /**
  * Adds the change of `tiered.storage.version` that `records` need. The feature is on exactly while a topic is tiered, so only
- * such a cluster refuses older releases and brokers without a store.
+ * such a cluster refuses older releases and brokers without a store. Also adds a note for each generation that ends, so that its
+ * objects are deleted even if the store is away until after a restart.
  */
 export function withTieringFeature(image: MetadataImage, records: MetadataRecord[]): MetadataRecord[] {
   const isOn = image.features.has(feature)
@@ -97,10 +104,38 @@ export function withTieringFeature(image: MetadataImage, records: MetadataRecord
     changes.set(record.resourceName, isTieredTopic(new Map([[enableKey, record.value]])))
   }
   const level = (to: number): MetadataRecord => ({ type: 'FeatureLevel', name: feature, level: to })
-  if ([...changes.values()].includes(true)) return isOn ? records : [level(tieredStorageVersion.latest), ...records]
+  // The notes come last: a decision of several entries may be stored only in part.
+  const noted = [...records, ...[...changes].flatMap(([name, isTiered]) => (isTiered ? [] : deletionNote(image, name)))]
+  if ([...changes.values()].includes(true)) return isOn ? noted : [level(tieredStorageVersion.latest), ...noted]
   if (!isOn || changes.size === 0) return records
   for (const { name } of image.topics.all()) {
-    if (!changes.has(name) && isTieredTopic(image.configs.of('topic', name))) return records
+    if (!changes.has(name) && isTieredTopic(image.configs.of('topic', name))) return noted
   }
-  return [...records, level(0)]
+  return [...noted, level(0)]
+}
+
+function deletionNote(image: MetadataImage, topic: string): MetadataRecord[] {
+  const own = image.configs.of('topic', topic)
+  if (!isTieredTopic(own)) return []
+  const { topicId } = image.topics.byName(topic)!
+  return [storeNote(deletionKeyOf({ topicId, generation: tieringGenerationOf(own) }), '')]
+}
+
+/**
+ * A broker's change of the notes about the store. The first id stays until no topic is tiered and all deletions are done. Then
+ * the cluster may get another store.
+ */
+export function changedStoreNotes(image: MetadataImage, { changes }: AlterConfigRequest): MetadataRecord[] {
+  const isInUse = image.features.has(feature)
+  const pending = pendingDeletionsOf(image).map(deletionKeyOf)
+  const done = pending.filter((key) => changes.get(key) === null)
+  const records = done.map((key) => storeNote(key, null))
+  const [before, id] = [storeIdOf(image), changes.get(storeIdKey)]
+  if (before === undefined && isInUse && typeof id === 'string') records.push(storeNote(storeIdKey, id))
+  if (before !== undefined && !isInUse && done.length === pending.length) records.push(storeNote(storeIdKey, null))
+  return records
+}
+
+function storeNote(key: string, value: string | null): MetadataRecord {
+  return { type: 'Config', ...tieredStoreResource, key, value }
 }

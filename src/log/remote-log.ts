@@ -13,9 +13,14 @@ export interface PendingRead {
 export interface RemoteLog {
   /**
    * This replica has itself listed slices that fit its leader epochs and cover all offsets from the log start to here;
-   * exclusive. -1 before the first listing. Local segments below it may be deleted.
+   * exclusive. -1 before the first listing.
    */
   readonly uploadedEndOffset: Offset
+  /**
+   * Local segments below it may be deleted. Their slices have this log's records, and were found in the cluster's store after
+   * the log began to wait for them. `isUrgent`: an earlier listing will do.
+   */
+  removableEndOffset(isUrgent: boolean): Offset
   /** Called after a change of role, policy or leader epochs, and every few seconds while the log waits for an upload. */
   wake(): void
   /** Does not wait for the store. Throws `RemoteStorageError` if the download has failed, or if no slice has the offset. */

@@ -71,3 +71,11 @@ export {
 } from './records.ts'
 export { findCredential } from './security.ts'
 export { imageOfSnapshot, snapshotDelta, snapshotRecords } from './snapshot.ts'
+export {
+  type DeletedGeneration,
+  deletionKeyOf,
+  pendingDeletionsOf,
+  storeIdKey,
+  storeIdOf,
+  tieredStoreResource,
+} from './tiered-store.ts'

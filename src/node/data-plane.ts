@@ -115,14 +115,19 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   instruments.groups = groups
   instruments.share = share
   coordination.onMetadata(parts.applyDelta)
-  tiering?.serveBroker(coordination)
+  const tieredReplicas = async () => [
+    ...(tiering?.describeReplicas() ?? []),
+    ...(await threads.describeTieredReplicas()),
+  ]
+  tiering?.serveBroker(coordination, tieredReplicas)
   // The schedulers use the coordinators, so they stop before those.
   addStop(async () => parts.schedules.stop())
   addStop(async () => followers.stop())
   coordination.onMetadata((delta) => followers.applyDelta(delta))
   const failover = new ClientFailover({ ...options, publish: (order) => threads.steerClients(order) })
   addStop(async () => failover.stop())
-  instruments.conditions = failover.conditions
+  const conditions = () => [...failover.conditions(), ...(tiering?.conditions() ?? [])]
+  instruments.conditions = conditions
   addStop(async () => assignments.stop())
   coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))
   const services = createApiServices({
@@ -135,7 +140,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     replicas: service,
     traffic: replicas.probe.topics,
     voterReach: options.voterReach,
-    conditions: failover.conditions,
+    conditions,
     certificates: {
       refusalOf: (keys, texts) => certificates.refusalOf(keys, texts),
       reload: async () => {
@@ -151,7 +156,8 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     },
     tiering: tiering && {
       url: tiering.url,
-      replicas: async () => [...tiering.describeReplicas(), ...(await threads.describeTieredReplicas())],
+      storage: tiering.storage,
+      replicas: tieredReplicas,
       storedTopicIds: () => tiering.storedTopicIds(),
     },
     coordination,

@@ -1,7 +1,9 @@
-import { forEachBounded } from '../base/index.ts'
+import { forEachBounded, type Uuid } from '../base/index.ts'
+import type { DeletedGeneration } from '../metadata/index.ts'
 import { pauseUnlessAborted, trustedNow } from '../platform/index.ts'
 import type { TieredEnvironment } from './environment.ts'
 import { PartitionKeys } from './keys.ts'
+import type { Deletions } from './service.ts'
 
 /** A mark outlasts its objects by this time. A broker that has not yet seen the deletion may still upload. */
 const keptMs = 10 * 60_000
@@ -18,7 +20,6 @@ export class DeletionMarks {
   readonly #prefix: string
   readonly #closed: AbortSignal
   readonly #unwritten = new Set<string>()
-  #emptying: Promise<void> | undefined
 
   constructor(environment: TieredEnvironment, closed: AbortSignal) {
     this.#environment = environment
@@ -27,14 +28,14 @@ export class DeletionMarks {
   }
 
   /** Retries until it succeeds or the storage is closed. */
-  async write(topicId: string, generation: number): Promise<void> {
-    const { store, chores, logger, platform } = this.#environment
-    const key = `${this.#prefix}${topicId}-${generation}`
+  async write(deleted: DeletedGeneration): Promise<void> {
+    const { chores, logger, platform } = this.#environment
+    const key = this.#keyOf(deleted)
     if (this.#unwritten.has(key)) return
     this.#unwritten.add(key)
     for (let delayMs = firstRetryMs; !this.#closed.aborted; delayMs = Math.min(2 * delayMs, maxRetryMs)) {
       try {
-        await chores.run(() => store.put(key, []))
+        await chores.run(() => this.#put(key))
         break
       } catch (error) {
         if (delayMs === firstRetryMs && !this.#closed.aborted) {
@@ -46,16 +47,19 @@ export class DeletionMarks {
     this.#unwritten.delete(key)
   }
 
-  /** Joins a run that is under way. */
-  empty(): Promise<void> {
-    this.#emptying ??= this.#emptyAll().finally(() => {
-      this.#emptying = undefined
-    })
-    return this.#emptying
+  async #put(key: string): Promise<void> {
+    await this.#environment.marker.check()
+    await this.#environment.store.put(key, [])
   }
 
-  async #emptyAll(): Promise<void> {
-    const { store, platform } = this.#environment
+  #keyOf({ topicId, generation }: DeletedGeneration): string {
+    return `${this.#prefix}${topicId}-${generation}`
+  }
+
+  /** See `TieredStorage.emptyDeleted`. */
+  async empty({ pending, isLive }: Deletions): Promise<void> {
+    const { store, marker, platform } = this.#environment
+    for (const deleted of pending) await this.#put(this.#keyOf(deleted))
     const errors: unknown[] = []
     for await (const page of store.pages(this.#prefix)) {
       for (const { key, modifiedMs } of page) {
@@ -63,7 +67,8 @@ export class DeletionMarks {
         if (topicId === undefined) continue
         const isOld = trustedNow(platform.clock) - modifiedMs > keptMs
         try {
-          await this.#emptyTopic(topicId, Number(generation))
+          if (!isLive({ topicId: topicId as Uuid, generation: Number(generation) }))
+            await this.#emptyTopic(topicId, Number(generation))
           if (isOld) await store.delete(key)
         } catch (error) {
           // One locked object must not keep the other topics, and a store that is down must not get a call for each.
@@ -72,6 +77,7 @@ export class DeletionMarks {
       }
     }
     if (errors.length > 0) throw errors[0]
+    await marker.check()
   }
 
   async #emptyTopic(topicId: string, lastGeneration: number): Promise<void> {

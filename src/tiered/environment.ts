@@ -4,6 +4,7 @@ import type { DownloadCache } from './download-cache.ts'
 import type { Slots, Throttle } from './limits.ts'
 import type { TieredProbe, TieredSettings } from './service.ts'
 import type { SliceTable } from './slice-file.ts'
+import type { StoreMarker } from './store-marker.ts'
 import type { TimedStore } from './timed-store.ts'
 
 export interface CachedTable extends SliceTable {
@@ -18,6 +19,7 @@ export interface TieredEnvironment {
   readonly store: TimedStore
   /** `tiered/<cluster id>` */
   readonly root: string
+  readonly marker: StoreMarker
   readonly settings: TieredSettings
   readonly sliceBytes: number
   readonly blockBytes: number

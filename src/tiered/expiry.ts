@@ -2,23 +2,34 @@ import { forEachBounded, type Offset } from '../base/index.ts'
 import { trustedNow } from '../platform/index.ts'
 import { type Catalog, sizeOf } from './catalog.ts'
 import type { TieredEnvironment } from './environment.ts'
-import type { PartitionObject } from './keys.ts'
+import type { PartitionObject, SliceObject } from './keys.ts'
 import type { TieredReplica } from './service.ts'
 
 /** Uploads get their turn after this many deletions. */
 const maxDeletionsInARow = 64
 const maxConcurrentDeletions = 4
+/** Locked objects must not keep the others, and a store that is down must not get a call for each. */
+const maxFailuresInARow = 8
 
 /** A leader's retention over its slices and its disk together, and the deletion of the objects below the log start. */
 export class Expiry {
   readonly #environment: TieredEnvironment
   readonly #replica: TieredReplica
   readonly #catalog: Catalog
+  /** The keys whose last deletion has failed, the latest last. They are tried after all others. */
+  readonly #failed = new Set<string>()
+  /** A log start below which the store still has slices, and the wall clock time at which that was first seen. */
+  #lag: { readonly offset: Offset; readonly sinceMs: number } | undefined
 
   constructor(environment: TieredEnvironment, replica: TieredReplica, catalog: Catalog) {
     this.#environment = environment
     this.#replica = replica
     this.#catalog = catalog
+  }
+
+  /** The time since which expired slices wait for their deletion. */
+  get overdueSinceMs(): number | undefined {
+    return this.#lag?.sinceMs
   }
 
   /** Moves the log start up. It does not call the store. */
@@ -43,28 +54,69 @@ export class Expiry {
 
   /** Deletes some of the objects that no replica needs. True if more are left. */
   async deleteExpired(): Promise<boolean> {
+    try {
+      return await this.#deleteBelow(this.deletableOffset())
+    } finally {
+      this.#measureLag()
+    }
+  }
+
+  async #deleteBelow(limit: Offset): Promise<boolean> {
+    const { store, marker } = this.#environment
     const catalog = this.#catalog
-    const { leaderEpoch } = this.#replica
-    const limit = this.deletableOffset()
     if (!this.#replica.isLeader || limit <= 0) return false
-    // A later epoch may have other records at these offsets, if this leader was replaced in an unclean election.
-    const isOwn = (object: { readonly leaderEpoch: number }) => object.leaderEpoch <= leaderEpoch
-    const slices = catalog.objects('slice').filter((slice) => slice.endOffset <= limit && isOwn(slice))
-    const states = catalog.objects('state').filter((state) => state.offset < limit && isOwn(state))
-    const deletedEnd = slices.reduce((end, { endOffset }) => Math.max(end, endOffset), 0)
-    if (deletedEnd > this.#markedOffset()) {
+    const slices = this.#slicesBelow(limit).sort((a, b) => a.endOffset - b.endOffset)
+    const states = catalog.objects('state').filter((state) => state.offset < limit && this.#isOwn(state))
+    const marks = catalog.objects('abandoned').filter(({ slice }) => slice.endOffset <= limit && !catalog.has(slice))
+    const deletedEnd = slices.at(-1)?.endOffset ?? 0
+    const markedOffset = this.#markedOffset()
+    const starts = catalog.objects('start').filter(({ offset }) => offset < Math.max(markedOffset, deletedEnd))
+    const expired: PartitionObject[] = [...states, ...slices, ...marks, ...starts]
+    if (expired.length === 0) return false
+    await marker.check()
+    if (deletedEnd > markedOffset) {
       const start = { kind: 'start', offset: deletedEnd } as const
-      await this.#counted(() => this.#environment.store.put(catalog.keys.keyOf(start), []))
+      await this.#counted(() => store.put(catalog.keys.keyOf(start), []))
       catalog.add(start)
     }
-    const markedOffset = this.#markedOffset()
-    const starts = catalog.objects('start').filter(({ offset }) => offset < markedOffset)
-    const expired: PartitionObject[] = [...states, ...slices.sort((a, b) => a.endOffset - b.endOffset), ...starts]
-    await forEachBounded(expired.slice(0, maxDeletionsInARow), maxConcurrentDeletions, async (object) => {
-      await this.#counted(() => this.#environment.store.delete(catalog.keys.keyOf(object)))
-      catalog.remove(object)
+    const byKey = new Map(expired.map((object) => [catalog.keys.keyOf(object), object]))
+    for (const key of this.#failed) if (!byKey.has(key)) this.#failed.delete(key)
+    const keys = [...[...byKey.keys()].filter((key) => !this.#failed.has(key)), ...this.#failed]
+    const errors: unknown[] = []
+    await forEachBounded(keys.slice(0, maxDeletionsInARow), maxConcurrentDeletions, async (key) => {
+      if (errors.length >= maxFailuresInARow) return
+      this.#failed.delete(key)
+      try {
+        await this.#counted(() => store.delete(key))
+        catalog.remove(byKey.get(key)!)
+      } catch (error) {
+        errors.push(error)
+        this.#failed.add(key)
+      }
     })
-    return expired.length > maxDeletionsInARow
+    if (errors.length > 0) throw errors[0]
+    return keys.length > maxDeletionsInARow
+  }
+
+  /** A later epoch may have other records at these offsets, if this leader was replaced in an unclean election. */
+  #isOwn(object: { readonly leaderEpoch: number }): boolean {
+    return object.leaderEpoch <= this.#replica.leaderEpoch
+  }
+
+  #slicesBelow(offset: Offset): SliceObject[] {
+    return this.#catalog.objects('slice').filter((slice) => slice.endOffset <= offset && this.#isOwn(slice))
+  }
+
+  #measureLag(): void {
+    if (this.#lag !== undefined && this.#slicesBelow(this.#lag.offset).length > 0) return
+    const offset = this.#replica.log.logStartOffset
+    const sinceMs = this.#environment.platform.clock.now()
+    this.#lag = this.#slicesBelow(offset).length > 0 ? { offset, sinceMs } : undefined
+  }
+
+  /** For a replica that no longer leads. */
+  rest(): void {
+    this.#lag = undefined
   }
 
   /** No replica that may lead needs the records below this offset. */
@@ -81,13 +133,14 @@ export class Expiry {
       const localBytes = uploadedEndOffset < log.logEndOffset ? await log.tiering.bytesFrom(uploadedEndOffset) : 0
       excessBytes = sizeBytes + localBytes - retentionBytes
     }
+    const checkedEndOffset = Math.max(this.#catalog.checkedEndOffset, log.localStartOffset)
     let endOffset = log.logStartOffset
     for (const extent of this.#catalog.extentsFrom(endOffset)) {
       const { maxTimestamp, modifiedMs } = extent.slice
       const isOld = isLimit(retentionMs) && nowMs - (maxTimestamp < 0 ? modifiedMs : maxTimestamp) > retentionMs
       // The records in a hole on the disk may be newer than the slice behind it.
       const skipsLocalRecords = extent.startOffset > Math.max(endOffset, log.localStartOffset)
-      if (skipsLocalRecords || (!isOld && excessBytes < sizeOf(extent))) break
+      if (skipsLocalRecords || extent.startOffset >= checkedEndOffset || (!isOld && excessBytes < sizeOf(extent))) break
       excessBytes -= sizeOf(extent)
       endOffset = extent.endOffset
     }

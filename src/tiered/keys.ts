@@ -26,7 +26,21 @@ interface StartObject {
   readonly offset: Offset
 }
 
-export type PartitionObject = SliceObject | StateObject | StartObject
+/** An empty object beside a slice. It says that the slice has the records of an abandoned history. */
+interface AbandonedObject {
+  readonly kind: 'abandoned'
+  readonly slice: SliceObject
+}
+
+export type PartitionObject = SliceObject | StateObject | StartObject | AbandonedObject
+
+const abandonedSuffix = '.abandoned'
+
+/** The offset that an object's key begins with. */
+export function firstOffsetOf(object: PartitionObject): Offset {
+  if (object.kind === 'abandoned') return object.slice.firstOffset
+  return object.kind === 'slice' ? object.firstOffset : object.offset
+}
 
 /** A cluster id may be any text, and must stay one part of a key. */
 export function rootOf(clusterId: string): string {
@@ -48,6 +62,7 @@ export class PartitionKeys {
 
   keyOf(object: PartitionObject): string {
     if (object.kind === 'slice') return sliceKey(this.#root, { ...this.#owner, ...object })
+    if (object.kind === 'abandoned') return `${this.keyOf(object.slice)}${abandonedSuffix}`
     const suffix = object.kind === 'state' ? `-${object.leaderEpoch}.state` : '.start'
     return `${this.before(object.offset)}${suffix}`
   }
@@ -60,6 +75,10 @@ export class PartitionKeys {
   /** Undefined for an object that somebody else has put below the prefix. */
   objectOf(stored: { key: string; sizeBytes: number; modifiedMs: number }): PartitionObject | undefined {
     const { key, sizeBytes, modifiedMs } = stored
+    if (key.endsWith(abandonedSuffix)) {
+      const marked = this.objectOf({ ...stored, key: key.slice(0, -abandonedSuffix.length) })
+      return marked?.kind === 'slice' ? { kind: 'abandoned', slice: marked } : undefined
+    }
     const slice = sliceNameOf(key.slice(this.#root.length + 1))
     if (slice !== undefined) {
       const { firstOffset, endOffset, leaderEpoch, maxTimestamp } = slice

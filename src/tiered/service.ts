@@ -1,5 +1,6 @@
 import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 import type { LogStartState, PartitionLog, RemoteLog } from '../log/index.ts'
+import type { DeletedGeneration } from '../metadata/index.ts'
 
 /** The broker's settings for one thread. They are read at each use, except for the sizes. */
 export interface TieredSettings {
@@ -11,6 +12,8 @@ export interface TieredSettings {
   readonly copyMaxBytesPerSecond: number
   readonly fetchMaxBytesPerSecond: number
   readonly listOffsetsTimeoutMs: number
+  /** The id of the store's marker, from the metadata; undefined if the store has none yet. */
+  readonly storeId?: string | undefined
   /** For tests. The defaults are 16, 1 and 32 MiB. */
   readonly sliceBytes?: number
   readonly blockBytes?: number
@@ -68,6 +71,12 @@ export interface TieringStatus {
   readonly copyLagBytes: number
   /** The time since which a due upload has not succeeded; undefined if none is overdue. */
   readonly overdueSinceMs: number | undefined
+  /** The time since which a leader's expired slices wait for their deletion. */
+  readonly deleteOverdueSinceMs: number | undefined
+  /** On a leader, the first offsets that are neither on the disk nor in the store. The end is exclusive. */
+  readonly hole: { readonly startOffset: Offset; readonly endOffset: Offset } | undefined
+  /** The log begins in the store, and no listing has shown its objects yet. */
+  readonly missesUploads: boolean
   /** The last error of the store, until a call succeeds. It holds no secret. */
   readonly error: string | undefined
 }
@@ -92,13 +101,28 @@ export interface UploadedHistory {
   batches(): AsyncIterable<Buffer>
 }
 
+export interface Deletions {
+  /** They are marked first. */
+  readonly pending: readonly DeletedGeneration[]
+  /** True if the metadata has it as tiered. Its mark may be from a history that a restore has abandoned. */
+  isLive(generation: DeletedGeneration): boolean
+}
+
 /** Tiered storage on one thread. It calls the store only for open partitions with work, and for the methods below. */
 export interface TieredStorage {
   open(replica: TieredReplica): TieredPartition
   /** Allows the deletion of a generation and of those before it. It retries until it succeeds or `close` is called. */
   markDeleted(topicId: Uuid, generation: number): void
   /** Deletes the objects of all marked generations, and ten minutes later the marks. The active controller's node calls it. */
-  emptyDeleted(): Promise<void>
+  emptyDeleted(deletions: Deletions): Promise<void>
+  /** Writes the marker that `TieredSettings.storeId` will name. */
+  markStore(id: string): Promise<void>
+  /** Rejects if the store lacks its marker, or fails. */
+  checkStore(): Promise<void>
+  /** A sentence that names the store and the marker, while the last check has found none. */
+  readonly wrongStore: string | undefined
+  /** The last deletion has shown a versioned bucket. */
+  readonly keepsDeleted: boolean
   /** Writes, reads and deletes a small object. Rejects with a message that names the store and the failed call. */
   checkAccess(): Promise<void>
   /** The ids of all topics with objects in the store. */

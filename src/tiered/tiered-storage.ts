@@ -9,6 +9,7 @@ import { rootOf } from './keys.ts'
 import { Slots, Throttle } from './limits.ts'
 import type { TieredPartition, TieredProbe, TieredSettings, TieredStorage } from './service.ts'
 import { maxSliceBytes } from './slices/index.ts'
+import { StoreMarker } from './store-marker.ts'
 import { TimedStore } from './timed-store.ts'
 import { UploadedPartition } from './uploaded-partition.ts'
 
@@ -28,10 +29,14 @@ export interface TieredStorageOptions {
 export function createTieredStorage(options: TieredStorageOptions): TieredStorage {
   const { platform, settings, probe, logger } = options
   const { sliceBytes = maxSliceBytes, blockBytes = mebibyte, cacheBytes = 32 * mebibyte } = settings
+  const store = new TimedStore(options.store, platform.timers)
+  const root = rootOf(options.clusterId)
+  const marker = new StoreMarker(store, root, () => settings.storeId)
   const environment: TieredEnvironment = {
     ...{ platform, settings, probe, logger, sliceBytes, blockBytes },
-    store: new TimedStore(options.store, platform.timers),
-    root: rootOf(options.clusterId),
+    store,
+    root,
+    marker,
     tables: new DownloadCache(platform, cacheBytes / 8),
     blocks: new DownloadCache(platform, cacheBytes - cacheBytes / 8),
     uploads: new Slots(2),
@@ -50,8 +55,16 @@ export function createTieredStorage(options: TieredStorageOptions): TieredStorag
       if (closing.signal.aborted) partition.close()
       return partition
     },
-    markDeleted: (topicId, generation) => void marks.write(topicId, generation),
-    emptyDeleted: () => marks.empty(),
+    markDeleted: (topicId, generation) => void marks.write({ topicId, generation }),
+    emptyDeleted: (deletions) => marks.empty(deletions),
+    markStore: (id) => marker.write(id),
+    checkStore: () => marker.check(),
+    get wrongStore() {
+      return marker.problem
+    },
+    get keepsDeleted() {
+      return store.keepsDeleted
+    },
     checkAccess: () => checkAccess(environment),
     storedTopicIds: () => storedTopicIds(environment),
     async close() {
@@ -62,7 +75,8 @@ export function createTieredStorage(options: TieredStorageOptions): TieredStorag
   }
 }
 
-async function checkAccess({ store, root, platform }: TieredEnvironment): Promise<void> {
+async function checkAccess({ store, root, marker, platform }: TieredEnvironment): Promise<void> {
+  await marker.check()
   const prefix = `${root}/check/`
   const content = Buffer.from(platform.random.uuid())
   const key = `${prefix}${content}`

@@ -24,6 +24,10 @@ export class TimedStore {
     return this.#store.url
   }
 
+  get keepsDeleted(): boolean {
+    return this.#store.keepsDeleted === true
+  }
+
   put(key: string, chunks: readonly Buffer[]): Promise<void> {
     const sizeBytes = chunks.reduce((sum, { length }) => sum + length, 0)
     return this.#call('write to', sizeBytes, (signal) => this.#store.put(key, chunks, signal))

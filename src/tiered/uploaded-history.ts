@@ -5,7 +5,7 @@ import type { Catalog, Extent } from './catalog.ts'
 import type { Downloads } from './downloads.ts'
 import type { TieredEnvironment } from './environment.ts'
 import type { SliceObject } from './keys.ts'
-import type { TieredLog, UploadedHistory } from './service.ts'
+import type { TieredLog, TieredReplica, UploadedHistory } from './service.ts'
 import { cutBatches } from './slice-reader.ts'
 
 interface Source {
@@ -15,9 +15,16 @@ interface Source {
 }
 
 /** The history of the newest epoch in a freshly listed catalog, if `log` lacks some of its records. */
-export async function historyBeyond(source: Source, log: TieredLog): Promise<UploadedHistory | undefined> {
+export async function historyBeyond(
+  source: Source,
+  { log, leaderEpoch }: TieredReplica,
+): Promise<UploadedHistory | undefined> {
   const { catalog, downloads } = source
-  const slices = catalog.objects('slice').sort((a, b) => b.leaderEpoch - a.leaderEpoch || b.endOffset - a.endOffset)
+  // An epoch that has not begun yet is of an abandoned history.
+  const slices = catalog
+    .objects('slice')
+    .filter((slice) => slice.leaderEpoch <= leaderEpoch && !catalog.isAbandoned(slice))
+    .sort((a, b) => b.leaderEpoch - a.leaderEpoch || b.endOffset - a.endOffset)
   const [newest] = slices
   if (newest === undefined || !isBeyond(newest, log)) return undefined
   const states = catalog.objects('state').sort((a, b) => b.offset - a.offset)

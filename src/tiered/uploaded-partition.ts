@@ -15,6 +15,7 @@ import { Downloads } from './downloads.ts'
 import type { TieredEnvironment } from './environment.ts'
 import { storeError } from './errors.ts'
 import { Expiry } from './expiry.ts'
+import { HistoryCheck } from './history-check.ts'
 import { PartitionKeys } from './keys.ts'
 import { Slots } from './limits.ts'
 import type { TieredPartition, TieredReplica, TieringStatus, UploadedHistory } from './service.ts'
@@ -46,6 +47,7 @@ export class UploadedPartition implements TieredPartition {
   readonly #reader: SliceReader
   readonly #uploader: Uploader
   readonly #expiry: Expiry
+  readonly #history: HistoryCheck
   readonly #turn = new Slots(1)
   /** The last error of each task, until that task succeeds. */
   readonly #errors = new Map<Task, string>()
@@ -57,10 +59,10 @@ export class UploadedPartition implements TieredPartition {
   /** The leader epoch in which this replica has last listed all objects. */
   #listedInEpoch = -1
   #listedAtMs = Number.NEGATIVE_INFINITY
-  /** The awaited offset at a follower's last listing. */
+  /** The awaited offset at the last listing for local retention. */
   #listedForOffset: Offset = -1
-  /** An upload has failed, and its object may exist all the same. */
-  #isUploadInDoubt = false
+  /** A call has failed, so the store may differ from the catalog. */
+  #needsListing = false
   #expiredAtMs = Number.NEGATIVE_INFINITY
   #readFailedAtMs = 0
   #seenEndOffset: Offset = -1
@@ -74,7 +76,7 @@ export class UploadedPartition implements TieredPartition {
     this.#replica = replica
     this.#logger = environment.logger.child({ topic, partition })
     this.#onClose = onClose
-    this.#catalog = new Catalog(environment.store, keys, replica.log)
+    this.#catalog = new Catalog(environment, keys, replica.log)
     this.#downloads = new Downloads(environment, keys, topic, {
       onDownloaded: () => this.#noteSuccess('read'),
       onDownloadFailed: (error, isStale) => {
@@ -86,6 +88,7 @@ export class UploadedPartition implements TieredPartition {
     this.#reader = new SliceReader(environment, this.#catalog, this.#downloads)
     this.#uploader = new Uploader(environment, replica, this.#catalog)
     this.#expiry = new Expiry(environment, replica, this.#catalog)
+    this.#history = new HistoryCheck(environment, replica, this.#catalog)
     this.#schedule(0)
   }
 
@@ -93,13 +96,21 @@ export class UploadedPartition implements TieredPartition {
     return this.#catalog.isListed ? this.#catalog.uploadedEndOffset : -1
   }
 
+  removableEndOffset(isUrgent: boolean): Offset {
+    const listedOffset = isUrgent ? Number.POSITIVE_INFINITY : this.#listedForOffset
+    return Math.min(this.uploadedEndOffset, this.#catalog.checkedEndOffset, listedOffset)
+  }
+
   status(): TieringStatus {
-    const { isLeader } = this.#replica
+    const { isLeader, log } = this.#replica
     const [hole] = isLeader && this.#catalog.isListed ? this.#catalog.holes() : []
     return {
       remoteSizeBytes: this.#catalog.sizeBytes,
       copyLagBytes: isLeader ? this.#uploader.lagBytes : 0,
       overdueSinceMs: isLeader ? this.#uploader.dueSinceMs : undefined,
+      deleteOverdueSinceMs: isLeader ? this.#expiry.overdueSinceMs : undefined,
+      hole,
+      missesUploads: !this.#catalog.isListed && log.logStartOffset < log.localStartOffset,
       error: [...this.#errors.values()].at(-1) ?? (hole && this.#noSliceError(hole.startOffset).message),
     }
   }
@@ -138,7 +149,7 @@ export class UploadedPartition implements TieredPartition {
   async recordsBeyondLog(): Promise<UploadedHistory | undefined> {
     await this.#tried('list', () => this.#catalog.listAll())
     const source = { environment: this.#environment, catalog: this.#catalog, downloads: this.#downloads }
-    return await historyBeyond(source, this.#replica.log)
+    return await historyBeyond(source, this.#replica)
   }
 
   /** `find` gets the slices up to the first hole, and the error for that hole. */
@@ -204,7 +215,8 @@ export class UploadedPartition implements TieredPartition {
   catchUp(): Promise<void> {
     return this.#turn.run(async () => {
       const { lastStableOffset } = this.#replica.log
-      await this.#list(true)
+      await this.#list(true, lastStableOffset)
+      while (await this.#checkHistory(lastStableOffset));
       while (this.#isLeading && (await this.#upload(lastStableOffset)) && this.uploadedEndOffset < lastStableOffset);
     })
   }
@@ -217,6 +229,13 @@ export class UploadedPartition implements TieredPartition {
 
   get #isLeading(): boolean {
     return !this.#isClosed && this.#replica.isLeader && this.#replica.log.isReadable
+  }
+
+  /** The end of the committed records that local retention wants to remove; -1 without any. */
+  get #awaitedOffset(): Offset {
+    const { tiering, lastStableOffset, localStartOffset } = this.#replica.log
+    const offset = Math.min(tiering.awaitedUploadOffset, lastStableOffset)
+    return offset > localStartOffset ? offset : -1
   }
 
   #schedule(delayMs: number): void {
@@ -246,12 +265,16 @@ export class UploadedPartition implements TieredPartition {
     const { log } = this.#replica
     if (this.#isClosed || !log.isReadable || log.logEndOffset === 0) return false
     if (this.#environment.platform.clock.monotonic() - this.#readFailedAtMs > readErrorMs) this.#errors.delete('read')
-    if (!this.#replica.isLeader) return await this.#survived(() => this.#follow())
+    const awaitedOffset = this.#awaitedOffset
+    this.#listedForOffset = Math.min(this.#listedForOffset, awaitedOffset)
+    if (!this.#replica.isLeader) return await this.#survived(() => this.#follow(awaitedOffset))
     const hasUploaded = await this.#survived(async () => {
       // This comes first, so that an upload is overdue also while the listing fails.
       await this.#uploader.isDue(-1)
-      if (this.#listedInEpoch !== this.#replica.leaderEpoch || this.#isUploadInDoubt) await this.#list(false)
-      return this.#isLeading && (await this.#upload(-1))
+      if (this.#listedForOffset < awaitedOffset) await this.#list(false, awaitedOffset)
+      if (this.#listedInEpoch !== this.#replica.leaderEpoch || this.#needsListing) await this.#list(false)
+      const hasMoreToCheck = await this.#checkHistory(awaitedOffset)
+      return this.#isLeading && ((await this.#upload(-1)) || hasMoreToCheck)
     })
     const nowMs = this.#environment.platform.clock.monotonic()
     if (!this.#isLeading || nowMs - this.#expiredAtMs < this.#environment.settings.taskIntervalMs) return hasUploaded
@@ -264,15 +287,18 @@ export class UploadedPartition implements TieredPartition {
     return hasUploaded || hasMoreToDelete
   }
 
-  async #follow(): Promise<boolean> {
+  async #follow(awaitedOffset: Offset): Promise<boolean> {
     const { settings, platform } = this.#environment
     const { log } = this.#replica
     this.#uploader.rest()
+    this.#expiry.rest()
     for (const task of ['upload', 'delete'] as const) this.#errors.delete(task)
     const { uploadedEndOffset } = this
-    const awaitedOffset = Math.min(log.tiering.awaitedUploadOffset, log.lastStableOffset)
     const mayGrow = !this.#replica.policy().isCopyDisabled
-    const isAwaited = uploadedEndOffset < awaitedOffset && (mayGrow || awaitedOffset !== this.#listedForOffset)
+    const isAwaited =
+      this.#listedForOffset < awaitedOffset ||
+      this.#catalog.checkedEndOffset < awaitedOffset ||
+      (mayGrow && uploadedEndOffset < awaitedOffset)
     // This listing keeps the sizes current, and frees the memory of expired slices.
     const isOutdated =
       mayGrow &&
@@ -282,24 +308,41 @@ export class UploadedPartition implements TieredPartition {
       this.#errors.delete('list')
       return false
     }
-    await this.#list(false)
-    this.#listedForOffset = awaitedOffset
+    await this.#list(false, isAwaited ? awaitedOffset : -1)
     if (!this.#replica.isLeader) this.#catalog.forgetBelow(log.logStartOffset)
     if (this.uploadedEndOffset > uploadedEndOffset) this.#pauseMs = 0
-    return false
+    return await this.#checkHistory(awaitedOffset)
   }
 
-  /** A new leader lists everything: it must know all that it is to delete. */
-  async #list(isUrgent: boolean): Promise<void> {
+  /**
+   * A new leader lists everything: it must know all that it is to delete. With `awaitedOffset` it lists the slices of the
+   * segments that are to go, since the store may have lost them or been replaced after their upload.
+   */
+  async #list(isUrgent: boolean, awaitedOffset: Offset = -1): Promise<void> {
     const list = async () => {
       if (this.#isClosed) return
       const { isLeader, leaderEpoch } = this.#replica
-      await (isLeader && this.#listedInEpoch !== leaderEpoch ? this.#catalog.listAll() : this.#catalog.listNew())
+      if (isLeader && this.#listedInEpoch !== leaderEpoch) await this.#catalog.listAll()
+      else await (awaitedOffset < 0 ? this.#catalog.listNew() : this.#catalog.listLocal(awaitedOffset))
+      this.#listedForOffset = Math.max(this.#listedForOffset, awaitedOffset)
       this.#listedInEpoch = isLeader ? leaderEpoch : -1
       this.#listedAtMs = this.#environment.platform.clock.monotonic()
-      this.#isUploadInDoubt = false
+      this.#needsListing = false
     }
     await this.#tried('list', () => (isUrgent ? list() : this.#environment.chores.run(list)))
+  }
+
+  /** True if more slices are left to check. */
+  #checkHistory(endOffset: Offset): Promise<boolean> {
+    return this.#tried('list', async () => {
+      try {
+        return !this.#isClosed && (await this.#history.run(endOffset))
+      } catch (error) {
+        this.#listedForOffset = -1
+        this.#needsListing = true
+        throw error
+      }
+    })
   }
 
   /** Uploads a slice if one is due, and a state. True if it has uploaded a slice. */
@@ -311,7 +354,7 @@ export class UploadedPartition implements TieredPartition {
         if (hasUploaded && this.#isLeading) await this.#uploader.isDue(-1)
         return hasUploaded
       } catch (error) {
-        this.#isUploadInDoubt = true
+        this.#needsListing = true
         throw error
       }
     })

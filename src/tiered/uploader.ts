@@ -108,7 +108,7 @@ export class Uploader {
     const { leaderEpoch: ownEpoch, log } = replica
     const { uploadedEndOffset } = this.#catalog
     if (uploadedEndOffset <= log.logStartOffset) return
-    const after = Math.max(log.logStartOffset, this.#catalog.newestStateOffset())
+    const after = Math.max(log.logStartOffset, this.#catalog.newestStateOffset(uploadedEndOffset))
     const state = await log.tiering.stateAtSegmentStart(after, uploadedEndOffset)
     const leaderEpoch = state?.epochs.at(-1)?.epoch
     if (state === undefined || leaderEpoch === undefined || !replica.isLeader || replica.leaderEpoch !== ownEpoch)
@@ -155,10 +155,14 @@ export class Uploader {
   }
 
   async #put(object: PartitionObject, chunks: readonly Buffer[]): Promise<void> {
-    const { store, probe } = this.#environment
+    const { store, marker, probe } = this.#environment
     const { topic } = this.#replica.log
+    const mark = object.kind === 'slice' && ({ kind: 'abandoned', slice: object } as const)
     try {
       await store.put(this.#catalog.keys.keyOf(object), chunks)
+      // This slice has replaced an abandoned one of the same name.
+      if (mark && this.#catalog.has(mark)) await store.delete(this.#catalog.keys.keyOf(mark))
+      await marker.check()
     } catch (error) {
       probe.onCopyError(topic)
       throw error
@@ -168,5 +172,8 @@ export class Uploader {
       chunks.reduce((sum, { length }) => sum + length, 0),
     )
     this.#catalog.add(object)
+    if (!mark) return
+    this.#catalog.remove(mark)
+    this.#catalog.noteChecked(mark.slice)
   }
 }

@@ -129,6 +129,45 @@ test('the doctor fails for uploads that have stopped, until the store is back', 
   await eventually(later).toMatchObject([{ status: 'ok' }])
 })
 
+test('a store that is swapped for an empty directory is named, and no segment goes meanwhile', async () => {
+  await using folder = await temporaryFolder()
+  const path = join(folder.path, 'store')
+  await using broker = await startBroker({ tieredStorage: path, topics, config: quick })
+  await fill(broker, 'before')
+  await eventually(() => filesIn(path, /store-[\w-]{22}$/)).toHaveLength(1)
+  await rename(path, `${path}-away`)
+  await mkdir(path)
+  const message = expect.stringContaining(`${path} is not this cluster's store`)
+  await eventually(() => tieringFindings(broker)).toContainEqual(expect.objectContaining({ status: 'fail', message }))
+  expect((await rookery(broker, 'doctor')).stdout).toMatch(/condition .*is not this cluster's store/)
+  await expect(fill(broker, 'meanwhile')).rejects.toThrow()
+  await rm(path, { recursive: true })
+  await rename(`${path}-away`, path)
+  await fill(broker, 'after')
+  expect(await valuesOf(broker)).toEqual(['before', 'meanwhile', 'after'])
+})
+
+test('the doctor fails for a hole in the store, with the command that ends it', async () => {
+  await using folder = await temporaryFolder()
+  const options = { storage: join(folder.path, 'data'), tieredStorage: join(folder.path, 'store'), config: quick }
+  {
+    await using broker = await startBroker({ ...options, topics })
+    for (const value of ['lost', 'kept']) await fill(broker, value)
+  }
+  await rm(join(folder.path, (await slicesIn(folder)).sort()[0]!))
+  await using broker = await startBroker(options)
+  const message = expect.stringContaining('lacks offsets 0 to 0 of orders-0')
+  await eventually(() => tieringFindings(broker)).toMatchObject([{ status: 'fail', message }])
+  const [, command] = /rookery (topics delete-records .*)/.exec((await rookery(broker, 'doctor')).stdout)!
+  await succeeds(broker, `${command} --execute`)
+  expect(await valuesOf(broker)).toEqual(['kept'])
+})
+
+test('a store URL without a scheme is refused unless that directory exists', async () => {
+  const started = startBroker({ config: storeSettings('my-bucket/rookery') })
+  await expect(started).rejects.toThrow('expected s3://my-bucket/rookery for a bucket, or ./my-bucket/rookery')
+})
+
 test('a plan counts a tiered replica as one segment', async () => {
   const configs = { ...tiered, 'internal.segment.bytes': '2000', 'local.retention.ms': '3600000' }
   const config = { ...quick, 'remote.log.copy.interval.ms': 1 }
@@ -150,7 +189,8 @@ test('a backup in the same store has the uploaded records, and the target decide
   await succeeds(broker, `backup --to ${store.path} --keep 1s`)
   expect(await filesIn(store.path, /^tiered.*\.slice$/)).toEqual(slices)
 
-  await using plain = await startBroker({ restore: store.path })
+  await using plain = await startBroker()
+  expect((await rookery(plain, `restore --from ${store.path}`)).stderr).toContain('Topic orders was tiered')
   expect(await valuesOf(plain)).toEqual(['old', 'older'])
   const config = { 'remote.log.storage.new.topics': true }
   await using target = await startBroker({ restore: store.path, tieredStorage: store.path, config })

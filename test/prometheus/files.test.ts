@@ -50,6 +50,7 @@ const alertCases: Readonly<Record<string, Readonly<Record<string, readonly [firi
   RookeryScheduleBlocked: { rookery_schedule_blocked: ['0x20 1x9', '1x3 0x26'] },
   RookeryScheduleUndeliverable: { rookery_schedule_undeliverable_records: ['0x20 2x9', '2x3 0x26'] },
   RookeryUploadsStopped: { rookery_remote_copy_overdue_seconds: ['0+60x30', '900x3 0x26'] },
+  RookeryDeletionsStopped: { rookery_remote_delete_overdue_seconds: ['3000+60x30', '9000x3 0x26'] },
   RookeryMirrorBehind: { rookery_mirror_lag_seconds: ['0+60x30', '900x3 1x26'] },
   RookeryMirrorStopped: { rookery_mirror_stopped_partitions: ['0x29 1', '0x30'] },
   RookeryMirrorFailing: { rookery_mirror_problems: ['1x30', '1x3 0x26'] },

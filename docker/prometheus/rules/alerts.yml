@@ -177,6 +177,15 @@ groups:
         annotations:
           summary: "Uploads of {{ $labels.topic }} in {{ $labels.env }} are {{ $value | humanizeDuration }} overdue"
 
+      - alert: RookeryDeletionsStopped
+        expr: |
+          max by (env) (rookery_remote_delete_overdue_seconds{app="rookery"}) > 3600
+            or max by (env) (rookery_remote_topic_delete_overdue_seconds{app="rookery"}) > 3600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Deletions from the store of {{ $labels.env }} are {{ $value | humanizeDuration }} overdue"
+
       # These five need the --metrics option of `rookery mirror run` and `rookery backup --follow`.
       - alert: RookeryMirrorBehind
         expr: max by (env, topic) (rookery_mirror_lag_seconds{app="rookery"}) > 300

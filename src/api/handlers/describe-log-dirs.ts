@@ -88,13 +88,14 @@ async function describeTiering(
   const tieredReplicas = (await tiering.replicas()).filter(
     ({ topic, partition }) => wanted === undefined || wanted.get(topic)?.has(partition),
   )
-  const { url } = tiering
+  const { wrongStore = '', keepsDeleted } = tiering.storage
+  const store = { url: tiering.url, wrongStore, keepsDeleted }
   try {
     const stored = listsStore ? await tiering.storedTopicIds() : []
     const unknownTopicIds = stored.filter((id) => coordination.image.topics.byId(id as Uuid) === undefined)
-    return { tieredReplicas, store: { url, unknownTopicIds } }
+    return { tieredReplicas, store: { ...store, unknownTopicIds } }
   } catch (error) {
-    return { tieredReplicas, store: { url, error: messageOf(error), unknownTopicIds: [] } }
+    return { tieredReplicas, store: { ...store, error: messageOf(error), unknownTopicIds: [] } }
   }
 }
 

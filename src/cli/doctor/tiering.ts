@@ -3,9 +3,12 @@ import { type Cluster, describeTiering, type TieringDescription } from '../../cl
 import { counted, durationText, sizeText } from '../output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 
+type Replicas = TieringDescription['tieredReplicas']
+
 const check = 'tiering'
 /** It allows for a failover, and for a few retries. */
 const maxOverdueMs = 300_000
+const maxDeleteOverdueMs = 3_600_000
 const maxListedIds = 5
 
 /** No finding for a cluster without tiered storage. A broker that does not respond is named by other checks. */
@@ -20,7 +23,8 @@ export async function checkTiering(cluster: Cluster): Promise<readonly DoctorFin
   const brokers = [...described].sort(([left], [right]) => left - right)
   const problems = [
     ...differingStores(brokers),
-    ...brokers.flatMap(([id, { tieredReplicas }]) => uploadFindings(id, tieredReplicas)),
+    ...brokers.flatMap(([id, description]) => brokerFindings(id, description)),
+    ...versioningFindings(brokers),
     ...storeFindings(lister, store),
   ]
   if (problems.length > 0) return problems
@@ -39,7 +43,46 @@ function differingStores(brokers: readonly (readonly [number, TieringDescription
   return [warn(check, `The brokers have different stores: ${stores}`, advice)]
 }
 
-function uploadFindings(brokerId: number, replicas: TieringDescription['tieredReplicas']): DoctorFinding[] {
+function brokerFindings(brokerId: number, { store, tieredReplicas }: TieringDescription): DoctorFinding[] {
+  if (store.wrongStore !== '') {
+    const advice =
+      'It keeps its segments meanwhile. Correct its remote.log.storage.url, or mount the directory. If only that empty object is lost, create it again'
+    const overdue = tieredReplicas.filter(({ overdueMs }) => overdueMs > maxOverdueMs)
+    return [fail(check, `Broker ${brokerId}: ${store.wrongStore}`, advice), ...uploadFindings(brokerId, overdue)]
+  }
+  const whole = tieredReplicas.filter(({ holeEndOffset, overdueMs }) => holeEndOffset < 0 || overdueMs > maxOverdueMs)
+  return [...holeFindings(tieredReplicas), ...uploadFindings(brokerId, whole), ...deletionFindings(tieredReplicas)]
+}
+
+function holeFindings(replicas: Replicas): DoctorFinding[] {
+  const holed = replicas.filter(({ holeEndOffset }) => holeEndOffset >= 0)
+  return holed.map((replica) => {
+    const { topic, partition, holeStartOffset, holeEndOffset } = replica
+    const lacks = `The store lacks offsets ${holeStartOffset} to ${holeEndOffset - 1} of ${partitionName(replica)}`
+    const command = `rookery topics delete-records ${topic} --partition ${partition} --before ${holeEndOffset}`
+    return fail(
+      check,
+      `${lacks}, so readers wait there`,
+      `Put the objects back, or give up all records before the gap's end: ${command}`,
+    )
+  })
+}
+
+function deletionFindings(replicas: Replicas): DoctorFinding[] {
+  const [worst] = replicas.toSorted((left, right) => right.deleteOverdueMs - left.deleteOverdueMs)
+  if (worst === undefined || worst.deleteOverdueMs <= maxDeleteOverdueMs) return []
+  const message = `Expired objects of ${partitionName(worst)} have waited ${durationText(worst.deleteOverdueMs)} for their deletion`
+  return [warn(check, message, 'Check that the store allows deletions, and that every replica is running')]
+}
+
+function versioningFindings(brokers: readonly (readonly [number, TieringDescription])[]): DoctorFinding[] {
+  const [, versioned] = brokers.find(([, { store }]) => store.keepsDeleted) ?? []
+  if (versioned === undefined) return []
+  const advice = 'Switch versioning off, or add a lifecycle rule that removes noncurrent versions'
+  return [warn(check, `${versioned.store.url} is versioned, so deleted objects still take space`, advice)]
+}
+
+function uploadFindings(brokerId: number, replicas: Replicas): DoctorFinding[] {
   const troubled = replicas.filter(({ overdueMs, error }) => overdueMs > maxOverdueMs || error !== '')
   const [worst] = troubled.toSorted((left, right) => right.overdueMs - left.overdueMs)
   if (worst === undefined) return []

@@ -77,10 +77,18 @@ export class LogTiering implements TierableLog {
     return this.isSpaceCritical && this.uploadedEndOffset < this.#awaitedUploadOffset
   }
 
-  /** Settings change before the remote log does, so an earlier generation must not count. */
   get uploadedEndOffset(): Offset {
+    return this.#currentRemote?.uploadedEndOffset ?? -1
+  }
+
+  get #removableEndOffset(): Offset {
+    return this.#currentRemote?.removableEndOffset(this.isSpaceCritical) ?? -1
+  }
+
+  /** Settings change before the remote log does, so an earlier generation must not count. */
+  get #currentRemote(): RemoteLog | undefined {
     const { remoteStorageEnable, tieringGeneration } = this.#parts.log.config
-    return remoteStorageEnable && tieringGeneration === this.#generation ? (this.#remote?.uploadedEndOffset ?? -1) : -1
+    return remoteStorageEnable && tieringGeneration === this.#generation ? this.#remote : undefined
   }
 
   get isAttached(): boolean {
@@ -179,7 +187,7 @@ export class LogTiering implements TierableLog {
     this.#spaceOffset = spaceOffset ?? this.#spaceOffset
     if (!store.hasFiles || !log.isReadable) return
     await exclusive(async () => this.#removeFirst(await this.#countUnwanted(nowMs)))
-    if (Math.max(this.uploadedEndOffset, log.localStartOffset) < this.#awaitedUploadOffset) this.#remote?.wake()
+    if (Math.max(this.#removableEndOffset, log.localStartOffset) < this.#awaitedUploadOffset) this.#remote?.wake()
   }
 
   /** True if `enforceLocalRetention` has left segments for later. */
@@ -212,7 +220,7 @@ export class LogTiering implements TierableLog {
     if (unwantedCount === store.segments.length && log.isOnline) await roll()
     const { segments } = store
     this.#awaitedUploadOffset = unwantedCount === 0 ? -1 : (segments[unwantedCount] ?? store.active).baseOffset
-    const safeOffset = Math.max(log.logStartOffset, Math.min(this.uploadedEndOffset, log.highWatermark))
+    const safeOffset = Math.max(log.logStartOffset, Math.min(this.#removableEndOffset, log.highWatermark))
     // The snapshot of the segment that becomes the first must be stored.
     let count = Math.min(unwantedCount, store.closed.length)
     while (count > 0 && segments[count]!.baseOffset > safeOffset) count--

@@ -20,6 +20,7 @@ const gauges: Readonly<Record<string, (led: readonly TieredReplicaInfo[]) => num
   RemoteLogSizeBytes: (led) => led.reduce((sum, { remoteSize }) => sum + remoteSize, 0),
   RemoteCopyLagBytes: (led) => led.reduce((sum, { copyLagBytes }) => sum + copyLagBytes, 0),
   RemoteCopyOverdueMs: (led) => led.reduce((max, { overdueMs }) => Math.max(max, overdueMs), 0),
+  RemoteDeleteOverdueMs: (led) => led.reduce((max, { deleteOverdueMs }) => Math.max(max, deleteOverdueMs), 0),
 }
 
 /** The metrics of tiered topics, under Kafka's names. They exist while their topic is tiered. */

@@ -1,8 +1,9 @@
+import { isAbsolute, resolve } from 'node:path'
 import type { TieredReplicaInfo } from '../../api/index.ts'
-import { UsageError } from '../../base/index.ts'
+import { type BrokerCondition, UsageError } from '../../base/index.ts'
 import { type BrokerValues, ConfigError, type DynamicConfig, type ParsedConfig } from '../../config/index.ts'
 import type { Coordination } from '../../control-plane/index.ts'
-import type { MetadataDelta, MetadataImage } from '../../metadata/index.ts'
+import { type MetadataDelta, type MetadataImage, storeIdOf } from '../../metadata/index.ts'
 import { type ObjectStore, openObjectStore, type Platform, within } from '../../platform/index.ts'
 import type { ReplicaManager } from '../../replication/index.ts'
 import type { Logger, Metrics } from '../../telemetry/index.ts'
@@ -10,6 +11,7 @@ import { createTieredStorage, type TieredStorage } from '../../tiered/index.ts'
 import { logPlatformOf, type NodeTime, waitPlatformOf } from '../node-time.ts'
 import { DeletedGenerations } from './deleted-generations.ts'
 import { TieringProbe } from './probe.ts'
+import { StoreWatch } from './store-watch.ts'
 
 /** Replaces the store of `remote.log.storage.url`. `open` opens that store, with a directory in the given files. */
 export type OpenTieredStore = (open: (files: Platform['files']) => Promise<ObjectStore>) => Promise<ObjectStore>
@@ -41,7 +43,9 @@ export class ThreadTiering {
   readonly #probe: TieringProbe
   #values: BrokerValues
   #replicas: Pick<ReplicaManager, 'hosted' | 'allHosted'> | undefined
+  #storeId: string | undefined
   #deletions: DeletedGenerations | undefined
+  #watch: StoreWatch | undefined
 
   /** Does not call the store: a broker must start while the store is away. Throws `ConfigError`. */
   static async open(options: TieringOptions): Promise<ThreadTiering> {
@@ -49,7 +53,10 @@ export class ThreadTiering {
     const { remoteLogStorageUrl: url, remoteLogStorageEndpoint, remoteLogStorageRegion } = config.values
     const s3 = { endpoint: remoteLogStorageEndpoint || undefined, region: remoteLogStorageRegion || undefined }
     try {
-      const store = await openTieredStore((files) => openObjectStore({ ...platform, files }, url!, s3))
+      const store = await openTieredStore(async (files) => {
+        await checkIsMeant(files, url!)
+        return await openObjectStore({ ...platform, files }, url!, s3)
+      })
       return new ThreadTiering(options, store)
     } catch (error) {
       if (!(error instanceof UsageError)) throw error
@@ -66,6 +73,7 @@ export class ThreadTiering {
     this.#platform = logPlatformOf(waitPlatformOf(options.platform, time), time)
     this.#probe = new TieringProbe(metrics, (topic, partition) => this.#infoOf(topic, partition))
     const values = () => this.#values
+    const storeId = () => this.#storeId
     this.storage = createTieredStorage({
       platform: this.#platform,
       store,
@@ -74,6 +82,9 @@ export class ThreadTiering {
       logger: options.logger.child({ part: 'tiered' }),
       settings: {
         taskIntervalMs: config.values.remoteLogManagerTaskIntervalMs,
+        get storeId() {
+          return storeId()
+        },
         get copyIntervalMs() {
           return values().remoteLogCopyIntervalMs
         },
@@ -94,24 +105,40 @@ export class ThreadTiering {
   applyDelta(delta: MetadataDelta, image: MetadataImage, replicas: Pick<ReplicaManager, 'hosted' | 'allHosted'>): void {
     this.#replicas = replicas
     this.#values = this.#options.dynamicConfig.at(image.configs).values
+    this.#storeId = storeIdOf(image)
+    this.#watch?.onMetadata()
     this.#probe.applyDelta(delta, image)
     this.#deletions?.applyDelta(delta, image)
   }
 
-  /** Takes on the work that a broker does once, on its first thread. */
-  serveBroker(coordination: Pick<Coordination, 'image' | 'state'>): void {
-    const { config, logger } = this.#options
-    this.#deletions = new DeletedGenerations({
-      storage: this.storage,
+  /** Takes on the work that a broker does once, on its first thread. `replicas` has those of all threads. */
+  serveBroker(
+    coordination: Pick<Coordination, 'image' | 'state' | 'admin'>,
+    replicas: () => Promise<readonly TieredReplicaInfo[]>,
+  ): void {
+    const { config, logger, metrics } = this.#options
+    const { storage } = this
+    const intervalMs = config.values.remoteLogManagerTaskIntervalMs
+    this.#watch = new StoreWatch({ storage, coordination, platform: this.#platform, replicas, intervalMs, logger })
+    const deletions = new DeletedGenerations({
+      storage,
       coordination,
       brokerId: config.nodeId,
-      timers: this.#platform.timers,
-      delayMs: config.values.remoteLogManagerTaskIntervalMs,
+      time: this.#platform,
+      delayMs: intervalMs,
       logger,
     })
+    this.#deletions = deletions
+    metrics.reading('RemoteTopicDeleteOverdueMs', () => deletions.overdueMs)
     // Topics will be tiered without a request that could report the error.
     if (!config.values.remoteLogStorageNewTopics) return
     void this.accessError().then((error) => error && logger.error({ error }, 'tiered storage cannot be written'))
+  }
+
+  /** The broker goes on serving with a wrong store, and keeps its segments. */
+  conditions(): BrokerCondition[] {
+    const { wrongStore: message } = this.storage
+    return message === undefined ? [] : [{ kind: 'wrong-store', message, isCritical: false }]
   }
 
   describeReplicas(): TieredReplicaInfo[] {
@@ -135,6 +162,7 @@ export class ThreadTiering {
 
   close(): Promise<void> {
     this.#deletions?.stop()
+    this.#watch?.stop()
     return this.storage.close()
   }
 
@@ -143,13 +171,27 @@ export class ThreadTiering {
     const replica = hosted?.partition
     const status = replica?.tiered?.status()
     if (hosted === undefined || replica === undefined || status === undefined) return undefined
-    const { remoteSizeBytes: remoteSize, copyLagBytes, overdueSinceMs, error = '' } = status
+    const { remoteSizeBytes: remoteSize, copyLagBytes, hole, missesUploads, error = '' } = status
     const { segmentBytes, remoteLogCopyDisable } = hosted.config
     const copiesAll = remoteLogCopyDisable || !this.#values.followerFetchLastTieredOffsetEnable
     const { sizeBytes } = replica.log
     const newReplicaSize = copiesAll ? sizeBytes : Math.min(sizeBytes, segmentBytes + copyLagBytes)
-    const overdueMs = overdueSinceMs === undefined ? 0 : Math.ceil(this.#platform.clock.now() - overdueSinceMs)
-    return { topic, partition, isLeader: replica.isLeader, remoteSize, copyLagBytes, newReplicaSize, overdueMs, error }
+    const since = (timeMs: number | undefined) =>
+      timeMs === undefined ? 0 : Math.max(0, Math.ceil(this.#platform.clock.now() - timeMs))
+    return {
+      topic,
+      partition,
+      isLeader: replica.isLeader,
+      remoteSize,
+      copyLagBytes,
+      newReplicaSize,
+      overdueMs: since(status.overdueSinceMs),
+      deleteOverdueMs: since(status.deleteOverdueSinceMs),
+      holeStartOffset: hole?.startOffset ?? -1,
+      holeEndOffset: hole?.endOffset ?? -1,
+      missesUploads,
+      error,
+    }
   }
 
   async #inTime<T>(call: Promise<T>): Promise<T> {
@@ -157,4 +199,13 @@ export class ThreadTiering {
     if (result === 'overdue') throw new Error(`${this.url} did not respond within ${maxOperatorWaitMs} ms`)
     return result
   }
+}
+
+/** `my-bucket/rookery` would become a directory on this broker's own disk. Throws `UsageError`. */
+async function checkIsMeant(files: Platform['files'], url: string): Promise<void> {
+  if (isAbsolute(url) || /^(?:\.\.?[/\\]|[a-z][\w+.-]+:\/)/i.test(url)) return
+  if ((await files.stat(resolve(url)))?.kind === 'directory') return
+  throw new UsageError(
+    `There is no directory ${url}: expected s3://${url} for a bucket, or ./${url} for a new directory`,
+  )
 }

@@ -31,7 +31,7 @@ export const tieredBugs: Readonly<Record<string, TieredBug>> = {
   'a replica takes its committed records for uploaded': {
     steps: ['outage'],
     property: invariants.covered,
-    install: () => replacing(UploadedPartition, 'uploadedEndOffset', { get: () => Number.MAX_SAFE_INTEGER }),
+    install: () => replacing(UploadedPartition, 'removableEndOffset', { call: () => Number.MAX_SAFE_INTEGER }),
   },
 
   'a leader deletes slices without waiting for its followers': {

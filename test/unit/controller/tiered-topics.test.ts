@@ -3,7 +3,15 @@ import { parseConfig } from '../../../src/config/index.ts'
 import { controlConfigOf, controllerOptionsOf } from '../../../src/control-plane/control-plane.ts'
 import { supportFault } from '../../../src/controller/features.ts'
 import { alterConfigs, createTopics, deleteTopics, updateFeatures } from '../../../src/controller/index.ts'
-import { type MetadataImage, type MetadataRecord, supportedFeatures } from '../../../src/metadata/index.ts'
+import {
+  deletionKeyOf,
+  type MetadataImage,
+  type MetadataRecord,
+  pendingDeletionsOf,
+  storeIdOf,
+  supportedFeatures,
+  tieredStoreResource,
+} from '../../../src/metadata/index.ts'
 import { imageOf, registration, step, uuid } from '../metadata/support.ts'
 import { clusterRecords, settings } from './support.ts'
 
@@ -38,6 +46,10 @@ function controller(overrides: Configs = {}, ...records: MetadataRecord[]) {
       const changes = new Map(Object.entries(configs))
       return commit(alterConfigs(image, [{ resourceType, resourceName, changes, replaces }], context))
     },
+    note: (key: string, value: string | null) =>
+      commit(
+        alterConfigs(image, [{ ...tieredStoreResource, changes: new Map([[key, value]]), replaces: false }], context),
+      ),
     remove: (name: string) => commit(deleteTopics(image, [{ name }], context)),
   }
 }
@@ -102,6 +114,20 @@ test('tiered.storage.version is on exactly while a topic is tiered, and then ref
   expect(supportFault(image(), withoutStore)).toContain('remote.log.storage.system.enable=true')
   const downgrade = [{ feature, level: 0, upgradeType: 'unsafe-downgrade' }] as const
   expect(updateFeatures(image(), downgrade, { settings, validateOnly: false }).response.ok).toBe(false)
+})
+
+test("the metadata keeps each deletion until it is done, and the store's first id until the store is unused", () => {
+  const { create, alter, remove, note, image } = controller()
+  create('a', on)
+  create('plain', {})
+  for (const id of ['first', 'second']) note('id', id)
+  alter('a', off)
+  alter('a', on)
+  for (const name of ['a', 'plain']) remove(name)
+  const pending = pendingDeletionsOf(image())
+  expect(pending).toEqual([1, 2].map((generation) => ({ topicId: uuid(1), generation })))
+  const ids = pending.map((deleted) => note(deletionKeyOf(deleted), null) ?? storeIdOf(image()))
+  expect([ids, pendingDeletionsOf(image())]).toEqual([['first', undefined], []])
 })
 
 test('remote.log.storage.new.topics tiers the new topics that allow it', () => {

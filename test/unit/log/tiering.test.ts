@@ -42,6 +42,10 @@ class FakeRemote implements RemoteLog {
   wakeCount = 0
   download: Promise<void> | undefined
 
+  removableEndOffset(): Offset {
+    return this.uploadedEndOffset
+  }
+
   wake(): void {
     this.wakeCount++
   }

@@ -8,7 +8,7 @@ import { buildBatch } from '../../../src/protocol/index.ts'
 
 test('a backup takes more batches while slices are written, up to its bound of memory', async () => {
   const written = deferred<void>()
-  const archive = { clusterId: 'cluster', put: () => written.promise } as unknown as Archive
+  const archive = { clusterId: 'cluster', store: {}, put: () => written.promise } as unknown as Archive
   const sink = new SliceSink(archive, () => {})
   const batch = buildBatch({ records: [{ timestamp: 1, value: Buffer.alloc(4 * 1024 * 1024) }] })
   let count = 0

@@ -224,7 +224,7 @@ describe('a replica that lacks records', () => {
     await tiered(Object.assign(newest.elect(2).append(4), { segmentStarts }))
     await tiered(Object.assign(abandoned, { segmentStarts: [18] }))
     for (const replica of [lagging.elect(3), abandoned.follower().elect(3), new FakeReplica()]) {
-      const partition = storage.open(Object.assign(replica, { isLeader: false }))
+      const partition = storage.open(Object.assign(replica, { leaderEpoch: 9, isLeader: false }))
       const history = (await run(partition.recordsBeyondLog()))!
       expect(history.state).toMatchObject({ offset, logStartOffset: 0 })
       const batches = Buffer.concat(await run(all(history.batches())))

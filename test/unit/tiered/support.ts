@@ -140,9 +140,11 @@ export function setUp(changes: Partial<TieredSettings> = {}, objects: Objects = 
   const healthy = faultyStore(objects, platform, () => false)
   const calls: string[] = []
   const faults = new Map<string, 'fails' | 'hangs' | 'loses the response'>()
+  /** The keys that cannot be deleted. */
+  const locked: { pattern?: RegExp | undefined } = {}
   const call = async <T>(name: string, key: string, work: () => Promise<T>): Promise<T> => {
     calls.push(`${name} ${key}`)
-    const fault = faults.get(name)
+    const fault = name === 'delete' && locked.pattern?.test(key) ? 'fails' : faults.get(name)
     if (fault === 'hangs') await new Promise(() => undefined)
     if (fault === undefined) return await work()
     if (fault === 'loses the response') await work()
@@ -193,7 +195,7 @@ export function setUp(changes: Partial<TieredSettings> = {}, objects: Objects = 
         .replace(/\b0+(?=\d)/g, '')
         .replace(/-\d+\.slice/, ''),
     )
-  return { simulation, platform, storage, settings, objects, calls, faults, counts, run, tiered, names }
+  return { simulation, platform, storage, settings, objects, calls, faults, locked, counts, run, tiered, names }
 }
 
 export async function readOnce(partition: TieredPartition, options: Partial<ReadOptions>): Promise<ReadResult> {

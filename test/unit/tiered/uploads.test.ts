@@ -118,7 +118,7 @@ describe('a slice counts', () => {
     calls.length = 0
     await simulation.runFor(600_000)
     expect([partition.uploadedEndOffset, calls]).toEqual([16, []])
-    follower.awaitedUploadOffset = 20
+    Object.assign(follower, { localStartOffset: 16, awaitedUploadOffset: 20 })
     await simulation.runFor(600_000)
     expect([partition.uploadedEndOffset, calls]).toEqual([
       20,
@@ -127,7 +127,7 @@ describe('a slice counts', () => {
   })
 
   test('on any page of a long listing', async () => {
-    const { storage, objects, calls, run } = setUp()
+    const { simulation, storage, objects, calls } = setUp()
     const padded = (offset: number) => String(offset).padStart(20, '0')
     for (let offset = 0; offset < 2500; offset++) {
       objects.set(`tiered/shop/${topicId}/0/1/${padded(offset)}-${padded(offset + 1)}-0-7.slice`, {
@@ -135,8 +135,8 @@ describe('a slice counts', () => {
         modifiedMs: 0,
       })
     }
-    const partition = storage.open(Object.assign(new FakeReplica().append(1), { logEndOffset: 2500 }))
-    await run(partition.catchUp())
+    const partition = storage.open(Object.assign(new FakeReplica().append(1), { logEndOffset: 2500, isLeader: false }))
+    await simulation.runFor(1000)
     expect([partition.uploadedEndOffset, partition.status().remoteSizeBytes, calls.length]).toEqual([2500, 7500, 3])
   })
 })
@@ -181,6 +181,21 @@ describe('retention', () => {
     expect([replica.logStartOffset, replica.localStartOffset]).toEqual([0, 16])
   })
 
+  test('goes on behind objects that cannot be deleted, and reports how long those have waited', async () => {
+    const { simulation, platform, tiered, names, locked } = setUp({ sliceBytes: batchBytes })
+    const replica = new FakeReplica().append(20)
+    const partition = await tiered(replica)
+    locked.pattern = /\/0{18}[01]\d-/
+    await replica.expireBefore(40)
+    replica.lowWatermark = 40
+    await simulation.runFor(hourMs)
+    expect(names().filter((name) => !name.endsWith('.start'))).toHaveLength(10)
+    expect(platform.clock.now() - partition.status().deleteOverdueSinceMs!).toBeGreaterThan(hourMs - 60_000)
+    locked.pattern = undefined
+    await simulation.runFor(60_000)
+    expect([names(), partition.status().deleteOverdueSinceMs]).toEqual([['40.start'], undefined])
+  })
+
   test('of a replaced leader leaves the slices of a later epoch', async () => {
     const { simulation, storage, tiered, names } = setUp()
     const old = new FakeReplica().append(8)
@@ -221,10 +236,10 @@ describe('the store', () => {
     await simulation.runFor(100_000)
     faults.clear()
     await simulation.runFor(100_000)
-    await run(storage.emptyDeleted())
+    await run(storage.emptyDeleted({ pending: [], isLive: () => false }))
     expect(names()).toEqual(['notes.txt', '0-6-0', '0.start', `${topicId}-2`, 'all'])
     await simulation.runFor(600_000)
-    await run(storage.emptyDeleted())
+    await run(storage.emptyDeleted({ pending: [], isLive: () => false }))
     expect(names()).toEqual(['notes.txt', '0-6-0', '0.start', 'all'])
     expect(await run(storage.storedTopicIds())).toEqual([topicId, `${'B'.repeat(21)}Q`])
   })
