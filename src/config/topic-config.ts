@@ -35,6 +35,9 @@ export interface TopicConfig {
   /** The limits for the uploaded segments on disk. 0 or more, and at most `retentionMs` and `retentionBytes`. */
   readonly localRetentionMs: number
   readonly localRetentionBytes: number
+  /** A segment is uploaded once it is beyond either limit, or beyond local retention. 0 or more. */
+  readonly remoteCopyLagMs: number
+  readonly remoteCopyLagBytes: number
   /** Raised each time that tiering is switched on, and kept while it is off. 0 if the topic was never tiered. */
   readonly tieringGeneration: number
   /** Delay between retiring a file and deleting it. */
@@ -239,6 +242,8 @@ export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<
     remoteLogCopyDisable: typed.remoteLogCopyDisable,
     localRetentionMs: localLimit(typed.localRetentionMs, typed.retentionMs),
     localRetentionBytes: localLimit(typed.localRetentionBytes, typed.retentionBytes),
+    remoteCopyLagMs: unlimitedBelowZero(typed.remoteCopyLagMs),
+    remoteCopyLagBytes: unlimitedBelowZero(typed.remoteCopyLagBytes),
     tieringGeneration: tieringGenerationOf(overrides),
     fileDeleteDelayMs: typed.fileDeleteDelayMs,
     maxMessageBytes: typed.maxMessageBytes,

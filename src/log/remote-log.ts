@@ -21,6 +21,8 @@ export interface RemoteLog {
    * the log began to wait for them. `isUrgent`: an earlier listing will do.
    */
   removableEndOffset(isUrgent: boolean): Offset
+  /** The largest timestamp in the slices from the log start to `offset`. */
+  maxTimestampBelow(offset: Offset): number
   /** Called after a change of role, policy or leader epochs, and every few seconds while the log waits for an upload. */
   wake(): void
   /** Does not wait for the store. Throws `RemoteStorageError` if the download has failed, or if no slice has the offset. */
@@ -45,6 +47,8 @@ export interface LogStartState {
 export interface TierableLog {
   /** Local retention waits for the upload of the records below this offset. */
   readonly awaitedUploadOffset: Offset
+  /** `remote.copy.lag.*` delays the upload of the records from this offset on; infinite without a delay. */
+  readonly delayedUploadOffset: Offset
   /** The disk is nearly full, and uploads of this log would free space. */
   readonly waitsForSpace: boolean
   /** Reads below the local start, as `RemoteLog.read` does. */
@@ -55,7 +59,7 @@ export interface TierableLog {
   bytesFrom(offset: Offset): Promise<number>
   /**
    * The end of the segments that `retention.*` would delete if they were the whole log; the log start if there are none,
-   * or if they are not the whole log. Throws `StorageError`.
+   * or if the uploaded records before them are not known to have expired. Throws `StorageError`.
    */
   expiredOffset(nowMs: number): Promise<Offset>
   /** The leader epochs from the log start on, oldest first. */

@@ -1,7 +1,7 @@
 import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset } from '../base/index.ts'
-import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../log/index.ts'
+import { type OffsetOutOfRange, type ReadOptions, type ReadResult, RemoteStorageError } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
-import { nextTurn, type Platform } from '../platform/index.ts'
+import { nextTurn, type Platform, pause } from '../platform/index.ts'
 import type { WatchedPartition } from './delayed-fetch.ts'
 import { type Found, Partition } from './partition.ts'
 import type { ReadLimit } from './readable-bytes.ts'
@@ -24,6 +24,9 @@ const partitionsPerTurn = 500
 
 /** An idle partition is read again after this time, which tells the leader that its follower is still caught up. */
 const idleReadMs = 100
+
+/** A waiting fetch reads a partition again this long after its store has failed. */
+const storeRetryMs = 1000
 
 /** The broker's parts that a read needs. */
 export interface ReadSources {
@@ -242,8 +245,13 @@ export class FetchAttempt implements FetchAnswer {
   }
 
   #readRemote({ log }: Partition, options: ReadOptions): ReadResult {
-    const read = log.tiering.readRemote(options)
-    return 'pending' in read ? this.#readAfter(read.pending) : read
+    try {
+      const read = log.tiering.readRemote(options)
+      return 'pending' in read ? this.#readAfter(read.pending) : read
+    } catch (error) {
+      if (!(error instanceof RemoteStorageError && this.#request.hasSeveralPartitions)) throw error
+      return this.#readAfter(pause(this.#sources.platform.timers, storeRetryMs))
+    }
   }
 
   #readAfter(download: Promise<void>): ReadResult {

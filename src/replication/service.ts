@@ -158,6 +158,11 @@ export interface FetchRequest {
   readonly follower?: { readonly replica: BrokerId; readonly brokerEpoch: BrokerEpoch | -1 }
   /** True: a follower here may answer (KIP-392). */
   readonly anyReplica?: boolean
+  /**
+   * True if the client reads other partitions too. A partition whose store fails then has no records instead of an error,
+   * because kafkajs drops the whole response for one error.
+   */
+  readonly hasSeveralPartitions?: boolean
   readonly partitions: readonly FetchPartition[]
   /** Set if the fetch's session has idle partitions. They are not in `partitions`, and join the fetch when they change. */
   readonly changes?: FetchChanges | undefined

@@ -2,7 +2,7 @@ import { forEachBounded, type Offset } from '../base/index.ts'
 import { trustedNow } from '../platform/index.ts'
 import { type Catalog, sizeOf } from './catalog.ts'
 import type { TieredEnvironment } from './environment.ts'
-import type { PartitionObject, SliceObject } from './keys.ts'
+import { type PartitionObject, type SliceObject, writtenMsOf } from './keys.ts'
 import type { TieredReplica } from './service.ts'
 
 /** Uploads get their turn after this many deletions. */
@@ -44,12 +44,12 @@ export class Expiry {
     const nowMs = trustedNow(this.#environment.platform.clock)
     if (this.#catalog.isListed)
       await expireBefore(Math.max(this.#deletedEndOffset(), await this.#expiredEndOffset(nowMs)))
-    // Records that were never uploaded expire too, when no older ones are left.
-    const isAllLocal = () => log.logStartOffset === log.localStartOffset
-    if (!isAllLocal()) return
+    // Records that were never uploaded expire too, when no older ones are left. Without a listing the log knows that by itself.
+    const isDueOnDisk = () => log.logStartOffset === log.localStartOffset || !this.#catalog.isListed
+    if (!isDueOnDisk()) return
     const expiredOffset = await log.tiering.expiredOffset(nowMs)
     // Local retention may have removed uploaded segments meanwhile.
-    if (isAllLocal()) await expireBefore(expiredOffset)
+    if (isDueOnDisk()) await expireBefore(expiredOffset)
   }
 
   /** Deletes some of the objects that no replica needs. True if more are left. */
@@ -136,8 +136,7 @@ export class Expiry {
     const checkedEndOffset = Math.max(this.#catalog.checkedEndOffset, log.localStartOffset)
     let endOffset = log.logStartOffset
     for (const extent of this.#catalog.extentsFrom(endOffset)) {
-      const { maxTimestamp, modifiedMs } = extent.slice
-      const isOld = isLimit(retentionMs) && nowMs - (maxTimestamp < 0 ? modifiedMs : maxTimestamp) > retentionMs
+      const isOld = isLimit(retentionMs) && nowMs - writtenMsOf(extent.slice) > retentionMs
       // The records in a hole on the disk may be newer than the slice behind it.
       const skipsLocalRecords = extent.startOffset > Math.max(endOffset, log.localStartOffset)
       if (skipsLocalRecords || extent.startOffset >= checkedEndOffset || (!isOld && excessBytes < sizeOf(extent))) break

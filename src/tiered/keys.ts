@@ -36,6 +36,11 @@ export type PartitionObject = SliceObject | StateObject | StartObject | Abandone
 
 const abandonedSuffix = '.abandoned'
 
+/** The time by which a slice expires. */
+export function writtenMsOf({ maxTimestamp, modifiedMs }: SliceObject): number {
+  return maxTimestamp < 0 ? modifiedMs : maxTimestamp
+}
+
 /** The offset that an object's key begins with. */
 export function firstOffsetOf(object: PartitionObject): Offset {
   if (object.kind === 'abandoned') return object.slice.firstOffset

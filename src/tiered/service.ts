@@ -36,7 +36,12 @@ export interface TieredLog
     Pick<PartitionLog, 'logStartOffset' | 'localStartOffset' | 'lastStableOffset' | 'highWatermark' | 'logEndOffset'> {
   readonly tiering: Pick<
     PartitionLog['tiering'],
-    'awaitedUploadOffset' | 'leaderEpochs' | 'stateAtSegmentStart' | 'bytesFrom' | 'expiredOffset'
+    | 'awaitedUploadOffset'
+    | 'delayedUploadOffset'
+    | 'leaderEpochs'
+    | 'stateAtSegmentStart'
+    | 'bytesFrom'
+    | 'expiredOffset'
   >
 }
 

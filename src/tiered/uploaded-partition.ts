@@ -16,7 +16,7 @@ import type { TieredEnvironment } from './environment.ts'
 import { storeError } from './errors.ts'
 import { Expiry } from './expiry.ts'
 import { HistoryCheck } from './history-check.ts'
-import { PartitionKeys } from './keys.ts'
+import { PartitionKeys, writtenMsOf } from './keys.ts'
 import { Slots } from './limits.ts'
 import type { TieredPartition, TieredReplica, TieringStatus, UploadedHistory } from './service.ts'
 import { SliceReader } from './slice-reader.ts'
@@ -97,8 +97,18 @@ export class UploadedPartition implements TieredPartition {
   }
 
   removableEndOffset(isUrgent: boolean): Offset {
-    const listedOffset = isUrgent ? Number.POSITIVE_INFINITY : this.#listedForOffset
+    const trustsListing = isUrgent && this.#environment.marker.problem === undefined
+    const listedOffset = trustsListing ? Number.POSITIVE_INFINITY : this.#listedForOffset
     return Math.min(this.uploadedEndOffset, this.#catalog.checkedEndOffset, listedOffset)
+  }
+
+  maxTimestampBelow(offset: Offset): number {
+    let largest = 0
+    for (const { slice, startOffset } of this.#catalog.extentsFrom(this.#replica.log.logStartOffset)) {
+      if (startOffset >= offset) break
+      largest = Math.max(largest, writtenMsOf(slice))
+    }
+    return largest
   }
 
   status(): TieringStatus {

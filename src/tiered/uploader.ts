@@ -34,7 +34,8 @@ export class Uploader {
     const { settings, sliceBytes, platform } = this.#environment
     const { log } = this.#replica
     const [startOffset, endOffset] = [this.#catalog.uploadedEndOffset, log.lastStableOffset]
-    if (startOffset >= endOffset || this.#replica.policy().isCopyDisabled) {
+    const isDelayed = startOffset >= Math.max(wantedOffset, log.tiering.delayedUploadOffset)
+    if (startOffset >= endOffset || isDelayed || this.#replica.policy().isCopyDisabled) {
       this.rest()
       return false
     }

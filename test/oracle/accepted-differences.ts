@@ -6,10 +6,9 @@ import type { AcceptedDifference } from './differences.ts'
  */
 export const acceptedDifferences: readonly AcceptedDifference[] = [
   {
-    title: 'Most topic configs added in Kafka 4.4 are not listed',
-    reason:
-      'Three of the four new ones configure a delay of uploads and a limit on decompression, which Rookery does not have',
-    covers: ({ path }) => configsOf44.some((name) => path.endsWith(`.configs.${name}`)),
+    title: 'Three topic configs added in Kafka 4.4 differ',
+    reason: 'Rookery has no limit on decompression, and no broker-wide defaults for the delay of uploads',
+    covers: ({ path }) => configsOf44.some((name) => path.includes(`.configs.${name}`)),
   },
   {
     title: 'Unsupported features are not listed',

@@ -146,6 +146,74 @@ test.each([1, 3])('a store that hangs delays no other partition of a fetch sessi
   })
 })
 
+test.each([1, 3])(
+  'a store that fails puts no error into a fetch of several partitions (%i threads)',
+  async (threads) => {
+    await withCluster({ threads: [threads, 1, 1] }, async (cluster) => {
+      const { store, createTopic, produce, write, untilLocalStart, connect } = cluster
+      await createTopic('orders', 3, [1], keepsOneSegment)
+      await createTopic('plain', 1, [1])
+      await write(7)
+      await untilLocalStart(6, [1])
+      store.isFailing = true
+      const consumer = new SessionConsumer(await connect(), { orders: 3, plain: 1 })
+      const poll = async () =>
+        [...(await consumer.poll(3000))].flatMap(([name, { errorCode, records }]) =>
+          errorCode || records?.length ? `${name} ${errorCode}` : [],
+        )
+      expect([await poll(), await poll()]).toEqual([[], []])
+      await produce('plain', 0)
+      expect(await poll()).toEqual(['plain-0 0'])
+      store.isFailing = false
+      expect(await poll()).toEqual(['orders-0 0'])
+    })
+  },
+)
+
+test('expired records leave the disk after a restart during an outage', async () => {
+  await withCluster({}, async (cluster) => {
+    const { store, createTopic, write, until, untilLocalStart, list, kill } = cluster
+    await createTopic('orders', 1, [2], { ...keepsOneSegment, 'retention.ms': '30000' })
+    await write(4, 2)
+    await untilLocalStart(3, [2])
+    store.isFailing = true
+    kill(2)
+    await cluster.start(2)
+    await until(async () => (await list(places.earliest, 2)).offset === 0)
+    await untilLocalStart(4, [2])
+    expect(await list(places.earliest, 2)).toMatchObject({ offset: 4 })
+  })
+})
+
+test('remote.copy.lag.ms delays the upload of a segment', async () => {
+  await withCluster({ settings: ['remote.log.copy.interval.ms=1'] }, async (cluster) => {
+    const { simulation, createTopic, write, until, list } = cluster
+    await createTopic('orders', 1, [1], { ...tiered, 'remote.copy.lag.ms': '5000' })
+    const startMs = simulation.nowMs
+    await write(1)
+    await until(async () => (await list(places.pending)).offset === 1)
+    expect(simulation.nowMs - startMs).toBeGreaterThan(5000)
+  })
+})
+
+test('a topic that is deleted during an outage loses its objects after a restart of all nodes', async () => {
+  await withCluster({ settings: ['remote.log.manager.task.interval.ms=500'] }, async (cluster) => {
+    const { client, store, objects, createTopic, write, until, untilLocalStart, kill, sleep } = cluster
+    await createTopic('orders', 1, [1], keepsOneSegment)
+    await write(4)
+    await untilLocalStart(3, [1])
+    store.isFailing = true
+    await client.request(apis.DeleteTopics, 5, { topicNames: ['orders'], timeoutMs: 5000 })
+    await sleep(1000)
+    for (const id of [1, 2, 3]) kill(id)
+    store.isFailing = false
+    await Promise.all([1, 2, 3].map((id) => cluster.start(id)))
+    const countSlices = () => [...objects.keys()].filter((key) => key.endsWith('.slice')).length
+    expect(countSlices()).toBeGreaterThan(0)
+    await until(() => countSlices() === 0)
+  })
+})
+
 test('ListOffsets knows both parts of the log, and a failing store gives retriable errors', async () => {
   await withCluster({}, async ({ store, createTopic, write, untilLocalStart, list, fetch, sleep }) => {
     await createTopic('orders', 1, [1], keepsOneSegment)

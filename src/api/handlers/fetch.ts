@@ -289,6 +289,7 @@ function readRequest(
     waitForMemory: () => connection.waitForResponseMemory(),
     isolation: isReadCommitted(request) ? 'read-committed' : 'read-uncommitted',
     ...readerOf(request, apiVersion),
+    hasSeveralPartitions: partitions.length > 1 || changes !== undefined,
     partitions,
     changes,
     signal: session.steering?.waitSignal ?? connection.signal,

@@ -164,6 +164,16 @@ export const topicKeys = declareKeys({
     doc: 'A write with acks=all is rejected while fewer replicas than this are in sync',
   }),
   preallocate: boolean('preallocate', { default: false, doc: 'Preallocates the full size of a new segment on disk' }),
+  remoteCopyLagBytes: long('remote.copy.lag.bytes', {
+    default: -1,
+    min: -1,
+    doc: 'Ends the delay of remote.copy.lag.ms once this many bytes follow a segment; -1 means local.retention.bytes',
+  }),
+  remoteCopyLagMs: long('remote.copy.lag.ms', {
+    default: 0,
+    min: -1,
+    doc: "Delays a segment's upload until its newest record is this old; -1 means local.retention.ms",
+  }),
   remoteLogCopyDisable: boolean('remote.log.copy.disable', {
     default: false,
     doc: 'Stops the uploads of a tiered topic. Uploaded records are still read, and still expire',

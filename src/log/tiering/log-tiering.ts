@@ -55,9 +55,13 @@ export class LogTiering implements TierableLog {
   /** The generation that holds the records below the local start; undefined if none does, or if the marker is lost. */
   #generation: number | undefined
   #hasMarker: boolean
+  /** As in the marker. */
+  #maxTimestamp: number | undefined
   /** Counts the calls of `attachRemote` and `detachRemote`. The last one wins. */
   #changeCount = 0
   #awaitedUploadOffset: Offset = -1
+  /** The end of the segments that have waited for `remote.copy.lag.*`. */
+  #laggedOffset: Offset = -1
   /** Segments that begin below it are removed for lack of space. */
   #spaceOffset: Offset = -1
 
@@ -66,11 +70,22 @@ export class LogTiering implements TierableLog {
     this.#parts = parts
     this.#generation = loaded?.generation
     this.#hasMarker = loaded !== undefined
+    this.#maxTimestamp = loaded?.maxTimestamp
     this.reads = new TieredReads(parts, parts.environment.platform.timers, () => this.#remote)
   }
 
   get awaitedUploadOffset(): Offset {
     return this.#awaitedUploadOffset
+  }
+
+  get delayedUploadOffset(): Offset {
+    return this.#hasCopyLag ? Math.max(this.#laggedOffset, this.#awaitedUploadOffset) : Number.POSITIVE_INFINITY
+  }
+
+  /** Either limit lets a segment go up. */
+  get #hasCopyLag(): boolean {
+    const { remoteCopyLagMs, remoteCopyLagBytes } = this.#parts.log.config
+    return remoteCopyLagMs > 0 && remoteCopyLagBytes > 0
   }
 
   get waitsForSpace(): boolean {
@@ -167,7 +182,7 @@ export class LogTiering implements TierableLog {
     const generation = this.#generation
     assert(generation !== undefined, 'only an attached log starts below its segments')
     const epochs = allEpochs.filter(({ startOffset }) => startOffset < localStartOffset)
-    const marker = { generation, logStartOffset, localStartOffset, epochs }
+    const marker = { generation, logStartOffset, localStartOffset, maxTimestamp: this.#maxTimestamp, epochs }
     this.#hasMarker = true
     await writeMarker(environment.platform.files, store.directory, marker)
   }
@@ -186,7 +201,11 @@ export class LogTiering implements TierableLog {
     const { log, store, exclusive } = this.#parts
     this.#spaceOffset = spaceOffset ?? this.#spaceOffset
     if (!store.hasFiles || !log.isReadable) return
-    await exclusive(async () => this.#removeFirst(await this.#countUnwanted(nowMs)))
+    await exclusive(async () => {
+      const { remoteCopyLagMs, remoteCopyLagBytes } = log.config
+      if (this.#hasCopyLag) this.#laggedOffset = await this.#endBeyond(nowMs, remoteCopyLagMs, remoteCopyLagBytes)
+      await this.#removeFirst(await this.#countUnwanted(nowMs))
+    })
     if (Math.max(this.#removableEndOffset, log.localStartOffset) < this.#awaitedUploadOffset) this.#remote?.wake()
   }
 
@@ -197,18 +216,20 @@ export class LogTiering implements TierableLog {
 
   async #countUnwanted(nowMs: number): Promise<number> {
     const { config } = this.#parts.log
-    const expiredCount = await this.#countExpired(nowMs, {
-      ...config,
-      cleanupPolicy: { delete: true, compact: false },
-      retentionMs: config.localRetentionMs,
-      retentionBytes: config.localRetentionBytes,
-    })
+    const expiredCount = await this.#countExpired(nowMs, config.localRetentionMs, config.localRetentionBytes)
     const isWanted = ({ baseOffset, sizeBytes }: Segment) => baseOffset < this.#spaceOffset && sizeBytes > 0
     return Math.max(expiredCount, this.segments.findLastIndex(isWanted) + 1)
   }
 
-  #countExpired(nowMs: number, config: TopicConfig): Promise<number> {
+  /** The end of the segments that are beyond either limit; 0 without any. */
+  async #endBeyond(nowMs: number, limitMs: number, limitBytes: number): Promise<Offset> {
+    const endOffsets = this.segments.map(({ endOffset }) => endOffset)
+    return endOffsets[(await this.#countExpired(nowMs, limitMs, limitBytes)) - 1] ?? 0
+  }
+
+  #countExpired(nowMs: number, retentionMs: number, retentionBytes: number): Promise<number> {
     const { log, store, environment } = this.#parts
+    const config = { ...log.config, cleanupPolicy: { delete: true, compact: false }, retentionMs, retentionBytes }
     const { logStartOffset, logEndOffset, highWatermark, isOnline } = log
     const { segments, sizeBytes } = store
     const retained = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline }
@@ -228,19 +249,22 @@ export class LogTiering implements TierableLog {
     const { baseOffset: offset } = segments[count]!
     const removal = { cause: 'local-retention', offset, uploadedEndOffset: this.uploadedEndOffset } as const
     const delayMs = segments[0]!.baseOffset < this.#spaceOffset ? 0 : log.config.fileDeleteDelayMs
-    await remover.removeUploaded(removal, delayMs, () => this.#writeMarker(log.logStartOffset, offset))
+    await remover.removeUploaded(removal, delayMs, () => {
+      this.#maxTimestamp = this.#currentRemote?.maxTimestampBelow(offset)
+      return this.#writeMarker(log.logStartOffset, offset)
+    })
   }
 
   // For the uploader
 
   expiredOffset(nowMs: number): Promise<Offset> {
-    const { log, exclusive } = this.#parts
+    const { log, store, exclusive } = this.#parts
     return exclusive(async () => {
-      // Local retention may have run since the caller looked. The older records in the store have not expired then.
-      if (log.localStartOffset > log.logStartOffset) return log.logStartOffset
-      const endOffsets = this.segments.map(({ endOffset }) => endOffset)
-      const count = await this.#countExpired(nowMs, log.config)
-      return Math.max(log.localStartOffset, endOffsets[count - 1] ?? 0)
+      const { cleanupPolicy, retentionMs, retentionBytes } = log.config
+      const hasOlder = log.localStartOffset > log.logStartOffset
+      const isOlderExpired = nowMs - (this.#maxTimestamp ?? nowMs) > retentionMs || store.sizeBytes >= retentionBytes
+      if (!cleanupPolicy.delete || (hasOlder && !isOlderExpired)) return log.logStartOffset
+      return Math.max(log.logStartOffset, await this.#endBeyond(nowMs, retentionMs, retentionBytes))
     })
   }
 
@@ -299,6 +323,7 @@ export class LogTiering implements TierableLog {
     const { environment, store } = this.#parts
     const { files } = environment.platform
     this.#awaitedUploadOffset = this.#spaceOffset = -1
+    this.#maxTimestamp = undefined
     if (state === undefined && !this.#hasMarker) return
     await files.syncDirectory(store.directory)
     if (state === undefined) {

@@ -2,8 +2,8 @@
  * `tiering-checkpoint`, in the directory of a partition whose first records are only in the store. Logs load before the
  * metadata, so without it the first segment would be taken for the log start.
  *
- * It is a checkpoint of version 1. The first entry is `<generation> <log start> <local start>`, and the others are the leader
- * epochs that begin below the local start. The marker and `leader-epoch-checkpoint` can each replace the other.
+ * It is a checkpoint of version 1. The first entry is `<generation> <log start> <local start> [<max timestamp>]`, and the others
+ * are the leader epochs that begin below the local start. The marker and `leader-epoch-checkpoint` can each replace the other.
  */
 import { join } from 'node:path'
 import type { LeaderEpoch, Offset } from '../../base/index.ts'
@@ -23,6 +23,8 @@ interface TieringMarker {
   readonly logStartOffset: Offset
   /** Durable before the segments below it are removed, so a start removes those that a crash has left. */
   readonly localStartOffset: Offset
+  /** The largest timestamp below the local start, if it is known. With it retention can go on while the store is away. */
+  readonly maxTimestamp?: number | undefined
   readonly epochs: readonly EpochEntry[]
 }
 
@@ -31,10 +33,12 @@ export interface LoadedTiering {
   /** Undefined if the marker is lost. */
   readonly generation: number | undefined
   readonly logStartOffset: Offset
+  readonly maxTimestamp?: number | undefined
 }
 
 export function writeMarker(files: Files, directory: string, marker: TieringMarker): Promise<void> {
-  const head = `${marker.generation} ${marker.logStartOffset} ${marker.localStartOffset}`
+  const head =
+    `${marker.generation} ${marker.logStartOffset} ${marker.localStartOffset} ${marker.maxTimestamp ?? ''}`.trim()
   const epochs = marker.epochs.map(({ epoch, startOffset }) => `${epoch} ${startOffset}`)
   return writeLines(files, directory, tieringMarkerFile, [head, ...epochs], version)
 }
@@ -48,19 +52,24 @@ export async function removeMarker(environment: Remover, directory: string): Pro
 /** Throws `ForeignFormatError` for a newer format. */
 export async function loadMarker({ environment, directory }: LoadOptions): Promise<TieringMarker | 'damaged'> {
   const path = join(directory, tieringMarkerFile)
-  const numbersOf = (line: string, count: number): number[] => {
+  const numbersOf = (line: string, ...counts: number[]): number[] => {
     const numbers = line.split(' ').map(Number)
-    if (numbers.length !== count || !numbers.every(Number.isSafeInteger)) throw damagedLine(path, line)
+    if (!counts.includes(numbers.length) || !numbers.every(Number.isSafeInteger)) throw damagedLine(path, line)
     return numbers
   }
   try {
     const [head = '', ...lines] = await readLines(environment.platform.files, path, version)
-    const [generation, logStartOffset, localStartOffset] = numbersOf(head, 3) as [number, Offset, Offset]
+    const [generation, logStartOffset, localStartOffset, maxTimestamp] = numbersOf(head, 3, 4) as [
+      number,
+      Offset,
+      Offset,
+      number?,
+    ]
     const epochs = lines.map((line) => {
       const [epoch, startOffset] = numbersOf(line, 2) as [LeaderEpoch, Offset]
       return { epoch, startOffset }
     })
-    return { generation, logStartOffset, localStartOffset, epochs }
+    return { generation, logStartOffset, localStartOffset, maxTimestamp, epochs }
   } catch (error) {
     if (!isDamage(error, environment.isInCluster)) throw error
     environment.logger.warn({ directory, error: error.message }, 'tiering checkpoint is damaged')
@@ -85,7 +94,7 @@ export function loadedTiering(
     const isUnusable =
       storedLogStart < 0 || storedLogStart === marker.localStartOffset || storedLogStart === foundOffset
     const logStartOffset = isUnusable ? marker.logStartOffset : storedLogStart
-    return { generation: marker.generation, logStartOffset }
+    return { generation: marker.generation, logStartOffset, maxTimestamp: marker.maxTimestamp }
   }
   const epochsStart = storedEpochs[0]?.startOffset
   const logStartOffset = storedLogStart < 0 ? (epochsStart ?? 0) : storedLogStart

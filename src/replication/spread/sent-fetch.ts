@@ -5,7 +5,7 @@ import type { RemoteWatches, ServedWatches } from './remote-watches.ts'
 
 /** The partitions of a fetch that go to one thread. */
 export interface SentFetch {
-  readonly reader: Pick<FetchRequest, 'isolation' | 'follower' | 'anyReplica'>
+  readonly reader: Pick<FetchRequest, 'isolation' | 'follower' | 'anyReplica' | 'hasSeveralPartitions'>
   /** For each partition: index, fetch offset, size limit, leader epoch, last fetched epoch, log start offset, watch id. */
   readonly topics: readonly { readonly topic: string; readonly topicId: Uuid | undefined; readonly numbers: number[] }[]
 }
@@ -26,7 +26,7 @@ export function sentFetch(
   partitions: readonly FetchPartition[],
   watches: RemoteWatches,
 ): SentFetch {
-  const { isolation, follower, anyReplica = false } = request
+  const { isolation, follower, anyReplica = false, hasSeveralPartitions = false } = request
   const topics: SentFetch['topics'][number][] = []
   let last: SentFetch['topics'][number] | undefined
   for (const each of partitions) {
@@ -45,7 +45,11 @@ export function sentFetch(
       watches.idOf(follower === undefined ? each.watch : undefined),
     )
   }
-  return { reader: follower === undefined ? { isolation, anyReplica } : { isolation, anyReplica, follower }, topics }
+  return {
+    reader:
+      follower === undefined ? { isolation, anyReplica, hasSeveralPartitions } : { isolation, anyReplica, follower },
+    topics,
+  }
 }
 
 export function receivedFetch({ reader, topics }: SentFetch, watches: ServedWatches): FetchRequest {

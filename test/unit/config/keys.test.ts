@@ -95,9 +95,11 @@ describe('the declared keys', () => {
   })
 
   test('of topics are those of Kafka, with its synonyms', () => {
-    // The facts are those of Kafka 4.3, and this key came with 4.4. The registry and the mirror have keys of their own.
+    // The facts are those of Kafka 4.3, and the keys of dead letters and of the copy lag came with 4.4. The registry and the mirror have keys of their own.
     const declared = Object.values<AnyKey>(topicKeys).filter(
-      (key) => key !== topicKeys.errorsDeadLetterQueueGroupEnable && !/schema|^(mirror|schedule)\./.test(key.name),
+      (key) =>
+        key !== topicKeys.errorsDeadLetterQueueGroupEnable &&
+        !/schema|^(mirror|schedule|remote\.copy\.lag)\./.test(key.name),
     )
     expect(declared.map((key) => key.name)).toEqual(facts.topic.map((fact) => fact.name))
     for (const [index, key] of declared.entries()) {

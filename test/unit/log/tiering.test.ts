@@ -46,6 +46,10 @@ class FakeRemote implements RemoteLog {
     return this.uploadedEndOffset
   }
 
+  maxTimestampBelow(offset: Offset): number {
+    return firstMs + offset - 1
+  }
+
   wake(): void {
     this.wakeCount++
   }

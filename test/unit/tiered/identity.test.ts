@@ -23,7 +23,7 @@ describe('a store without the marker', () => {
     await simulation.runFor(60_000)
     replica.awaitedUploadOffset = 32
     await simulation.runFor(60_000)
-    expect([partition.uploadedEndOffset, partition.removableEndOffset(true)]).toEqual([16, 16])
+    expect([partition.uploadedEndOffset, partition.removableEndOffset(true)]).toEqual([16, -1])
     expect(storage.wrongStore).toBe("memory is not this cluster's store: it lacks tiered/shop/store-id")
     await expect(run(storage.checkAccess())).rejects.toThrow('store-id')
     mount()

@@ -42,6 +42,7 @@ export class FakeReplica implements TieredReplica, TieredLog {
   localStartOffset = 0
   logEndOffset = 0
   awaitedUploadOffset = -1
+  delayedUploadOffset = Number.POSITIVE_INFINITY
   lowWatermark = -1
   openTransactionOffset = Number.POSITIVE_INFINITY
   locallyExpiredOffset = 0
