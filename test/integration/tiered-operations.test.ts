@@ -140,7 +140,8 @@ test('a store that is swapped for an empty directory is named, and no segment go
   const message = expect.stringContaining(`${path} is not this cluster's store`)
   await eventually(() => tieringFindings(broker)).toContainEqual(expect.objectContaining({ status: 'fail', message }))
   expect((await rookery(broker, 'doctor')).stdout).toMatch(/condition .*is not this cluster's store/)
-  await expect(fill(broker, 'meanwhile')).rejects.toThrow()
+  await broker.produce('orders', [{ value: 'meanwhile' }])
+  await expect(broker.tier('orders', { timeoutMs: 500 })).rejects.toThrow('was not tiered')
   await rm(path, { recursive: true })
   await rename(`${path}-away`, path)
   await fill(broker, 'after')
@@ -166,6 +167,23 @@ test('the doctor fails for a hole in the store, with the command that ends it', 
 test('a store URL without a scheme is refused unless that directory exists', async () => {
   const started = startBroker({ config: storeSettings('my-bucket/rookery') })
   await expect(started).rejects.toThrow('expected s3://my-bucket/rookery for a bucket, or ./my-bucket/rookery')
+})
+
+test('the data and the store of 0.4.0 open, and an empty directory in place of that store gets nothing', async () => {
+  await using folder = await temporaryFolder()
+  await cp(join(import.meta.dirname, '../fixtures/tiered-0.4.0'), folder.path, { recursive: true })
+  const [storage, tieredStorage] = [join(folder.path, 'data'), join(folder.path, 'store')]
+  {
+    await using empty = await temporaryFolder()
+    await using broker = await startBroker({ storage, tieredStorage: empty.path, config: quick })
+    await expect(broker.tier('orders', { timeoutMs: 1000 })).rejects.toThrow()
+    expect(await tieringFindings(broker)).toMatchObject([{ message: expect.stringContaining('may not be this') }])
+    expect(await filesIn(empty.path, /./)).toEqual([])
+  }
+  await using broker = await startBroker({ storage, tieredStorage, config: quick })
+  await fill(broker, 'new')
+  expect(await valuesOf(broker)).toEqual(['old', 'older', 'local', 'new'])
+  await eventually(() => filesIn(tieredStorage, /store-[\w-]{22}$/)).toHaveLength(1)
 })
 
 test('a plan counts a tiered replica as one segment', async () => {

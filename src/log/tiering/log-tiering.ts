@@ -247,7 +247,7 @@ export class LogTiering implements TierableLog {
     while (count > 0 && segments[count]!.baseOffset > safeOffset) count--
     if (count === 0) return
     const { baseOffset: offset } = segments[count]!
-    const removal = { cause: 'local-retention', offset, uploadedEndOffset: this.uploadedEndOffset } as const
+    const removal = { cause: 'local-retention', offset, uploadedEndOffset: this.#removableEndOffset } as const
     const delayMs = segments[0]!.baseOffset < this.#spaceOffset ? 0 : log.config.fileDeleteDelayMs
     await remover.removeUploaded(removal, delayMs, () => {
       this.#maxTimestamp = this.#currentRemote?.maxTimestampBelow(offset)
