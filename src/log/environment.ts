@@ -72,11 +72,7 @@ export interface LogHost {
   /** A write or sync failed: every log of the directory goes offline, in this turn. */
   fail(error: StorageError): void
   /** Removes files that are out of use, after a while and in the background. */
-  removeLater(paths: readonly string[], delayMs: number): void
-  /** Writes the recovery points as they are now; durable when it resolves. */
-  saveRecoveryPoints(): Promise<void>
-  /** Writes where the cleaning of each log ended, as it is now; durable when it resolves. */
-  saveCleanedOffsets(): Promise<void>
-  /** Writes the log start offsets as they are now; durable when it resolves. */
-  saveLogStarts(): Promise<void>
+  readonly remover: { removeLater(paths: readonly string[], delayMs: number): void }
+  /** Each `run` stores the offsets as they are then, durably. */
+  readonly checkpoints: Readonly<Record<'recoveryPoints' | 'logStarts' | 'cleanedOffsets', { run(): Promise<void> }>>
 }

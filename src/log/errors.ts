@@ -78,6 +78,10 @@ export class DamagedLogError extends StorageError {
   }
 }
 
+export function soundEndOf(error: StorageError): SoundEnd | undefined {
+  return error instanceof DamagedLogError ? error.soundEnd : undefined
+}
+
 /** A batch and `leader-epoch-checkpoint` name different epochs. Either may be the damaged one. */
 export class EpochMismatchError extends DamagedLogError {}
 

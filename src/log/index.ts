@@ -6,13 +6,13 @@
  * - `PartitionLog` (`types.ts`) is the contract. `LocalLog` implements it over the `Segment`s of a `SegmentStore` (`segments/`).
  * - `LeaderAppends` checks batches, `LogState` tracks epochs, producers and transactions, and `LogReader` reads.
  * - `LogWriter` appends. `journal/` makes small appends of all logs durable with one sync, and `Flusher` syncs one log's segments.
- * - `partition-loader.ts` loads a folder, and `integrity/` recovers it after a crash. `integrity/` also knows which replicas
- *   may have lost records, and has the scrubber and the repair of damaged logs.
+ * - `partition-loader.ts` loads a folder, and `integrity/` recovers it after a crash. `integrity/` also has the scrubber.
  * - `removal/removal.ts` lists every cause for which records leave a replica, and checks each removal.
- * - `cleaning/` has retention and compaction. `moving/` takes logs to other directories.
+ * - `cleaning/` has retention and compaction. `directory/moving/` takes logs to other directories.
  * - `tiering/` has the local half of tiered storage: a local start above the log start, local retention, and a start at an
  *   uploaded state. `remote-log.ts` is its contract with the store's half.
- * - `LogDirectory` and `LogManager` hold the logs of one folder and of the node. `DirectoryClaims` locks the folders.
+ * - `directory/` has the replicas of a log directory: `replicas.ts` lists their states, and `LogDirectory` changes them.
+ * - `LogManager` has the directories of the node. `DirectoryClaims` locks them.
  * - All logs of a thread share `FlushScheduler`, `HandlePool` and `TailCache`.
  * - With several threads, each has a `LogManager` for its `LogShare`. `SharedDirectory` writes the files that they have in common.
  *
@@ -76,13 +76,14 @@ export {
   recoveryPointFile,
 } from './checkpoint-files.ts'
 export { inReadingOrder } from './committed-reads.ts'
+export type { PartitionCopy } from './directory/moving/log-moves.ts'
+export { mergeIntegrity } from './directory/replica-integrity.ts'
 export { DirectoryClaims, type DirectoryLabels } from './directory-claims.ts'
 export type { RecordValidator } from './environment.ts'
 export type { EpochEntry } from './epoch-cache.ts'
 export { ClusterIdMismatchError, DamagedSegmentError, RemoteStorageError, StorageError } from './errors.ts'
 export { FlushScheduler } from './flush-scheduler.ts'
 export { executeRepair, type PartitionRepair, planRepair, type RepairPlan } from './integrity/offline-repair.ts'
-export { mergeIntegrity } from './integrity/replica-integrity.ts'
 export { readJournal } from './journal/replay.ts'
 export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
 export type {
@@ -95,7 +96,6 @@ export type {
   MoveAnswer,
 } from './manager-types.ts'
 export { readMetaProperties } from './meta-properties.ts'
-export type { PartitionCopy } from './moving/log-moves.ts'
 export {
   type LogManagerOptions,
   type LogManagerSettings,

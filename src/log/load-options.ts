@@ -1,7 +1,7 @@
 import type { Offset } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
+import type { DoubtReason } from './directory/replica-marks.ts'
 import type { LogEnvironment } from './environment.ts'
-import type { DoubtReason } from './integrity/replica-marks.ts'
 
 export interface LoadOptions {
   readonly environment: LogEnvironment

@@ -468,7 +468,7 @@ export class LocalLog implements PartitionLog {
         assert(this.recoveryPoint >= offset, 'what is compacted was flushed')
         // Compaction acts on the outcome of transactions, so a crash must not take their markers.
         if (this.#logState.lastMarkerOffset >= this.flushedOffset) await this.flush()
-        await this.#host.saveRecoveryPoints()
+        await this.#host.checkpoints.recoveryPoints.run()
         signal.throwIfAborted()
       },
       deletionsKeptFrom: () => this.#listener?.deletionWatch?.keptFrom() ?? Number.POSITIVE_INFINITY,
@@ -491,7 +491,7 @@ export class LocalLog implements PartitionLog {
   /** Everything below `offset` was compacted. Durable when it resolves. */
   async noteCleaned(offset: Offset): Promise<void> {
     this.#cleanedOffset = offset
-    await this.#host.saveCleanedOffsets()
+    await this.#host.checkpoints.cleanedOffsets.run()
   }
 
   // Access to the files

@@ -1,9 +1,9 @@
 import type { BrokerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid } from '../base/index.ts'
 import type { AppendRules, ParsedConfig, TopicConfig } from '../config/index.ts'
+import type { PartitionCopy } from './directory/moving/log-moves.ts'
 import type { ScheduleCheck } from './environment.ts'
 import type { StorageError } from './errors.ts'
 import type { PacedIo } from './log-share.ts'
-import type { PartitionCopy } from './moving/log-moves.ts'
 import type { PartitionLog, Refused } from './types.ts'
 
 /** Events of whole directories. The logs notify their own listeners first. */
@@ -38,7 +38,7 @@ export interface DamagedPartition {
   readonly isOffline: boolean
 }
 
-/** A log that is held offline and uncut. */
+/** A damaged log that is offline, and not cut yet. */
 export interface LogDamage extends TopicPartition {
   /** Undefined if unknown. */
   readonly topicId: Uuid | undefined
@@ -152,9 +152,9 @@ export interface LogManager {
   damageOf(topic: string, partition: number): LogDamage | undefined
   /**
    * Cuts a damaged log after its last sound batch, and keeps the rest in `cut-records/`. `getOrCreate` then returns a new
-   * log, which is in doubt. Only for a replica that can copy the rest from its leader. Throws `StorageError`.
+   * log, which is in doubt. It is refused if `isEligible`: the replica is in the ISR or the ELR. Throws `StorageError`.
    */
-  repair(topic: string, partition: number): Promise<void>
+  repair(topic: string, partition: number, isEligible: boolean): Promise<void>
   /** Applies new configs by topic name to the logs of `partitions`. Other logs keep theirs, and are not visited. */
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>, partitions: readonly TopicPartition[]): void
   /** Applies the broker's dynamic settings. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { readLines } from './checkpoint-files.ts'
 import { Coalesced } from './coalesced.ts'
-import { directoryFiles } from './directory-files.ts'
+import { directoryFiles } from './directory/directory-files.ts'
 import type { LogEnvironment } from './environment.ts'
 import type { DirectoryFiles, LinesFile, OpenedDirectory } from './log-share.ts'
 import { Mutex } from './mutex.ts'

@@ -159,7 +159,7 @@ export class ReplicaRepairs {
       return this.#start(watched, 'damaged log cannot be cut', async () => {
         const fields = { partition: partitionName(topic, index), offset: damage.endOffset, leaderId: image.leader }
         this.#options.logger.warn(fields, 'repairing a damaged replica: cutting its log to copy it from the leader')
-        await logs.repair(topic, index)
+        await logs.repair(topic, index, isEligible)
         watched.fetchedEpoch = -1
         if (!this.#isStopped) replicas.reopen(topic, index)
       })

@@ -173,7 +173,7 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
   [
     'a truncation',
     /\.\s*truncate(?:Sync)?\s*\(/,
-    /^src\/(?:platform\/|log\/(?:segments\/|journal\/|integrity\/(?:recovery|cut-records)|moving\/folder-copy|cleaning\/cleaned-segment))/,
+    /^src\/(?:platform\/|log\/(?:segments\/|journal\/|integrity\/(?:recovery|cut-records)|directory\/moving\/folder-copy|cleaning\/cleaned-segment))/,
   ],
   [
     'a destructive call of node:fs',
@@ -194,6 +194,44 @@ export function removals(files: readonly SourceFile[]): Findings {
       if (pattern.test(code)) violations.push(`${path}: has ${name}; use log/own-files.ts`)
     }
   }
+  return { checked: found.length, violations }
+}
+
+/** Calls that change a replica's state or remove its records, with the files that may make them. */
+const guardedCalls: readonly (readonly [advice: string, pattern: RegExp, allowed: RegExp])[] = [
+  [
+    "changes a directory's state; that belongs in log/directory/",
+    /\b(?:marks\s*\.\s*(?:set|doubt|forget|save)|notes\s*\.\s*set)\s*\(|\.\s*(?:isConfigured|wantedConfig|damage|scrubbedMs) =[^=]/,
+    // `log repair` works on a stopped node.
+    /^src\/log\/(?:directory\/|integrity\/offline-repair)/,
+  ],
+  [
+    'removes records; that belongs in log/removal/',
+    /\bstore\s*\.\s*(?:removeFirst|truncateTo|startAfresh|replace)\s*\(|(?<!function )\bcutPartition\s*\(/,
+    /^src\/log\/(?:removal\/|integrity\/offline-repair)/,
+  ],
+  [
+    "removes a segment's files; that belongs in log/removal/",
+    /\.\s*(?:remove\(\)|renameToDeleted\s*\()/,
+    // A start finishes interrupted removals, and cuts a torn tail.
+    /^src\/log\/(?:segments\/|partition-loader|integrity\/recovery)/,
+  ],
+  [
+    "removes a partition's directory; that belongs in log/removal/",
+    /(?<!function )\bremoveOwnDirectory\s*\(|\.\s*remove(?:Folder|Renamed|Unsynced)\s*\(/,
+    // The others remove copies: those of a move, and saved records that the log has again.
+    /^src\/log\/(?:removal\/|directory\/(?:log-directory|loader|moving\/)|integrity\/cut-records)/,
+  ],
+]
+
+/** In `log/`, one folder owns the state of replicas, and one removes records. Other folders can't reach these calls. */
+export function owners(files: readonly SourceFile[]): Findings {
+  const found = files.filter(({ path }) => path.startsWith('src/log/'))
+  const violations = found.flatMap(({ path, code }) =>
+    guardedCalls
+      .filter(([, pattern, allowed]) => pattern.test(code) && !allowed.test(path))
+      .map(([advice]) => `${path}: ${advice}`),
+  )
   return { checked: found.length, violations }
 }
 

@@ -12,6 +12,7 @@ import {
   layering,
   leftovers,
   longFiles,
+  owners,
   removals,
 } from '../support/tidy-rules.ts'
 import { testFilesMatching, testFilesOf, tiers } from '../tiers.ts'
@@ -31,6 +32,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'effects go through the platform': effects,
   'gRPC and Level each stay in their place': confinedPackages,
   'files are removed through one guard': removals,
+  'replicas have one owner, and records one way out': owners,
   'no file is too long': longFiles,
   'no file is dead': deadFiles,
   'nothing is left from debugging': leftovers,
@@ -192,7 +194,7 @@ describe('the rules', () => {
   })
 
   test('catch code that removes, renames or truncates files without the file ownership check', () => {
-    expectCaught(removals, 'src/log/log-directory.ts', [
+    expectCaught(removals, 'src/log/log-manager.ts', [
       'await files.remove(path)',
       'await this.#files.removeTree(path)',
       'platform.files\n  .rename(from, to)',
@@ -203,10 +205,21 @@ describe('the rules', () => {
       "import fs from 'node:fs'\nfs.writeFileSync(path, text)",
     ])
     expectAllowed(removals, 'src/log/own-files.ts', ['await files.remove(path)'])
-    expectAllowed(removals, 'src/log/log-directory.ts', [
+    expectAllowed(removals, 'src/log/log-manager.ts', [
       'await removeOwnFile(environment, path)',
       'group.remove(member)',
     ])
+  })
+
+  test("catch code that changes a replica's state or removes records outside their folders", () => {
+    const changes = ['directory.marks.set(name, {})', 'await notes.set(name, undefined)', 'replica.damage = error']
+    const removes = ['await this.#store.removeFirst(1, 0)', 'store.truncateTo(cut, end)', 'cutPartition(a, b)']
+    const others = ['await segment.remove()', 'await removeOwnDirectory(environment, path)']
+    expectCaught(owners, 'src/log/log-manager.ts', [...changes, ...removes, ...others])
+    expectCaught(owners, 'src/log/directory/placement.ts', removes)
+    expectAllowed(owners, 'src/log/directory/placement.ts', changes)
+    expectAllowed(owners, 'src/log/removal/log-remover.ts', removes)
+    expectAllowed(owners, 'src/log/log-manager.ts', ['marks.get(name)', 'replica.damage === error'])
   })
 
   test('catch gRPC and Level outside their places', () => {

@@ -12,7 +12,7 @@ interface IdleLog {
   storeIdleState(): Promise<void>
 }
 
-/** Finds logs that get no appends, and has them store what spares a start after a crash from reading their records. */
+/** Saves the indexes and snapshot of idle logs, so that recovery can skip them. */
 export class IdleLogs {
   readonly #endOffsets = new WeakMap<IdleLog, Offset>()
 

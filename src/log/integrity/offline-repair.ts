@@ -15,7 +15,8 @@ import {
   recoveryPointFile,
   writeLines,
 } from '../checkpoint-files.ts'
-import { damagedCheckpoints, directoryFiles } from '../directory-files.ts'
+import { damagedCheckpoints, directoryFiles } from '../directory/directory-files.ts'
+import { ReplicaMarks, readHeld } from '../directory/replica-marks.ts'
 import { EpochCache } from '../epoch-cache.ts'
 import { FlippedVersionError, isDamage } from '../errors.ts'
 import { FlushScheduler } from '../flush-scheduler.ts'
@@ -24,7 +25,6 @@ import { removeOwnFile } from '../own-files.ts'
 import { ReadBuffers } from '../segments/read-buffers.ts'
 import { segmentFileName } from '../segments/segment.ts'
 import { cutPartition } from './cut-records.ts'
-import { ReplicaMarks, readHeld } from './replica-marks.ts'
 import { checkSegment, epochFault, type SoundEnd } from './segment-check.ts'
 import { readRecoveryPoints } from './sync-notes.ts'
 import { correctEpoch, findOnlyWrongEpoch, type WrongEpoch } from './wrong-epochs.ts'

@@ -94,7 +94,11 @@ async function recoverSegment(
   const check = (sizeBytes: number) => {
     segment.resetIndexes()
     return checkSegment({
-      ...{ file: segment.log, buffers: environment.buffers, baseOffset: segment.baseOffset, sizeBytes, recoveryPoint },
+      file: segment.log,
+      buffers: environment.buffers,
+      baseOffset: segment.baseOffset,
+      sizeBytes,
+      recoveryPoint,
       nextOffset: next?.baseOffset ?? Number.POSITIVE_INFINITY,
       // Epochs decide only between replicas, so a wrong one is no reason to take a single node's log offline.
       epochs: environment.isInCluster ? stored : undefined,

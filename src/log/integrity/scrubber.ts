@@ -1,10 +1,10 @@
 import type { FileHandle } from '../../platform/index.ts'
 import { CleanerPace } from '../cleaning/cleaner-pace.ts'
+import type { LogDirectory } from '../directory/log-directory.ts'
+import type { ReplicaIntegrity } from '../directory/replica-integrity.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { LocalLog } from '../local-log.ts'
-import type { LogDirectory } from '../log-directory.ts'
 import type { Segment } from '../segments/segment.ts'
-import type { ReplicaIntegrity } from './replica-integrity.ts'
 import { verifyChunkBytes } from './verify-segment.ts'
 
 /** How often the scrubber looks for logs that are due, at most. */
@@ -28,8 +28,6 @@ export class Scrubber {
   readonly #options: ScrubberOptions
   readonly #pace: CleanerPace
   readonly #stop = new AbortController()
-  /** A damaged log's time is not stored, so that the next run finds the damage again. */
-  readonly #scrubbedMs = new WeakMap<LocalLog, number>()
   #running: Promise<void> | undefined
   #aligned: Buffer | undefined
 
@@ -63,30 +61,28 @@ export class Scrubber {
     integrity.countDamaged()
     // A log that had no other replica when its damage was found may have one now.
     for (const directory of directories) {
-      for (const log of directory.logs.values()) {
-        const damage = integrity.damageIn(log)
+      for (const [, { log, damage }] of directory.replicas.allOpened()) {
         if (damage !== undefined) directory.onDamage(log, damage)
       }
     }
     const due = directories
       .flatMap((directory) =>
-        [...directory.logs].map(([name, log]) => {
-          const lastMs = this.#scrubbedMs.get(log) ?? directory.marks.get(name).scrubbedMs ?? 0
-          return { directory, name, log, lastMs }
+        directory.replicas.allOpened().map(([name, replica]) => {
+          const lastMs = replica.scrubbedMs ?? directory.marks.get(name).scrubbedMs ?? 0
+          return { directory, name, replica, log: replica.log, lastMs }
         }),
       )
       // A time in the future comes from a clock that was wrong.
       .filter(({ log, lastMs }) => log.sizeBytes > 0 && Math.abs(clock.now() - lastMs) >= intervalMs)
       .sort((a, b) => a.lastMs - b.lastMs)
-    for (const { directory, name, log } of due) {
+    for (const { directory, name, replica, log } of due) {
       const scrubbedMs = clock.now()
       for (const { baseOffset } of [...log.segments]) await this.#scrub(log, baseOffset)
-      if (!log.isOnline || directory.logs.get(name) !== log) continue
-      this.#scrubbedMs.set(log, scrubbedMs)
-      if (integrity.damageIn(log) === undefined) directory.marks.set(name, { scrubbedMs })
+      if (log.isOnline && directory.replicas.log(name) === log)
+        integrity.noteScrubbed(directory, name, replica, scrubbedMs)
     }
     integrity.countDamaged()
-    for (const { marks, isOnline } of directories) if (isOnline && due.length > 0) await marks.save()
+    if (due.length > 0) await integrity.saveMarks()
   }
 
   async #scrub(log: LocalLog, baseOffset: number): Promise<void> {

@@ -37,7 +37,12 @@ export async function verifySegment(
   let position = 0
   try {
     const found = await checkSegment({
-      ...{ file, buffers: environment.buffers, baseOffset, sizeBytes, nextOffset: endOffset, recoveryPoint: endOffset },
+      file,
+      buffers: environment.buffers,
+      baseOffset,
+      sizeBytes,
+      nextOffset: endOffset,
+      recoveryPoint: endOffset,
       chunkBytes: verifyChunkBytes,
       epochs: environment.isInCluster ? { epochAt: (offset) => log.epochForOffset(offset) } : undefined,
       visit: (view, at) => {

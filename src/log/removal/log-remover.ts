@@ -98,7 +98,7 @@ export class LogRemover {
     if (log.localStartOffset > this.#logStartOffset) await log.usedTiering?.storeLogStart(offset)
     this.#nextLogStart = offset
     try {
-      if (store.hasFiles) await log.host.saveLogStarts()
+      if (store.hasFiles) await log.host.checkpoints.logStarts.run()
     } finally {
       this.#nextLogStart = undefined
     }
@@ -195,7 +195,7 @@ export class LogRemover {
       this.#endAt(end.endOffset)
       await state.rebuildProducers(environment, store, log)
       await this.#finishTruncation()
-      if (this.#logStartOffset !== logStartBefore) await log.host.saveLogStarts()
+      if (this.#logStartOffset !== logStartBefore) await log.host.checkpoints.logStarts.run()
     })
   }
 
@@ -213,14 +213,14 @@ export class LogRemover {
       await this.#lowerRecoveryPoint(Math.min(offset, logStartOffset, this.#firstSegmentOffset))
       this.#beginTruncation()
       this.#logStartOffset = logStartOffset
-      await log.host.saveLogStarts()
+      await log.host.checkpoints.logStarts.run()
       await store.startAfresh(offset, tiering && (() => tiering.onEmptied(startState)))
       this.#endAt(offset)
       this.#logStartOffset = logStartOffset
       state.clear(startState)
       await this.#finishTruncation()
     })
-    await log.host.saveLogStarts()
+    await log.host.checkpoints.logStarts.run()
     log.onLogStartMoved(logStartOffset)
   }
 
@@ -228,7 +228,7 @@ export class LogRemover {
   async #lowerRecoveryPoint(offset: Offset): Promise<void> {
     const before = this.#log.recoveryPoint
     this.#recoveryPointCap = offset
-    if (before > offset) await this.#log.host.saveRecoveryPoints()
+    if (before > offset) await this.#log.host.checkpoints.recoveryPoints.run()
   }
 
   #beginTruncation(): void {
@@ -249,7 +249,7 @@ export class LogRemover {
   async #finishTruncation(): Promise<void> {
     const { environment, store, state, flusher } = this.#parts
     const log = this.#log
-    if (log.cleanedOffset >= 0) await log.host.saveCleanedOffsets()
+    if (log.cleanedOffset >= 0) await log.host.checkpoints.cleanedOffsets.run()
     await writeEpochs(environment.platform.files, store.directory, state.takeEpochs(log.logEndOffset))
     flusher.beginSync()
     await log.syncSegments()

@@ -366,7 +366,7 @@ export class SegmentStore {
       renamed.push(...(await segment.renameToDeleted()))
     }
     this.#changedNames++
-    this.#host.removeLater(renamed, delayMs)
+    this.#host.remover.removeLater(renamed, delayMs)
   }
 
   /**
@@ -391,7 +391,7 @@ export class SegmentStore {
     const renamed = await replacement
     this.#replacement = undefined
     this.#environment.indexCache.touch(cleaned)
-    this.#host.removeLater(renamed, delayMs)
+    this.#host.remover.removeLater(renamed, delayMs)
   }
 
   /** See `LocalLog.useFolder`. Reads in flight are done again. */

@@ -12,7 +12,7 @@ const minRolledBytes = 1024 * 1024
 interface Directory {
   readonly path: string
   /** Removes the files that wait for `file.delete.delay.ms`. */
-  removeNow(): Promise<void>
+  readonly remover: { removeNow(): Promise<void> }
 }
 
 /**
@@ -27,7 +27,7 @@ export async function freeUploaded(
 ): Promise<void> {
   let shortage = await shortageOf(platform, directory.path, minFreePercent)
   if (shortage.missingBytes > 0) {
-    await directory.removeNow()
+    await directory.remover.removeNow()
     shortage = await shortageOf(platform, directory.path, minFreePercent)
   }
   const spaceOffsets = await chooseSegments(platform, logs, shortage.missingBytes)

@@ -1,6 +1,6 @@
 import { ActiveController } from '../../../src/controller/index.ts'
 import { PartitionRules } from '../../../src/controller/partition-change.ts'
-import { ReplicaMarks } from '../../../src/log/integrity/replica-marks.ts'
+import { ReplicaMarks } from '../../../src/log/directory/replica-marks.ts'
 import { SyncNotes } from '../../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'
 import { BufferedFile } from '../../../src/log/segments/buffered-file.ts'

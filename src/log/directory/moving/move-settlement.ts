@@ -1,6 +1,6 @@
-import type { Uuid } from '../../base/index.ts'
-import type { Logger } from '../../telemetry/index.ts'
-import { StorageError } from '../errors.ts'
+import type { Uuid } from '../../../base/index.ts'
+import type { Logger } from '../../../telemetry/index.ts'
+import { StorageError } from '../../errors.ts'
 import type { LogDirectory } from '../log-directory.ts'
 
 type Directories = readonly LogDirectory[]
@@ -10,13 +10,13 @@ type Directories = readonly LogDirectory[]
  * in a directory that could not be opened. A directory that fails meanwhile reports that itself.
  */
 export async function settleLogs(directories: Directories, areAllOpen: boolean, logger: Logger): Promise<void> {
-  for (const name of new Set(directories.flatMap(({ logs }) => [...logs.keys()]))) {
-    const holders = directories.filter(({ logs }) => logs.has(name))
-    for (const [topicId, group] of Map.groupBy(holders, ({ logs }) => logs.get(name)!.topicId)) {
+  for (const name of new Set(directories.flatMap(({ replicas }) => replicas.allOpened().map(([each]) => each)))) {
+    const holders = directories.filter(({ replicas }) => replicas.log(name) !== undefined)
+    for (const [topicId, group] of Map.groupBy(holders, ({ replicas }) => replicas.log(name)!.topicId)) {
       const kept = group.reduce((best, each) => (compare(name, each, best) > 0 ? each : best))
       const { copyId, peer } = kept.notes.get(name) ?? {}
-      const isDamaged = ({ faults }: LogDirectory) =>
-        faults.has(name) && (faults.get(name)?.topicId ?? topicId) === topicId
+      const isDamaged = ({ replicas }: LogDirectory) =>
+        replicas.fault(name) !== undefined && (replicas.fault(name)?.topicId ?? topicId) === topicId
       const isNewest = !directories.some(isDamaged) && (areAllOpen || isTrailComplete(name, kept, directories))
       for (const other of group.filter((each) => each !== kept)) {
         logger.warn({ partition: name, removedFrom: other.path, kept: kept.path }, 'partition is in two directories')
@@ -24,7 +24,11 @@ export async function settleLogs(directories: Directories, areAllOpen: boolean, 
       }
       if (peer === undefined) continue
       if (isNewest) await kept.notes.set(name, copyId === undefined ? undefined : { copyId }).catch(() => {})
-      else await kept.withhold(name, mayLack(name, kept.path))
+      else {
+        const error = mayLack(name, kept.path)
+        logger.error({ directory: kept.path, partition: name, error }, 'log of a partition may be outdated')
+        await kept.quarantine(name, 'outdated', error)
+      }
     }
   }
 }
@@ -32,20 +36,20 @@ export async function settleLogs(directories: Directories, areAllOpen: boolean, 
 /** Deletes an outdated log. The note comes first, since the metadata may still name this directory. */
 export async function supersede(name: string, outdated: LogDirectory, kept: LogDirectory): Promise<void> {
   if (outdated.notes.get(name)?.peer === undefined) await outdated.notes.set(name, { peer: kept.directoryId })
-  await outdated.delete(name, 0)
+  await outdated.delete(name, 'superseded', 0)
 }
 
 /** A directory that a partition has left needs its note only while the metadata names it as `assigned`. */
 export async function dropNotes(name: string, directories: Directories, assigned: Uuid): Promise<void> {
   for (const directory of directories) {
-    if (!directory.isOnline || directory.holds(name) || directory.directoryId === assigned) continue
+    if (!directory.isOnline || directory.replicas.has(name) || directory.directoryId === assigned) continue
     await directory.notes.set(name, undefined).catch(() => {})
   }
 }
 
 /** Positive if the log in `one` is newer. Between equal logs, one without a peer wins, then the target of a switch. */
 function compare(name: string, one: LogDirectory, other: LogDirectory): number {
-  const [a, b] = [one.logs.get(name)!, other.logs.get(name)!]
+  const [a, b] = [one.replicas.log(name)!, other.replicas.log(name)!]
   const lead = a.latestEpoch - b.latestEpoch || a.logEndOffset - b.logEndOffset || a.logStartOffset - b.logStartOffset
   const rank = ({ notes }: LogDirectory) => {
     const { peer, copyId } = notes.get(name) ?? {}
@@ -60,7 +64,7 @@ function isTrailComplete(name: string, start: LogDirectory, directories: Directo
   for (const directory of trail) {
     const peer = directory.notes.get(name)?.peer
     const next = directories.find(({ directoryId }) => directoryId === peer)
-    if (next === undefined) return peer === undefined && directory.logs.has(name)
+    if (next === undefined) return peer === undefined && directory.replicas.log(name) !== undefined
     trail.add(next)
   }
   return true

@@ -1,11 +1,11 @@
 import { join } from 'node:path'
-import { messageOf, type TopicPartition, type Uuid } from '../../base/index.ts'
-import type { Files } from '../../platform/index.ts'
-import type { LocalLog } from '../local-log.ts'
+import { messageOf, type TopicPartition, type Uuid } from '../../../base/index.ts'
+import type { Files } from '../../../platform/index.ts'
+import type { LocalLog } from '../../local-log.ts'
+import { ownsEntry } from '../../log-share.ts'
+import { Mutex } from '../../mutex.ts'
+import { parseCopyName, parsePartitionName, removeOwnDirectory } from '../../own-files.ts'
 import type { LogDirectory } from '../log-directory.ts'
-import { ownsEntry } from '../log-share.ts'
-import { Mutex } from '../mutex.ts'
-import { parseCopyName, parsePartitionName, removeOwnDirectory } from '../own-files.ts'
 import { FolderCopy } from './folder-copy.ts'
 import { type LogMove, moveLog } from './log-move.ts'
 
@@ -43,12 +43,12 @@ export class LogMoves {
   /** Keeps the copies in `target` that a log's note names, or may name if a directory is missing. Removes the others. */
   async findCopies(target: LogDirectory, areAllOpen: boolean): Promise<void> {
     for (const { name, copyId, copy } of await this.#listCopies(target)) {
-      const holders = this.#options.directories.filter((directory) => directory.holds(name))
+      const holders = this.#options.directories.filter((directory) => directory.replicas.has(name))
       const isNoted = holders.some(({ notes }) => notes.get(name)?.copyId === copyId)
       if (!this.#moves.has(name) && (isNoted || (holders.length === 0 && !areAllOpen))) {
         await copy.load()
         this.#moves.set(name, { target, copy, copyId })
-      } else await target.removeFolder(copy.path, name, 0)
+      } else await target.remover.removeFolder(copy.path, name, 0)
     }
   }
 
@@ -70,8 +70,8 @@ export class LogMoves {
 
   copiesIn(directory: LogDirectory): PartitionCopy[] {
     return [...this.#moves].flatMap(([name, { target, copy }]) => {
-      if (target !== directory || target.logs.has(name)) return []
-      const log = this.#options.directories.find(({ logs }) => logs.has(name))?.logs.get(name)
+      if (target !== directory || target.replicas.log(name) !== undefined) return []
+      const log = this.#options.directories.flatMap(({ replicas }) => replicas.log(name) ?? [])[0]
       return { ...parsePartitionName(name)!, ...copy.progress(log?.segments ?? []) }
     })
   }
@@ -82,7 +82,7 @@ export class LogMoves {
     if (this.#moves.get(name)?.target === target) return 'moving'
     await this.#cancel(name)
     // The cancelled move may have switched.
-    const source = directories.find(({ logs }) => logs.get(name) === log) ?? target
+    const source = directories.find(({ replicas }) => replicas.log(name) === log) ?? target
     if (source === target) return await source.notes.set(name, undefined).then(() => 'there')
     const copyId = environment.platform.random.bytes(16).toString('hex')
     const copy = new FolderCopy(environment, join(target.path, `${name}.${copyId}-future`))
@@ -147,7 +147,7 @@ export class LogMoves {
     if (move?.target.isOnline !== true) return
     const { target, copy } = move
     await target.guard(async () => {
-      if ((await this.#files.stat(copy.path)) !== undefined) await target.removeFolder(copy.path, name, 0)
+      if ((await this.#files.stat(copy.path)) !== undefined) await target.remover.removeFolder(copy.path, name, 0)
     })
   }
 

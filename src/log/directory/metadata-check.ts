@@ -5,32 +5,32 @@ import { isOneBitFrom, partitionMetadataFile, partitionMetadataText } from '../c
 import type { LogEnvironment } from '../environment.ts'
 import { DamagedLogError, StorageError } from '../errors.ts'
 import type { LocalLog } from '../local-log.ts'
-import type { LogDirectory } from '../log-directory.ts'
 import type { LogSpec } from '../manager-types.ts'
+import type { LogDirectory } from './log-directory.ts'
 
-export function mayContradictMetadata({ logs, marks }: LogDirectory, name: string, spec: LogSpec): boolean {
-  const log = logs.get(name)!
+export function mayContradictMetadata({ replicas, marks }: LogDirectory, name: string, spec: LogSpec): boolean {
+  const log = replicas.log(name)!
   return isOneBitFrom(log.topicId, spec.topicId) || hasFutureEpoch(log, spec) || marks.get(name).gapOffset !== undefined
 }
 
-/** Corrects the topic id of a log that is not in use yet, and holds the log if an epoch or an offset is wrong. */
+/** Corrects the topic id of a log that is not in use yet, and quarantines the log if an epoch or an offset is wrong. */
 export async function checkAgainstMetadata(
   environment: LogEnvironment,
   directory: LogDirectory,
   name: string,
   spec: LogSpec,
 ): Promise<void> {
-  if (isOneBitFrom(directory.logs.get(name)!.topicId, spec.topicId)) {
+  if (isOneBitFrom(directory.replicas.log(name)!.topicId, spec.topicId)) {
     await correctTopicId(environment, directory, name, spec.topicId)
   }
-  const log = directory.logs.get(name)
+  const log = directory.replicas.log(name)
   const { gapOffset } = directory.marks.get(name)
   directory.marks.set(name, { gapOffset: undefined })
   // Epochs and gaps decide only between replicas, so they are no reason to take the only copy offline.
   if (log?.topicId !== spec.topicId || spec.isOnlyCopy === true || !environment.isInCluster) return
   if (hasFutureEpoch(log, spec)) {
     const cause = `it has leader epoch ${log.latestEpoch}, but the partition is at ${spec.leaderEpoch}`
-    await hold(directory, name, log.endOffsetForEpoch(spec.leaderEpoch!).endOffset, cause)
+    await quarantineFrom(directory, name, log.endOffsetForEpoch(spec.leaderEpoch!).endOffset, cause)
   } else if (
     gapOffset !== undefined &&
     gapOffset < log.logEndOffset &&
@@ -38,7 +38,7 @@ export async function checkAgainstMetadata(
     !spec.config.wasMirrored
   ) {
     // It would win an election by length.
-    await hold(directory, name, gapOffset, 'its last batch skips offsets')
+    await quarantineFrom(directory, name, gapOffset, 'its last batch skips offsets')
   }
 }
 
@@ -55,7 +55,7 @@ async function correctTopicId(
   topicId: Uuid,
 ): Promise<void> {
   const path = join(directory.path, name, partitionMetadataFile)
-  await directory.withhold(name, new StorageError(`File ${path} is damaged: its topic id is wrong`, path), true)
+  await directory.quarantine(name, 'outdated', new StorageError(`File ${path} is damaged: its topic id is wrong`, path))
   const file = await platform.files.open(path, 'write')
   try {
     await file.write([partitionMetadataText(topicId)], 0)
@@ -67,14 +67,12 @@ async function correctTopicId(
   await directory.reload(name)
 }
 
-async function hold(directory: LogDirectory, name: string, offset: Offset, cause: string): Promise<void> {
-  const log = directory.logs.get(name)!
+async function quarantineFrom(directory: LogDirectory, name: string, offset: Offset, cause: string): Promise<void> {
+  const log = directory.replicas.log(name)!
   const segment = log.segments.findLast(({ baseOffset }) => baseOffset <= offset) ?? log.segments[0]!
   const { position, endOffset } = await segment.endBefore(offset)
   const end = { segment: segment.baseOffset, position, endOffset, leaderEpoch: log.epochForOffset(offset - 1) }
   const path = join(directory.path, name)
   const message = `Log ${path} is damaged at offset ${offset}: ${cause}`
-  directory.marks.doubt(name, 'damaged')
-  await directory.marks.save()
-  await directory.withhold(name, new DamagedLogError(message, path, end), true)
+  await directory.quarantine(name, 'damaged', new DamagedLogError(message, path, end))
 }

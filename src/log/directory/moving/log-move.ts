@@ -1,11 +1,11 @@
 import { join } from 'node:path'
-import type { CleanerPace } from '../cleaning/cleaner-pace.ts'
-import type { LogEnvironment } from '../environment.ts'
-import type { LocalLog } from '../local-log.ts'
+import type { CleanerPace } from '../../cleaning/cleaner-pace.ts'
+import type { LogEnvironment } from '../../environment.ts'
+import type { LocalLog } from '../../local-log.ts'
+import type { Mutex } from '../../mutex.ts'
+import { removeOwnDirectory, renameOwn, renameOwnDirectorySync } from '../../own-files.ts'
+import { BufferedFile } from '../../segments/buffered-file.ts'
 import type { LogDirectory } from '../log-directory.ts'
-import type { Mutex } from '../mutex.ts'
-import { removeOwnDirectory, renameOwn, renameOwnDirectorySync } from '../own-files.ts'
-import { BufferedFile } from '../segments/buffered-file.ts'
 import type { FolderCopy } from './folder-copy.ts'
 
 /** The switch begins when no more than this is left to copy. */
@@ -59,36 +59,27 @@ async function switchOver(move: LogMove): Promise<boolean> {
   const { files } = environment.platform
   const { hasFiles } = log
   const folder = join(target.path, name)
-  const retired = source.deletedFolder(name)
-  let isRenamed = false
-  try {
-    if (hasFiles) await copy.update(log.directory, 'all')
-    else await removeOwnDirectory(environment, copy.path)
-    target.arriving = log
-    target.marks.set(name, source.marks.get(name))
-    await Promise.all([
-      target.saveCheckpoints(),
-      target.marks.save(),
-      target.notes.set(name, { peer: source.directoryId }),
-    ])
+  const retired = source.remover.deletedPath(name)
+  if (hasFiles) await copy.update(log.directory, 'all')
+  else await removeOwnDirectory(environment, copy.path)
+  const hasSwitched = await target.whileArriving(name, log, source, async () => {
     await source.notes.set(name, { copyId, peer: target.directoryId })
     if (hasFiles !== log.hasFiles) return false
-    if (hasFiles) {
-      renameOwnDirectorySync(files, copy.path, folder)
-      isRenamed = true
-      await files.syncDirectory(target.path)
+    if (hasFiles) renameOwnDirectorySync(files, copy.path, folder)
+    try {
+      if (hasFiles) await files.syncDirectory(target.path)
+      handOver(move, folder, retired)
+      return true
+    } catch (error) {
+      if (hasFiles && !target.failIfAtFault(error)) await target.guard(() => renameOwn(files, folder, copy.path))
+      throw error
     }
-    handOver(move, folder, retired)
-  } catch (error) {
-    if (isRenamed && !target.failIfAtFault(error)) await target.guard(() => renameOwn(files, folder, copy.path))
-    throw error
-  } finally {
-    target.arriving = undefined
-  }
+  })
+  if (!hasSwitched) return false
   // The move is done. A directory that fails from here on reports that itself.
-  await source.guard(() => source.dispose(retired, 0)).catch(() => {})
+  await source.guard(() => source.remover.removeRenamed(retired, 0)).catch(() => {})
   await Promise.allSettled([
-    source.saveCleanedOffsets(),
+    source.checkpoints.cleanedOffsets.run(),
     target.marks.save(),
     source.notes.set(name, { peer: target.directoryId }),
     target.notes.set(name, undefined),
@@ -108,8 +99,5 @@ function handOver({ environment, name, log, source, target, copy }: LogMove, fol
     throw error
   }
   log.useFolder(target, target.journal, folder, logFiles)
-  target.marks.set(name, source.marks.get(name))
-  source.marks.set(name, { topicId: undefined })
-  source.logs.delete(name)
-  target.logs.set(name, log)
+  target.adopt(name, source)
 }

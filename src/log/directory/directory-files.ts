@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import type { BrokerEpoch } from '../base/index.ts'
-import { type Files, replaceFile } from '../platform/index.ts'
+import type { BrokerEpoch } from '../../base/index.ts'
+import { type Files, replaceFile } from '../../platform/index.ts'
 import {
   cleanerFile,
   highWatermarkFile,
@@ -9,16 +9,16 @@ import {
   readOffsets,
   recoveryPointFile,
   writeLines,
-} from './checkpoint-files.ts'
-import { DiskReserve } from './disk-reserve.ts'
-import type { LogEnvironment } from './environment.ts'
-import { isDamage, refuseNewer } from './errors.ts'
-import { marksFile, ReplicaMarks } from './integrity/replica-marks.ts'
-import { adoptSyncNotes } from './integrity/sync-notes.ts'
-import { replayJournal } from './journal/replay.ts'
-import type { DirectoryFiles } from './log-share.ts'
-import { isMarkedWithJournal, markJournal } from './meta-properties.ts'
-import { parsePartitionName, removeOwnFile } from './own-files.ts'
+} from '../checkpoint-files.ts'
+import { DiskReserve } from '../disk-reserve.ts'
+import type { LogEnvironment } from '../environment.ts'
+import { isDamage, refuseNewer } from '../errors.ts'
+import { adoptSyncNotes } from '../integrity/sync-notes.ts'
+import { replayJournal } from '../journal/replay.ts'
+import type { DirectoryFiles } from '../log-share.ts'
+import { isMarkedWithJournal, markJournal } from '../meta-properties.ts'
+import { parsePartitionName, removeOwnFile } from '../own-files.ts'
+import { marksFile, ReplicaMarks } from './replica-marks.ts'
 
 /** Kafka's marker of a clean shutdown. It holds the broker epoch. */
 const cleanShutdownFile = '.kafka_cleanshutdown'
@@ -60,7 +60,7 @@ export function directoryFiles(
       ? remove(join(directory, name))
       : writeLines(files, directory, name, lines, version)
   // Nothing says which partitions had records in the damaged commit.
-  const holdAll = async (): Promise<void> => {
+  const markAllForRepair = async (): Promise<void> => {
     const marks = new ReplicaMarks({ saveLines }, environment.platform.timers, (write) => write())
     await marks.read(files, directory, () => true)
     for (const { name, kind } of (await files.list(directory)) ?? []) {
@@ -88,7 +88,7 @@ export function directoryFiles(
       }
       await adoptSyncNotes(environment, directory)
       const isExpected = await isMarkedWithJournal(files, directory)
-      const onDamage = goesOn ? holdAll : undefined
+      const onDamage = goesOn ? markAllForRepair : undefined
       await replayJournal(environment, directory, { afterCrash: { isExpected, onDamage, doubt } })
       await markJournal(files, directory, false)
       return { marker: text, isIntact }

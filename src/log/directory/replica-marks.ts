@@ -11,7 +11,7 @@ export const marksFile = { name: 'replica-marks-checkpoint', version: 1, isRemov
 export type DoubtReason = 'directory' | 'unsynced' | 'cut' | 'files-missing' | 'damaged'
 
 interface Marks {
-  /** Tells a changed `partition.metadata`. */
+  /** The id in `partition.metadata`, to detect a change of that file. */
   readonly topicId?: Uuid | undefined
   readonly doubt?: DoubtReason | undefined
   /** The log may acknowledge records before it syncs them. A crash turns this into doubt. */

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { FileError, type Files } from '../platform/index.ts'
-import { StorageError } from './errors.ts'
+import { FileError, type Files } from '../../platform/index.ts'
+import { StorageError } from '../errors.ts'
 import type { LogDirectory } from './log-directory.ts'
 
 /**
@@ -32,7 +32,7 @@ export class LetterCase {
   /** Adds a new partition. Throws `StorageError` if it would get the directory of another. */
   claim(name: string): void {
     const twin = this.#names.get(name.toLowerCase()) ?? name
-    const holder = twin !== name && this.#directories.find((each) => each.holds(twin) || each.isReopening(twin))
+    const holder = twin !== name && this.#directories.find((each) => each.replicas.has(twin) || each.isReopening(twin))
     if (holder && this.isIgnored) {
       const path = join(holder.path, twin)
       const message =

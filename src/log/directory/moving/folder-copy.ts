@@ -1,10 +1,10 @@
 import { join } from 'node:path'
-import type { Offset } from '../../base/index.ts'
-import { FileError, type FileHandle } from '../../platform/index.ts'
-import type { LogEnvironment } from '../environment.ts'
-import { isLeftoverFile, isPartitionFile, removeOwnFile } from '../own-files.ts'
-import type { PooledFile } from '../segments/handle-pool.ts'
-import type { Segment } from '../segments/segment.ts'
+import type { Offset } from '../../../base/index.ts'
+import { FileError, type FileHandle } from '../../../platform/index.ts'
+import type { LogEnvironment } from '../../environment.ts'
+import { isLeftoverFile, isPartitionFile, removeOwnFile } from '../../own-files.ts'
+import type { PooledFile } from '../../segments/handle-pool.ts'
+import type { Segment } from '../../segments/segment.ts'
 
 const chunkBytes = 256 * 1024
 /** Copied between two syncs, so that no sync holds up the other logs of the disk for long. */

@@ -1,40 +1,22 @@
-import { basename, join } from 'node:path'
-import {
-  type LeaderEpoch,
-  type Offset,
-  partitionName,
-  type TopicPartition,
-  type Uuid,
-  zeroUuid,
-} from '../../base/index.ts'
+import { basename } from 'node:path'
+import { type LeaderEpoch, partitionName, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
-import { leaderEpochFile } from '../checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
-import {
-  DamagedLogError,
-  type DamagedSegmentError,
-  EpochMismatchError,
-  JournalLossError,
-  type StorageError,
-} from '../errors.ts'
-import type { LocalLog } from '../local-log.ts'
-import type { LogDirectory } from '../log-directory.ts'
+import { type DamagedSegmentError, soundEndOf } from '../errors.ts'
+import { releaseDamaged } from '../integrity/cut-records.ts'
 import type { DamagedPartition, DirectoryIntegrity, LogDamage, LogSpec } from '../manager-types.ts'
-import { parsePartitionName, removeOwnFile } from '../own-files.ts'
-import { cutPartition, releaseDamaged } from './cut-records.ts'
+import { parsePartitionName } from '../own-files.ts'
+import type { LogDirectory } from './log-directory.ts'
 import { checkAgainstMetadata, mayContradictMetadata } from './metadata-check.ts'
+import type { OpenReplica } from './replicas.ts'
 
 /**
- * Keeps track of which replicas of a thread may have lost acknowledged records, and holds and repairs damaged logs.
+ * Keeps track of which replicas of a thread may have lost acknowledged records, and of damaged ones.
  * A mark in any directory counts, because a partition may have changed directories.
  */
 export class ReplicaIntegrity {
   readonly #environment: LogEnvironment
   readonly #directories: readonly LogDirectory[]
-  /** The latest config of each log that waits for its mark. */
-  readonly #wanted = new WeakMap<LocalLog, TopicConfig>()
-  /** Damage in logs that are still online. */
-  readonly #found = new WeakMap<TopicPartition, DamagedSegmentError>()
 
   constructor(environment: LogEnvironment, directories: readonly LogDirectory[]) {
     this.#environment = environment
@@ -45,13 +27,21 @@ export class ReplicaIntegrity {
     return this.#directories.filter(({ isOnline }) => isOnline)
   }
 
+  #openIn(name: string): LogDirectory | undefined {
+    return this.#directories.find(({ replicas }) => replicas.log(name) !== undefined)
+  }
+
+  #faultyIn(name: string, state: 'damaged' | 'awaiting-repair'): LogDirectory | undefined {
+    return this.#directories.find(({ replicas }) => replicas.fault(name)?.state === state)
+  }
+
   report(): DirectoryIntegrity[] {
     const doubted = new Set(
       this.#directories.flatMap(({ marks }) => marks.names()).filter((name) => this.isInDoubt(name)),
     )
     // The metadata may name any directory for a partition, and one that left for a lost directory has only its note here.
     for (const name of this.#directories.flatMap(({ notes }) => notes.names())) {
-      if (!this.#directories.some((each) => each.holds(name))) doubted.add(name)
+      if (!this.#directories.some((each) => each.replicas.has(name))) doubted.add(name)
     }
     const inDoubt = [...doubted].flatMap((name) => parsePartitionName(name) ?? [])
     return this.#online.map(({ directoryId, isIntact }) => ({ directoryId, isIntact, inDoubt }))
@@ -62,11 +52,11 @@ export class ReplicaIntegrity {
   }
 
   async clearDoubt(name: string): Promise<void> {
-    if (this.#directories.some(({ faults }) => faults.has(name))) return
+    if (this.#directories.some(({ replicas }) => replicas.fault(name) !== undefined)) return
     const marked = this.#directories.filter(({ marks }) => marks.get(name).doubt !== undefined)
     const repaired = marked.filter(({ marks }) => marks.get(name).doubt === 'damaged')
     for (const { marks } of marked) marks.set(name, { doubt: undefined })
-    const log = this.#directories.find(({ logs }) => logs.has(name))?.logs.get(name)
+    const log = this.#openIn(name)?.replicas.log(name)
     for (const directory of marked.filter(({ isOnline }) => isOnline)) {
       if (log !== undefined && repaired.includes(directory))
         await directory.guard(() => releaseDamaged(this.#environment, directory.path, name, log))
@@ -74,7 +64,7 @@ export class ReplicaIntegrity {
     }
   }
 
-  /** True if the replica is held unloaded, because the journal of its directory was damaged. */
+  /** True if the replica is not loaded, because the journal of its directory was damaged. */
   awaitsRepair(name: string): boolean {
     return this.#directories.some(({ marks }) => marks.get(name).awaitsRepair)
   }
@@ -83,18 +73,18 @@ export class ReplicaIntegrity {
    * Loads a replica that waits after a damaged journal. Only for one that has others to copy from, because recovery cuts
    * it at the first lost batch. Throws `StorageError` if its directory fails.
    */
-  async loadHeld(name: string): Promise<void> {
-    const directory = this.#directories.find(({ faults }) => faults.get(name)?.error instanceof JournalLossError)
+  async loadAwaiting(name: string): Promise<void> {
+    const directory = this.#faultyIn(name, 'awaiting-repair')
     // A move may have left a newer log in another directory.
-    if (directory?.isOnline !== true || this.#directories.some(({ logs }) => logs.has(name))) return
+    if (directory?.isOnline !== true || this.#openIn(name) !== undefined) return
     directory.marks.set(name, { awaitsRepair: undefined })
     await directory.guard(() => directory.reload(name))
-    if (directory.logs.has(name) || !directory.faults.has(name)) this.#environment.probe.damagedLogs.value--
+    if (directory.replicas.fault(name) === undefined) this.#environment.probe.damagedLogs.value--
   }
 
   /** See `checkAgainstMetadata`. Undefined if there is nothing to do. Throws `StorageError` if a directory fails. */
   checkLoaded(name: string, spec: LogSpec): Promise<void> | undefined {
-    const directory = this.#directories.find(({ logs }) => logs.has(name))
+    const directory = this.#openIn(name)
     if (directory?.isOnline !== true || !mayContradictMetadata(directory, name, spec)) return undefined
     return directory.guard(async () => {
       await checkAgainstMetadata(this.#environment, directory, name, spec)
@@ -114,11 +104,11 @@ export class ReplicaIntegrity {
 
   /** `assigned` has the names of all partitions that the node should have. */
   async settle(assigned: ReadonlyMap<string, Uuid>): Promise<void> {
-    const isHeld = (name: string) => this.#directories.some((each) => each.holds(name) || each.isReopening(name))
-    const unopened = [...assigned.keys()].filter((name) => !isHeld(name))
+    const isHere = (name: string) => this.#directories.some((each) => each.replicas.has(name) || each.isReopening(name))
+    const unopened = [...assigned.keys()].filter((name) => !isHere(name))
     const settled = this.#online.map((directory) => {
       const { marks, isIntact } = directory
-      for (const name of marks.names()) if (!assigned.has(name) && !isHeld(name)) marks.forget(name)
+      for (const name of marks.names()) if (!assigned.has(name) && !isHere(name)) marks.forget(name)
       if (!isIntact) for (const name of unopened) marks.doubt(name, 'directory')
       return directory.markIntact()
     })
@@ -141,72 +131,72 @@ export class ReplicaIntegrity {
    * Gives a log its config. One that is to acknowledge without syncing goes on syncing until its mark is durable. Never
    * rejects, since a directory reports its own fault.
    */
-  configure(log: LocalLog, config: TopicConfig): Promise<unknown> | undefined {
+  configure(replica: OpenReplica, config: TopicConfig): Promise<unknown> | undefined {
+    const { log } = replica
     const name = partitionName(log.topic, log.partition)
     const isMarked = ({ marks }: LogDirectory) => marks.get(name).isUnsynced === true
-    this.#wanted.set(log, config)
+    replica.wantedConfig = config
     if (config.flushMessages === 1) {
       log.updateConfig(config)
-      if (log.isOnline && this.#directories.some(isMarked)) void this.#unmarkOnceSynced(log, name, config)
+      if (log.isOnline && this.#directories.some(isMarked)) void this.#unmarkOnceSynced(replica, name, config)
       return undefined
     }
-    const holder = this.#directories.find(({ logs }) => logs.get(name) === log)
+    const holder = this.#directories.find(({ replicas }) => replicas.log(name) === log)
     const wasUnsynced = !log.needsSync && holder !== undefined && isMarked(holder)
     log.updateConfig(wasUnsynced ? config : { ...config, flushMessages: 1 })
     // In all directories, because the log may be moving.
     for (const { marks } of this.#directories) marks.set(name, { isUnsynced: true })
     return Promise.allSettled(this.#online.map(({ marks }) => marks.save())).then(() => {
-      if (!wasUnsynced && this.#wanted.get(log) === config) log.updateConfig(config)
+      if (!wasUnsynced && replica.wantedConfig === config) log.updateConfig(config)
     })
   }
 
-  async #unmarkOnceSynced(log: LocalLog, name: string, config: TopicConfig): Promise<void> {
+  async #unmarkOnceSynced(replica: OpenReplica, name: string, config: TopicConfig): Promise<void> {
+    const { log } = replica
     const isSynced = await log.flush().then(
       () => true,
       () => false,
     )
-    if (!isSynced || this.#wanted.get(log) !== config || !log.isOnline) return
+    if (!isSynced || replica.wantedConfig !== config || !log.isOnline) return
     for (const { marks } of this.#directories) marks.set(name, { isUnsynced: undefined })
   }
 
   damageOf(name: string): LogDamage | undefined {
-    const holder = this.#holderOfDamaged(name)
-    if (holder === undefined) return undefined
-    const { error, topicId, offsets } = holder.faults.get(name)!
+    const fault = this.#faultyIn(name, 'damaged')?.replicas.fault(name)
+    if (fault === undefined) return undefined
+    const { error, topicId, offsets } = fault
     const { leaderEpoch = -1 as LeaderEpoch, endOffset = 0 } = soundEndOf(error) ?? {}
     const highWatermark = Math.max(0, offsets.highWatermark)
     return { ...parsePartitionName(name)!, topicId, error, leaderEpoch, endOffset, highWatermark }
   }
 
-  /** A log that waits after a damaged journal was never read, so nothing says where to cut it. */
-  #holderOfDamaged(name: string): LogDirectory | undefined {
-    return this.#directories.find(({ faults }) => {
-      const fault = faults.get(name)
-      return fault?.isDamaged && !(fault.error instanceof JournalLossError)
-    })
-  }
-
-  /** Damage that was found in a log that is still online. */
-  damageIn(log: TopicPartition): DamagedSegmentError | undefined {
-    return this.#found.get(log)
-  }
-
-  noteDamage(log: TopicPartition, error: DamagedSegmentError): void {
-    if (this.#found.has(log)) return
-    this.#found.set(log, error)
+  noteDamage({ replicas }: LogDirectory, name: string, log: TopicPartition, error: DamagedSegmentError): void {
+    const replica = replicas.opened(name)
+    if (replica?.log !== log || replica.damage !== undefined) return
+    replica.damage = error
     this.countDamaged()
   }
 
+  /** The scrubber has checked an open replica in a pass that began at `scrubbedMs`. `saveMarks` stores that. */
+  noteScrubbed({ marks }: LogDirectory, name: string, replica: OpenReplica, scrubbedMs: number): void {
+    replica.scrubbedMs = scrubbedMs
+    if (replica.damage === undefined) marks.set(name, { scrubbedMs })
+  }
+
+  async saveMarks(): Promise<void> {
+    for (const { marks, isOnline } of this.#directories) if (isOnline) await marks.save()
+  }
+
   /** The damage of a directory's logs, offline or not. Damage in a segment that was removed since is over. */
-  damagedIn({ faults, logs }: LogDirectory): DamagedPartition[] {
-    const held = [...faults].filter(([, { isDamaged }]) => isDamaged)
-    const damaged = held.map(([name, { error }]) => ({ name, message: error.message, isOffline: true }))
-    for (const [name, log] of logs) {
-      const error = this.#found.get(log)
-      if (error === undefined) continue
-      if (log.segments.some(({ logName }) => logName === basename(error.path))) {
-        damaged.push({ name, message: error.message, isOffline: false })
-      } else this.#found.delete(log)
+  damagedIn({ replicas }: LogDirectory): DamagedPartition[] {
+    const offline = replicas.faults().filter(([, { state }]) => state === 'damaged' || state === 'awaiting-repair')
+    const damaged = offline.map(([name, { error }]) => ({ name, message: error.message, isOffline: true }))
+    for (const [name, replica] of replicas.allOpened()) {
+      const { log, damage } = replica
+      if (damage === undefined) continue
+      if (log.segments.some(({ logName }) => logName === basename(damage.path))) {
+        damaged.push({ name, message: damage.message, isOffline: false })
+      } else replica.damage = undefined
     }
     return damaged
   }
@@ -215,39 +205,13 @@ export class ReplicaIntegrity {
     this.#environment.probe.damagedLogs.value = this.#directories.flatMap((each) => this.damagedIn(each)).length
   }
 
-  /** Takes a log in which a read found damage offline. Throws `StorageError` if its directory fails. */
-  async hold(name: string, directory: LogDirectory, error: DamagedSegmentError): Promise<void> {
-    const log = directory.logs.get(name)!
-    const damagedSegment: Offset = Number.parseInt(basename(error.path), 10)
-    directory.marks.set(name, { doubt: 'damaged', damagedSegment })
-    await directory.marks.save()
-    // A replay of its journal entries would undo the cut.
-    await log.withoutCleaning(() => log.withFiles(() => log.withoutJournal(async () => log.goOffline(error))))
-    await directory.guard(() => directory.reloadDamaged(name, error))
-  }
-
   /** Cuts a damaged log and loads the rest. Throws `StorageError`. */
-  async repair(name: string): Promise<void> {
-    const directory = this.#holderOfDamaged(name)
+  async repair(name: string, isEligible: boolean): Promise<void> {
+    const directory = this.#faultyIn(name, 'damaged')
     if (directory === undefined) return
-    const { error } = directory.faults.get(name)!
-    const end = soundEndOf(error)
-    await directory.guard(() =>
-      directory.reloadCut(name, end, async (path) => {
-        const keptIn = await cutPartition(this.#environment, path, end, 'damaged')
-        // The load rebuilds the file from the batches.
-        if (error instanceof EpochMismatchError) await removeOwnFile(this.#environment, join(path, leaderEpochFile))
-        const fields = { partition: name, logEndOffset: end?.endOffset ?? 0, keptIn, error: error.message }
-        this.#environment.logger.warn(fields, 'damaged log truncated, to be copied from its leader')
-      }),
-    )
-    this.#environment.probe.repairs.value++
+    await directory.guard(() => directory.repair(name, isEligible))
     this.countDamaged()
   }
-}
-
-function soundEndOf(error: StorageError) {
-  return error instanceof DamagedLogError ? error.soundEnd : undefined
 }
 
 /** Joins the reports of all threads. A directory counts only if it is online on each. */

@@ -1,0 +1,126 @@
+import { join } from 'node:path'
+import type { Offset } from '../../base/index.ts'
+import {
+  cleanerFile,
+  highWatermarkFile,
+  linesInTurns,
+  logStartFile,
+  readOffsets,
+  recoveryPointFile,
+} from '../checkpoint-files.ts'
+import { Coalesced } from '../coalesced.ts'
+import type { LogEnvironment } from '../environment.ts'
+import type { SyncNotes } from '../integrity/sync-notes.ts'
+import { type DirectoryFiles, ownsEntry } from '../log-share.ts'
+import type { ReplicaMarks } from './replica-marks.ts'
+import type { Replicas, StoredOffsets } from './replicas.ts'
+
+/** Contents of the four files, by partition name. */
+export type CheckpointedOffsets = Record<
+  'recoveryPoints' | 'logStarts' | 'highWatermarks' | 'cleanedOffsets',
+  ReadonlyMap<string, Offset>
+>
+
+interface CheckpointsOptions {
+  readonly environment: LogEnvironment
+  readonly path: string
+  readonly files: DirectoryFiles
+  readonly replicas: Replicas
+  readonly marks: ReplicaMarks
+  readonly syncNotes: SyncNotes
+  /** Runs a write of the file at `path`, and takes the directory offline if it fails. */
+  guard(write: () => Promise<void>, path: string): Promise<void>
+}
+
+/** A directory's checkpoints of offsets. Each `run` stores the offsets of all replicas as they are then, durably. */
+export class Checkpoints {
+  readonly recoveryPoints: Coalesced
+  readonly logStarts: Coalesced
+  readonly highWatermarks: Coalesced
+  readonly cleanedOffsets: Coalesced
+  readonly #options: CheckpointsOptions
+  #savedRecoverySum = 0
+  #savedWatermarkSum = 0
+
+  constructor(options: CheckpointsOptions) {
+    this.#options = options
+    this.recoveryPoints = this.#checkpoint(recoveryPointFile, (log) => log.recoveryPoint, options.syncNotes)
+    // Stored even if it equals the first segment's offset: renames of earlier segments may not be durable yet.
+    this.logStarts = this.#checkpoint(logStartFile, (log) => (log.logStartToStore > 0 ? log.logStartToStore : -1))
+    this.highWatermarks = this.#checkpoint(highWatermarkFile, (log) => log.highWatermark)
+    this.cleanedOffsets = this.#checkpoint(cleanerFile, (log) => log.cleanedOffset)
+  }
+
+  async read(): Promise<CheckpointedOffsets> {
+    const { environment, path } = this.#options
+    const read = (name: string) => readOffsets(environment.platform.files, path, name)
+    const [recoveryPoints, logStarts, highWatermarks, cleanedOffsets] = await Promise.all([
+      read(recoveryPointFile),
+      read(logStartFile),
+      read(highWatermarkFile),
+      read(cleanerFile),
+    ])
+    return { recoveryPoints, logStarts, highWatermarks, cleanedOffsets }
+  }
+
+  /** Drops the lines of deleted partitions after a load. They would be applied to a later partition of the same name. */
+  async correct(stored: CheckpointedOffsets): Promise<void> {
+    const { environment, replicas } = this.#options
+    const isUnknown = (name: string) => !replicas.has(name) && ownsEntry(environment.share, name)
+    for (const kind of ['recoveryPoints', 'logStarts', 'highWatermarks', 'cleanedOffsets'] as const) {
+      // An older release stores too high a start for a tiered log, and only the load can recognize it.
+      const isWrong = ([name, offset]: [string, Offset]) =>
+        isUnknown(name) || (kind === 'logStarts' && offset > (replicas.log(name)?.logStartOffset ?? offset))
+      if ([...stored[kind]].some(isWrong)) await this[kind].run()
+    }
+  }
+
+  async saveAll(): Promise<void> {
+    const checkpoints = [this.recoveryPoints, this.logStarts, this.highWatermarks, this.cleanedOffsets]
+    await Promise.all(checkpoints.map((checkpoint) => checkpoint.run()))
+  }
+
+  /** Saves all but the cleaned offsets, which each compaction saves itself. */
+  saveBounds(): Promise<unknown> {
+    return Promise.all([this.recoveryPoints.run(), this.logStarts.run(), this.highWatermarks.run()])
+  }
+
+  /** Saves only after a change, so that an idle node writes nothing. */
+  async saveChangedRecoveryPoints(): Promise<void> {
+    const sum = this.#sum((log) => log.recoveryPoint)
+    if (sum === this.#savedRecoverySum) return
+    await this.recoveryPoints.run()
+    this.#savedRecoverySum = sum
+  }
+
+  /** Saves only after a change, so that an idle node writes nothing. */
+  async saveChangedHighWatermarks(): Promise<void> {
+    const { replicas, marks } = this.#options
+    const sum = this.#sum((log) => log.highWatermark)
+    if (sum === this.#savedWatermarkSum) return
+    for (const [name, { log, topicId }] of replicas.allOpened()) {
+      if (log.hasFiles && marks.get(name).topicId === undefined) marks.set(name, { topicId })
+    }
+    await marks.save()
+    await this.highWatermarks.run()
+    this.#savedWatermarkSum = sum
+  }
+
+  /** The sum changes whenever an offset rises. Lowering an offset saves a checkpoint anyway. */
+  #sum(offsetOf: (offsets: StoredOffsets) => Offset): number {
+    return this.#options.replicas.logs().reduce((sum, log) => (log.hasFiles ? sum + offsetOf(log) : sum), 0)
+  }
+
+  /** Writes one offset for each partition that is on disk. -1 is left out. */
+  #checkpoint(file: string, offsetOf: (offsets: StoredOffsets) => Offset, notes?: SyncNotes): Coalesced {
+    const { environment, path, files, replicas, guard } = this.#options
+    const write = async () => {
+      const offsets = new Map<string, Offset>()
+      for (const [name, stored] of replicas.stored()) if (offsetOf(stored) >= 0) offsets.set(name, offsetOf(stored))
+      const lines = await linesInTurns(environment.platform.timers, offsets)
+      await files.saveLines({ name: file, version: 0, isRemovedIfEmpty: false }, lines)
+    }
+    const save = notes === undefined ? write : () => notes.replaceBy(write)
+    return new Coalesced(() => guard(save, join(path, file)))
+  }
+}

@@ -1,0 +1,390 @@
+import { basename, join, sep } from 'node:path'
+import { type BrokerEpoch, forEachBounded, type TopicPartition, type Uuid } from '../../base/index.ts'
+import type { TopicConfig } from '../../config/index.ts'
+import { FileError, isOutOfFiles } from '../../platform/index.ts'
+import type { Logger } from '../../telemetry/index.ts'
+import type { LogEnvironment, LogHost } from '../environment.ts'
+import { DamagedLogError, DamagedSegmentError, type StorageError, soundEndOf, storageErrorOf } from '../errors.ts'
+import { SyncNotes } from '../integrity/sync-notes.ts'
+import { Journal } from '../journal/journal.ts'
+import { replayJournal } from '../journal/replay.ts'
+import type { LocalLog } from '../local-log.ts'
+import { type DirectoryFiles, ownsEntry, ownsJournalFile } from '../log-share.ts'
+import { parsePartitionName } from '../own-files.ts'
+import { FolderRemover } from '../removal/folder-remover.ts'
+import { admit, type RemovalTarget } from '../removal/removal.ts'
+import { Checkpoints } from './checkpoints.ts'
+import { brokerEpochOf, directoryFiles } from './directory-files.ts'
+import { hintOf, Loader, maxConcurrentLogs } from './loader.ts'
+import { MoveNotes } from './moving/move-notes.ts'
+import { ReplicaMarks } from './replica-marks.ts'
+import { type FaultyReplica, type OpenReplica, Replicas, type ReplicaView } from './replicas.ts'
+
+interface LogDirectoryOptions {
+  readonly environment: LogEnvironment
+  readonly path: string
+  readonly directoryId: Uuid
+  /** Config for the partitions found on disk. */
+  readonly defaultConfig: TopicConfig
+  onOffline(error: StorageError): void
+  onDamage(log: TopicPartition, error: DamagedSegmentError): void
+}
+
+/**
+ * One log directory, with the replicas in it. With several threads, each has one for its own replicas. It is online until
+ * a write or sync fails, and then offline with all its logs. If the disk is only full, they can be read, and `reopen`
+ * replaces them with new logs. `docs/internals/data-directory.md` lists the files.
+ */
+export class LogDirectory implements LogHost {
+  readonly path: string
+  readonly directoryId: Uuid
+  readonly files: DirectoryFiles
+  readonly checkpoints: Checkpoints
+  readonly marks: ReplicaMarks
+  readonly notes: MoveNotes
+  readonly syncNotes: SyncNotes
+  readonly remover: FolderRemover
+  readonly onDamage: LogHost['onDamage']
+  readonly #environment: LogEnvironment
+  readonly #logger: Logger
+  readonly #onOffline: (error: StorageError) => void
+  readonly #replicas = new Replicas()
+  readonly #loader: Loader
+  #journal: Journal
+  #error: StorageError | undefined
+  #isIntact = false
+  #isMarkedIntact = false
+  #isReopening = false
+  #needsRestart = false
+  #cleanMarker: string | undefined
+
+  constructor({ environment, path, directoryId, defaultConfig, onOffline, onDamage }: LogDirectoryOptions) {
+    this.#environment = environment
+    this.path = path
+    this.directoryId = directoryId
+    this.#onOffline = onOffline
+    this.onDamage = onDamage
+    const logger = environment.logger.child({ directory: path })
+    const files = environment.share?.filesOf(path) ?? directoryFiles(environment, path)
+    const guard = (write: () => Promise<void>, file = path) => this.#write(write, file, this.isFull)
+    this.#logger = logger
+    this.files = files
+    this.syncNotes = new SyncNotes(environment, path)
+    this.marks = new ReplicaMarks(files, environment.platform.timers, (write) =>
+      this.#loader.isLoading ? write() : guard(write),
+    )
+    const { marks, syncNotes } = this
+    this.checkpoints = new Checkpoints({ environment, path, files, replicas: this.#replicas, marks, syncNotes, guard })
+    this.#journal = this.#newJournal()
+    this.notes = new MoveNotes(files, (write) => this.guard(write))
+    this.remover = new FolderRemover(environment, logger, this)
+    this.#loader = new Loader({ environment, logger, directory: this, replicas: this.#replicas, defaultConfig })
+  }
+
+  #newJournal(): Journal {
+    return new Journal(this.#environment, this.path, {
+      fail: (error) => this.fail(error),
+      markJournal: (hasJournal) => this.files.markJournal(hasJournal),
+    })
+  }
+
+  get replicas(): ReplicaView {
+    return this.#replicas
+  }
+
+  get journal(): Journal {
+    return this.#journal
+  }
+
+  /** The reason why the directory is offline; undefined if it is online. */
+  get error(): StorageError | undefined {
+    return this.#error
+  }
+
+  get isOnline(): boolean {
+    return this.#error === undefined
+  }
+
+  /** See `DirectoryIntegrity`. */
+  get isIntact(): boolean {
+    return this.#isIntact
+  }
+
+  /** Broker epoch of the previous run, if it shut down cleanly and recorded one; null otherwise. */
+  get cleanBrokerEpoch(): BrokerEpoch | null {
+    return brokerEpochOf(this.#cleanMarker)
+  }
+
+  /** Loads every partition. A damaged one is logged and stays faulty. Throws if the disk can't be read. */
+  async load(): Promise<void> {
+    const { platform, share, repairsItself } = this.#environment
+    const { marks } = this
+    const isOwn = (name: string) => ownsEntry(share, name)
+    const { marker, isIntact } = await this.files.open(repairsItself)
+    const isClean = marker !== undefined
+    this.#isIntact = isIntact
+    this.#cleanMarker = marker
+    const [stored] = await Promise.all([
+      this.checkpoints.read(),
+      this.notes.read(platform.files, this.path, isOwn),
+      marks.read(platform.files, this.path, isOwn),
+    ])
+    if (!isClean) for (const name of marks.names()) if (marks.get(name).isUnsynced) marks.doubt(name, 'unsynced')
+    await this.#loader.start(isClean, stored)
+    if (isClean) await this.files.markInUse()
+    await this.checkpoints.correct(stored)
+    const partitions = this.#replicas.logs().length
+    if (partitions > 0) this.#logger.info({ partitions, clean: isClean }, 'logs loaded')
+  }
+
+  /** Stores the marks, and the promise that they name every replica in doubt. */
+  async markIntact(): Promise<void> {
+    await this.marks.save(!this.#isMarkedIntact)
+    if (!this.#isMarkedIntact) await this.guard(() => this.files.markIntact(true))
+    this.#isIntact = this.#isMarkedIntact = true
+  }
+
+  markInDoubt(): Promise<void> {
+    this.#isIntact = this.#isMarkedIntact = false
+    return this.files.markIntact(false)
+  }
+
+  // Replicas
+
+  create(name: string, topicId: Uuid, config: TopicConfig): OpenReplica {
+    return this.#loader.create(name, topicId, config)
+  }
+
+  /** Tries again to load a faulty replica. */
+  reload(name: string): Promise<void> {
+    return this.#loader.reload(name)
+  }
+
+  /** Takes an open log out of use, and keeps its files. Any move of it must have ended. Throws `StorageError`. */
+  async quarantine(name: string, cause: 'damaged' | 'outdated', error: StorageError): Promise<void> {
+    const log = this.#replicas.log(name)!
+    const damagedSegment = error instanceof DamagedSegmentError ? Number.parseInt(basename(error.path), 10) : undefined
+    if (cause === 'damaged') {
+      this.marks.set(name, { doubt: 'damaged', damagedSegment })
+      await this.marks.save()
+      // A replay of its journal entries would undo the repair.
+      await log.withoutCleaning(() => log.withFiles(() => log.withoutJournal(async () => log.goOffline(error))))
+      if (this.#error !== undefined) throw this.#error
+    }
+    const hint = hintOf(log)
+    this.#replicas.quarantine(name, cause, error)
+    await log.abandon()
+    if (damagedSegment === undefined) return
+    // A read knows only the damaged byte. A load finds the last sound batch.
+    await this.guard(() => this.#loader.reload(name, hint))
+    const loaded = this.#replicas.log(name)
+    if (loaded === undefined) return
+    // The load succeeded, but the replica is already marked damaged, so repair it anyway.
+    const { baseOffset: segment, sizeBytes: position, endOffset } = loaded.segments.at(-1)!
+    const end = { segment, position, endOffset, leaderEpoch: loaded.epochForOffset(endOffset - 1) }
+    this.#replicas.quarantine(name, cause, new DamagedLogError(error.message, error.path, end))
+    await loaded.abandon()
+  }
+
+  /** Lowers the checkpoints of a damaged replica to its last sound batch, cuts it there, and loads the rest. */
+  async repair(name: string, isEligible: boolean): Promise<void> {
+    const fault = this.#replicas.fault(name)!
+    const end = soundEndOf(fault.error)
+    const endOffset = end?.endOffset ?? -1
+    if (!admit(this.#environment, targetOf(name, fault), { cause: 'repair', offset: endOffset, isEligible })) return
+    const offsets = {
+      recoveryPoint: end?.segment ?? -1,
+      highWatermark: Math.min(fault.offsets.highWatermark, endOffset),
+      cleanedOffset: Math.min(fault.offsets.cleanedOffset, endOffset),
+      logStartToStore: end === undefined ? -1 : fault.offsets.logStartToStore,
+    }
+    this.#replicas.fail(name, { ...fault, offsets })
+    this.marks.set(name, { doubt: 'damaged', damagedSegment: undefined })
+    await this.marks.save()
+    await this.checkpoints.saveAll()
+    await this.remover.cutDamaged(name, fault.error)
+    if (end === undefined) this.#replicas.remove(name)
+    else await this.reload(name)
+    this.#environment.probe.repairs.value++
+  }
+
+  /** Runs the switch of a move to this directory. The checkpoints have `log` meanwhile, and `work` may call `adopt`. */
+  async whileArriving<T>(name: string, log: LocalLog, source: LogDirectory, work: () => Promise<T>): Promise<T> {
+    this.#replicas.expect(name, log)
+    try {
+      this.marks.set(name, source.marks.get(name))
+      const note = { peer: source.directoryId }
+      await Promise.all([this.checkpoints.saveAll(), this.marks.save(), this.notes.set(name, note)])
+      return await work()
+    } finally {
+      if (this.#replicas.stateOf(name) === 'arriving') this.#replicas.remove(name)
+    }
+  }
+
+  /** Takes an arriving replica, with its marks, from `source`. */
+  adopt(name: string, source: LogDirectory): void {
+    this.marks.set(name, source.marks.get(name))
+    source.marks.set(name, { topicId: undefined })
+    this.#replicas.adopt(name, source.#replicas.release(name))
+  }
+
+  /** Deletes an open or faulty replica; its folder is removed after `delayMs`. Durable when it resolves. */
+  async delete(name: string, cause: 'deletion' | 'superseded', delayMs: number): Promise<void> {
+    const replica = this.#replicas.get(name)
+    if (replica === undefined || !admit(this.#environment, targetOf(name, replica), { cause })) return
+    const log = this.#replicas.log(name)
+    const wasOnDisk = log?.hasFiles ?? true
+    this.#replicas.remove(name)
+    const hadMarks = this.marks.set(name, { damagedSegment: undefined, awaitsRepair: undefined, gapOffset: undefined })
+    this.marks.set(name, { topicId: undefined })
+    const { journal } = this
+    const fence = log?.leaveJournal()
+    await log?.abandon()
+    const folder = join(this.path, name)
+    const remove = async () => {
+      if (wasOnDisk) await this.remover.removeFolder(folder, name, delayMs)
+      else if (log?.hasFolder) await this.remover.removeUnsynced(name)
+      // An offline directory removes its journal before it takes another append.
+      if (this.isOnline && journal === this.#journal) await fence?.()
+      if (hadMarks) await this.marks.save()
+      if (!wasOnDisk) return
+      this.#logger.info({ partition: name, sizeBytes: log?.sizeBytes, delayMs }, 'partition deleted')
+      if (log === undefined || log.cleanedOffset >= 0) await this.checkpoints.cleanedOffsets.run()
+    }
+    await this.#write(remove, folder, true)
+  }
+
+  // Faults of the disk
+
+  fail(error: StorageError): void {
+    this.#noteFault(error)
+    if (this.#error !== undefined) return
+    this.#error = error
+    const logs = this.#replicas.logs()
+    this.#logger.error({ error, partitions: logs.length }, 'log directory is offline')
+    this.#journal.fail(error)
+    // At once, because a metadata log on this disk is about to record the failure.
+    if (error.isDiskFull) void this.files.releaseReserve().catch(() => {})
+    for (const log of logs) log.goOffline(error)
+    this.#onOffline(error)
+  }
+
+  /** The directory failed on another thread. If that one can't reopen it, this one must not either. */
+  followFailure(error: StorageError): void {
+    if (!error.isDiskFull && !error.isOutOfFiles) this.#needsRestart = true
+    this.fail(error)
+  }
+
+  /** Goes offline, and returns true, if `error` is a disk fault in this directory. */
+  failIfAtFault(error: unknown): boolean {
+    const isHere = error instanceof FileError && `${error.path}${sep}`.startsWith(`${this.path}${sep}`)
+    if (!isHere || isOutOfFiles(error)) return false
+    this.fail(storageErrorOf(error, error.path))
+    return true
+  }
+
+  /** Runs `work` if the directory is online, and takes it offline if `work` fails. Throws `StorageError`. */
+  guard(work: () => Promise<void>): Promise<void> {
+    return this.#write(work, this.path, false)
+  }
+
+  async #write(work: () => Promise<void>, path: string, evenIfOffline: boolean): Promise<void> {
+    if (this.#error !== undefined && !evenIfOffline) throw this.#error
+    try {
+      await work()
+    } catch (error) {
+      const failure = storageErrorOf(error, path)
+      this.fail(failure)
+      throw failure
+    }
+  }
+
+  #noteFault({ cause }: StorageError): void {
+    if (cause instanceof FileError && cause.operation === 'sync' && !isOutOfFiles(cause)) this.#needsRestart = true
+  }
+
+  /** True if a disk that was full has room again, and files can be opened. */
+  hasRoom(): Promise<boolean> {
+    return this.files.hasRoom(this.#replicas.logs().reduce((sum, log) => sum + log.behindBytes, 0))
+  }
+
+  /** True while it is offline only for lack of space. Deletion and retention go on then, with their checkpoints. */
+  get isFull(): boolean {
+    return this.#error?.isDiskFull === true && this.canReopen && !this.#isReopening
+  }
+
+  /**
+   * True if it went offline for lack of space or file descriptors. Any failed sync needs a restart, because the system
+   * may then show data that never reached the disk.
+   */
+  get canReopen(): boolean {
+    const isPassing = this.#error?.isDiskFull === true || this.#error?.isOutOfFiles === true
+    return isPassing && !this.#needsRestart && !this.#replicas.logs().some((log) => log.syncFailed)
+  }
+
+  /** True if the directory is being reopened, and has the partition in any state. */
+  isReopening(name: string): boolean {
+    return this.#isReopening && this.#replicas.stateOf(name) !== 'none'
+  }
+
+  /** Opens every log anew, as after a crash at this moment. Throws if the disk fails again. */
+  async reopen(): Promise<void> {
+    this.#isReopening = true
+    const before = new Map(this.#replicas.allOpened().map(([name, { log }]) => [name, log]))
+    let undo: (() => void) | undefined
+    try {
+      // Followers may have copied these batches, so the logs must not come back without them.
+      await forEachBounded(before.values(), maxConcurrentLogs, (log) => log.writeBehind())
+      await this.#journal.close()
+      for (const log of before.values()) await log.abandon()
+      undo = this.#replicas.beginReopen()
+      const isWanted = (number: number) => ownsJournalFile(this.#environment.share, number)
+      await replayJournal(this.#environment, this.path, { isWanted })
+      await this.files.markJournal(false)
+      this.#journal = this.#newJournal()
+      await this.#loader.reopen(before)
+      this.#error = undefined
+      this.#logger.info({ partitions: this.#replicas.logs().length }, 'log directory is online again')
+    } catch (error) {
+      if (undo !== undefined) for (const log of this.#replicas.logs()) await log.abandon()
+      undo?.()
+      this.#noteFault(storageErrorOf(error, this.path))
+      throw error
+    } finally {
+      this.#isReopening = false
+    }
+  }
+
+  /** Clean shutdown of the run with `brokerEpoch`. A node that never served leaves the marker only if it found one. */
+  async close(brokerEpoch: BrokerEpoch | null, hasServed: boolean): Promise<void> {
+    if (!hasServed) brokerEpoch ??= this.cleanBrokerEpoch
+    this.remover.cancel()
+    const logs = this.#replicas.logs()
+    // The next start must check a faulty replica, and a log that a bug stopped.
+    const isSound = this.#replicas.faults().length === 0 && logs.every((log) => log.isOnline)
+    try {
+      await forEachBounded(logs, maxConcurrentLogs, (log) => log.close())
+      await this.#journal.close()
+      if (this.#error === undefined) {
+        await this.checkpoints.saveBounds()
+        await this.marks.save()
+        const marker = JSON.stringify({ version: 0, brokerEpoch: brokerEpoch ?? -1 })
+        if (isSound && (hasServed || this.#cleanMarker !== undefined)) await this.files.markClean(marker)
+      }
+    } catch (error) {
+      this.#logger.error({ error }, 'log directory was not shut down cleanly')
+      await this.#journal.close()
+    }
+    for (const log of logs) await log.abandon()
+    this.syncNotes.close()
+  }
+}
+
+/** The checkpoints have all that is known of a faulty replica. */
+function targetOf(name: string, replica: OpenReplica | FaultyReplica): RemovalTarget {
+  if (replica.state === 'open') return replica.log
+  const { highWatermark, recoveryPoint, logStartToStore } = replica.offsets
+  const logStartOffset = Math.max(0, logStartToStore)
+  const ends = { highWatermark, lastStableOffset: highWatermark, logEndOffset: Math.max(highWatermark, recoveryPoint) }
+  return { ...parsePartitionName(name)!, ...ends, logStartOffset, localStartOffset: logStartOffset, isOnline: false }
+}
