@@ -32,8 +32,8 @@ export interface OpenedDirectory {
  * results are plain data, because the files have one writer and the logs may be on several threads.
  */
 export interface DirectoryFiles {
-  /** Replays the journals of the previous run. A damaged journal or checkpoint is an error, or with `goesOn` raises doubt. */
-  open(goesOn: boolean): Promise<OpenedDirectory>
+  /** Replays the journals of the previous run. A damaged journal or checkpoint is an error, or with `toleratesDamage` raises doubt. */
+  open(toleratesDamage: boolean): Promise<OpenedDirectory>
   /** Removes the marker of a clean shutdown. */
   markInUse(): Promise<void>
   markClean(marker: string): Promise<void>

@@ -43,7 +43,7 @@ export class SharedDirectory {
   filesOf(thread: number): DirectoryFiles {
     const files = this.#files
     return {
-      open: (goesOn) => (this.#opened ??= files.open(goesOn)),
+      open: (toleratesDamage) => (this.#opened ??= files.open(toleratesDamage)),
       // Other threads may still be loading. A crash then only costs a recovery.
       markInUse: () => (this.#inUse ??= files.markInUse()),
       markClean: async (marker) => {

@@ -69,26 +69,26 @@ export function directoryFiles(
     await marks.save()
   }
   return {
-    async open(goesOn) {
-      if (await isDamaged(readMarker(files, marker), goesOn)) {
+    async open(toleratesDamage) {
+      if (await isDamaged(readMarker(files, marker), toleratesDamage)) {
         await remove(marker)
         await doubt(`${cleanShutdownFile} is damaged`)
       }
       const text = await readMarker(files, marker)
       const stored = (await files.readFile(integrity, 64 * 1024))?.toString('utf8')
       isIntact = stored === undefined ? text !== undefined : stored === intactText
-      const marks = await stateOfMarks(files, directory, goesOn)
+      const marks = await stateOfMarks(files, directory, toleratesDamage)
       if (marks === 'damaged' || (marks === 'missing' && stored === intactText)) {
         await doubt(`${marksFile.name} is ${marks}`)
         await remove(join(directory, marksFile.name))
       }
-      for (const name of goesOn ? await damagedCheckpoints(files, directory) : []) {
+      for (const name of toleratesDamage ? await damagedCheckpoints(files, directory) : []) {
         await doubt(`${name} is damaged`)
         await remove(join(directory, name))
       }
       await adoptSyncNotes(environment, directory)
       const isExpected = await isMarkedWithJournal(files, directory)
-      const onDamage = goesOn ? markAllForRepair : undefined
+      const onDamage = toleratesDamage ? markAllForRepair : undefined
       await replayJournal(environment, directory, { afterCrash: { isExpected, onDamage, doubt } })
       await markJournal(files, directory, false)
       return { marker: text, isIntact }

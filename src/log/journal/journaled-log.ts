@@ -194,7 +194,7 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
    */
   #writeOrSync(): Promise<void> {
     const needsHandle = this.#store.segments.at(-1)?.log.needsHandle === true
-    if (!needsHandle || !this.#environment.handles.isCrowded) return this.#write()
+    if (!needsHandle || !this.#environment.handles.wouldForceSync) return this.#write()
     return this.#flusher.whenSynced(this.#log.logEndOffset).catch(() => {})
   }
 

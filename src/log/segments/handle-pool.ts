@@ -64,7 +64,7 @@ export class HandlePool {
   }
 
   /** True if one more busy file would force a sync. */
-  get isCrowded(): boolean {
+  get wouldForceSync(): boolean {
     return this.#openCount - this.#idle.size >= Math.max(this.#maxBusy, this.#maxOpen)
   }
 

@@ -35,7 +35,7 @@ let host: SimulatedHost
 let logs: LogManager
 let log: PartitionLog
 let metrics: Metrics
-let held: LogDamage[]
+let quarantined: LogDamage[]
 
 const firstLog = `${directory}/orders-0/${'0'.repeat(20)}.log`
 const batchBytes = batchOf(1, 'v'.repeat(1000)).length
@@ -44,7 +44,7 @@ const small = { 'internal.segment.bytes': 5 * batchBytes }
 beforeEach(() => {
   simulation = createSimulation({ seed: 5 })
   host = simulation.host('a')
-  held = []
+  quarantined = []
 })
 
 async function start(keys: Keys = inCluster, topicKeys: Keys = small): Promise<void> {
@@ -53,7 +53,7 @@ async function start(keys: Keys = inCluster, topicKeys: Keys = small): Promise<v
   logs.setListener({
     ...{ onDirectoryOffline: () => {}, onDirectoryOnline: () => {}, onPlaced: () => {} },
     hasOtherReplicas: () => keys === inCluster,
-    onDamaged: (damage) => void held.push(damage),
+    onDamaged: (damage) => void quarantined.push(damage),
   })
   if (logs.faultOf('orders', 0) === undefined) log = await simulation.run(openLog(logs, topicKeys))
 }
@@ -157,18 +157,21 @@ describe('recovery', () => {
   test.each([
     [{}, 3],
     [{ 'cleanup.policy': 'compact' }, undefined],
-  ])('with settings %o, takes a gap before an unnoted last batch for damage at offset %s', async (keys, endOffset) => {
-    await startInSync()
-    await fill(4)
-    crash()
-    for (const path of host.disk.filesUnder(directory)) if (/sync-notes|\.wal$/.test(path)) host.disk.loseFile(path)
-    host.disk.flipBit(firstLog, 3 * batchBytes + 5)
-    logs = await simulation.run(openLogs(host.platform, { keys: inCluster }))
-    await simulation.run(Promise.allSettled([openLog(logs, keys)]))
-    expect([logs.damageOf('orders', 0)?.endOffset, logs.isInDoubt('orders', 0)]).toEqual([endOffset, true])
-  })
+  ])(
+    'treats an offset gap before the last batch as damage, unless the topic is compacted (%o)',
+    async (keys, endOffset) => {
+      await startInSync()
+      await fill(4)
+      crash()
+      for (const path of host.disk.filesUnder(directory)) if (/sync-notes|\.wal$/.test(path)) host.disk.loseFile(path)
+      host.disk.flipBit(firstLog, 3 * batchBytes + 5)
+      logs = await simulation.run(openLogs(host.platform, { keys: inCluster }))
+      await simulation.run(Promise.allSettled([openLog(logs, keys)]))
+      expect([logs.damageOf('orders', 0)?.endOffset, logs.isInDoubt('orders', 0)]).toEqual([endOffset, true])
+    },
+  )
 
-  test('holds a log whose last batch has an epoch that the partition has not reached', async () => {
+  test('quarantines a log whose last batch has an epoch that the partition has not reached', async () => {
     await startInSync()
     await fill(3)
     await fill(1, 1000, 1 + 2 ** 17)
@@ -294,12 +297,12 @@ describe('recovery', () => {
 })
 
 describe('the scrubber', () => {
-  test('has a damaged log held uncut through a restart, until a repair cuts it and keeps the rest', async () => {
+  test('keeps a damaged log uncut through a restart, until a repair cuts it and keeps the rest', async () => {
     await startInSync()
     await fill(12)
     host.disk.flipBit(firstLog, 2 * batchBytes + 500)
     await simulation.runFor(11 * 60_000)
-    expect(held).toMatchObject([{ topic: 'orders', partition: 0, leaderEpoch: 1, endOffset: 2 }])
+    expect(quarantined).toMatchObject([{ topic: 'orders', partition: 0, leaderEpoch: 1, endOffset: 2 }])
     expect([log.isOnline, metrics.gauge('DamagedLogCount').value]).toEqual([false, 1])
     crash()
     await start()
@@ -498,7 +501,7 @@ test('a rebuild of lost indexes stops no log, whichever byte of a batch header i
   }
 })
 
-test('a follower gets no batch with a flipped bit in its leader epoch, and the log is held as damaged', async () => {
+test('a follower gets no batch with a flipped bit in its leader epoch, and the log is quarantined', async () => {
   await startInSync()
   await fill(12)
   host.disk.flipBit(firstLog, 2 * batchBytes + 13)
@@ -507,8 +510,8 @@ test('a follower gets no batch with a flipped bit in its leader epoch, and the l
   expect(await simulation.run(readAt(0))).toMatchObject({ sizeBytes: 2 * batchBytes })
   expect(await simulation.run(read(log, 2))).toHaveLength(3 * batchBytes)
   await expect(simulation.run(readAt(2))).rejects.toThrow('leader epoch')
-  await simulation.runUntil(() => held.length > 0)
-  expect(held).toMatchObject([{ endOffset: 2 }])
+  await simulation.runUntil(() => quarantined.length > 0)
+  expect(quarantined).toMatchObject([{ endOffset: 2 }])
 })
 
 test('retention deletes no segment for a flipped bit in its time index', async () => {
