@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { fetchCommitted } from '../../src/client/admin/groups.ts'
 import { GroupMember } from '../../src/client/group-member.ts'
 import { Cluster, describeGroup, latest, listOffsets } from '../../src/client/index.ts'
+import { commitTopicsOf } from '../../src/client/offset-commit.ts'
 import { startBroker } from '../../src/index.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 import { apis } from '../../src/protocol/index.ts'
@@ -142,7 +143,7 @@ function consumerProtocol(cluster: Cluster, groupId: string): Protocol {
   const memberId = randomUUID()
   let memberEpoch = 0
   let unsent: object = { subscribedTopicNames: [groupId], rebalanceTimeoutMs: 60_000, topicPartitions: [] }
-  const send = async (fields: object) =>
+  const send = async (fields: { readonly memberEpoch: number }) =>
     (await cluster.coordinatorOf(groupId)).call(apis.ConsumerGroupHeartbeat, { groupId, memberId, ...fields })
   return {
     async heartbeat(assign) {
@@ -153,9 +154,8 @@ function consumerProtocol(cluster: Cluster, groupId: string): Protocol {
       if (response.assignment !== null) assign(response.assignment.topicPartitions.flatMap((each) => each.partitions))
     },
     remove: async () => void (await send({ memberEpoch: -1 })),
-    async commit(committedOffset) {
-      const { topicId } = await cluster.topic(groupId)
-      const topics = [{ name: groupId, topicId, partitions: [{ partitionIndex: 0, committedOffset }] }]
+    async commit(offset) {
+      const topics = commitTopicsOf([{ topic: groupId, partition: 0, offset, metadata: null }])
       const request = { groupId, memberId, generationIdOrMemberEpoch: memberEpoch, topics }
       return (await cluster.coordinatorOf(groupId)).call(apis.OffsetCommit, request)
     },
