@@ -2,42 +2,44 @@ import { Cron } from 'croner'
 import { messageOf, type ParsedTime, scheduleHeaders } from '../base/index.ts'
 import { shortened } from '../config/index.ts'
 
+/** An occurrence. It is the next one for every time from `afterMs` up to `nextMs`, exclusive. */
 interface Known {
-  readonly cron: Cron
-  /** The last result. It holds for every time from `afterMs` up to `nextMs`, exclusive. */
-  afterMs: number
-  nextMs: number
+  readonly afterMs: number
+  readonly nextMs: number
 }
 
 const maxKnown = 1000
+/** A parsed expression takes 80 kB, for its table of years. */
+const maxParsed = 16
 const maxExpressionLength = 256
 
 /** Evaluates cron expressions. An evaluation in a time zone takes 0.2 ms, and many records share an expression. */
 export class Repeats {
-  /** By zone and expression. */
+  /** Both by zone and expression. */
   readonly #known = new Map<string, Known>()
+  readonly #parsed = new Map<string, Cron>()
 
   /** The first occurrence after `afterMs`; Infinity if there is none. An error names the header and its value. */
   next(expression: string, zone: string | undefined, afterMs: number): ParsedTime {
     const key = `${zone?.length} ${zone} ${expression}`
-    let known = this.#known.get(key)
-    if (known === undefined) {
-      const cron = cronOf(expression, zone)
-      if (typeof cron === 'string') return { ok: false, error: cron }
-      if (this.#known.size === maxKnown) this.#known.clear()
-      known = { cron, afterMs: 0, nextMs: 0 }
-      this.#known.set(key, known)
+    const known = this.#known.get(key)
+    if (known !== undefined && known.afterMs <= afterMs && afterMs < known.nextMs) return { ok: true, ms: known.nextMs }
+    const cron = this.#parsed.get(key) ?? cronOf(expression, zone)
+    if (typeof cron === 'string') return { ok: false, error: cron }
+    remember(this.#parsed, key, cron, maxParsed)
+    try {
+      const nextMs = cron.nextRun(new Date(afterMs))?.getTime() ?? Number.POSITIVE_INFINITY
+      remember(this.#known, key, { afterMs, nextMs }, maxKnown)
+      return { ok: true, ms: nextMs }
+    } catch (error) {
+      return { ok: false, error: expressionError(expression, messageOf(error)) }
     }
-    if (afterMs < known.afterMs || afterMs >= known.nextMs) {
-      try {
-        known.nextMs = known.cron.nextRun(new Date(afterMs))?.getTime() ?? Number.POSITIVE_INFINITY
-      } catch (error) {
-        return { ok: false, error: expressionError(expression, messageOf(error)) }
-      }
-      known.afterMs = afterMs
-    }
-    return { ok: true, ms: known.nextMs }
   }
+}
+
+/** Drops the oldest entry of a full cache. */
+function remember<T>(cache: Map<string, T>, key: string, value: T, maxSize: number): void {
+  if (cache.set(key, value).size > maxSize) cache.delete(cache.keys().next().value!)
 }
 
 /** Returns the error for a bad zone or expression. Without a callback, a `Cron` starts no timer. */
@@ -47,8 +49,19 @@ function cronOf(expression: string, zone: string | undefined): Cron | string {
   }
   // The library would take text with a colon for the time of a single run.
   if (expression.includes(':') || expression.length > maxExpressionLength) return expressionError(expression)
+  // EventBridge has no seconds, ends with the year, and counts Sunday as 1. It always has a ? for one of its two day
+  // fields. With seconds first, those places would be hour and month, which no dialect writes as ?.
+  const fields = expression.trim().split(/\s+/)
+  const isEventBridge = fields.length === 6 && (fields[2] === '?') !== (fields[4] === '?')
   try {
-    return new Cron(expression.trim(), zone === undefined ? { utcOffset: 0 } : { timezone: zone })
+    return new Cron((isEventBridge ? ['0', ...fields] : fields).join(' '), {
+      ...(zone === undefined ? { utcOffset: 0 } : { timezone: zone }),
+      alternativeWeekdays: isEventBridge,
+      // As Quartz and Spring read it, 0/15 is every 15 from 0.
+      sloppyRanges: true,
+      // As in Vixie cron, a list of fixed times is neither skipped nor doubled when the clocks change.
+      fixedTimeRule: 'no-wildcard',
+    })
   } catch (error) {
     return expressionError(expression, messageOf(error))
   }
