@@ -219,6 +219,11 @@ function useFeed(
 
 function SearchForm({ params, onRepeat }: { params: Params; onRepeat(): void }) {
   const [form, setForm] = useState(params)
+  // On a phone all fields but the first are folded away, unless one of them is in use.
+  const { key, header, from, partition, where, uncommitted } = params
+  const isInUse = Boolean(key || header || from || partition || where || uncommitted)
+  const [isOpen, setOpen] = useState(isInUse)
+  useLayoutEffect(() => setOpen((wasOpen) => wasOpen || isInUse), [isInUse])
   const shown = JSON.stringify(params)
   useLayoutEffect(() => setForm(JSON.parse(shown)), [shown])
   const field = (name: string) => ({
@@ -232,20 +237,25 @@ function SearchForm({ params, onRepeat }: { params: Params; onRepeat(): void }) 
   return (
     <Form layout="row" onSubmit={submit}>
       <Field label="Text" hint="Anywhere" {...field('text')} />
-      <Field label="Key" hint="Exact, or 0x00ff" {...field('key')} />
-      <Field label="Header" hint="name=value" {...field('header')} />
-      <div class="row wide">
-        <Field label="From" hint={positionHint} {...field('from')} />
-        <Field label="Partition" hint="All" isNumber {...field('partition')} />
+      <button type="button" class="phone-only" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
+        Filters
+      </button>
+      <div class={isOpen ? 'filters' : 'filters minor'}>
+        <Field label="Key" hint="Exact, or 0x00ff" {...field('key')} />
+        <Field label="Header" hint="name=value" {...field('header')} />
+        <div class="row wide">
+          <Field label="From" hint={positionHint} {...field('from')} />
+          <Field label="Partition" hint="All" isNumber {...field('partition')} />
+        </div>
+        <div class="row wider">
+          <Field label="Fields" hint='amount > 100 and customer.country = "DE"' {...field('where')} />
+        </div>
+        <Check
+          label="Include uncommitted"
+          value={Boolean(form.uncommitted)}
+          onChange={(isOn) => setForm({ ...form, uncommitted: isOn ? 'on' : '' })}
+        />
       </div>
-      <div class="row wider">
-        <Field label="Fields" hint='amount > 100 and customer.country = "DE"' {...field('where')} />
-      </div>
-      <Check
-        label="Include uncommitted"
-        value={Boolean(form.uncommitted)}
-        onChange={(isOn) => setForm({ ...form, uncommitted: isOn ? 'on' : '' })}
-      />
       <button type="submit" class="last">
         Search
       </button>
