@@ -10,5 +10,15 @@
  *
  * It speaks only Kafka's protocol, so it works with Kafka too, except for delayed jobs. It loads no broker code.
  */
-export type { AddedJob, AddOptions, Job, JobHandler, Queue, QueueOptions, Worker, WorkOptions } from './queue/index.ts'
+export type {
+  AddedJob,
+  AddOptions,
+  Job,
+  JobCounts,
+  JobHandler,
+  Queue,
+  QueueOptions,
+  Worker,
+  WorkOptions,
+} from './queue/index.ts'
 export { openQueue, QueueError, work } from './queue/index.ts'

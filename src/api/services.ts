@@ -4,6 +4,7 @@ import type { Coordination, VoterReach } from '../control-plane/index.ts'
 import type { GroupCoordinator } from '../group/index.ts'
 import type { DamagedPartition, LogManager, PartitionCopy, PartitionLog } from '../log/index.ts'
 import type { Platform } from '../platform/index.ts'
+import type { JobSurvey } from '../protocol/index.ts'
 import { FetchSessions, type ReplicaService, type TopicTraffic } from '../replication/index.ts'
 import type { Authenticator } from '../security/index.ts'
 import type { ShareService } from '../share/index.ts'
@@ -127,7 +128,12 @@ export interface ApiServicesOptions {
     'heartbeat' | 'describe' | 'progress' | 'resetOffsets' | 'deleteOffsets'
   >
   readonly transactions: Pick<TransactionCoordinator, 'init' | 'add' | 'verify' | 'end' | 'describe' | 'list'>
-  readonly share: Pick<ShareService, 'state' | 'fetch' | 'acknowledge' | 'coordinate' | 'topicsInSession' | 'countsOf'>
+  /** Undefined unless this broker leads that partition of a schedule topic, and has loaded it. */
+  readonly surveySchedule?: (topic: string, partition: number, maxListed: number) => Promise<JobSurvey | undefined>
+  readonly share: Pick<
+    ShareService,
+    'state' | 'fetch' | 'acknowledge' | 'coordinate' | 'topicsInSession' | 'countsOf' | 'nowMs' | 'survey'
+  >
   readonly producerIds: ProducerIds
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'random'>
   readonly log: Logger

@@ -41,6 +41,8 @@ export type { Remote } from './remote.ts'
 export { RepeatedLines } from './repeated-lines.ts'
 export { excessMs, type RateCounters, type RateWindows, SampledRates } from './sampled-rate.ts'
 export {
+  jobHeaders,
+  jobListLimits,
   type ParsedTime,
   parseDelay,
   parseTime,
@@ -51,7 +53,6 @@ export {
 export { hasKeyMaterial, splitSetting, withoutKeyMaterial } from './secrets.ts'
 export { isObject, type Shape, shapes } from './shapes.ts'
 export { SharedArena } from './shared-arena.ts'
-export { asTestWait, isTestWaiting } from './test-waits.ts'
 export { dashed, isBase64, listText } from './text.ts'
 export { byteOrderMarkOf, decodeTextFile } from './text-file.ts'
 export { isLegalTopicName, metadataTopic, topicNameError } from './topic-name.ts'

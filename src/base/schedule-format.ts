@@ -14,6 +14,21 @@ export const scheduleHeaders = {
   zone: 'repeat-zone',
 } as const
 
+/** The headers of a job of `rookery/queue`. */
+export const jobHeaders = {
+  id: 'job-id',
+  attempts: 'job-attempts',
+  backoff: 'job-backoff',
+  /** The option `missed` of a repeated job. */
+  missed: 'job-missed',
+  /** The scheduler adds these two to a record that has `id`: its due time and the next one, in milliseconds since 1970. */
+  dueAt: 'job-due-at',
+  nextAt: 'job-next-at',
+} as const
+
+/** The most jobs of one state that a broker lists, and the bytes of each id and value that it includes. */
+export const jobListLimits = { jobs: 1000, idBytes: 2000, valueBytes: 256 } as const
+
 /** By convention, `TOPIC.scheduled` is the schedule topic of `TOPIC`. Only `schedule.target` makes it one. */
 export const scheduleSuffix = '.scheduled'
 

@@ -45,7 +45,8 @@ export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/feature
 export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
 export { deleteGroup, describeGroup, type GroupDescription, type GroupOffset, listGroups } from './admin/groups.ts'
 export { abortHanging, findHanging, type OpenTransaction, openTransactions } from './admin/hanging-transactions.ts'
-export { type RetryResult, retryJobs } from './admin/job-retries.ts'
+export { changeJob } from './admin/job-changes.ts'
+export { discardJobs, type RetryResult, retryJobs } from './admin/job-retries.ts'
 export { findOverloadedLeader, overloadedLeaderAdvice, overloadedLeaderText } from './admin/leader-spread.ts'
 export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
@@ -133,7 +134,6 @@ export {
   ensureScheduleTopic,
   ensureTopic,
   groupSettingsOf,
-  jobIdHeader,
 } from './queue-topics.ts'
 export { badField, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
 export { isConnectionFault } from './retry-state.ts'

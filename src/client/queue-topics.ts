@@ -5,7 +5,6 @@ import { createTopics } from './admin/topics.ts'
 import type { Cluster } from './cluster.ts'
 import { RequestRefusedError, UnknownTopicError } from './errors.ts'
 
-export const jobIdHeader = 'job-id'
 export const deadLetterTopicKey = 'errors.deadletterqueue.topic.name'
 /** The prefix of the headers that describe a dead letter (KIP-1191). */
 export const deadLetterPrefix = '__dlq.errors.'

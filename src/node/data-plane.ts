@@ -165,6 +165,8 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     shareGroups: groups.shareGroups,
     transactions,
     share,
+    surveySchedule: async (...input) =>
+      (await parts.schedules.survey(...input)) ?? (await threads.surveySchedule(...input)),
     producerIds,
     platform: waitPlatform,
     log: logger,

@@ -26,7 +26,7 @@ export interface Instruments {
   conditions?: () => readonly BrokerCondition[]
   replicas?: ReplicaView
   groups?: Pick<GroupCoordinator, 'groups' | 'shareGroups'>
-  share?: Pick<ShareService, 'counts'>
+  share?: Pick<ShareService, 'counts' | 'totals'>
 }
 
 /** Counts the partition leaders that are elected while this node is the controller. */

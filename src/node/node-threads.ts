@@ -7,6 +7,7 @@ import type { LedReplicas, ReplicaService, ReplicaView } from '../replication/in
 import type { MetricValues } from '../telemetry/index.ts'
 import type { ListenerThreads } from './listeners.ts'
 import type { ReplicaPorts, Replicas, ReplicasThread } from './replicas.ts'
+import type { ScheduleHost } from './schedule-host.ts'
 import type { NodeLogs } from './threads/spread-logs.ts'
 
 type OpenLogs = (options: LogManagerOptions) => Promise<LogManager>
@@ -41,6 +42,7 @@ export interface NodeThreads {
   compareClocks(comparison: ClockComparison): void
   steerClients(order: SteeringOrder): void
   describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]>
+  readonly surveySchedule: ScheduleHost['survey']
   whenOpened(): Promise<void>
   deleteStrays(): Promise<void>
   reloadCertificates(): Promise<void>

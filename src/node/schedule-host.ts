@@ -53,6 +53,9 @@ export class ScheduleHost {
     }
   }
 
+  /** Undefined unless this thread runs the partition's scheduler. */
+  readonly survey: Schedules['survey'] = async (...input) => await this.#schedules?.survey(...input)
+
   stop(): void {
     this.#isStopped = true
     this.#schedules?.stop()

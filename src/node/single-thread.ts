@@ -53,6 +53,7 @@ export class SingleThread implements NodeThreads {
   readonly compareClocks = (): void => undefined
   readonly steerClients = (): void => undefined
   readonly describeTieredReplicas = async () => []
+  readonly surveySchedule = async () => undefined
   readonly openDataPlanes = nothingToDo
   readonly whenOpened = nothingToDo
   readonly deleteStrays = nothingToDo

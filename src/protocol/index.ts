@@ -59,7 +59,15 @@ export {
 } from './control-record.ts'
 export { crc32 } from './crc32.ts'
 export { crc32c } from './crc32c.ts'
-export { acknowledgeTypes, configOperations, coordinatorKeyTypes, resourceTypes, shareAcquireModes } from './enums.ts'
+export {
+  acknowledgeTypes,
+  configOperations,
+  coordinatorKeyTypes,
+  type JobOutcome,
+  jobOutcomes,
+  resourceTypes,
+  shareAcquireModes,
+} from './enums.ts'
 export { ErrorCode, type ErrorName, errorByCode, errorName, errors } from './errors.ts'
 export { BatchTooLargeError, CorruptBatchError, MalformedRequestError, UnsupportedFieldError } from './faults.ts'
 export { encodeRequest, encodeResponse, type RequestHeader, readRequestHeader, readResponseHeader } from './frames.ts'
@@ -115,7 +123,11 @@ export { ProduceRequest, ProduceResponse } from './messages/produce.ts'
 export type { ReplicateRequest, ReplicateResponse } from './messages/replicate.ts'
 export { ShareAcknowledgeRequest } from './messages/share-acknowledge.ts'
 export { ShareFetchRequest, ShareFetchResponse } from './messages/share-fetch.ts'
-export { DescribeShareGroupOffsetsRequest, DescribeShareGroupOffsetsResponse } from './messages/share-group-offsets.ts'
+export {
+  DescribeShareGroupOffsetsRequest,
+  DescribeShareGroupOffsetsResponse,
+  type JobSurvey,
+} from './messages/share-group-offsets.ts'
 export { shareGroupMessages } from './messages/share-group-records.ts'
 export { ShareSnapshotKey, ShareSnapshotValue } from './messages/share-group-state.ts'
 export { TransactionLogKey, TransactionLogValue } from './messages/transaction-log-record.ts'

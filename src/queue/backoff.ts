@@ -1,4 +1,5 @@
-import type { WorkOptions } from './types.ts'
+import { jobHeaders, maxTimerMs } from '../base/index.ts'
+import type { Job, RetryOptions } from './types.ts'
 
 const defaultInitialMs = 200
 const defaultMaxMs = 60_000
@@ -7,9 +8,34 @@ const defaultWaitCount = 4
 /** A wait is shortened by up to this part, so that jobs that failed together do not return together. */
 const jitter = 0.2
 
-/** The wait after a failed delivery. `random` is from 0 to 1. */
-export function backoffMs(backoff: WorkOptions['backoff'], deliveryCount: number, random: number): number {
-  if (backoff === false || (backoff === undefined && deliveryCount > defaultWaitCount)) return 0
-  const { initialMs = defaultInitialMs, maxMs = Math.max(initialMs, defaultMaxMs) } = backoff ?? {}
-  return Math.min(maxMs, initialMs * 2 ** (deliveryCount - 1)) * (1 - jitter * random)
+/** The wait after a failed attempt. `random` is from 0 to 1. */
+export function backoffMs({ backoff, attempts }: RetryOptions, attempt: number, random: number): number {
+  if (backoff === false || (backoff === undefined && attempts === undefined && attempt > defaultWaitCount)) return 0
+  const { initialMs, maxMs } = withDefaults(backoff ?? {})
+  return Math.min(maxMs, initialMs * 2 ** (attempt - 1)) * (1 - jitter * random)
+}
+
+/** The value of the header for a job's own backoff: `initialMs,maxMs`. */
+export function backoffText(backoff: NonNullable<RetryOptions['backoff']>): string {
+  const { initialMs, maxMs } = backoff === false ? { initialMs: 0, maxMs: 0 } : withDefaults(backoff)
+  return `${initialMs},${maxMs}`
+}
+
+/** A job's own options, or else the worker's. `onInvalid` gets each header that another producer has got wrong. */
+export function retryOptionsOf(job: Job, worker: RetryOptions, onInvalid: (problem: string) => void): RetryOptions {
+  const numbersOf = (name: string, pattern: RegExp, expected: string) => {
+    const text = job.header(name)
+    if (text === undefined) return []
+    if (pattern.test(text)) return text.split(',').map((each) => Math.min(Number(each), maxTimerMs))
+    onInvalid(`${name}=${text.slice(0, 50)}: expected ${expected}`)
+    return []
+  }
+  const [attempts = worker.attempts] = numbersOf(jobHeaders.attempts, /^[1-9]\d{0,9}$/, 'a whole number above 0')
+  const [initialMs, maxMs] = numbersOf(jobHeaders.backoff, /^\d{1,10},\d{1,10}$/, 'two waits in ms, such as 200,60000')
+  return { attempts, backoff: initialMs === undefined ? worker.backoff : initialMs > 0 && { initialMs, maxMs } }
+}
+
+function withDefaults(backoff: Exclude<RetryOptions['backoff'], false | undefined>) {
+  const { initialMs = defaultInitialMs, maxMs = Math.max(initialMs, defaultMaxMs) } = backoff
+  return { initialMs, maxMs }
 }

@@ -22,6 +22,7 @@ export async function connect<T>(
       platform,
       bootstrapServers: [options.bootstrapServers].flat().join(','),
       timeoutMs: options.timeoutMs ?? defaultTimeoutMs,
+      isolation: 'read_committed',
       clientId: options.clientId ?? 'rookery-queue',
       security: await securityOf(options, platform),
     })

@@ -12,11 +12,13 @@ import {
   isPermissionFault,
 } from '../client/index.ts'
 import { QueueError } from './errors.ts'
+import type { Failure } from './job.ts'
 import type { Job } from './types.ts'
 
 const copyKey = 'errors.deadletterqueue.copy.record.enable'
 const enableKey = 'errors.deadletterqueue.group.enable'
 const maxMessageLength = 2000
+const maxStackLength = 8000
 
 /** Writes dead letters in the broker's format. An acknowledgement has no room for the error's text. */
 export class DeadLetterWriter {
@@ -45,7 +47,7 @@ export class DeadLetterWriter {
     this.#producer = producer
   }
 
-  write(job: Job, message: string): Promise<void> {
+  write(job: Job, { message, stack }: Failure): Promise<void> {
     const { topic, partition, offset, timestamp, key, value, deliveryCount } = job
     const fields = {
       topic,
@@ -54,6 +56,7 @@ export class DeadLetterWriter {
       group: this.#groupId,
       'delivery.count': deliveryCount,
       message: message.slice(0, maxMessageLength),
+      ...(stack !== undefined && { stack: stack.slice(0, maxStackLength) }),
       // The broker's letters lack this one. It tells `queues retry` that the letter has the job's headers.
       timestamp,
     }

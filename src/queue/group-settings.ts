@@ -1,15 +1,17 @@
 import { RookeryError, scheduleSuffix } from '../base/index.ts'
-import { type Cluster, groupSettingsOf, isPermissionFault } from '../client/index.ts'
+import { alterConfigs, type Cluster, describeConfigs, isPermissionFault } from '../client/index.ts'
 import { ErrorCode } from '../protocol/index.ts'
 import { QueueError } from './errors.ts'
 
 const maxAgeMs = 5000
+const isolationKey = 'share.isolation.level'
 
 /** The settings of a worker's group. A worker needs no permission to read them, so they may be unknown. */
 export class GroupSettings {
   readonly #cluster: Cluster
   readonly #groupId: string
   #values: ReadonlyMap<string, string | null> = new Map()
+  #hasOwnIsolation = false
   #refreshAtMs = 0
   #reading: Promise<void> | undefined
 
@@ -37,9 +39,20 @@ export class GroupSettings {
     await this.#reading
   }
 
-  /** A warning if one of `topics` has a schedule topic, and the group would run its aborted deliveries too. */
-  async isolationWarning(topics: readonly string[]): Promise<QueueError | undefined> {
-    if (this.#values.get('share.isolation.level') !== 'read_uncommitted') return undefined
+  /**
+   * Sets `read_committed`, unless the group has a level of its own. Returns a warning if the group still reads
+   * uncommitted records, and one of `topics` has a schedule topic.
+   */
+  async readCommitted(topics: readonly string[]): Promise<QueueError | undefined> {
+    if (this.#values.get(isolationKey) !== 'read_uncommitted') return undefined
+    if (!this.#hasOwnIsolation) {
+      const change = { operation: 'set', key: isolationKey, value: 'read_committed' } as const
+      const set = () => alterConfigs(this.#cluster, { kind: 'group', name: this.#groupId }, [change], false)
+      const refusal = await this.#cluster
+        .retrying(set)
+        .catch((error: unknown) => (error instanceof RookeryError ? error : Promise.reject(error)))
+      if (refusal === undefined) return undefined
+    }
     const metadata = await this.#cluster.refresh(topics.map((topic) => topic + scheduleSuffix)).catch(() => undefined)
     const found = metadata?.topics.find(({ errorCode }) => errorCode === ErrorCode.NONE)
     if (found === undefined) return undefined
@@ -50,7 +63,9 @@ export class GroupSettings {
 
   async #read(): Promise<void> {
     try {
-      this.#values = await groupSettingsOf(this.#cluster, this.#groupId)
+      const entries = await describeConfigs(this.#cluster, { kind: 'group', name: this.#groupId })
+      this.#values = new Map(entries.map(({ key, value }) => [key, value]))
+      this.#hasOwnIsolation = entries.some(({ key, source }) => key === isolationKey && source === 'group')
     } catch (error) {
       if (!(error instanceof RookeryError)) throw error
       // Each denial is a line in the broker's log.

@@ -1,83 +1,81 @@
-import { isTestWaiting } from '../base/index.ts'
 import type { FetchGate } from '../client/share/index.ts'
-import type { Platform, Timer } from '../platform/index.ts'
+import type { Time, Timer } from '../platform/index.ts'
 import type { WorkOptions } from './types.ts'
 
-/** The pause after n failures is `pauseGrowth ** n` ms: 0.1 s after 21 of them, and the maximum after 36. */
-const pauseGrowth = 1.25
-const maxPauseMs = 3000
-/** Shorter pauses are not made, so that a few bad jobs cost nothing. */
-const minPauseMs = 100
 /** A rate may be exceeded by the jobs of this time. Without that, a high rate would need a fetch for each job. */
 const burstMs = 50
+const maxSleepMs = 60_000
+/** `slowdown` takes this many new jobs that fail in a row for an outage. */
+const outageFailures = 20
+/** A healthy job behind 200 failing ones still begins within 5 s. */
+const outagePerMs = 50 / 1000
+/** Jobs that can never succeed look like an outage. After this time they use their attempts again. */
+const maxOutageMs = 3_600_000
+const maxOutageWaitMs = 300_000
 
-/**
- * Decides how many jobs a worker may fetch now. It enforces `rate`, and takes new jobs ever more slowly while all of them
- * fail. Otherwise an outage behind the handler would use up the deliveries of the whole queue.
- */
+/** Decides how many jobs a worker may fetch now. It enforces `rate` and `slowdown`. */
 export class Intake implements FetchGate {
-  readonly #platform: Pick<Platform, 'clock' | 'timers'>
+  readonly #time: Time
   readonly #onOpen: () => void
-  readonly #hasDefaultBackoff: boolean
-  /** Jobs per millisecond. Undefined without a rate. */
-  readonly #perMs: number | undefined
+  readonly #slowsDown: boolean
+  /** Jobs per millisecond. Infinity without a rate. */
+  readonly #ratePerMs: number
   /** The rate's tokens at `#fetchedAtMs`. */
   #tokens = 1
   #fetchedAtMs: number
   /** New jobs that have failed since the last success. */
   #failureCount = 0
-  #pauseEndMs = 0
-  /** Jobs that were released after their wait. They have paused already, so each allows one fetch. */
-  #retryCount = 0
+  #outageStartMs: number | undefined
+  #isPaused = false
   #timer: { readonly dueMs: number; readonly timer: Timer } | undefined
 
   /** `onOpen` is called when the allowance may have grown. */
-  constructor(
-    platform: Pick<Platform, 'clock' | 'timers'>,
-    { rate, backoff }: Pick<WorkOptions, 'rate' | 'backoff'>,
-    onOpen: () => void,
-  ) {
-    this.#platform = platform
+  constructor(time: Time, { rate, slowdown }: Pick<WorkOptions, 'rate' | 'slowdown'>, onOpen: () => void) {
+    this.#time = time
     this.#onOpen = onOpen
-    this.#hasDefaultBackoff = backoff === undefined
-    this.#perMs = rate === undefined ? undefined : rate / 1000
-    this.#fetchedAtMs = platform.clock.monotonic()
+    this.#slowsDown = slowdown === true
+    this.#ratePerMs = (rate ?? Number.POSITIVE_INFINITY) / 1000
+    this.#fetchedAtMs = time.clock.monotonic()
   }
 
   allowance(): number {
-    const isSlowed = this.#pauseMs >= minPauseMs && !(this.#hasDefaultBackoff && isTestWaiting())
-    if (!isSlowed && this.#perMs === undefined) return Number.POSITIVE_INFINITY
-    const nowMs = this.#platform.clock.monotonic()
+    if (this.#isPaused) return 0
+    const perMs = this.#perMs
+    if (perMs === Number.POSITIVE_INFINITY) return perMs
+    const nowMs = this.#time.clock.monotonic()
     const tokens = this.#tokensAt(nowMs)
-    if (tokens < 1) this.#wakeAt(nowMs + (1 - tokens) / this.#perMs!, nowMs)
-    if (!isSlowed) return Math.floor(tokens)
-    const isPaused = nowMs < this.#pauseEndMs
-    if (isPaused) this.#wakeAt(this.#pauseEndMs, nowMs)
-    return Math.min(Math.floor(tokens), this.#retryCount + (isPaused ? 0 : 1))
+    if (tokens < 1) this.#wakeAt(nowMs + (1 - tokens) / perMs, nowMs)
+    return Math.floor(tokens)
   }
 
   onAcquired(count: number): void {
-    const nowMs = this.#platform.clock.monotonic()
+    if (this.#perMs === Number.POSITIVE_INFINITY) return
+    const nowMs = this.#time.clock.monotonic()
     this.#tokens = this.#tokensAt(nowMs) - count
     this.#fetchedAtMs = nowMs
-    if (count > this.#retryCount) this.#pauseEndMs = nowMs + this.#pauseMs
-    this.#retryCount = Math.max(0, this.#retryCount - count)
   }
 
-  onFirstFailure(): void {
-    this.#failureCount++
-    this.#pauseEndMs = this.#platform.clock.monotonic() + this.#pauseMs
+  setPaused(isPaused: boolean): void {
+    this.#isPaused = isPaused
+    if (!isPaused) this.#onOpen()
   }
 
-  onRetryDue(): void {
-    this.#retryCount++
-    this.#onOpen()
+  /**
+   * In an outage, returns the least wait of the failed job, whose attempt does not count. The wait grows with the
+   * outage, so that retries leave most of the rate to jobs that were not tried yet.
+   */
+  onFailure(isNewJob: boolean): number | undefined {
+    if (!this.#slowsDown) return undefined
+    const nowMs = this.#time.clock.monotonic()
+    if (isNewJob && ++this.#failureCount === outageFailures) this.#outageStartMs = nowMs
+    const outageMs = nowMs - (this.#outageStartMs ?? Number.NEGATIVE_INFINITY)
+    return outageMs < maxOutageMs ? Math.min(5000 + outageMs / 2, maxOutageWaitMs) : undefined
   }
 
   onSuccess(): void {
-    if (this.#failureCount === 0) return
     this.#failureCount = 0
-    this.#retryCount = 0
+    if (this.#outageStartMs === undefined) return
+    this.#outageStartMs = undefined
     this.#onOpen()
   }
 
@@ -85,12 +83,11 @@ export class Intake implements FetchGate {
     this.#timer?.timer.cancel()
   }
 
-  get #pauseMs(): number {
-    return this.#failureCount === 0 ? 0 : Math.min(maxPauseMs, pauseGrowth ** this.#failureCount)
+  get #perMs(): number {
+    return this.#outageStartMs === undefined ? this.#ratePerMs : Math.min(this.#ratePerMs, outagePerMs)
   }
 
   #tokensAt(nowMs: number): number {
-    if (this.#perMs === undefined) return Number.POSITIVE_INFINITY
     return Math.min(1 + burstMs * this.#perMs, this.#tokens + (nowMs - this.#fetchedAtMs) * this.#perMs)
   }
 
@@ -98,8 +95,8 @@ export class Intake implements FetchGate {
     if (this.#timer !== undefined && this.#timer.dueMs <= dueMs) return
     this.close()
     // A token that lacks only a rounding error is due now, but the clock must move for it to be whole.
-    const delayMs = Math.min(maxPauseMs, Math.max(1, Math.ceil(dueMs - nowMs)))
-    const timer = this.#platform.timers.set(delayMs, () => {
+    const delayMs = Math.min(maxSleepMs, Math.max(1, Math.ceil(dueMs - nowMs)))
+    const timer = this.#time.timers.set(delayMs, () => {
       this.#timer = undefined
       this.#onOpen()
     })

@@ -1,8 +1,16 @@
 import { types } from 'node:util'
-import { isObject, messageOf, type ParsedTime, parseDelay, parseTime, scheduleHeaders } from '../base/index.ts'
-import { jobIdHeader } from '../client/index.ts'
+import {
+  isObject,
+  jobHeaders,
+  messageOf,
+  type ParsedTime,
+  parseDelay,
+  parseTime,
+  scheduleHeaders,
+} from '../base/index.ts'
 import type { RecordInput } from '../protocol/index.ts'
-import { check, invalid, unknownNames } from './options.ts'
+import { backoffText } from './backoff.ts'
+import { check, invalid, retryProblems, unknownNames } from './options.ts'
 import type { AddOptions } from './types.ts'
 
 /** A job as it is produced. */
@@ -18,24 +26,48 @@ interface Defaults {
   now(): number
 }
 
-const optionNames = ['key', 'headers', 'id', 'delay', 'at'] satisfies (keyof AddOptions)[]
+const optionNames = [
+  'key',
+  'headers',
+  'id',
+  'delay',
+  'at',
+  'repeat',
+  'zone',
+  'missed',
+  'attempts',
+  'backoff',
+] satisfies (keyof AddOptions)[]
 /** The headers that an option writes. */
 const optionOfHeader: ReadonlyMap<string, keyof AddOptions> = new Map([
   [scheduleHeaders.at, 'at'],
   [scheduleHeaders.after, 'delay'],
   [scheduleHeaders.key, 'key'],
-  [jobIdHeader, 'id'],
+  [jobHeaders.id, 'id'],
 ])
+
+/** A handler may pass its job's headers on to a new job, which has times of its own. */
+const scheduledTimes: ReadonlySet<string> = new Set([jobHeaders.dueAt, jobHeaders.nextAt])
 
 /** Throws a `QueueError` that names every problem. `owner` names the call in it. */
 export function jobRecordOf(value: unknown, given: unknown, owner: string, defaults: Defaults): JobRecord {
   if (given !== undefined) checkAddOptions(given, owner)
-  const { key, headers: own = {}, id = defaults.newId(), delay, at }: AddOptions = given ?? {}
-  const headers = Object.entries(own).map(([name, text]) => ({ key: name, value: Buffer.from(text) }))
+  const options: AddOptions = given ?? {}
+  const { key, id = defaults.newId(), delay, at, repeat, zone, missed = 'skip', attempts, backoff } = options
+  const texts = {
+    ...options.headers,
+    ...(attempts !== undefined && { [jobHeaders.attempts]: `${attempts}` }),
+    ...(backoff !== undefined && { [jobHeaders.backoff]: backoffText(backoff) }),
+    ...(repeat !== undefined && { [scheduleHeaders.repeat]: repeat, [jobHeaders.missed]: missed }),
+    ...(zone !== undefined && { [scheduleHeaders.zone]: zone }),
+  }
+  const headers = Object.entries(texts)
+    .filter(([name]) => !scheduledTimes.has(name))
+    .map(([name, text]) => ({ key: name, value: Buffer.from(text) }))
   const add = (name: string, text: string | Uint8Array) => headers.push({ key: name, value: Buffer.from(text) })
-  add(jobIdHeader, id)
+  add(jobHeaders.id, id)
   const record = { timestamp: defaults.now(), value: bytesOf(value, owner), headers }
-  if (delay === undefined && at === undefined) {
+  if (delay === undefined && at === undefined && !(scheduleHeaders.repeat in texts)) {
     return { id, record: { ...record, key: key === undefined ? null : Buffer.from(key) }, isScheduled: false }
   }
   if (key !== undefined) add(scheduleHeaders.key, key)
@@ -55,23 +87,44 @@ function checkAddOptions(options: unknown, owner: string): asserts options is Ad
   const problems = [
     ...unknownNames(options, optionNames, owner),
     ...check('key', key, key === undefined || isBytes(key), 'a string or a Buffer'),
-    ...headerProblems(headers, delay !== undefined || at !== undefined),
+    ...headerProblems(headers, delay !== undefined || at !== undefined || id !== undefined),
+    ...retryProblems(options),
+    ...repeatProblems(options),
     ...(id === undefined ? [] : idProblems(id)),
     ...(delay !== undefined && at !== undefined ? ['delay and at cannot be set together'] : []),
   ]
   if (problems.length > 0) throw invalid(problems)
 }
 
+function repeatProblems({ repeat, zone, missed, id, delay, at }: Record<string, unknown>): string[] {
+  if (repeat === undefined) {
+    return Object.entries({ zone, missed }).flatMap(([name, value]) =>
+      value === undefined ? [] : `${name} requires repeat`,
+    )
+  }
+  return [
+    ...check('repeat', repeat, typeof repeat === 'string', "a cron expression such as '0 9 * * MON-FRI'"),
+    ...check('zone', zone, zone === undefined || typeof zone === 'string', "a time zone such as 'Europe/Berlin'"),
+    ...check('missed', missed, missed === undefined || missed === 'skip' || missed === 'run', "'skip' or 'run'"),
+    ...(id === undefined
+      ? ['repeat requires an id, so that the next start replaces the job and adds no second one']
+      : []),
+    ...(delay === undefined && at === undefined
+      ? []
+      : ['repeat cannot be set with delay or at: each start would add a run']),
+  ]
+}
+
 function idProblems(id: unknown): string[] {
   return check('id', id, typeof id === 'string' && id !== '', 'a string that is not empty')
 }
 
-function headerProblems(headers: unknown, isScheduled: boolean): string[] {
+function headerProblems(headers: unknown, mayRepeat: boolean): string[] {
   if (!isObject(headers) || Symbol.iterator in headers) return check('headers', headers, false, 'an object of strings')
   return Object.entries(headers).flatMap(([name, value]) => {
     if (optionOfHeader.has(name)) return `headers.${name} cannot be set: use the option ${optionOfHeader.get(name)}`
-    if (name === scheduleHeaders.repeat && !isScheduled)
-      return `headers.${name} requires delay or at, for the first run`
+    if (name === scheduleHeaders.repeat && !mayRepeat)
+      return `headers.${name} requires id, delay or at: use the option repeat`
     return check(`headers.${name}`, value, isBytes(value), 'a string or a Buffer')
   })
 }

@@ -1,16 +1,23 @@
 import { inspect } from 'node:util'
-import { maxTimerMs } from '../base/index.ts'
-import { jobIdHeader } from '../client/index.ts'
+import { jobHeaders, maxTimerMs } from '../base/index.ts'
 import type { Delivery } from '../client/share/index.ts'
 import { QueueError } from './errors.ts'
 import { check, invalid } from './options.ts'
 import type { Job } from './types.ts'
 
-/** The end of a handler. `message` is for a dead letter, and `waitMs` is from `job.retryAfter`. */
-type JobEnd =
+const maxCauses = 3
+
+/** The reason of a failure, for its dead letter. */
+export interface Failure {
+  readonly message: string
+  readonly stack: string | undefined
+}
+
+/** The end of a handler. `waitMs` is from `job.retryAfter`. */
+export type JobEnd =
   | { readonly outcome: 'accept' }
-  | { readonly outcome: 'reject'; readonly message: string }
-  | { readonly outcome: 'release'; readonly message: string; readonly waitMs: number | undefined }
+  | { readonly outcome: 'reject'; readonly failure: Failure }
+  | { readonly outcome: 'release'; readonly failure: Failure; readonly waitMs: number | undefined }
 
 /** A job, and the worker's side of it. */
 export class RunningJob {
@@ -21,7 +28,7 @@ export class RunningJob {
   #waitMs: number | undefined
   #hasEnded = false
 
-  constructor({ record, deliveryCount }: Delivery) {
+  constructor({ record, deliveryCount, facts }: Delivery) {
     const { topic, partition, offset, timestamp, key, value, headers } = record
     const signal = () => this.#abortController.signal
     const header = (name: string) => headers.findLast((each) => each.key === name)?.value?.toString()
@@ -35,8 +42,13 @@ export class RunningJob {
       value,
       headers,
       deliveryCount,
+      attempt: facts === undefined ? deliveryCount : facts.attempts + 1,
       get id() {
-        return header(jobIdHeader)
+        return header(jobHeaders.id)
+      },
+      get dueAt() {
+        const dueMs = Number(header(jobHeaders.dueAt))
+        return new Date(Number.isNaN(dueMs) ? timestamp : dueMs)
       },
       get keyText() {
         return key?.toString() ?? null
@@ -63,12 +75,15 @@ export class RunningJob {
     this.#hasEnded = true
     const waitMs = this.#waitMs
     if (this.#rejection !== undefined) {
-      return { outcome: 'reject', message: textOf(this.#rejection.reason ?? failure?.error, 'job.reject() was called') }
+      return {
+        outcome: 'reject',
+        failure: failureOf(this.#rejection.reason ?? failure?.error, 'job.reject() was called'),
+      }
     }
     if (failure === undefined && waitMs === undefined) return { outcome: 'accept' }
     const fallback =
       failure === undefined ? 'job.retryAfter() was called in the last delivery' : 'The handler has thrown'
-    return { outcome: 'release', message: textOf(failure?.error, fallback), waitMs }
+    return { outcome: 'release', failure: failureOf(failure?.error, fallback), waitMs }
   }
 
   get #abortController(): AbortController {
@@ -93,6 +108,18 @@ export class RunningJob {
     const message = `job.${method}() was called after the handler of ${jobName(this.job)} had ended. Is an await missing?`
     throw new QueueError('JOB_ENDED', message)
   }
+}
+
+function failureOf(reason: unknown, fallback: string): Failure {
+  const hasStack = typeof (reason as Error | null | undefined)?.stack === 'string'
+  return { message: textOf(reason, fallback), stack: hasStack ? stackOf(reason as Error) : undefined }
+}
+
+/** Leaves out an error's own fields, which may hold the secrets of a request. */
+function stackOf(error: Error, depth = 0): string {
+  const cause = error.cause as Error | null | undefined
+  const hasCause = depth < maxCauses && typeof cause?.stack === 'string'
+  return hasCause ? `${error.stack}\nCaused by: ${stackOf(cause, depth + 1)}` : `${error.stack}`
 }
 
 /** A handler can throw anything, even an object that has no text. */

@@ -17,7 +17,9 @@ const optionNames = [
   'clientId',
   'timeoutMs',
   'onError',
+  'attempts',
   'backoff',
+  'slowdown',
   'jobTimeoutMs',
   'rate',
   'deadLetters',
@@ -43,17 +45,21 @@ const foreignNames: ReadonlyMap<string, string> = new Map([
   ['ssl', 'tls'],
   ['limiter', 'rate'],
   ['jobId', 'id'],
+  ['cron', 'repeat'],
+  ['tz', 'zone'],
+  ['timezone', 'zone'],
 ])
 
 export const defaultTimeoutMs = 30_000
 const maxConcurrency = 100_000
+const maxAttempts = 1_000_000
 /** Kafka's strings have a 16-bit length. */
 const maxNameBytes = 32_767
 
 /** Throws a `QueueError` that names every problem. */
 export function checkOptions(options: WorkOptions, handler: unknown): void {
   if (!isObject(options)) throw invalid([`work: expected an object with bootstrapServers, topic and group`])
-  const { topic, group, concurrency, from, onError, backoff, jobTimeoutMs, rate, deadLetters } = options
+  const { topic, group, concurrency, from, onError, slowdown, jobTimeoutMs, rate, deadLetters } = options
   const problems = [
     ...unknownNames(options, optionNames, 'work'),
     ...connectProblems(options),
@@ -61,7 +67,8 @@ export function checkOptions(options: WorkOptions, handler: unknown): void {
     ...check('group', group, isName(group) && group.trim() !== '', 'the id of a share group'),
     ...integerProblems('concurrency', concurrency, 1, maxConcurrency),
     ...check('from', from, [undefined, 'earliest', 'latest'].includes(from), "'earliest' or 'latest'"),
-    ...backoffProblems(backoff),
+    ...retryProblems(options),
+    ...check('slowdown', slowdown, [undefined, true, false].includes(slowdown), 'true or false'),
     ...integerProblems('jobTimeoutMs', jobTimeoutMs, 1, maxTimerMs),
     ...check(
       'rate',
@@ -148,6 +155,10 @@ function connectProblems({ bootstrapServers, tls, sasl, clientId, timeoutMs }: C
     ...check('clientId', clientId, clientId === undefined || isName(clientId), 'a string'),
     ...integerProblems('timeoutMs', timeoutMs, 1, maxTimerMs),
   ]
+}
+
+export function retryProblems({ attempts, backoff }: { attempts?: unknown; backoff?: unknown }): string[] {
+  return [...integerProblems('attempts', attempts, 1, maxAttempts), ...backoffProblems(backoff)]
 }
 
 function backoffProblems(backoff: unknown): string[] {

@@ -3,6 +3,7 @@ import { BatchingProducer, type Cluster, ensureScheduleTopic, knownOrCreated } f
 import { createRealPlatform, type Platform } from '../platform/index.ts'
 import { checkNodeVersion, connect } from './connect.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
+import { countJobs } from './job-counts.ts'
 import { checkId, type JobRecord, jobRecordOf } from './job-record.ts'
 import { checkQueueOptions, invalid } from './options.ts'
 import type { AddedJob, Queue, QueueOptions } from './types.ts'
@@ -30,8 +31,11 @@ async function open(cluster: Cluster, topic: string): Promise<Queue> {
   const defaults = { newId: () => `${idPrefix}.${idCount++}`, now: () => clock.now() }
   let closing: Promise<void> | undefined
 
-  const send = async ({ id, record, isScheduled }: JobRecord): Promise<AddedJob> => {
+  const requireOpen = () => {
     if (closing !== undefined) throw new QueueError('QUEUE_CLOSED', `The queue ${topic} is closed`)
+  }
+  const send = async ({ id, record, isScheduled }: JobRecord): Promise<AddedJob> => {
+    requireOpen()
     try {
       await (isScheduled ? scheduled : immediate).send(record)
       return { id }
@@ -63,6 +67,10 @@ async function open(cluster: Cluster, topic: string): Promise<Queue> {
     async cancel(id) {
       checkId(id)
       await send({ id, record: { timestamp: clock.now(), key: Buffer.from(id), value: null }, isScheduled: true })
+    },
+    async counts(group) {
+      requireOpen()
+      return await countJobs(cluster, topic, group).catch((error: unknown) => Promise.reject(queueErrorOf(error)))
     },
     close,
     [Symbol.asyncDispose]: close,

@@ -21,13 +21,39 @@ export interface Queue<Value = unknown> extends AsyncDisposable {
   add(value: Value, options?: AddOptions): Promise<AddedJob>
   /** Checks all jobs before it sends any. It is no transaction: if it rejects later, some may have been added. */
   addMany(jobs: readonly (AddOptions & { readonly value: Value })[]): Promise<AddedJob[]>
-  /** Removes the delayed job with this id, if it is still pending. */
+  /** Removes the delayed or repeated job with this id, if it is still pending. */
   cancel(id: string): Promise<void>
+  /** Counts the topic's jobs as a group sees them. `group` is needed if several share groups read the topic. */
+  counts(group?: string): Promise<JobCounts>
   /** Waits for the calls that are under way, and closes the connections. */
   close(): Promise<void>
 }
 
-export interface AddOptions {
+/** A count is null if the cluster does not tell it, or the user may not see it. */
+export interface JobCounts {
+  readonly waiting: number | null
+  readonly running: number | null
+  /** Delayed, repeated, or waiting for a retry. */
+  readonly scheduled: number | null
+  /** Dead letters that were not retried or discarded. Null without `deadLetters`. */
+  readonly failed: number | null
+}
+
+/** A job's own options replace the worker's. */
+export interface RetryOptions {
+  /** The job has failed after this many attempts. Default: the group's `share.delivery.count.limit`, which is 5. */
+  readonly attempts?: number | undefined
+  /**
+   * The wait after a failed attempt. It doubles each time, from `initialMs` (200) up to `maxMs` (60,000). Without this
+   * and `attempts` there are four waits of 3 s in all. `false` retries at once.
+   */
+  readonly backoff?:
+    | false
+    | { readonly initialMs?: number | undefined; readonly maxMs?: number | undefined }
+    | undefined
+}
+
+export interface AddOptions extends RetryOptions {
   /** Chooses the partition. It does not order the jobs. */
   readonly key?: string | Uint8Array | undefined
   readonly headers?: Readonly<Record<string, string | Uint8Array>> | undefined
@@ -37,13 +63,19 @@ export interface AddOptions {
   readonly delay?: number | string | undefined
   /** Runs the job at a time: a date, milliseconds since 1970, or ISO 8601 with `Z` or an offset. Needs Rookery. */
   readonly at?: Date | number | string | undefined
+  /** Runs the job at each occurrence of a cron expression. It needs an `id`, and can be declared at every start. */
+  readonly repeat?: string | undefined
+  /** The IANA time zone of `repeat`. Default: UTC. */
+  readonly zone?: string | undefined
+  /** For occurrences that still wait when the next is due: `skip` (the default) runs only the newest, and `run` runs all. */
+  readonly missed?: 'skip' | 'run' | undefined
 }
 
 export interface AddedJob {
   readonly id: string
 }
 
-export interface WorkOptions extends ConnectOptions {
+export interface WorkOptions extends ConnectOptions, RetryOptions {
   /** One topic or several. They must exist. */
   readonly topic: string | readonly string[]
   /** The share group. Its workers divide the jobs among them. */
@@ -56,18 +88,15 @@ export interface WorkOptions extends ConnectOptions {
    */
   readonly from?: 'earliest' | 'latest' | undefined
   /**
-   * The wait before a failed job is delivered again. It doubles with each delivery, from `initialMs` (200) up to `maxMs`
-   * (60,000). Default: four waits of 3 s in all. `false` retries at once, and never slows down.
+   * Takes 20 new jobs that fail in a row for an outage. Until a job succeeds, the worker then begins at most 50 jobs a
+   * second, and for up to an hour their failures use no attempts. Default: false.
    */
-  readonly backoff?:
-    | false
-    | { readonly initialMs?: number | undefined; readonly maxMs?: number | undefined }
-    | undefined
+  readonly slowdown?: boolean | undefined
   /** A handler that takes longer has failed, and `job.signal` is aborted. Default: no limit. */
   readonly jobTimeoutMs?: number | undefined
   /** The most jobs that this worker begins in a second. Default: no limit. */
   readonly rate?: number | undefined
-  /** Writes each job that is given up to the topic `dlq.GROUP`, with the error's text. Sets up topic and group for that. */
+  /** Writes each failed job to the topic `dlq.GROUP`, with the error's text and stack. Sets up topic and group for that. */
   readonly deadLetters?: boolean | undefined
   /**
    * Receives each exception of the handler, and a `QueueError` for each problem that the worker survives. Default: a
@@ -99,7 +128,7 @@ type WorkerSasl =
       readonly token: () => string | Promise<string>
     }
 
-/** A return accepts the job. An exception releases it for another delivery, after the backoff. */
+/** After a return the job is done. After an exception it gets another attempt, if it has one left. */
 export type JobHandler<Value = AnyJson> = (job: Job<Value>) => unknown
 
 // biome-ignore lint/suspicious/noExplicitAny: the type of JSON.parse, so that a handler can read fields without a cast
@@ -121,7 +150,11 @@ export interface Job<Value = AnyJson> {
   readonly keyText: string | null
   /** The value as UTF-8. */
   readonly valueText: string | null
-  /** 1 for the first delivery. */
+  /** The time for which a delayed job, or this occurrence of a repeated one, was set. Otherwise `timestamp`. */
+  readonly dueAt: Date
+  /** 1 at first. It rises when the handler throws or times out. */
+  readonly attempt: number
+  /** 1 at first. It also rises after `retryAfter`, a stop and a crash. */
   readonly deliveryCount: number
   /** Aborted at `jobTimeoutMs`, and when the job's lock is lost. The handler's result is ignored then, and another worker may get the job. */
   readonly signal: AbortSignal
@@ -131,13 +164,13 @@ export interface Job<Value = AnyJson> {
   header(name: string): string | undefined
   /** Marks the job as one that can never succeed. It is not delivered again, however the handler ends. */
   reject(reason?: unknown): void
-  /** Asks for another delivery after this wait, however the handler ends. It counts toward the delivery limit. */
+  /** Asks for another delivery after this wait, however the handler ends. It uses no attempt. */
   retryAfter(waitMs: number): void
 }
 
 export interface Worker extends AsyncDisposable {
   /**
-   * Stops fetching, releases the jobs that wait for a retry, waits for the running ones, and leaves the group. Jobs that
+   * Stops fetching, waits for the running jobs, and leaves the group. Jobs that
    * still run after `timeoutMs` (default: 30,000) are aborted and go back to the group. Settles as `done` does.
    */
   stop(options?: { readonly timeoutMs?: number | undefined }): Promise<void>

@@ -1,20 +1,25 @@
 import { inspect } from 'node:util'
-import { messageOf } from '../base/index.ts'
+import { Deque, messageOf } from '../base/index.ts'
 import type { Cluster } from '../client/index.ts'
-import { type Delivery, ShareConsumer } from '../client/share/index.ts'
-import { createRealPlatform, type Platform, type Timer } from '../platform/index.ts'
-import { backoffMs } from './backoff.ts'
+import { type Delivery, LockLostError, ShareConsumer } from '../client/share/index.ts'
+import { createRealPlatform, type Platform, pause, type Timer } from '../platform/index.ts'
 import { checkNodeVersion, connect } from './connect.ts'
 import { DeadLetterWriter } from './dead-letter-writer.ts'
 import { QueueError, queueErrorOf } from './errors.ts'
 import { GroupSettings } from './group-settings.ts'
 import { Intake } from './intake.ts'
 import { jobName, RunningJob } from './job.ts'
+import { Occurrences } from './occurrences.ts'
 import { checkOptions, checkStopTimeout, defaultTimeoutMs } from './options.ts'
+import { Outcomes } from './outcomes.ts'
+import { Quarantine } from './quarantine.ts'
+import { watchForSkippedJobs } from './skipped-jobs.ts'
 import type { Job, JobHandler, Worker, WorkOptions } from './types.ts'
 
-/** Jobs that wait for a retry outside `concurrency`. It is half of a partition's default limit of locks. */
-const maxWaitingJobs = 1000
+/** After handlers have blocked the event loop for this long, locks are renewed before the next one begins. */
+const maxBlockMs = 100
+/** The longest wait for a broker to take outcomes and renewals, at that point and at the timeout of a stop. */
+const maxFlushMs = 1000
 
 /**
  * Starts a worker that calls `handler` for each job. Resolves when the worker has joined its group, and will get every
@@ -40,18 +45,21 @@ class JobRunner {
   readonly #consumer: ShareConsumer
   readonly #intake: Intake
   readonly #settings: GroupSettings
-  #deadLetters: DeadLetterWriter | undefined
-  /** Acquired jobs that have not begun. Only the start can acquire more jobs than may run. */
-  readonly #ready: Delivery[] = []
+  readonly #outcomes: Outcomes
+  readonly #quarantine: Quarantine
+  readonly #occurrences = new Occurrences()
+  /** Acquired jobs that have not begun. */
+  readonly #ready = new Deque<Delivery>()
   /** Handlers that may begin now. None begins before `work` has resolved. */
   #freeHandlers = 0
+  #isStartingJobs = false
   /** Each job from its beginning to its outcome. */
   readonly #running = new Set<Promise<void>>()
-  /** For each job that waits for its retry, the function that ends the wait. */
-  readonly #waiting = new Set<() => void>()
+  /** The jobs whose handlers run. */
+  readonly #handled = new Set<Delivery>()
   readonly #stopTimers: Timer[] = []
   readonly #stopTimedOut = Promise.withResolvers<void>()
-  #isStopping = false
+  #hasTimedOut = false
   #isDone = false
 
   constructor(cluster: Cluster, options: WorkOptions, handler: JobHandler) {
@@ -67,30 +75,44 @@ class JobRunner {
       from: options.from,
       capacity: options.concurrency ?? 1,
       gate: this.#intake,
+      ignoresAssignment: true,
       maxOutageMs: Number.POSITIVE_INFINITY,
       onProblem: (error) => this.#report(queueErrorOf(error), undefined),
       onDeliveries: (deliveries) => {
-        for (const delivery of deliveries) this.#ready.push(delivery)
-        this.#startJobs()
+        for (const delivery of deliveries) this.#ready.pushBack(delivery)
+        void this.#startJobs()
       },
+    })
+    this.#quarantine = new Quarantine(cluster.platform, this.#consumer, this.#intake)
+    this.#outcomes = new Outcomes({
+      platform: cluster.platform,
+      options: this.#options,
+      consumer: this.#consumer,
+      intake: this.#intake,
+      settings: this.#settings,
+      report: (error, job) => this.#report(error, job),
     })
   }
 
   async start(): Promise<Worker> {
     const { group, from, deadLetters, concurrency = 1 } = this.#options
     await this.#consumer.prepare()
-    if (deadLetters === true) this.#deadLetters = await DeadLetterWriter.open(this.#cluster, group)
+    if (deadLetters === true) this.#outcomes.deadLetters = await DeadLetterWriter.open(this.#cluster, group)
     await this.#settings.refresh()
-    const warning = await this.#settings.isolationWarning(this.#topics)
+    const warning = await this.#settings.readCommitted(this.#topics)
     if (warning !== undefined) this.#report(warning, undefined)
     await this.#consumer.join()
     const skipsNothing = from === undefined ? this.#settings.startsAtEarliest : from === 'earliest'
+    const maySkipUnasked = from === undefined && !skipsNothing
+    const findSkipped = maySkipUnasked ? await watchForSkippedJobs(this.#cluster, group, this.#topics) : undefined
     const done = this.#run()
     if (!skipsNothing) await Promise.race([done, this.#fixStartOffsets()])
+    const skipped = await Promise.race([done, findSkipped?.()])
+    if (skipped !== undefined) this.#report(skipped, undefined)
     // A handler may refer to the worker, which the caller does not have yet.
     this.#cluster.platform.timers.defer(() => {
       this.#freeHandlers = concurrency
-      this.#startJobs()
+      void this.#startJobs()
     })
     const stop: Worker['stop'] = async (options) => {
       // `process.on('SIGTERM', worker.stop)` passes a string, which has no timeout either.
@@ -124,33 +146,63 @@ class JobRunner {
   #stop(timeoutMs: number): void {
     checkStopTimeout(timeoutMs)
     if (this.#isDone) return
-    this.#isStopping = true
     this.#consumer.stop()
-    for (const endWait of this.#waiting) endWait()
+    this.#outcomes.stop()
     if (timeoutMs === Number.POSITIVE_INFINITY) return
-    const abort = () => {
-      this.#consumer.abort(`The worker was stopped, and its timeout of ${timeoutMs} ms has passed`)
-      this.#stopTimedOut.resolve()
-    }
-    this.#stopTimers.push(this.#cluster.platform.timers.set(timeoutMs, abort, { keepsAlive: true }))
+    const reason = `The worker was stopped, and its timeout of ${timeoutMs} ms has passed`
+    this.#setStopTimer(timeoutMs, () => this.#abort(reason))
   }
 
-  #startJobs(): void {
-    const deliveries = this.#ready.splice(0, this.#freeHandlers)
-    this.#freeHandlers -= deliveries.length
-    for (const delivery of deliveries) {
-      const ended: Promise<void> = this.#runJob(delivery).then(() => void this.#running.delete(ended))
-      this.#running.add(ended)
+  /** Gives the unfinished jobs back. Merely closing the connection would count against them as a crash. */
+  #abort(reason: string): void {
+    this.#hasTimedOut = true
+    while (this.#ready.length > 0) this.#ready.popFront()!.settle('unstarted')
+    for (const delivery of this.#handled) {
+      const { onLost, isLost } = delivery
+      delivery.onLost = undefined
+      delivery.isLost = true
+      delivery.settle('postpone')
+      if (!isLost) onLost?.(new LockLostError(delivery.record, undefined, reason))
     }
+    this.#stopTimedOut.resolve()
+    this.#setStopTimer(maxFlushMs, () => this.#consumer.abort(reason))
+  }
+
+  #setStopTimer(delayMs: number, onDue: () => void): void {
+    this.#stopTimers.push(this.#cluster.platform.timers.set(delayMs, onDue, { keepsAlive: true }))
+  }
+
+  async #startJobs(): Promise<void> {
+    if (this.#isStartingJobs) return
+    this.#isStartingJobs = true
+    const { clock, timers } = this.#cluster.platform
+    for (let sinceMs = clock.monotonic(); this.#freeHandlers > 0 && this.#ready.length > 0; ) {
+      const delivery = this.#ready.popFront()!
+      const run = () => this.#runJob(delivery)
+      const job = Quarantine.isSuspect(delivery) ? this.#quarantine.admit(delivery, run) : run()
+      const ended: Promise<void> = job.then(() => void this.#running.delete(ended))
+      this.#running.add(ended)
+      // A handler may begin to compute after an await of a value that is at hand.
+      await undefined
+      const nowMs = clock.monotonic()
+      if (nowMs - sinceMs < maxBlockMs) continue
+      while (this.#consumer.isBehind && clock.monotonic() - nowMs < maxFlushMs) await pause(timers, 1)
+      sinceMs = clock.monotonic()
+    }
+    this.#isStartingJobs = false
   }
 
   async #runJob(delivery: Delivery): Promise<void> {
+    if (this.#hasTimedOut) return delivery.settle('unstarted')
     const running = new RunningJob(delivery)
+    if (this.#occurrences.isSuperseded(running.job, delivery)) return delivery.settle('superseded')
     delivery.onLost = (error) => {
       const reason = queueErrorOf(error)
       running.abort(reason)
       this.#report(reason, running.job)
     }
+    this.#freeHandlers--
+    this.#handled.add(delivery)
     let failure: { readonly error: unknown } | undefined
     try {
       await (delivery.isLost ? undefined : this.#callHandler(running))
@@ -160,23 +212,11 @@ class JobRunner {
       if (!delivery.isLost) this.#report(error, running.job)
     }
     const end = running.end(failure)
+    this.#handled.delete(delivery)
     this.#freeHandlers++
-    if (this.#ready.length > 0) this.#startJobs()
-    if (delivery.isLost) return delivery.settle('release')
-    // A rejection shows a working handler too.
-    if (end.outcome !== 'release') this.#intake.onSuccess()
-    if (end.outcome === 'accept') return delivery.settle('accept')
-    if (end.outcome === 'reject') return await this.#giveUp(delivery, running.job, end.message)
-    const { backoff } = this.#options
-    const { deliveryCount } = delivery
-    if (deliveryCount === 1 && backoff !== false) this.#intake.onFirstFailure()
-    const waitMs = end.waitMs ?? backoffMs(backoff, deliveryCount, this.#cluster.platform.random.float())
-    // The limit may have been raised. Only the decision to give up is worth waiting for the answer.
-    const refreshing = this.#settings.refresh()
-    if (deliveryCount >= this.#settings.deliveryLimit) await refreshing
-    if (deliveryCount < this.#settings.deliveryLimit) return await this.#retry(delivery, waitMs)
-    if (this.#deadLetters === undefined) return delivery.settle('release')
-    await this.#giveUp(delivery, running.job, end.message)
+    const settled = delivery.isLost ? delivery.settle('release') : this.#outcomes.settle(delivery, running.job, end)
+    if (this.#ready.length > 0) void this.#startJobs()
+    await settled
   }
 
   /** After `jobTimeoutMs` the handler is left behind. */
@@ -192,37 +232,6 @@ class JobRunner {
     })
     const call = async () => await this.#handler(running.job)
     return Promise.race([timeout.promise, call()]).finally(() => timer.cancel())
-  }
-
-  /** The protocol has no delayed release. So the job stays locked, and its slot is lent to another job. */
-  async #retry(delivery: Delivery, waitMs: number): Promise<void> {
-    if (waitMs > 0 && !this.#isStopping && !delivery.isLost) {
-      const { promise, resolve } = Promise.withResolvers<void>()
-      const timer = this.#cluster.platform.timers.set(waitMs, resolve)
-      // The job only comes back sooner, so this is not reported.
-      delivery.onLost = () => resolve()
-      this.#waiting.add(resolve)
-      this.#consumer.setExtraCapacity(Math.min(this.#waiting.size, maxWaitingJobs))
-      await promise
-      timer.cancel()
-      this.#waiting.delete(resolve)
-      this.#consumer.setExtraCapacity(Math.min(this.#waiting.size, maxWaitingJobs))
-      this.#intake.onRetryDue()
-    }
-    delivery.settle('release')
-  }
-
-  /** If the worker's letter cannot be written, the rejection makes the broker write one. */
-  async #giveUp(delivery: Delivery, job: Job, message: string): Promise<void> {
-    if (this.#deadLetters === undefined) return delivery.settle('reject')
-    try {
-      await this.#deadLetters.write(job, message)
-      delivery.settle('accept')
-    } catch (cause) {
-      const text = `The dead letter of ${jobName(job)} is left to the broker, without the error's text: ${messageOf(queueErrorOf(cause))}`
-      this.#report(new QueueError('DEAD_LETTER_FAILED', text, { cause }), job)
-      delivery.settle('reject')
-    }
   }
 
   /** A failure of `onError` must not leave a job locked, or break a session. */

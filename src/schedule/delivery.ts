@@ -1,4 +1,4 @@
-import { scheduleHeaders } from '../base/index.ts'
+import { jobHeaders, scheduleHeaders } from '../base/index.ts'
 import { partitionOfKey } from '../client/index.ts'
 import type { TopicConfig } from '../config/index.ts'
 import { batchHeaderBytes, buildBatch, type RecordContent, type RecordInput } from '../protocol/index.ts'
@@ -33,12 +33,19 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
   if (key === null && target.config.cleanupPolicy.compact) {
     return `The target ${target.topic} is compacted, so a record needs the header ${scheduleHeaders.key}`
   }
-  const headers = content.headers.filter((header) => !isScheduleHeader(header))
-  const record = { timestamp: nowMs, key, value: content.value, headers }
+  const nextMs = nextOccurrenceMs(content, context)
+  const bare = {
+    timestamp: nowMs,
+    key,
+    value: content.value,
+    headers: content.headers.filter((header) => !isScheduleHeader(header)),
+  }
+  const dated = { ...bare, headers: withJobTimes(bare.headers, due.dueMs, nextMs) }
+  const record = fits(dated, target.config) ? dated : bare
   if (!fits(record, target.config)) {
     return `The record is larger than max.message.bytes=${target.config.maxMessageBytes} of the target ${target.topic}`
   }
-  const successor = successorOf(content, context)
+  const successor = successorOf(content, nextMs, nowMs)
   if (!fits(successor, config)) {
     return `The next occurrence is larger than max.message.bytes=${config.maxMessageBytes} of the schedule topic`
   }
@@ -48,13 +55,30 @@ export function deliveryOf(due: DueRecord, content: RecordContent, context: Deli
 }
 
 /** The next occurrence counts from now, so a repeat that was missed several times is delivered once. */
-function successorOf({ key, value, headers }: RecordContent, { repeats, nowMs }: DeliveryContext): RecordInput {
-  const { at, after, repeat, zone } = scheduleHeaders
-  const expression = headerText(headers, repeat)
-  const next = expression === undefined ? undefined : repeats.next(expression, headerText(headers, zone), nowMs)
-  if (!next?.ok || !Number.isFinite(next.ms)) return { timestamp: nowMs, key, value: null }
+function nextOccurrenceMs({ headers }: RecordContent, { repeats, nowMs }: DeliveryContext): number | undefined {
+  const expression = headerText(headers, scheduleHeaders.repeat)
+  if (expression === undefined) return undefined
+  const next = repeats.next(expression, headerText(headers, scheduleHeaders.zone), nowMs)
+  return next.ok && Number.isFinite(next.ms) ? next.ms : undefined
+}
+
+/** Only a job of `rookery/queue` gets them. It may have those of an earlier job, whose headers a handler passed on. */
+function withJobTimes(headers: RecordContent['headers'], dueMs: number, nextMs: number | undefined) {
+  const { id, dueAt, nextAt } = jobHeaders
+  if (headerText(headers, id) === undefined) return headers
+  const time = (key: string, ms: number | undefined) => (ms === undefined ? [] : [{ key, value: Buffer.from(`${ms}`) }])
+  return [
+    ...headers.filter(({ key }) => key !== dueAt && key !== nextAt),
+    ...time(dueAt, dueMs),
+    ...time(nextAt, nextMs),
+  ]
+}
+
+function successorOf({ key, value, headers }: RecordContent, nextMs: number | undefined, nowMs: number): RecordInput {
+  const { at, after } = scheduleHeaders
+  if (nextMs === undefined) return { timestamp: nowMs, key, value: null }
   const kept = headers.filter((header) => header.key !== at && header.key !== after)
-  const dueAt = { key: at, value: Buffer.from(new Date(next.ms).toISOString()) }
+  const dueAt = { key: at, value: Buffer.from(new Date(nextMs).toISOString()) }
   return { timestamp: nowMs, key, value, headers: [...kept, dueAt] }
 }
 

@@ -1,4 +1,4 @@
-import { type ParsedTime, scheduleHeaders, statedDueTime } from '../base/index.ts'
+import { jobHeaders, type ParsedTime, scheduleHeaders, statedDueTime } from '../base/index.ts'
 import { shortened } from '../config/index.ts'
 import type { KafkaRecord, RecordHeader } from '../protocol/index.ts'
 import type { Repeats } from './repeats.ts'
@@ -37,6 +37,12 @@ export function dueTimeOf({ headers, timestamp }: KafkaRecord, repeats: Repeats)
   }
   if (Number.isFinite(occurrence.ms)) return occurrence
   return invalid(`${repeat}=${shortened(expression!)}: this time never comes; expected one in the future`)
+}
+
+/** True for a job of `rookery/queue` whose first time is left to its cron expression. */
+export function isDeclaredJob({ headers }: KafkaRecord): boolean {
+  const has = (name: string) => headers.some((header) => header.key === name)
+  return has(repeat) && has(jobHeaders.id) && !has(at) && !has(after)
 }
 
 /** The key of the delivered record. */

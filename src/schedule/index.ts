@@ -7,6 +7,7 @@
  *   schedule-log.ts       reads and writes that partition
  *   pending-records.ts    id, due time and offset of each pending record; `id-table.ts` finds an id
  *   due-time.ts           the headers of a record as a due time; `repeats.ts` has the cron expressions
+ *   schedule-survey.ts    counts and lists the pending records, for the console and the commands
  *   record-check.ts       refuses bad records, and new ids above the limit, at produce
  *   delivery-round.ts     one transaction
  *   delivery.ts           a due record as its target gets it; `target.ts` says where it can go

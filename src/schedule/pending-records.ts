@@ -6,6 +6,7 @@ export interface DueRecord {
   readonly id: RecordId
   readonly offset: Offset
   readonly sizeBytes: number
+  readonly dueMs: number
   readonly slot: number
 }
 
@@ -51,6 +52,12 @@ export class PendingRecords {
     return this.#ids.find(key) !== undefined
   }
 
+  /** Undefined unless the id is pending with a valid time. */
+  dueMsOf(key: Buffer): number | undefined {
+    const slot = this.#ids.find(key)
+    return slot === undefined || this.#asideFor('invalid').has(slot) ? undefined : this.#dueMs[slot]
+  }
+
   /** Adds or replaces a record. Without a due time it is set aside as invalid. */
   set(key: Buffer, offset: Offset, dueMs: number | undefined, sizeBytes: number): void {
     const { size } = this
@@ -80,7 +87,38 @@ export class PendingRecords {
     const slot = this.#heap[0]!
     this.#detach(slot)
     this.#putAside(slot, 'taken')
-    return { id: this.#ids.idAt(slot), offset: this.#offsets[slot]!, sizeBytes: this.#sizes[slot]!, slot }
+    return {
+      id: this.#ids.idAt(slot),
+      offset: this.#offsets[slot]!,
+      sizeBytes: this.#sizes[slot]!,
+      dueMs: this.#dueMs[slot]!,
+      slot,
+    }
+  }
+
+  /** The records that were set aside, and then those that are due next. An invalid one has no due time. */
+  first(maxCount: number): { readonly offset: Offset; readonly dueMs: number | undefined }[] {
+    const slots: number[] = []
+    for (const aside of this.#aside) {
+      for (const slot of aside) {
+        if (slots.length === maxCount) break
+        slots.push(slot)
+      }
+    }
+    // The next record is always a child of one that was taken.
+    for (const frontier = this.#queuedCount > 0 ? [0] : []; slots.length < maxCount && frontier.length > 0; ) {
+      const position = frontier.reduce((best, each) =>
+        this.#isBefore(this.#heap[each]!, this.#heap[best]!) ? each : best,
+      )
+      const children = [2 * position + 1, 2 * position + 2].filter((child) => child < this.#queuedCount)
+      frontier.splice(frontier.indexOf(position), 1, ...children)
+      slots.push(this.#heap[position]!)
+    }
+    const invalid = this.#asideFor('invalid')
+    return slots.map((slot) => ({
+      offset: this.#offsets[slot]!,
+      dueMs: invalid.has(slot) ? undefined : this.#dueMs[slot],
+    }))
   }
 
   setAside({ slot }: DueRecord, reason: AsideReason): void {

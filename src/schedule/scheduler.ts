@@ -1,13 +1,13 @@
 import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../base/index.ts'
 import { scheduleTransactionalId, type TopicConfig } from '../config/index.ts'
 import { pause, type Timer, trustedNow } from '../platform/index.ts'
-import type { KafkaRecord } from '../protocol/index.ts'
+import type { JobSurvey, KafkaRecord } from '../protocol/index.ts'
 import type { Partition } from '../replication/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { sizeOf } from './batches.ts'
 import { DeliveryProducer } from './delivery-producer.ts'
 import { DeliveryRound } from './delivery-round.ts'
-import { dueTimeOf } from './due-time.ts'
+import { dueTimeOf, isDeclaredJob } from './due-time.ts'
 import type { Pace } from './pace.ts'
 import { type AsideReason, type DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
@@ -15,6 +15,7 @@ import { probeScheduler, type SchedulerStatus } from './probe.ts'
 import type { Capacity } from './record-check.ts'
 import type { Repeats } from './repeats.ts'
 import { ScheduleLog } from './schedule-log.ts'
+import { surveySchedule } from './schedule-survey.ts'
 import { type Target, targetOf } from './target.ts'
 
 interface SchedulerOptions extends ScheduleOptions {
@@ -94,6 +95,18 @@ export class Scheduler {
     const unread = this.replica.log.logEndOffset - this.#log.settledOffset
     const room = Math.max(0, maxPending - this.#pending.size - Math.max(0, unread - maxUncountedRecords))
     return { maxPending, room, has: (key) => this.#pending.has(key) }
+  }
+
+  /** Undefined if the scheduler has not read its log within a second, or cannot. */
+  async survey(maxListed: number): Promise<JobSurvey | undefined> {
+    const { lastStableOffset } = this.replica
+    for (let tries = 0; !this.#isLoaded || this.#log.settledOffset < lastStableOffset; tries++) {
+      if (tries === 100 || !this.isActive) return undefined
+      await pause(this.#options.platform.timers, 10)
+    }
+    return await surveySchedule(this.#log, this.#pending, maxListed).catch((error: unknown) =>
+      error instanceof RookeryError ? undefined : Promise.reject(error),
+    )
   }
 
   onMetadata(): void {
@@ -180,7 +193,10 @@ export class Scheduler {
       return
     }
     const due = dueTimeOf(record, this.#options.repeats)
-    this.#pending.set(key, record.offset, due.ok ? due.ms : undefined, sizeOf(record))
+    // A service that declares its job again must not drop an occurrence that is due, and not delivered yet.
+    const earlierMs = isDeclaredJob(record) ? this.#pending.dueMsOf(key) : undefined
+    const overdueMs = earlierMs !== undefined && earlierMs <= record.timestamp ? earlierMs : undefined
+    this.#pending.set(key, record.offset, due.ok ? (overdueMs ?? due.ms) : undefined, sizeOf(record))
     if (!due.ok) this.#reportRecord(record.offset, due.error)
   }
 

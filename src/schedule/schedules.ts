@@ -1,7 +1,7 @@
 import { partitionName } from '../base/index.ts'
 import { Pacer } from '../coordinator-runtime/index.ts'
 import type { Refused } from '../log/index.ts'
-import type { KafkaRecord } from '../protocol/index.ts'
+import type { JobSurvey, KafkaRecord } from '../protocol/index.ts'
 import type { Partition, ReplicaManager } from '../replication/index.ts'
 import { Pace } from './pace.ts'
 import type { ScheduleOptions } from './ports.ts'
@@ -51,6 +51,10 @@ export class Schedules {
   check(topic: string, partition: number, records: Iterable<KafkaRecord>): Promise<Refused | undefined> {
     const capacity = this.#schedulers.get(partitionName(topic, partition))?.capacity ?? unlimited
     return refusalOfRecords(records, { repeats: this.#repeats, pace: this.#pace(), capacity })
+  }
+
+  async survey(topic: string, partition: number, maxListed: number): Promise<JobSurvey | undefined> {
+    return await this.#schedulers.get(partitionName(topic, partition))?.survey(maxListed)
   }
 
   stop(): void {

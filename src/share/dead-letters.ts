@@ -1,4 +1,4 @@
-import { messageOf, type Offset, RepeatedLines } from '../base/index.ts'
+import { jobHeaders, messageOf, type Offset, RepeatedLines } from '../base/index.ts'
 import { noLeader } from '../metadata/index.ts'
 import {
   apis,
@@ -76,7 +76,10 @@ export class DeadLetters {
     for (const [offset, range] of wanted) {
       if (copied !== undefined && offset >= copied.endOffset) break
       const bare = { timestamp, headers: headersOf(source, offset, range) }
-      const whole = { ...bare, ...copied?.records.get(offset) }
+      const { key = null, value = null, headers = [] } = copied?.records.get(offset) ?? {}
+      // Kafka copies no headers. But a job that has killed its worker should be listed under its id.
+      const id = headers.filter((header) => header.key === jobHeaders.id).slice(-1)
+      const whole = { timestamp, key, value, headers: [...id, ...bare.headers] }
       // A record that no batch of the topic can hold must not stop the queue.
       const letter = sizeOf(whole) > maxBatchBytes - batchHeaderBytes ? bare : whole
       leftBytes -= sizeOf(letter)
@@ -90,7 +93,7 @@ export class DeadLetters {
   async #copy({ log, highWatermark }: LedReplica, wanted: ReadonlyMap<Offset, unknown>) {
     const offsets = [...wanted.keys()]
     const fetchOffset = offsets[0]!
-    const records = new Map<Offset, Pick<KafkaRecord, 'key' | 'value'>>()
+    const records = new Map<Offset, Pick<KafkaRecord, 'key' | 'value' | 'headers'>>()
     if (fetchOffset >= highWatermark && fetchOffset < log.logEndOffset)
       throw new Error('The records are not committed yet')
     const read = await log.read({ fetchOffset, endOffset: highWatermark, maxBytes: readBytes, minOneBatch: true })
@@ -107,8 +110,8 @@ export class DeadLetters {
       try {
         const recordBytes = await openRecordBytesOff(batch, maxUnpackedBytes, this.#options.platform.offload)
         unpackedBytes += recordBytes.length
-        for (const { offset, key, value } of readRecords(batch, recordBytes)) {
-          if (wanted.has(offset)) records.set(offset, { key, value })
+        for (const { offset, key, value, headers } of readRecords(batch, recordBytes)) {
+          if (wanted.has(offset)) records.set(offset, { key, value, headers })
         }
       } catch (error) {
         if (!(error instanceof CorruptBatchError || error instanceof BatchTooLargeError)) throw error

@@ -7,6 +7,8 @@
  *   partition-leader.ts   runs one share partition: reads, lock timer, writes; partition-leaders.ts loads them
  *   share-consumers.ts    ShareFetch and ShareAcknowledge; share-sessions.ts; share-fetch.ts is the long poll
  *   dead-letters.ts       writes to a dead-letter topic
+ *   delays.ts             the timers of jobs that wait for a retry
+ *   job-survey.ts         counts and lists the unfinished jobs, for the console and the commands
  *   state-client.ts       calls the share coordinator, here or on another broker
  * On the leader of a partition of `__share_group_state`:
  *   state-machine.ts      the stored state and its fencing; pure. state-batches.ts merges writes
@@ -15,13 +17,15 @@
  *
  * Invariants:
  * - Within a leader epoch a record has one holder at a time. Acquiring writes nothing, so a new leader has no locks.
- * - An acknowledgement is answered after its write is committed. A new leader stores its epoch before it delivers, which
+ * - An acknowledgement is answered after its write is committed, except for a few jobs of `rookery/queue` that are done.
+ *   A new leader stores its epoch before it delivers, which
  *   fences the writes of earlier ones.
  * - The stored state of an offset only advances. So writes can be repeated or arrive late, and none is rolled back.
  * - A dead letter is written between two stored states, 'archiving' and finished: at least once.
  *
  * docs/internals/share-groups.md has the reasons.
  */
+export type { SurveyBudget } from './job-survey.ts'
 export type { ShareOptions } from './options.ts'
 export type { ShareStateResult } from './ports.ts'
 export type { AcknowledgeRequest, PartitionAnswer } from './requests.ts'

@@ -1,10 +1,11 @@
-import { type Deferred, deferred, type LeaderEpoch, type Offset } from '../base/index.ts'
+import { type Deferred, deferred, type LeaderEpoch, type Offset, type RepeatedLines } from '../base/index.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult } from '../log/index.ts'
 import { shareVersion } from '../metadata/index.ts'
 import { nextTurn, pause, type Timer } from '../platform/index.ts'
-import { acknowledgeTypes, type ErrorName } from '../protocol/index.ts'
+import { acknowledgeTypes, type ErrorName, jobOutcomes } from '../protocol/index.ts'
 import type { LedReplica } from '../replication/index.ts'
 import type { DeadLetters } from './dead-letters.ts'
+import { Delays } from './delays.ts'
 import type { ShareOptions } from './options.ts'
 import type { SharePartitionCounts, SharePartitionKey, ShareStateResult } from './ports.ts'
 import type { ShareProbe } from './probe.ts'
@@ -18,6 +19,7 @@ export interface LeaderParts extends ShareOptions {
   readonly states: Pick<StateClient, 'call'>
   readonly deadLetters: Pick<DeadLetters, 'write'>
   readonly probe: ShareProbe
+  readonly warnings: RepeatedLines
   readonly onClosed: (leader: PartitionLeader) => void
 }
 
@@ -40,6 +42,12 @@ const minReadBytes = 4096
 const maxReadsPerTake = 16
 const writeRetryMs = 200
 const maxDeadLetterRetryMs = 5000
+/**
+ * A job that is done is answered before its write, which waits this long for others. A worker with one slot would
+ * otherwise wait for a sync after each job. The price is that a failover can repeat up to `maxUnstoredJobs` of them.
+ */
+const lingerMs = 20
+const maxUnstoredJobs = 32
 
 const notLeader = refused('NOT_LEADER_OR_FOLLOWER')
 const stored = { ok: true } as const
@@ -59,6 +67,9 @@ export class PartitionLeader {
   readonly #state: SharePartition
   /** The acknowledgements that wait, by write id. */
   readonly #writeWaiters = new Map<number, Deferred<ShareStateResult>>()
+  readonly #delays: Delays
+  /** Set while a write waits for more jobs that are done. */
+  #lingerTimer: Timer | undefined
   #lockTimer: { readonly dueMs: number; readonly timer: Timer } | undefined
   /** From the last read. It sizes the next one. */
   #bytesPerRecord = 256
@@ -86,6 +97,9 @@ export class PartitionLeader {
     this.#parts = parts
     this.#replica = replica
     this.#state = state
+    this.#delays = new Delays(parts.ruleTime, parts.platform, () => this.#endDelays())
+    this.#delays.wakeAt(state.nextDue)
+    parts.probe.countJobs(key.groupId, replica.topic, state.jobTotals, state.jobTotals)
     replica.watch('committed', this)
     replica.watch('stable', this)
     void this.#writeDeadLetters()
@@ -95,11 +109,16 @@ export class PartitionLeader {
     return !this.#isClosed && this.#parts.replicas.leads(this.#replica, this.leaderEpoch)
   }
 
+  /** Only for reading. */
+  get state(): SharePartition {
+    return this.#state
+  }
+
   get counts(): SharePartitionCounts {
     const { topic, highWatermark } = this.#replica
-    const { startOffset, finishedCount, acquiredCount, totals } = this.#state
+    const { startOffset, finishedCount, acquiredCount, totals, jobTotals } = this.#state
     const lag = Math.max(0, highWatermark - startOffset - finishedCount)
-    return { ...this.key, topic, startOffset, lag, acquired: acquiredCount, ...totals }
+    return { ...this.key, topic, startOffset, lag, acquired: acquiredCount, ...totals, ...jobTotals }
   }
 
   /** More of the log is readable, the replica's role has changed, or records were freed. */
@@ -116,11 +135,18 @@ export class PartitionLeader {
 
   /** Acquires records within the taker's budget, and adds them to `delivery`. Resolves with an error of the log, if any. */
   async take(taker: Taker, delivery: Delivery): Promise<ErrorName | undefined> {
-    const { budget } = taker
     // Two reads at a time would get the same records.
     if (this.#isReading) return undefined
     this.skipDeleted()
-    let fromOffset = 0
+    const firstOffset = this.#state.takeTurn()
+    const error = await this.#takeFrom(firstOffset, taker, delivery)
+    if (firstOffset === 0 || error !== undefined || delivery.acquired.length > 0) return error
+    return await this.#takeFrom(0, taker, delivery)
+  }
+
+  async #takeFrom(firstOffset: Offset, taker: Taker, delivery: Delivery): Promise<ErrorName | undefined> {
+    const { budget } = taker
+    let fromOffset = firstOffset
     for (let reads = 0; reads < maxReadsPerTake && budget.records > 0; reads++) {
       const next = this.#nextRead(fromOffset)
       if (next === undefined) break
@@ -161,7 +187,7 @@ export class PartitionLeader {
     for (const chunk of chunks) delivery.chunks.push(chunk)
     for (const records of acquired) delivery.acquired.push(records)
     if (acquired.length > 0) this.#expireAt(deadlineMs)
-    void this.#write()
+    if (this.#lingerTimer === undefined) void this.#write()
     return nextOffset
   }
 
@@ -182,7 +208,7 @@ export class PartitionLeader {
   skipDeleted(): void {
     const { logStartOffset } = this.#replica.log
     if (logStartOffset <= this.#state.startOffset || !this.isOpen) return
-    this.#state.skip({ firstOffset: this.#state.startOffset, lastOffset: logStartOffset - 1 })
+    this.#state.skip({ firstOffset: this.#state.startOffset, lastOffset: logStartOffset - 1 }, 'deleted')
     void this.#write()
   }
 
@@ -236,7 +262,7 @@ export class PartitionLeader {
     return readErrors[this.#replica.refusalOf(error).reason] ?? 'UNKNOWN_SERVER_ERROR'
   }
 
-  /** Resolves when the acknowledgements are stored. After an error of the write they may still take effect. */
+  /** Resolves when the acknowledgements are stored, but see `lingerMs`. After an error they may still take effect. */
   acknowledge(
     memberId: string,
     acknowledgements: readonly Acknowledgement[],
@@ -248,11 +274,26 @@ export class PartitionLeader {
       return refused('INVALID_RECORD_STATE', 'Locks cannot be renewed: share.renew.acknowledge.enable is false')
     }
     const deadlineMs = this.#nowMs + shareRecordLockDurationMs
-    const refusal = this.#state.acknowledge(memberId, acknowledgements, this.#rules, deadlineMs)
+    const refusal = this.#state.acknowledge(memberId, acknowledgements, this.#rules, deadlineMs, this.#delays.now)
     if (refusal !== undefined) return refused(refusal.error, refusal.message)
     this.#parts.probe.countAcknowledged(acknowledgements)
     if (renews) this.#expireAt(deadlineMs)
-    return acknowledgements.every((each) => each.acknowledgeTypes.every(isRenewal)) ? stored : this.#whenStored()
+    const outcomes = acknowledgements.filter((each) => !each.acknowledgeTypes.every(isRenewal))
+    if (outcomes.length === 0) return stored
+    if (outcomes.some(({ job }) => job && job.delayMs > 0)) this.#delays.wakeAt(this.#state.nextDue)
+    const areDone = outcomes.every(({ job }) => job?.outcome === jobOutcomes.done.id)
+    if (!areDone || this.#state.unstoredCount > maxUnstoredJobs) return this.#whenStored()
+    this.#lingerTimer ??= this.#parts.platform.timers.set(lingerMs, () => {
+      this.#lingerTimer = undefined
+      void this.#write()
+    })
+    return stored
+  }
+
+  #endDelays(): void {
+    this.#state.endDelays(this.#delays.now)
+    this.#delays.wakeAt(this.#state.nextDue)
+    this.onChanged()
   }
 
   /** Releases the records of a member whose session has ended. Resolves when that is stored, or has failed. */
@@ -268,6 +309,8 @@ export class PartitionLeader {
     this.#replica.unwatch('committed', this)
     this.#replica.unwatch('stable', this)
     this.#lockTimer?.timer.cancel()
+    this.#lingerTimer?.cancel()
+    this.#delays.cancel()
     for (const waiter of this.#writeWaiters.values()) waiter.resolve(notLeader)
     this.#writeWaiters.clear()
     for (const taker of this.takers) taker.wake()
@@ -303,14 +346,16 @@ export class PartitionLeader {
     const { platform, states, logger } = this.#parts
     const { key, stateEpoch, leaderEpoch } = this
     let hasWarned = false
-    while (this.#state.neededWriteId !== undefined) {
+    do {
       // The other acknowledgements of this turn join the write.
       await nextTurn(platform.timers)
       if (!this.isOpen) return this.close()
+      this.#lingerTimer?.cancel()
+      this.#lingerTimer = undefined
       const { writeId, ...changes } = this.#state.beginWrite()
       const result = await states.call('write', key, { ...changes, stateEpoch, leaderEpoch })
       if (!result.ok && finalWriteErrors.has(result.error)) return this.close()
-      if (result.ok) this.#state.onStored(writeId)
+      if (result.ok) this.#onStored(writeId)
       for (const [id, waiter] of this.#writeWaiters) {
         if (id > writeId) continue
         this.#writeWaiters.delete(id)
@@ -325,8 +370,29 @@ export class PartitionLeader {
         logger.warn({ ...this.#logFields, error: result.error }, 'share state cannot be stored')
       hasWarned = true
       await pause(platform.timers, writeRetryMs)
-    }
+    } while (
+      this.#state.neededWriteId !== undefined &&
+      (this.#lingerTimer === undefined || this.#writeWaiters.size > 0)
+    )
     this.#isWriting = false
+  }
+
+  #onStored(writeId: number): void {
+    const { probe, logger } = this.#parts
+    const { jobTotals, totals } = this.#state
+    const [before, unkeptBefore] = [{ ...jobTotals }, totals.archived - totals.deadLettered]
+    this.#state.onStored(writeId)
+    probe.countJobs(this.key.groupId, this.#replica.topic, before, jobTotals)
+    if (jobTotals.skipped > before.skipped) {
+      const fields = { ...this.#logFields, count: jobTotals.skipped - before.skipped }
+      logger.warn(fields, 'jobs were deleted from the topic before the share group finished them')
+    }
+    if (
+      totals.archived - totals.deadLettered > unkeptBefore &&
+      this.#parts.warnings.admits(`failed ${this.key.groupId}`)
+    ) {
+      logger.warn(this.#logFields, 'jobs have failed, and the share group has no dead-letter topic')
+    }
   }
 
   /** Writes dead letters until none is left. It never gives up, because the records would be lost. */

@@ -1,7 +1,9 @@
 import { type Offset, RepeatedLines } from '../base/index.ts'
 import { pause, type Timer } from '../platform/index.ts'
-import type { ErrorName } from '../protocol/index.ts'
+import type { ErrorName, JobSurvey } from '../protocol/index.ts'
 import type { LedReplica } from '../replication/index.ts'
+import { clocksOf } from './delays.ts'
+import { type SurveyBudget, surveyJobs } from './job-survey.ts'
 import { type LeaderParts, PartitionLeader } from './partition-leader.ts'
 import type { SharePartitionKey } from './ports.ts'
 import { coordinatorKeyOf } from './records.ts'
@@ -20,13 +22,12 @@ export class PartitionLeaders {
   /** By group id, then by coordinator key. */
   readonly #groups = new Map<string, Map<string, PartitionLeader>>()
   readonly #opening = new Map<string, Promise<Opened>>()
-  readonly #warnings: RepeatedLines
   #idleTimer: Timer | undefined
   #generation = 0
 
-  constructor(parts: Omit<LeaderParts, 'onClosed'>) {
-    this.#parts = { ...parts, onClosed: (leader) => this.#remove(leader) }
-    this.#warnings = new RepeatedLines(parts.platform.clock)
+  constructor(parts: Omit<LeaderParts, 'onClosed' | 'warnings'>) {
+    const warnings = new RepeatedLines(parts.platform.clock)
+    this.#parts = { ...parts, warnings, onClosed: (leader) => this.#remove(leader) }
   }
 
   all(): PartitionLeader[] {
@@ -64,6 +65,33 @@ export class PartitionLeaders {
     const opening = this.#open(key).finally(() => this.#opening.delete(name))
     this.#opening.set(name, opening)
     return opening
+  }
+
+  /** Undefined unless this broker leads the partition, and the group has read it. It loads and changes nothing. */
+  async survey(key: SharePartitionKey, budget: SurveyBudget): Promise<JobSurvey | undefined> {
+    if (this.get(key)?.takers.size === 0) await this.check(key)
+    const state = this.get(key)?.state ?? (await this.#storedState(key))
+    const replica = this.replicaOf(key)
+    if (state === undefined || typeof replica === 'string' || (await replica.refresh?.()) === false) return undefined
+    const isCommittedOnly = this.#parts.groupSettings(key.groupId).shareIsolationLevel === 'read_committed'
+    try {
+      return await surveyJobs(state, { replica, isCommittedOnly, offload: this.#parts.platform.offload, budget })
+    } catch (error) {
+      // This throws unless the error is one of the log.
+      replica.refusalOf(error)
+      return undefined
+    }
+  }
+
+  /** A read in the stored leader epoch fences nobody. */
+  async #storedState(key: SharePartitionKey): Promise<SharePartition | undefined> {
+    const { states, ruleTime, platform } = this.#parts
+    const summary = await states.call('summary', key, { leaderEpoch: 0 })
+    if (!summary.ok || summary.startOffset < 0) return undefined
+    if (summary.leaderEpoch < 0) return new SharePartition(summary.startOffset, [])
+    const read = await states.call('read', key, { leaderEpoch: summary.leaderEpoch })
+    if (!read.ok || read.startOffset < 0) return undefined
+    return new SharePartition(read.startOffset, read.stateBatches, clocksOf(ruleTime, platform))
   }
 
   /** Closes all share partitions, also those that are loading. */
@@ -118,9 +146,8 @@ export class PartitionLeaders {
       return await this.#load(key)
     }
     if (!replicas.leads(replica, leaderEpoch)) return undefined
-    return this.#add(
-      new PartitionLeader(this.#parts, key, replica, stateEpoch, new SharePartition(startOffset, stateBatches)),
-    )
+    const state = new SharePartition(startOffset, stateBatches, clocksOf(this.#parts.ruleTime, this.#parts.platform))
+    return this.#add(new PartitionLeader(this.#parts, key, replica, stateEpoch, state))
   }
 
   /** Applies `share.auto.offset.reset`. Undefined while a new leader does not know the end of its log. */
@@ -142,7 +169,7 @@ export class PartitionLeaders {
   #errorOfLoad({ groupId }: SharePartitionKey, { topic, partition }: LedReplica, error: ErrorName): Opened {
     if (error === 'FENCED_LEADER_EPOCH') return 'NOT_LEADER_OR_FOLLOWER'
     if (error === 'INVALID_REQUEST' || error === 'UNKNOWN_TOPIC_OR_PARTITION') return 'UNKNOWN_TOPIC_OR_PARTITION'
-    if (error !== 'FENCED_STATE_EPOCH' && this.#warnings.admits(`${groupId} ${topic}`)) {
+    if (error !== 'FENCED_STATE_EPOCH' && this.#parts.warnings.admits(`${groupId} ${topic}`)) {
       this.#parts.logger.warn({ groupId, topic, partition, error }, 'share state cannot be loaded')
     }
     return undefined

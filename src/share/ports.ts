@@ -1,5 +1,6 @@
 import type { Offset, Uuid } from '../base/index.ts'
 import type { ErrorName } from '../protocol/index.ts'
+import type { JobTotals } from './share-partition.ts'
 
 /** One partition of a topic, as one share group reads it. */
 export interface SharePartitionKey {
@@ -35,16 +36,22 @@ export interface ShareStateAdmin {
 }
 
 /** The records of a share partition by state, as its leader sees them. */
-export interface SharePartitionCounts extends SharePartitionKey {
+export interface SharePartitionCounts extends SharePartitionKey, Readonly<JobTotals> {
   readonly topic: string
   readonly startOffset: Offset
   /** The high watermark minus the start offset, minus the finished records between them. */
   readonly lag: number
   readonly acquired: number
-  /** The next three count since this broker loaded the share partition. */
+  /** The next three, and the `JobTotals`, count since this broker loaded the share partition. */
   readonly accepted: number
   readonly archived: number
   readonly deadLettered: number
+}
+
+/** The jobs of one group and topic that have ended on this broker since its start. */
+export interface QueueTotals extends JobTotals {
+  readonly groupId: string
+  readonly topic: string
 }
 
 /** The share partitions that one broker leads, for metrics and the embedding API. */

@@ -2,6 +2,7 @@ import type { Offset } from '../base/index.ts'
 import type { ReadResult } from '../log/index.ts'
 import { BatchView, batchHeaderBytes, CorruptBatchError, codecById, RecordCursor } from '../protocol/index.ts'
 import type { AcquiredRecords, Allowance, SharePartition } from './share-partition.ts'
+import { isSameRetry } from './state-batches.ts'
 
 /** The records of one partition in a response. */
 export interface Delivery {
@@ -36,7 +37,7 @@ export function selectRecords(
 ): Delivery & { readonly nextOffset: Offset } {
   const { records, isEmpty, isStrict } = budget
   const { maxLocks, deliveryCountLimit } = rules
-  const allowance = { records, isEmpty, isStrict, locks: maxLocks - state.lockCount, deliveryCountLimit }
+  const allowance = { records, isEmpty, isStrict, locks: state.room(maxLocks), deliveryCountLimit }
   const isAborted = abortedTest(read)
   const slices: Slice[] = []
   const acquired: AcquiredRecords[] = []
@@ -102,12 +103,15 @@ function addAcquired(acquired: AcquiredRecords[], records: AcquiredRecords, budg
   const continues =
     last?.lastOffset === records.firstOffset - 1 &&
     last.deliveryCount === records.deliveryCount &&
+    isSameRetry(last.retry, records.retry) &&
     (budget.isStrict || records.firstOffset - last.firstOffset < budget.batchSize)
   if (continues) acquired[acquired.length - 1] = { ...last, lastOffset: records.lastOffset }
   else acquired.push(records)
 }
 
-function abortedTest({ abortedTransactions }: Pick<ReadResult, 'abortedTransactions'>): (batch: BatchView) => boolean {
+export function abortedTest({
+  abortedTransactions,
+}: Pick<ReadResult, 'abortedTransactions'>): (batch: BatchView) => boolean {
   if (abortedTransactions === undefined) return () => false
   const byProducer = Map.groupBy(abortedTransactions, ({ producerId }): number => producerId)
   return (batch) =>

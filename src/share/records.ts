@@ -10,9 +10,12 @@ import {
   ShareSnapshotValue,
 } from '../protocol/index.ts'
 import type { SharePartitionKey } from './ports.ts'
+import type { StateBatch } from './state-batches.ts'
 
 /** The whole stored state of a share partition. */
-export type ShareSnapshot = MessageType<typeof ShareSnapshotValue>
+export type ShareSnapshot = Omit<MessageType<typeof ShareSnapshotValue>, 'stateBatches'> & {
+  readonly stateBatches: readonly StateBatch[]
+}
 
 /** A record of `__share_group_state`. A null value is a tombstone. */
 export interface ShareRecord {

@@ -1,6 +1,6 @@
 import type { Uuid } from '../base/index.ts'
 import type { Timer } from '../platform/index.ts'
-import { acknowledgeTypes, type ErrorName } from '../protocol/index.ts'
+import { acknowledgeTypes, type ErrorName, jobOutcomes } from '../protocol/index.ts'
 import type { ShareOptions } from './options.ts'
 import type { PartitionLeaders } from './partition-leaders.ts'
 import type { SharePartitionKey, ShareStateResult } from './ports.ts'
@@ -152,6 +152,18 @@ export class ShareConsumers {
     const leader = this.#leaders.get(key)
     if (leader !== undefined) return leader.acknowledge(request.memberId, batches)
     const replica = this.#leaders.replicaOf(key)
+    const needsNoLock = ({ job }: Acknowledgement) =>
+      job?.outcome === jobOutcomes.cancel.id || job?.outcome === jobOutcomes.resume.id
+    if (typeof replica !== 'string' && batches.length > 0 && batches.every(needsNoLock)) {
+      // The group may have no worker.
+      return this.#leaders
+        .open(key)
+        .then((opened) =>
+          typeof opened === 'object'
+            ? opened.acknowledge(request.memberId, batches)
+            : refused(opened ?? 'NOT_LEADER_OR_FOLLOWER'),
+        )
+    }
     return refused(typeof replica === 'string' ? replica : 'UNKNOWN_TOPIC_OR_PARTITION')
   }
 
@@ -181,7 +193,7 @@ function problemOf(batches: readonly Acknowledgement[], isRenewAck: boolean): st
   if (typeCount > maxAcknowledgeTypes)
     return `A partition may have at most ${maxAcknowledgeTypes} acknowledgement types`
   let previousOffset = -1
-  for (const { firstOffset, lastOffset, acknowledgeTypes: types } of batches) {
+  for (const { firstOffset, lastOffset, acknowledgeTypes: types, job } of batches) {
     if (firstOffset <= previousOffset || lastOffset < firstOffset || !Number.isSafeInteger(lastOffset)) {
       return 'The offsets of acknowledgements must ascend without overlaps'
     }
@@ -190,6 +202,12 @@ function problemOf(batches: readonly Acknowledgement[], isRenewAck: boolean): st
     }
     if (types.some((type) => type < 0 || type > maxType))
       return `An acknowledgement type must be 0 to ${maxType} in this request`
+    if (job) {
+      const type = Object.values(jobOutcomes).find(({ id }) => id === job.outcome)?.type
+      if (types.length !== 1 || types[0] !== type || job.delayMs < 0) {
+        return `Job outcome ${job.outcome} is unknown, has another acknowledgement type, or has a negative delay`
+      }
+    }
     previousOffset = lastOffset
   }
   return undefined

@@ -1,6 +1,6 @@
 import type { Offset } from '../base/index.ts'
-import { acknowledgeTypes } from '../protocol/index.ts'
-import { deliveryStates, isFinished, type StateBatch } from './state-batches.ts'
+import { acknowledgeTypes, type JobOutcome, jobOutcomes } from '../protocol/index.ts'
+import { deliveryStates, isFinished, isSameRetry, type Retry, type StateBatch } from './state-batches.ts'
 
 /** Consecutive offsets. Both ends are included. */
 export interface Offsets {
@@ -9,13 +9,33 @@ export interface Offsets {
 }
 
 export interface AcquiredRecords extends Offsets {
-  /** Includes this delivery. */
+  /** Includes this delivery, but none before the last postponement. */
   readonly deliveryCount: number
+  readonly retry?: Retry | undefined
 }
 
 export interface Acknowledgement extends Offsets {
   /** One type for all offsets, or one for each. */
   readonly acknowledgeTypes: readonly number[]
+  /** `outcome` is the id of one of `jobOutcomes`. */
+  readonly job?: { readonly outcome: number; readonly delayMs: number } | null | undefined
+}
+
+/**
+ * The time by the two clocks that end a delay. The wall clock is stored, and a test may move it. The monotonic one goes
+ * on while the wall clock stands still or is set back.
+ */
+export interface DelayClocks {
+  readonly wallMs: number
+  readonly monotonicMs: number
+}
+
+/** Jobs by their end. 'skipped' ones were deleted from the log before they were finished. */
+export type JobTotals = Record<'done' | 'failed' | 'cancelled' | 'skipped', number>
+
+/** Unfinished offsets in the window. */
+export interface UnfinishedRange extends AcquiredRecords {
+  readonly state: 'available' | 'postponed' | 'acquired' | 'archiving'
 }
 
 /** Records that wait to be written to the dead-letter topic. */
@@ -54,14 +74,28 @@ interface AcknowledgementRefusal {
   readonly message: string
 }
 
-/** The cause of a change to 'archiving' or 'finished'. 'skipped' offsets hold no record to deliver. */
-type Cause = 'accepted' | 'rejected' | 'exhausted' | 'dead-lettered' | 'skipped'
+/**
+ * The cause of a change to 'archiving' or 'finished'. 'skipped' offsets hold no record to deliver. 'deleted' ones did.
+ * 'given-up' is an acceptance after the worker has written the dead letter.
+ */
+type Cause = 'accepted' | 'given-up' | 'cancelled' | 'rejected' | 'exhausted' | 'dead-lettered' | 'skipped' | 'deleted'
+
+const endOfCause: Readonly<Record<Cause, keyof JobTotals | undefined>> = {
+  accepted: 'done',
+  'given-up': 'failed',
+  cancelled: 'cancelled',
+  rejected: 'failed',
+  exhausted: 'failed',
+  'dead-lettered': 'failed',
+  skipped: undefined,
+  deleted: 'skipped',
+}
 
 interface Range extends AcquiredRecords {
-  readonly state: 'available' | 'acquired' | 'archiving' | 'finished'
+  readonly state: UnfinishedRange['state'] | 'finished'
   /** The member that has acquired it; otherwise empty. */
   readonly holder: string
-  /** End of the holder's lock; otherwise 0. */
+  /** End of the holder's lock, or of the delay by the monotonic clock; otherwise 0. */
   readonly deadlineMs: number
   /** The first write that carries its state; 0 once that is stored. */
   readonly writeId: number
@@ -70,6 +104,13 @@ interface Range extends AcquiredRecords {
 
 /** Even a huge batch takes no more locks. With a finished range after each, the state still fits a record of 1 MB. */
 const maxLockCount = 20_000
+/** Jobs that wait for a retry take no locks. But their state is larger, so no record enters a window with this many. */
+const maxWithRetries = 10_000
+/** A cancellation takes all records before it into the window. */
+const maxCancelDistance = 2000
+const maxInt32 = 2 ** 31 - 1
+const stoppedClocks: DelayClocks = { wallMs: 0, monotonicMs: 0 }
+const outcomeById = new Map(Object.entries(jobOutcomes).map(([name, { id }]) => [id as number, name as JobOutcome]))
 
 /**
  * The delivery state of one partition in one share group. Pure: time and settings are arguments.
@@ -79,7 +120,9 @@ const maxLockCount = 20_000
  *     acquired   -> archiving   the same at the limit, or a rejection, if the group has a dead-letter topic
  *     acquired   -> finished    an acceptance; or as for 'archiving', without a dead-letter topic
  *     archiving  -> finished    the dead letter is written
- *     available  -> finished    the offset holds no record to deliver
+ *     acquired   -> postponed   a worker's release with a delay; stored as available, with its `Retry`
+ *     postponed  -> available   the delay has ended; not stored
+ *     available, postponed -> finished    the offset holds no record to deliver, or its job is cancelled
  *
  * The ranges cover the window from the start offset to the end offset without a gap. A change is never undone: it stays
  * pending until a write has stored it, and nothing else happens to its range meanwhile.
@@ -87,24 +130,34 @@ const maxLockCount = 20_000
 export class SharePartition {
   /** Records whose end was stored since the load. `archived` includes `deadLettered`. */
   readonly totals = { accepted: 0, archived: 0, deadLettered: 0 }
+  /** The same records as jobs. */
+  readonly jobTotals: JobTotals = { done: 0, failed: 0, cancelled: 0, skipped: 0 }
   #ranges: Range[] = []
   #startOffset: Offset
   #endOffset: Offset
   /** The records in the window whose end is not stored. */
   #lockCount = 0
+  /** Those of them that wait for a retry. */
+  #retryCount = 0
+  /** The end of the retries that were acquired last. */
+  #retryCursor: Offset = 0
+  #isTurnOfRetries = false
   #nextWriteId = 1
   #neededWriteId = 0
   #storedWriteId = 0
 
   /** `stored` is sorted, has no overlaps, and begins at or above `startOffset`. */
-  constructor(startOffset: Offset, stored: readonly StateBatch[]) {
+  constructor(startOffset: Offset, stored: readonly StateBatch[], clocks = stoppedClocks) {
     this.#startOffset = startOffset
     this.#endOffset = startOffset
     for (const batch of stored) {
       const { deliveryState, deliveryCount } = batch
+      const retry = batch.retry ?? undefined
       const state = deliveryState === deliveryStates.archiving ? 'archiving' : 'available'
       this.#change(batch, (range) =>
-        isFinished(batch) ? rangeOf(range, 'finished', 0) : rangeOf(range, state, deliveryCount),
+        isFinished(batch)
+          ? rangeOf(range, 'finished', 0)
+          : delayed(rangeOf({ ...range, retry }, state, deliveryCount), clocks),
       )
     }
     this.#advanceStart()
@@ -124,6 +177,21 @@ export class SharePartition {
     return this.#lockCount
   }
 
+  /** The number of records that may still enter the window. */
+  room(maxLocks: number): number {
+    if (this.#retryCount === 0) return maxLocks - this.#lockCount
+    return Math.min(maxLocks + this.#retryCount, Math.max(maxLocks, maxWithRetries)) - this.#lockCount
+  }
+
+  get unfinished(): UnfinishedRange[] {
+    return this.#ranges.filter((range): range is Range & UnfinishedRange => range.state !== 'finished')
+  }
+
+  /** The accepted records whose end is not stored. */
+  get unstoredCount(): number {
+    return this.#count(({ cause }) => cause === 'accepted')
+  }
+
   get acquiredCount(): number {
     return this.#count(({ state }) => state === 'acquired')
   }
@@ -141,6 +209,17 @@ export class SharePartition {
     return earliestMs
   }
 
+  /** The earliest end of a delay by each clock; Infinity without delays. */
+  get nextDue(): DelayClocks {
+    let [wallMs, monotonicMs] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
+    for (const { state, deadlineMs, retry } of this.#ranges) {
+      if (state !== 'postponed') continue
+      wallMs = Math.min(wallMs, retry!.dueMs)
+      monotonicMs = Math.min(monotonicMs, deadlineMs)
+    }
+    return { wallMs, monotonicMs }
+  }
+
   /** The write that stores the latest change; undefined if all changes are stored. */
   get neededWriteId(): number | undefined {
     return this.#neededWriteId > this.#storedWriteId ? this.#neededWriteId : undefined
@@ -151,7 +230,20 @@ export class SharePartition {
     for (const range of this.#ranges) {
       if (isAcquirable(range) && range.lastOffset >= fromOffset) return Math.max(range.firstOffset, fromOffset)
     }
-    return this.#lockCount < maxLocks ? this.#endOffset : undefined
+    return this.room(maxLocks) > 0 ? this.#endOffset : undefined
+  }
+
+  /**
+   * The offset at which the next fetch begins to look. Due retries and new records take turns, and so do the retries
+   * among themselves. By offset alone, jobs that are postponed again and again would starve all later ones.
+   */
+  takeTurn(): Offset {
+    if (this.#retryCount === 0) return 0
+    const lastDue = this.#ranges.findLast((range) => isAcquirable(range) && range.retry !== undefined)
+    if (lastDue === undefined) return 0
+    this.#isTurnOfRetries = !this.#isTurnOfRetries
+    if (!this.#isTurnOfRetries) return this.#endOffset
+    return lastDue.lastOffset >= this.#retryCursor ? this.#retryCursor : 0
   }
 
   /** The offsets of one record batch that a response may take. Changes only `allowance`. */
@@ -174,12 +266,23 @@ export class SharePartition {
   acquire(planned: readonly AcquiredRecords[], holder: string, deadlineMs: number): void {
     for (const records of planned) {
       this.#change(records, (range) => ({ ...rangeOf(range, 'acquired', records.deliveryCount), holder, deadlineMs }))
+      if (records.retry !== undefined) this.#retryCursor = records.lastOffset + 1
     }
   }
 
   /** Finishes offsets that hold no record to deliver. Acquired ones stay with their holder. */
-  skip(offsets: Offsets): void {
-    this.#change(offsets, (range) => (isAcquirable(range) ? this.#pending(range, 'finished', 'skipped') : range))
+  skip(offsets: Offsets, cause: 'skipped' | 'deleted' = 'skipped'): void {
+    this.#change(offsets, (range) =>
+      isWaiting(range) && range.writeId === 0 ? this.#pending(range, 'finished', cause) : range,
+    )
+  }
+
+  /** Makes the records available whose delay has ended. */
+  endDelays({ wallMs, monotonicMs }: DelayClocks): void {
+    this.#changeAll((range) => {
+      const isDue = range.state === 'postponed' && (range.retry!.dueMs <= wallMs || range.deadlineMs <= monotonicMs)
+      return isDue ? { ...range, state: 'available', deadlineMs: 0 } : range
+    })
   }
 
   /** Applies all acknowledgements, or none. They are in ascending order. A renewed lock ends at `deadlineMs`. */
@@ -188,21 +291,36 @@ export class SharePartition {
     acknowledgements: readonly Acknowledgement[],
     rules: DeliveryRules,
     deadlineMs: number,
+    clocks = stoppedClocks,
   ): AcknowledgementRefusal | undefined {
-    const runs = acknowledgements.flatMap(runsOf).filter(({ lastOffset }) => lastOffset >= this.#startOffset)
+    const runs = acknowledgements
+      .flatMap(runsOf)
+      .filter(
+        ({ lastOffset, outcome }) => lastOffset >= this.#startOffset || outcome === 'cancel' || outcome === 'resume',
+      )
     for (const run of runs) {
       const refusal = this.#refusalOf(member, run)
       if (refusal !== undefined) return refusal
     }
     for (const run of runs) {
-      this.#change(run, (range) =>
-        range.state === 'acquired' ? this.#acknowledged(range, run.type, rules, deadlineMs) : range,
-      )
+      this.#change(run, (range) => {
+        if (run.outcome !== undefined) return this.#decided(range, run.outcome, run.delayMs, rules, clocks)
+        return range.state === 'acquired' ? this.#acknowledged(range, run.type, rules, deadlineMs) : range
+      })
     }
     return undefined
   }
 
   #refusalOf(member: string, run: Run): AcknowledgementRefusal | undefined {
+    if (run.outcome === 'cancel' || run.outcome === 'resume') {
+      const endOffset =
+        this.#endOffset + (run.outcome === 'cancel' && this.#lockCount < maxWithRetries ? maxCancelDistance : 0)
+      if (run.lastOffset >= endOffset) {
+        return { error: 'INVALID_REQUEST', message: `Offset ${run.lastOffset} is too far back in the queue` }
+      }
+      if (run.firstOffset >= this.#startOffset && this.#overlapping(run).every(isWaiting)) return undefined
+      return { error: 'INVALID_RECORD_STATE', message: `The job at offset ${run.firstOffset} is running or has ended` }
+    }
     if (run.lastOffset >= this.#endOffset) {
       // Kafka's choice of codes.
       const error = this.#ranges.length === 0 ? 'INVALID_RECORD_STATE' : 'INVALID_REQUEST'
@@ -233,6 +351,39 @@ export class SharePartition {
     }
   }
 
+  #decided(range: Range, outcome: JobOutcome, delayMs: number, rules: DeliveryRules, clocks: DelayClocks): Range {
+    const { deliveryCount } = range
+    const { sequence = 0, deliveries = 0, attempts = 0 } = range.retry ?? {}
+    const postponed = (keptCount: number, addedDeliveries: number, addedAttempts: number) => {
+      const retry = {
+        sequence: Math.min(sequence + 1, maxInt32),
+        deliveries: Math.min(deliveries + addedDeliveries, maxInt32),
+        attempts: Math.min(attempts + addedAttempts, maxInt32),
+        dueMs: Math.floor(clocks.wallMs) + delayMs,
+      }
+      return delayed(this.#pending({ ...range, deliveryCount: keptCount, retry }, 'available', undefined), clocks)
+    }
+    switch (outcome) {
+      case 'done':
+        return this.#pending(range, 'finished', 'accepted')
+      case 'failed':
+        return this.#pending(range, 'finished', 'given-up')
+      case 'superseded':
+      case 'cancel':
+        return this.#pending(range, 'finished', 'cancelled')
+      case 'retry':
+        return postponed(0, deliveryCount, 1)
+      case 'postpone':
+        return postponed(0, deliveryCount, 0)
+      case 'unstarted':
+        return postponed(deliveryCount - 1, 0, 0)
+      case 'resume':
+        return postponed(deliveryCount, 0, 0)
+      case 'exhausted':
+        return this.#released(range, { ...rules, deliveryCountLimit: 0 })
+    }
+  }
+
   /** Releases all records of a member. */
   release(member: string, rules: DeliveryRules): void {
     this.#changeAll((range) =>
@@ -257,9 +408,9 @@ export class SharePartition {
   deadLetters(deliveryCountLimit: number): DeadLetterRange[] {
     return this.#ranges
       .filter(({ state, writeId }) => state === 'archiving' && writeId === 0)
-      .map(({ firstOffset, lastOffset, deliveryCount, cause }) => {
+      .map(({ firstOffset, lastOffset, deliveryCount, cause, retry }) => {
         const isRejected = cause === undefined ? deliveryCount < deliveryCountLimit : cause === 'rejected'
-        return { firstOffset, lastOffset, deliveryCount, isRejected }
+        return { firstOffset, lastOffset, deliveryCount: deliveryCount + (retry?.deliveries ?? 0), isRejected }
       })
   }
 
@@ -276,7 +427,7 @@ export class SharePartition {
     return {
       writeId: this.#nextWriteId++,
       startOffset,
-      deliveryCompleteCount: Math.min(finishedCount, 2 ** 31 - 1),
+      deliveryCompleteCount: Math.min(finishedCount, maxInt32),
       stateBatches: this.#ranges.filter((range) => range.writeId > 0 && range.firstOffset >= startOffset).map(batchOf),
     }
   }
@@ -287,8 +438,10 @@ export class SharePartition {
       if (range.writeId === 0 || range.writeId > writeId) return range
       if (range.state !== 'finished') return { ...range, writeId: 0 }
       const size = sizeOf(range)
-      if (range.cause === 'accepted') this.totals.accepted += size
-      else if (range.cause !== 'skipped') this.totals.archived += size
+      const end = endOfCause[range.cause!]
+      if (end !== undefined) this.jobTotals[end] += size
+      if (end === 'done' || end === 'cancelled' || range.cause === 'given-up') this.totals.accepted += size
+      else if (end === 'failed') this.totals.archived += size
       if (range.cause === 'dead-lettered') this.totals.deadLettered += size
       return rangeOf(range, 'finished', 0)
     })
@@ -340,6 +493,7 @@ export class SharePartition {
     const before = this.#ranges.slice(from, this.#indexOf(lastOffset) + 2)
     const replacedCount = before.length
     this.#lockCount -= locksOf(before)
+    this.#retryCount -= retriesOf(before)
     if (lastOffset >= this.#endOffset) {
       before.push(rangeOf({ firstOffset: this.#endOffset, lastOffset }, 'available', 0))
       this.#endOffset = lastOffset + 1
@@ -355,6 +509,7 @@ export class SharePartition {
       if (range.lastOffset > lastOffset) append(after, { ...range, firstOffset: lastOffset + 1 })
     }
     this.#lockCount += locksOf(after)
+    this.#retryCount += retriesOf(after)
     this.#ranges.splice(from, replacedCount, ...after)
   }
 
@@ -363,6 +518,7 @@ export class SharePartition {
     for (const range of this.#ranges) append(after, change(range))
     this.#ranges = after
     this.#lockCount = locksOf(after)
+    this.#retryCount = retriesOf(after)
   }
 }
 
@@ -372,7 +528,7 @@ export class SharePartition {
  * crashes its consumer does not take its neighbours to the limit.
  */
 function take(available: AcquiredRecords, allowance: Allowance, planned: AcquiredRecords[]): boolean {
-  const { firstOffset, deliveryCount } = available
+  const { firstOffset, deliveryCount, retry } = available
   const { deliveryCountLimit, isStrict } = allowance
   const halvings = deliveryCount + 1 - Math.max(2, Math.ceil(deliveryCountLimit / 2))
   let count = isStrict ? Math.min(sizeOf(available), allowance.records) : sizeOf(available)
@@ -382,7 +538,7 @@ function take(available: AcquiredRecords, allowance: Allowance, planned: Acquire
     else count = Math.max(1, Math.min(allowance.records, Math.floor(sizeOf(available) / 2 ** halvings)))
   }
   if (count > 0) {
-    planned.push({ firstOffset, lastOffset: firstOffset + count - 1, deliveryCount: deliveryCount + 1 })
+    planned.push({ firstOffset, lastOffset: firstOffset + count - 1, deliveryCount: deliveryCount + 1, retry })
     allowance.isEmpty = false
   }
   allowance.records = halvings > 0 ? 0 : allowance.records - count
@@ -392,28 +548,39 @@ function take(available: AcquiredRecords, allowance: Allowance, planned: Acquire
 /** Offsets with one acknowledgement type. */
 interface Run extends Offsets {
   readonly type: number
+  readonly outcome?: JobOutcome | undefined
+  readonly delayMs: number
 }
 
-function runsOf({ firstOffset, lastOffset, acknowledgeTypes: types }: Acknowledgement): Run[] {
-  if (types.length === 1) return [{ firstOffset, lastOffset, type: types[0]! }]
+function runsOf({ firstOffset, lastOffset, acknowledgeTypes: types, job }: Acknowledgement): Run[] {
+  const delayMs = job?.delayMs ?? 0
+  if (types.length === 1)
+    return [{ firstOffset, lastOffset, type: types[0]!, outcome: outcomeById.get(job?.outcome ?? 0), delayMs }]
   const runs: Run[] = []
   let first = 0
   for (let i = 0; i < types.length; i++) {
     if (types[i] === types[i + 1]) continue
-    runs.push({ firstOffset: firstOffset + first, lastOffset: firstOffset + i, type: types[i]! })
+    runs.push({ firstOffset: firstOffset + first, lastOffset: firstOffset + i, type: types[i]!, delayMs })
     first = i + 1
   }
   return runs
 }
 
 function rangeOf(
-  { firstOffset, lastOffset }: Offsets,
+  { firstOffset, lastOffset, retry: history }: Offsets & Pick<Range, 'retry'>,
   state: Range['state'],
   deliveryCount: number,
   writeId = 0,
   cause?: Cause,
 ): Range {
-  return { firstOffset, lastOffset, state, deliveryCount, holder: '', deadlineMs: 0, writeId, cause }
+  const retry = state === 'finished' ? undefined : history
+  return { firstOffset, lastOffset, state, deliveryCount, holder: '', deadlineMs: 0, writeId, cause, retry }
+}
+
+/** Postpones an available range until its retry is due. */
+function delayed(range: Range, { wallMs, monotonicMs }: DelayClocks): Range {
+  if (range.state !== 'available' || range.retry === undefined || range.retry.dueMs <= wallMs) return range
+  return { ...range, state: 'postponed', deadlineMs: monotonicMs + range.retry.dueMs - wallMs }
 }
 
 function clipped(range: Range, { firstOffset, lastOffset }: Offsets): Range {
@@ -434,7 +601,8 @@ function append(ranges: Range[], range: Range): void {
     last.holder === range.holder &&
     last.deadlineMs === range.deadlineMs &&
     last.writeId === range.writeId &&
-    last.cause === range.cause
+    last.cause === range.cause &&
+    isSameRetry(last.retry, range.retry)
   if (isAlike) ranges[ranges.length - 1] = { ...last, lastOffset: range.lastOffset }
   else ranges.push(range)
 }
@@ -447,19 +615,30 @@ function isAcquirable({ state, writeId }: Range): boolean {
   return state === 'available' && writeId === 0
 }
 
+function isWaiting({ state }: Range): boolean {
+  return state === 'available' || state === 'postponed'
+}
+
+function retriesOf(ranges: readonly Range[]): number {
+  let count = 0
+  for (const range of ranges) if (range.retry !== undefined && isWaiting(range)) count += sizeOf(range)
+  return count
+}
+
 /** An acknowledged record keeps its lock until that is stored, so consumers cannot run far ahead of a failing coordinator. */
 function locksOf(ranges: readonly Range[]): number {
   let count = 0
   for (const range of ranges) {
-    if (range.state !== 'finished' || (range.writeId > 0 && range.cause !== 'skipped')) count += sizeOf(range)
+    const hasRecord = range.cause !== 'skipped' && range.cause !== 'deleted'
+    if (range.state !== 'finished' || (range.writeId > 0 && hasRecord)) count += sizeOf(range)
   }
   return count
 }
 
 /** All finished records are stored alike. They then merge, so the state stays small behind one slow record. */
-function batchOf({ firstOffset, lastOffset, state, deliveryCount }: Range): StateBatch {
+function batchOf({ firstOffset, lastOffset, state, deliveryCount, retry }: Range): StateBatch {
   if (state === 'finished')
     return { firstOffset, lastOffset, deliveryState: deliveryStates.acknowledged, deliveryCount: 0 }
   const deliveryState = state === 'archiving' ? deliveryStates.archiving : deliveryStates.available
-  return { firstOffset, lastOffset, deliveryState, deliveryCount }
+  return { firstOffset, lastOffset, deliveryState, deliveryCount, retry }
 }

@@ -9,6 +9,7 @@ import { StateClient } from './state-client.ts'
 
 /** All that a broker runs for share groups. `ShareService` loads this file at the first use. */
 export class ShareParts {
+  readonly probe: ShareProbe
   readonly coordinator: ShareCoordinator
   readonly states: StateClient
   readonly leaders: PartitionLeaders
@@ -17,6 +18,7 @@ export class ShareParts {
 
   constructor(options: ShareOptions) {
     const probe = new ShareProbe(options.metrics)
+    this.probe = probe
     this.coordinator = new ShareCoordinator(options)
     this.states = new StateClient(options, this.coordinator)
     this.leaders = new PartitionLeaders({

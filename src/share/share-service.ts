@@ -1,6 +1,9 @@
 import type { LeaderEpoch, Uuid } from '../base/index.ts'
+import { shareStateTopic } from '../config/index.ts'
+import type { JobSurvey } from '../protocol/index.ts'
+import type { SurveyBudget } from './job-survey.ts'
 import type { ShareOptions } from './options.ts'
-import type { ShareObserver, SharePartitionCounts, SharePartitionKey, ShareStateAdmin } from './ports.ts'
+import type { QueueTotals, ShareObserver, SharePartitionCounts, SharePartitionKey, ShareStateAdmin } from './ports.ts'
 import type { AcknowledgeRequest, FetchRequest, ShareAnswer } from './requests.ts'
 import type { ShareParts } from './share-parts.ts'
 import type { StateCall, StateInput, StateResult } from './state-calls.ts'
@@ -74,11 +77,28 @@ export class ShareService implements ShareObserver {
     return this.#parts?.leaders.all().map(({ counts }) => counts) ?? []
   }
 
+  totals(): Iterable<QueueTotals> {
+    return this.#parts?.probe.queues.values() ?? []
+  }
+
+  /** The time that the delays of retries and scheduled jobs refer to. */
+  get nowMs(): number {
+    return Math.floor(this.#options.ruleTime.clock.now())
+  }
+
   /** Undefined unless this broker has the share partition loaded. An idle one is checked first, in case its offsets were reset. */
   async countsOf(key: SharePartitionKey): Promise<SharePartitionCounts | undefined> {
     const leaders = this.#parts?.leaders
     if (leaders?.get(key)?.takers.size === 0) await leaders.check(key)
     return leaders?.get(key)?.counts
+  }
+
+  /** See `PartitionLeaders.survey`. */
+  async survey(key: SharePartitionKey, budget: SurveyBudget): Promise<JobSurvey | undefined> {
+    // Asking for the state would create its topic.
+    if (this.#options.brokers.image().topics.byName(shareStateTopic) === undefined) return undefined
+    const survey = await this.#with(({ leaders }) => leaders.survey(key, budget))
+    return survey === undefined || 'ok' in survey ? undefined : survey
   }
 
   watch(listener: () => void): () => void {

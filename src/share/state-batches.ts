@@ -3,12 +3,35 @@ import type { Offset } from '../base/index.ts'
 /** Kafka's numbers for the stored states. An acquired record is stored as it was before. */
 export const deliveryStates = { available: 0, acknowledged: 2, archiving: 3, archived: 4 } as const
 
+/** The history of a job that a worker has postponed. The record's delivery count begins again after it. */
+export interface Retry {
+  /** Rises with each postponement. It orders the writes of an offset. */
+  readonly sequence: number
+  /** The deliveries before those of the delivery count. */
+  readonly deliveries: number
+  /** The attempts that have failed. */
+  readonly attempts: number
+  /** End of the delay, in milliseconds since 1970. */
+  readonly dueMs: number
+}
+
 /** The stored state of consecutive offsets. Both ends are included. */
 export interface StateBatch {
   readonly firstOffset: Offset
   readonly lastOffset: Offset
   readonly deliveryState: number
   readonly deliveryCount: number
+  readonly retry?: Retry | null | undefined
+}
+
+export function isSameRetry(left: StateBatch['retry'], right: StateBatch['retry']): boolean {
+  if (!left || !right) return !left && !right
+  return (
+    left.dueMs === right.dueMs &&
+    left.sequence === right.sequence &&
+    left.deliveries === right.deliveries &&
+    left.attempts === right.attempts
+  )
 }
 
 export function isFinished({ deliveryState }: StateBatch): boolean {
@@ -36,20 +59,25 @@ export function mergeBatches(
     const firstOffset = Math.max(next, Math.min(...heads.map((batch) => batch.firstOffset)))
     const ends = heads.map((batch) => (batch.firstOffset > firstOffset ? batch.firstOffset - 1 : batch.lastOffset))
     const lastOffset = Math.min(...ends)
-    const { deliveryState, deliveryCount } = heads.filter((batch) => batch.firstOffset <= firstOffset).reduce(further)
+    const winner = heads.filter((batch) => batch.firstOffset <= firstOffset).reduce(further)
     const last = merged.at(-1)
     const continues =
       last?.lastOffset === firstOffset - 1 &&
-      last.deliveryState === deliveryState &&
-      last.deliveryCount === deliveryCount
+      last.deliveryState === winner.deliveryState &&
+      last.deliveryCount === winner.deliveryCount &&
+      isSameRetry(last.retry, winner.retry)
     if (continues) merged[merged.length - 1] = { ...last, lastOffset }
-    else merged.push({ firstOffset, lastOffset, deliveryState, deliveryCount })
+    else merged.push({ ...winner, firstOffset, lastOffset })
     next = lastOffset + 1
   }
 }
 
 function further(a: StateBatch, b: StateBatch): StateBatch {
-  const order = stageOf(a) - stageOf(b) || a.deliveryCount - b.deliveryCount || a.deliveryState - b.deliveryState
+  const order =
+    stageOf(a) - stageOf(b) ||
+    (a.retry?.sequence ?? 0) - (b.retry?.sequence ?? 0) ||
+    a.deliveryCount - b.deliveryCount ||
+    a.deliveryState - b.deliveryState
   return order >= 0 ? a : b
 }
 

@@ -40,7 +40,6 @@ test('queues: a job is produced and taken, and its group has a dead-letter topic
   await using broker = await startBroker()
   await run('queue-job', broker)
   await run('queue-dead-letters', broker)
-  await run('queue-isolation', broker)
   expect(await run('queue-by-hand', broker)).toContain('{"to":"anna"}')
   expect(await run('queue-commands', broker)).toMatch(/^mailers +emails +0 +1 +0 +1 +0$[\s\S]*"ben"/m)
   expect(await broker.queue('mailers', 'emails')).toMatchObject({ lag: 1 })

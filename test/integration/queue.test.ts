@@ -150,10 +150,6 @@ describe.concurrent('add()', () => {
     await Promise.all([queue.add(3), queue.add(4, { delay: '1h', id: 'later' })])
     expect(await stored(broker)).toEqual(['3'])
     expect(await broker.records('jobs.scheduled')).toMatchObject([{ keyText: 'later', valueText: '4' }])
-    await using worker = await startWorker(broker)
-    expect(worker.errors).toMatchObject([
-      { code: 'READ_UNCOMMITTED', message: expect.stringContaining('=read_committed') },
-    ])
   })
 
   test('is finished by close(), and refused after it', async () => {
@@ -165,6 +161,80 @@ describe.concurrent('add()', () => {
     await expect(queue.add(3)).rejects.toMatchObject({ code: 'QUEUE_CLOSED' })
     expect(await stored(broker)).toEqual(['1'])
   })
+})
+
+describe.concurrent('a repeated job', () => {
+  const hourMs = 3_600_000
+  async function setUp() {
+    const broker = await startBroker({ topics: ['jobs'], clock: { startAt: Date.parse('2027-01-04T06:30Z') } })
+    const queue = await openQueue({ bootstrapServers: broker.brokers, topic: 'jobs' })
+    const dueTimes = async () => {
+      await using worker = await startWorker(broker)
+      await broker.waitForQueue('workers', 'jobs', { timeoutMs: 60_000 })
+      return worker.jobs.map(({ dueAt }) => dueAt.toISOString().slice(11, 16))
+    }
+    return { broker, queue, dueTimes, [Symbol.asyncDispose]: () => queue.close().then(() => broker.stop()) }
+  }
+
+  test('runs once at its time, however often it is declared', async () => {
+    await using site = await setUp()
+    for (let start = 0; start < 4; start++) {
+      await site.queue.add(start, { id: 'digest', repeat: '0 9 * * *', zone: 'Europe/Berlin' })
+      await site.broker.clock.advance(hourMs)
+    }
+    expect(await site.dueTimes()).toEqual(['08:00'])
+  })
+
+  test('keeps an overdue occurrence when it is declared again', async () => {
+    await using site = await setUp()
+    const declare = () => site.queue.add(1, { id: 'digest', repeat: '0 7 * * *' })
+    const setPaused = (value: boolean) =>
+      rookeryInProcess(
+        'configs',
+        'alter',
+        'topic',
+        'jobs.scheduled',
+        '--set',
+        `schedule.paused=${value}`,
+        '-b',
+        site.broker.bootstrapServers,
+      )
+    await declare()
+    await setPaused(true)
+    await site.broker.clock.advance(hourMs)
+    await declare()
+    await setPaused(false)
+    await site.broker.waitForRecords('jobs', 1, { timeoutMs: 60_000 })
+    expect(await site.dueTimes()).toEqual(['07:00'])
+  })
+
+  test.for([
+    [{ repeat: '0 * * * *' }, ['09:00']],
+    [{ headers: { repeat: '0 * * * *' } }, ['09:00']],
+    [{ repeat: '0 * * * *', missed: 'run' }, ['07:00', '08:00', '09:00']],
+  ] as const)('with %j runs %j after three hours without workers', async ([options, expected]) => {
+    await using site = await setUp()
+    await site.queue.add(1, { id: 'sync', ...options })
+    await site.broker.clock.advance(3 * hourMs)
+    expect(await site.dueTimes()).toEqual(expected)
+  })
+})
+
+test('a retry is due when the manual clock has moved by its backoff', async () => {
+  await using broker = await startBroker({ topics: ['jobs'], clock: 'manual' })
+  await using queue = await openQueue({ bootstrapServers: broker.brokers, topic: 'jobs' })
+  await queue.add(1, { attempts: 2, backoff: { initialMs: 86_400_000 } })
+  await using worker = await startWorker(broker, { deadLetters: true }, () => {
+    throw new Error('No printer', { cause: new RangeError('No paper') })
+  })
+  await until(
+    async () => worker.jobs.length === 1 && (await broker.queue('workers', 'jobs')).acquired === 0,
+    'it waits',
+  )
+  await broker.clock.advance(86_400_000)
+  expect(await broker.waitForQueue('workers', 'jobs', { timeoutMs: 60_000 })).toMatchObject({ done: 0, failed: 1 })
+  const [letter] = await broker.records('dlq.workers')
+  expect(letter!.header('__dlq.errors.stack')).toMatch(/^Error: No printer\n +at .*Caused by: RangeError: No paper/s)
 })
 
 describe('a failed job', () => {
@@ -302,7 +372,7 @@ describe('rookery consume --share', () => {
   })
 })
 
-test('a worker does not slow down for 200 jobs that always fail while a test waits for them', async () => {
+test('200 jobs that always fail are counted as failed, without a slowdown', async () => {
   await using broker = await startBroker({ topics: ['jobs'], groups: { workers: { 'share.delivery.count.limit': 2 } } })
   await broker.produce(
     'jobs',
@@ -310,6 +380,8 @@ test('a worker does not slow down for 200 jobs that always fail while a test wai
   )
   const options = { bootstrapServers: broker.brokers, topic: 'jobs', group: 'workers', onError: () => undefined }
   await using _worker = await work(options, (job) => job.json())
-  // One job in 3 s would take nine minutes.
-  expect(await broker.waitForQueue('workers', 'jobs', { timeoutMs: 60_000 })).toMatchObject({ archived: 200 })
+  expect(await broker.waitForQueue('workers', 'jobs', { timeoutMs: 60_000 })).toMatchObject({
+    failed: 200,
+    archived: 200,
+  })
 }, 90_000)

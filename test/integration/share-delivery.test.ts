@@ -409,7 +409,20 @@ test('a node counts the records of its share partitions, and manages their state
   await a.acknowledge([...all('accept', [0, 2]), ...all('reject', [3])])
   await until(() => watched[0]?.accepted === 2, 'the listener sees the acknowledgements')
   expect(watched).toEqual([
-    { ...key, topic: 'jobs', startOffset: 1, lag: 3, acquired: 1, accepted: 2, archived: 1, deadLettered: 0 },
+    {
+      ...key,
+      topic: 'jobs',
+      startOffset: 1,
+      lag: 3,
+      acquired: 1,
+      accepted: 2,
+      archived: 1,
+      deadLettered: 0,
+      done: 2,
+      failed: 1,
+      cancelled: 0,
+      skipped: 0,
+    },
   ])
   expect(await share.state.summaries([key])).toMatchObject([{ startOffset: 1, deliveryCompleteCount: 2 }])
   expect(await share.state.delete([key, { ...key, partition: 9 }])).toEqual([{ ok: true }, { ok: true }])

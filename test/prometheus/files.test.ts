@@ -46,6 +46,12 @@ const alertCases: Readonly<Record<string, Readonly<Record<string, readonly [firi
     kafka_consumergroup_current_offset: ['7x30', '7x14 8+1x15'],
   },
   RookeryConsumerLagHigh: { kafka_consumergroup_lag_sum: ['200000x30', '200000x10 50x19'] },
+  RookeryJobsFailed: { rookery_sharegroup_jobs_failed_total: ['0x20 7x9', '0x30'] },
+  RookeryJobsSkipped: { rookery_sharegroup_jobs_skipped_total: ['_x20 100x9', '0x30'] },
+  RookeryJobsWithoutWorkers: {
+    rookery_sharegroup_lag: ['120x30', '120x30'],
+    rookery_sharegroup_members: ['0x30', '0x5 1x24'],
+  },
   RookeryScheduleLate: { rookery_schedule_lateness_seconds: ['0+60x30', '900x3 1x26'] },
   RookeryScheduleBlocked: { rookery_schedule_blocked: ['0x20 1x9', '1x3 0x26'] },
   RookeryScheduleUndeliverable: { rookery_schedule_undeliverable_records: ['0x20 2x9', '2x3 0x26'] },

@@ -1,6 +1,13 @@
 import { expect, test } from 'vitest'
-import { asTestWait } from '../../src/base/index.ts'
-import { alterConfigs, createTopics, describeGroup, latest, listOffsets } from '../../src/client/index.ts'
+import {
+  alterConfigs,
+  createTopics,
+  describeGroup,
+  groupSettingsOf,
+  latest,
+  listOffsets,
+} from '../../src/client/index.ts'
+import { loadSchedules } from '../../src/node/schedule-host.ts'
 import type { Job, JobHandler, WorkOptions } from '../../src/queue/index.ts'
 import { openQueueOn } from '../../src/queue/queue.ts'
 import { workOn } from '../../src/queue/worker.ts'
@@ -12,7 +19,7 @@ import { createSimulation } from './platform/index.ts'
 
 // `rookery/queue` in virtual time, where waits and rates are exact.
 
-await Promise.all([loadShareParts(), import('../../src/config/index.ts')])
+await Promise.all([loadShareParts(), loadSchedules(), import('../../src/config/index.ts')])
 
 /** A cluster with the topic `jobs`, which holds `jobCount` numbers. */
 async function setUp(jobCount: number, { nodes = 1 as 1 | 3, partitions = 1 } = {}) {
@@ -69,14 +76,6 @@ test.each([1, 200])(
   },
 )
 
-test('an outage of 2 s loses no job while a test waits', async () => {
-  expect(await asTestWait(() => survivors(2000, {}))).toBe(200)
-})
-
-test('a worker with its own backoff slows down even while a test waits', async () => {
-  expect(await asTestWait(() => survivors(60_000, { concurrency: 10, backoff: {} }))).toBeGreaterThan(130)
-})
-
 test('an outage of 2 s loses jobs without backoff', async () => {
   expect(await survivors(2000, { backoff: false })).toBeLessThan(200)
 })
@@ -85,8 +84,69 @@ test("an outage of 60 s loses no job with the manual's backoff", async () => {
   expect(await survivors(60_000, { concurrency: 10, backoff: { initialMs: 10_000 } })).toBe(200)
 })
 
-test('an outage that outlasts the backoff does not drain the queue', async () => {
-  expect(await survivors(60_000, { concurrency: 10 })).toBeGreaterThan(130)
+test('with slowdown, an outage that outlasts the backoff loses no job', async () => {
+  expect(await survivors(60_000, { concurrency: 10, slowdown: true })).toBe(200)
+})
+
+test.each<[string, Partial<WorkOptions>, JobHandler]>([
+  ['fail', {}, fail],
+  ['fail, with slowdown', { slowdown: true }, fail],
+  ['ask for a retry at once', {}, (job) => job.retryAfter(0)],
+])('a healthy job begins within 5 s behind 200 that %s', async (_title, options, handler) => {
+  const { simulation, calls, start, sinceFirstCallMs } = await setUp(201)
+  await start((job) => job.json() < 200 && handler(job), options)
+  await simulation.runUntil(() => calls.at(-1)?.job.json() === 200, { maxVirtualMs: 20_000 })
+  expect(sinceFirstCallMs()).toBeLessThan(5000)
+})
+
+test('jobs that wait for a retry take none of the locks of their partition', async () => {
+  const { simulation, calls, start, configure } = await setUp(301)
+  await configure('share.partition.max.record.locks', '100')
+  await start((job) => job.json() < 300 && job.retryAfter(3_600_000), { concurrency: 50 })
+  await simulation.runUntil(() => calls.length === 301, { maxVirtualMs: 10_000 })
+})
+
+test("a job's attempts may exceed the delivery limit, and retryAfter() uses none", async () => {
+  const { simulation, queue, calls, start, lag } = await setUp(0)
+  await simulation.run(queue.add('x', { attempts: 12, backoff: false }))
+  await start((job) => (job.deliveryCount <= 20 ? job.retryAfter(10) : fail()), { attempts: 2 })
+  await simulation.runFor(5000)
+  expect(calls.map(({ job }) => job.attempt)).toEqual([...Array(20).fill(1), 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])
+  expect(await lag()).toBe(0)
+})
+
+test('work() sets read_committed, unless the group has a level of its own', async () => {
+  const { simulation, cluster, queue, errors, start, configure } = await setUp(0)
+  await simulation.run(queue.add('x', { delay: '1h' }))
+  await start(() => undefined)
+  await simulation.runFor(100)
+  expect((await simulation.run(groupSettingsOf(cluster, 'workers'))).get('share.isolation.level')).toBe(
+    'read_committed',
+  )
+  expect(errors).toEqual([])
+  await configure('share.isolation.level', 'read_uncommitted')
+  await simulation.runFor(100)
+  await start(() => undefined)
+  expect(errors).toMatchObject([{ code: 'READ_UNCOMMITTED' }])
+})
+
+test('the first worker of a group says how many jobs it skips, and how to run them', async () => {
+  const { simulation, calls, errors, start } = await setUp(5)
+  await simulation.run((await start(() => undefined, { from: undefined })).stop())
+  await start(() => undefined, { from: undefined })
+  expect(calls).toEqual([])
+  const message = expect.stringMatching(/skips the 5 records .*reset-offsets workers --topic jobs --to beginning/)
+  expect(errors).toMatchObject([{ code: 'JOBS_SKIPPED', message }])
+})
+
+test('a worker with one slot does not wait for a sync after each job', async () => {
+  const { simulation, cluster, calls, start, lag } = await setUp(200)
+  const worker = await start(() => undefined)
+  await simulation.runUntil(() => calls.length === 200)
+  await simulation.run(worker.stop())
+  expect(await lag()).toBe(0)
+  const ends = await simulation.run(listOffsets(cluster, [{ topic: '__share_group_state', partition: 0 }], latest))
+  expect([...ends.values()][0]).toBeLessThan(50)
 })
 
 test.each([5, 10])('20 jobs that always fail are archived within 4 s at a delivery limit of %i', async (limit) => {
@@ -113,15 +173,29 @@ test('a job waits for retryAfter() beyond its lock duration, while others run in
   expect(errors).toEqual([])
 })
 
-test('stop() releases a waiting job at once', async () => {
-  const { simulation, calls, start, sinceFirstCallMs } = await setUp(1)
-  const worker = await start(fail, { backoff: { initialMs: 60_000 } })
+test("a retry's wait and attempt survive restarts of the worker and of every broker", async () => {
+  const { simulation, site, calls, start, sinceFirstCallMs } = await setUp(1, { nodes: 3 })
+  const options = { backoff: { initialMs: 60_000 } }
+  const worker = await start(fail, options)
   await simulation.runUntil(() => calls.length === 1)
-  await simulation.runFor(100)
   await simulation.run(worker.stop())
-  await start(() => undefined)
-  await simulation.runUntil(() => calls.length === 2)
-  expect(sinceFirstCallMs()).toBeLessThan(5000)
+  for (const server of site.servers) server.end(true)
+  for (const server of site.servers) server.start()
+  await simulation.runFor(10_000)
+  await start(fail, options)
+  await simulation.runUntil(() => calls.length === 2, { maxVirtualMs: 70_000 })
+  expect(sinceFirstCallMs()).toBeGreaterThan(48_000)
+  expect(calls[1]!.job).toMatchObject({ offset: 0, attempt: 2, deliveryCount: 2 })
+})
+
+test('stops that abort a job use up neither its attempts nor the delivery limit', async () => {
+  const { simulation, calls, start } = await setUp(1)
+  for (let count = 1; count <= 7; count++) {
+    const worker = await start(() => new Promise(() => undefined))
+    await simulation.runUntil(() => calls.length === count, { maxVirtualMs: 10_000 })
+    await simulation.run(worker.stop({ timeoutMs: 10 }))
+  }
+  expect(calls[6]!.job).toMatchObject({ attempt: 1, deliveryCount: 7 })
 })
 
 test('jobTimeoutMs aborts a handler that hangs, and retries its job', async () => {

@@ -97,7 +97,6 @@ test('every example that is marked is run here or from the package', () => {
       'queue-job',
       'queue-dead-letters',
       'queue-commands',
-      'queue-isolation',
       'queue-by-hand',
       'monitoring',
       'runbook-check',

@@ -147,6 +147,36 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} of {{ $labels.env }} is {{ $value }} records behind in {{ $labels.topic }}"
 
+      # A counter may appear with its first jobs counted already, which increase() would miss.
+      - alert: RookeryJobsFailed
+        expr: >-
+          sum by (env, sharegroup, topic) (
+            (rookery_sharegroup_jobs_failed_total{app="rookery"} unless rookery_sharegroup_jobs_failed_total{app="rookery"} offset 15m)
+            or increase(rookery_sharegroup_jobs_failed_total{app="rookery"}[15m])
+          ) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs of {{ $labels.topic }} have failed in group {{ $labels.sharegroup }} of {{ $labels.env }}"
+
+      - alert: RookeryJobsSkipped
+        expr: >-
+          sum by (env, sharegroup, topic) (
+            (rookery_sharegroup_jobs_skipped_total{app="rookery"} unless rookery_sharegroup_jobs_skipped_total{app="rookery"} offset 15m)
+            or increase(rookery_sharegroup_jobs_skipped_total{app="rookery"}[15m])
+          ) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs of {{ $labels.topic }} in {{ $labels.env }} were deleted before group {{ $labels.sharegroup }} ran them"
+
+      - alert: RookeryJobsWithoutWorkers
+        expr: >-
+          max by (env, sharegroup, topic) (rookery_sharegroup_lag{app="rookery"}) > 0
+          and on (env, sharegroup) max by (env, sharegroup) (rookery_sharegroup_members{app="rookery"}) == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Jobs wait in {{ $labels.topic }} of {{ $labels.env }}, and group {{ $labels.sharegroup }} has no worker"
+
       # A paused topic is late too: after a restore, somebody has to resume it.
       - alert: RookeryScheduleLate
         expr: max by (env, topic) (rookery_schedule_lateness_seconds{app="rookery"}) > 60

@@ -1,4 +1,5 @@
-import { zeroUuid } from '../../base/index.ts'
+import { jobListLimits, zeroUuid } from '../../base/index.ts'
+import { scheduleTargetOf } from '../../config/index.ts'
 import type { PartitionProgress } from '../../group/index.ts'
 import {
   apis,
@@ -7,11 +8,14 @@ import {
   ErrorCode,
   type MessageInput,
 } from '../../protocol/index.ts'
+import type { SurveyBudget } from '../../share/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { distinct } from '../distinct.ts'
 import { errorFieldsOf } from '../errors.ts'
 import { inTurns } from '../in-turns.ts'
 import { refusalFields, shareGroupsOff } from '../share-group-errors.ts'
+
+const maxSurveyBytes = 16 * 1024 * 1024
 
 /**
  * DescribeShareGroupOffsets, 0 and 1.
@@ -23,6 +27,7 @@ import { refusalFields, shareGroupsOff } from '../share-group-errors.ts'
  * cannot be read, it gets the error; Kafka reports it as having no start offset.
  *
  * With the tagged field `asksLeader`, any broker counts the locks of the named partitions. Only their leader has any.
+ * With `maxListedJobs` it also surveys their jobs, if the client may read the topic.
  */
 export const describeShareGroupOffsets = defineApi({
   api: apis.DescribeShareGroupOffsets,
@@ -34,9 +39,12 @@ export const describeShareGroupOffsets = defineApi({
   },
   async handle(request, context) {
     const asked = distinct(request.groups, ({ groupId }) => groupId)
-    const answer = request.asksLeader ? countLocks : describe
+    const maxListed = Math.min(request.maxListedJobs, jobListLimits.jobs)
+    const budget = maxListed < 0 ? undefined : { maxListed, bytes: maxSurveyBytes }
+    const answer = (group: AskedGroup) =>
+      request.asksLeader ? countLocks(group, context, budget) : describe(group, context)
     return {
-      body: { groups: await inTurns(asked, context.services.platform.timers, (group) => answer(group, context)) },
+      body: { groups: await inTurns(asked, context.services.platform.timers, answer) },
     }
   },
   errorResponse: ({ groups }, errorCode) => ({
@@ -83,13 +91,25 @@ async function describe({ groupId, topics: asked }: AskedGroup, context: Request
   return { groupId, topics: [...found, ...others], errorCode: ErrorCode.NONE }
 }
 
-async function countLocks({ groupId, topics: asked }: AskedGroup, context: RequestContext): Promise<DescribedGroup> {
+async function countLocks(
+  { groupId, topics: asked }: AskedGroup,
+  context: RequestContext,
+  budget: SurveyBudget | undefined,
+): Promise<DescribedGroup> {
   const { permissions, services } = context
   const topics: DescribedGroup['topics'][number][] = []
   for (const { topicName, partitions: indexes } of distinct(asked ?? [], (each) => each.topicName)) {
     const topic = services.coordination.image.topics.byName(topicName)
     if (topic === undefined || !permissions.authorize('describe', 'topic', topicName)) continue
     const { topicId } = topic
+    const survey = (partition: number) => {
+      if (budget === undefined || budget.bytes <= 0 || !permissions.has('read', 'topic', topicName)) return undefined
+      if (scheduleTargetOf(services.coordination.image.configs.of('topic', topicName)) === undefined) {
+        return services.share.survey({ groupId, topicId, partition }, budget)
+      }
+      budget.bytes -= budget.maxListed * (jobListLimits.idBytes + jobListLimits.valueBytes)
+      return services.surveySchedule?.(topicName, partition, budget.maxListed)
+    }
     const count = async (partition: number) => {
       const counts = await services.share.countsOf({ groupId, topicId, partition })
       return {
@@ -98,10 +118,14 @@ async function countLocks({ groupId, topics: asked }: AskedGroup, context: Reque
         leaderEpoch: 0,
         errorCode: ErrorCode.NONE,
         acquired: counts?.acquired ?? 0,
+        jobs: (await survey(partition)) ?? null,
       }
     }
     const known = [...new Set(indexes)].filter((index) => topic.partitions[index] !== undefined)
-    topics.push({ topicName, topicId, partitions: await Promise.all(known.map(count)) })
+    const partitions = []
+    // One after the other, so that the surveys keep within their budget.
+    for (const partition of known) partitions.push(await count(partition))
+    topics.push({ topicName, topicId, partitions })
   }
   return { groupId, topics, errorCode: ErrorCode.NONE }
 }

@@ -10,7 +10,8 @@ import { checkShareRequest, responsesOf, resultFieldsOf } from '../share-request
  *   2  RENEW, with `isRenewAck`; the lock duration in the response (KIP-1222)
  *
  * It takes the next epoch of the member's share session, or -1 to close the session and release its records. The
- * acknowledgements of one partition succeed or fail together, and are answered when they are stored.
+ * acknowledgements of one partition succeed or fail together, and are answered when they are stored. The
+ * exception is Rookery's job outcome `done`.
  */
 export const shareAcknowledge = defineApi({
   api: apis.ShareAcknowledge,

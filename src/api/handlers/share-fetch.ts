@@ -36,10 +36,13 @@ export const shareFetch = defineApi({
     if (!answered.ok) return refusal(answered)
     const hints = new LeaderHints(context)
     const responses = responsesOf(answered.partitions, hints, context, (answer, topic) =>
-      fieldsOf(answer, topic, context),
+      fieldsOf(answer, topic, request.runsJobs, context),
     )
-    const acquisitionLockTimeoutMs = groupSettings(checked.request.groupId).shareRecordLockDurationMs
-    const body = { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints: hints.nodeEndpoints }
+    const { shareRecordLockDurationMs: acquisitionLockTimeoutMs, shareDeliveryCountLimit: deliveryLimit } =
+      groupSettings(checked.request.groupId)
+    const jobs = request.runsJobs ? { deliveryLimit, nowMs: share.nowMs } : null
+    const { nodeEndpoints } = hints
+    const body = { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints, jobs }
     return { body, release: answered.release }
   },
   errorResponse: (_request, errorCode) => ({ ...errorFieldsOf(errorCode), acquisitionLockTimeoutMs: 0, responses: [] }),
@@ -75,9 +78,15 @@ function limitsOf(request: ShareFetchRequest, context: RequestContext) {
   }
 }
 
-function fieldsOf({ fetched, acknowledged }: PartitionAnswer, topic: string | undefined, { services }: RequestContext) {
+function fieldsOf(
+  { fetched, acknowledged }: PartitionAnswer,
+  topic: string | undefined,
+  runsJobs: boolean,
+  { services }: RequestContext,
+) {
   const { errorCode: acknowledgeErrorCode, errorMessage: acknowledgeErrorMessage } = resultFieldsOf(acknowledged)
-  const { chunks: records = [], acquired: acquiredRecords = [] } = typeof fetched === 'object' ? fetched : {}
+  const { chunks: records = [], acquired = [] } = typeof fetched === 'object' ? fetched : {}
+  const acquiredRecords = runsJobs ? acquired : acquired.map(({ retry: _, ...each }) => each)
   const sizeBytes = records.reduce((sum, { length }) => sum + length, 0)
   if (topic !== undefined && sizeBytes > 0) services.traffic?.get(topic)?.countSent(sizeBytes, true)
   const error = errorFieldsOf(typeof fetched === 'string' ? ErrorCode[fetched] : ErrorCode.NONE)

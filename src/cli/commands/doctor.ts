@@ -12,6 +12,7 @@ import {
 import { type DoctorFinding, fail, warn } from '../doctor/finding.ts'
 import { checkFolders, checkLocal, configuredFolders } from '../doctor/machine.ts'
 import { checkWriting } from '../doctor/probe.ts'
+import { checkQueues } from '../doctor/queues.ts'
 import { checkAdvertised, checkBootstrap, checkVersions } from '../doctor/reach.ts'
 import { checkSchedules } from '../doctor/schedules.ts'
 import { checkPermissions, missingOnCluster } from '../doctor/security.ts'
@@ -73,6 +74,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
       if (missing.length === 0)
         await check('replication', async () => checkReplication(cluster, await cluster.allTopics()))
       if (hasQuorum) await check('schedules', () => checkSchedules(cluster))
+      if (hasQuorum) await check('queues', () => checkQueues(cluster))
       if (mayDescribe) await check('disk', () => checkDisks(cluster))
       if (mayDescribe) await check('tiering', () => checkTiering(cluster))
       if (mayDescribe && folders === undefined) await check('files', () => checkLocal(cluster))

@@ -1,5 +1,6 @@
 import {
   type Cluster,
+  discardJobs,
   type FailedJob,
   listGroupLags,
   listGroups,
@@ -38,27 +39,35 @@ export function list(options: ClusterCommandOptions): Promise<void> {
 }
 
 export function describe(groupId: string, options: ListJobsOptions): Promise<void> {
-  return withSurvey(options, async (survey) => {
-    const queue = await survey.describe(groupId)
-    const scheduledJobs = queue.scheduledJobs.slice(0, options.max)
-    await show(options, { ...summaryOf(queue), scheduledJobs }, () => {
-      const head = `${countsTable([queue])}\nDead-letter topic: ${printable(queue.deadLetterTopic ?? 'none')}\n`
-      if (scheduledJobs.length === 0) return head
-      const jobs = table(
-        [
-          { title: 'DUE', value: ({ dueTimestamp }) => timeText(dueTimestamp ?? -1) },
-          { title: 'TOPIC', value: ({ topic }) => topic },
-          { title: 'ID', value: ({ id }) => id },
-          { title: 'REPEAT', value: ({ repeat }) => repeat },
-          { title: 'VALUE', value: ({ preview }) => shortened(preview) },
-        ],
-        scheduledJobs,
+  return withSurvey(
+    options,
+    async (survey) => {
+      const queue = await survey.describe(groupId)
+      const scheduledJobs = queue.scheduledJobs
+      await show(options, { ...summaryOf(queue), scheduledJobs }, () => {
+        const head = `${countsTable([queue])}\nDead-letter topic: ${printable(queue.deadLetterTopic ?? 'none')}\n`
+        if (scheduledJobs.length === 0) return head
+        const jobs = table(
+          [
+            { title: 'DUE', value: ({ dueTimestamp }) => timeText(dueTimestamp ?? -1) },
+            { title: 'TOPIC', value: ({ topic }) => topic },
+            { title: 'ID', value: ({ id }) => id },
+            { title: 'REPEAT', value: ({ repeat, zone }) => (zone === null ? repeat : `${repeat} (${zone})`) },
+            { title: 'VALUE', value: ({ preview }) => shortened(preview) },
+          ],
+          scheduledJobs,
+        )
+        return `${head}\n${jobs}`
+      })
+      noteOmitted(
+        queue.topics.reduce((sum, { scheduled }) => sum + (scheduled ?? 0), 0),
+        options.max,
+        'later',
       )
-      return `${head}\n${jobs}`
-    })
-    noteOmitted(queue.scheduledJobs.length, options.max, 'later')
-    noteProblems([queue])
-  })
+      noteProblems([queue])
+    },
+    options.max,
+  )
 }
 
 export function failed(groupId: string, options: ListJobsOptions): Promise<void> {
@@ -91,17 +100,42 @@ export function retry(groupId: string, names: readonly string[], options: RetryO
   })
 }
 
+export function discard(groupId: string, names: readonly string[], options: RetryOptions): Promise<void> {
+  return withSurvey(options, async (survey, cluster) => {
+    const jobs = await survey.failedJobs(groupId, names)
+    const isExecuted = options.execute === true
+    if (isExecuted) await discardJobs(cluster, groupId, jobs)
+    await show(options, { groupId, isExecuted, jobs: jobs.map(({ name }) => name) }, () =>
+      isExecuted ? `Discarded ${counted(jobs.length, 'job')}\n` : failedTable(jobs.slice(-previewedJobs)),
+    )
+    if (!isExecuted && jobs.length > 0) note(`Nothing was changed. --execute discards ${counted(jobs.length, 'job')}`)
+  })
+}
+
 function withSurvey(
   options: ClusterCommandOptions,
   work: (survey: QueueSurvey, cluster: Cluster) => Promise<void>,
+  maxListed = 0,
 ): Promise<void> {
   return withCluster({ ...options, isolation: 'read_committed' }, (cluster) =>
-    work(new QueueSurvey(cluster, wholeTopicScan(cluster)), cluster),
+    work(new QueueSurvey(cluster, wholeTopicScan(cluster), maxListed), cluster),
   )
 }
 
 function summaryOf({ groupId, workers, deadLetterTopic, topics, problems }: QueueDescription) {
-  return { groupId, workers, deadLetterTopic, topics: topics.map(({ partial: _, ...counts }) => counts), problems }
+  return {
+    groupId,
+    workers,
+    deadLetterTopic,
+    topics: topics.map(({ topic, waiting, running, scheduled, failed }) => ({
+      topic,
+      waiting,
+      running,
+      scheduled,
+      failed,
+    })),
+    problems,
+  }
 }
 
 function countsTable(queues: readonly QueueDescription[]): string {

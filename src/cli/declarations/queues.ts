@@ -21,7 +21,7 @@ export function addQueues(program: Command): void {
   connected(
     queues
       .command('failed')
-      .description("show a group's dead letters that were not retried, with their errors")
+      .description("show a group's failed jobs, with their errors")
       .argument('<group>')
       .option('-n, --max <count>', 'the most jobs to show, from the newest', wholeNumber(1), 100),
   ).action(async (id: string, options: ListJobsOptions) => (await import('../commands/queues.ts')).failed(id, options))
@@ -34,5 +34,15 @@ export function addQueues(program: Command): void {
       .option('--execute', 'add the jobs; every group that reads the topic gets them'),
   ).action(async (id: string, jobs: string[], options: RetryOptions) =>
     (await import('../commands/queues.ts')).retry(id, jobs, options),
+  )
+  connected(
+    queues
+      .command('discard')
+      .description('preview failed jobs, and take them off the list with --execute')
+      .argument('<group>')
+      .argument('[jobs...]', 'job ids or positions (default: all failed jobs)')
+      .option('--execute', 'discard the jobs'),
+  ).action(async (id: string, jobs: string[], options: RetryOptions) =>
+    (await import('../commands/queues.ts')).discard(id, jobs, options),
   )
 }

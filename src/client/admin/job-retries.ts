@@ -1,4 +1,4 @@
-import { chunksOf, messageOf, partitionName, UsageError } from '../../base/index.ts'
+import { chunksOf, jobHeaders, messageOf, partitionName, UsageError } from '../../base/index.ts'
 import type { RecordInput } from '../../protocol/index.ts'
 import { BatchingProducer } from '../batching-producer.ts'
 import type { Cluster } from '../cluster.ts'
@@ -24,11 +24,7 @@ const jobsPerStep = 500
 export async function retryJobs(cluster: Cluster, groupId: string, jobs: readonly FailedJob[]): Promise<RetryResult> {
   // Whoever may write a dead letter must not be able to choose a topic for the user who retries it.
   const ownTopics = new Set((await fetchShareOffsets(cluster, groupId)).map(({ topic }) => topic))
-  const producers = new Map<string, BatchingProducer>()
-  const send = (topic: string, partition: number, record: Omit<RecordInput, 'timestamp'>) => {
-    if (!producers.has(topic)) producers.set(topic, new BatchingProducer(cluster, topic, () => cluster.topic(topic)))
-    return producers.get(topic)!.send({ ...record, timestamp: cluster.platform.clock.now() }, partition)
-  }
+  const send = senderOf(cluster)
   const retried: string[] = []
   const failures: RetryResult['failures'][number][] = []
   for (const step of chunksOf(jobs, jobsPerStep)) {
@@ -43,22 +39,43 @@ export async function retryJobs(cluster: Cluster, groupId: string, jobs: readonl
       }
     }
     await Promise.all(step.map(retry))
-    for (const own of Map.groupBy(added, ({ letter }) => letter.partition).values()) {
-      const { topic, partition } = own[0]!.letter
-      const record = {
-        key: Buffer.from(`retried-${cluster.platform.random.uuid()}`),
-        value: Buffer.from(own.map(({ name }) => name).join('\n')),
-        headers: [{ key: retriedHeader, value: Buffer.from(groupId) }],
-      }
-      await send(topic, partition, record).catch((cause: unknown) => {
-        const message = `The jobs were added again, but are still listed as failed: ${messageOf(cause)}`
-        throw new UsageError(message, { cause })
-      })
-    }
+    await unlist(cluster, send, groupId, added).catch((cause: unknown) => {
+      const message = `The jobs were added again, but are still listed as failed: ${messageOf(cause)}`
+      throw new UsageError(message, { cause })
+    })
     const isAdded = new Set(added)
     retried.push(...step.filter((job) => isAdded.has(job)).map(({ name }) => name))
   }
   return { retried, failures }
+}
+
+/** Takes failed jobs off the list without running them. Their letters stay until they expire. */
+export async function discardJobs(cluster: Cluster, groupId: string, jobs: readonly FailedJob[]): Promise<void> {
+  const send = senderOf(cluster)
+  for (const step of chunksOf(jobs, jobsPerStep)) await unlist(cluster, send, groupId, step)
+}
+
+function senderOf(cluster: Cluster) {
+  const producers = new Map<string, BatchingProducer>()
+  return (topic: string, partition: number, record: Omit<RecordInput, 'timestamp'>) => {
+    if (!producers.has(topic)) producers.set(topic, new BatchingProducer(cluster, topic, () => cluster.topic(topic)))
+    return producers.get(topic)!.send({ ...record, timestamp: cluster.platform.clock.now() }, partition)
+  }
+}
+
+async function unlist(
+  cluster: Cluster,
+  send: ReturnType<typeof senderOf>,
+  groupId: string,
+  jobs: readonly FailedJob[],
+) {
+  for (const own of Map.groupBy(jobs, ({ letter }) => letter.partition).values()) {
+    await send(own[0]!.letter.topic, own[0]!.letter.partition, {
+      key: Buffer.from(`retried-${cluster.platform.random.uuid()}`),
+      value: Buffer.from(own.map(({ name }) => name).join('\n')),
+      headers: [{ key: retriedHeader, value: Buffer.from(groupId) }],
+    })
+  }
 }
 
 /** A worker's letter is a whole copy. The broker's lacks the job's headers, and perhaps its key and value. */
@@ -66,10 +83,15 @@ async function contentOf(cluster: Cluster, job: FailedJob): Promise<Omit<RecordI
   const { letter } = job
   const isWhole = headerOf(letter, `${deadLetterPrefix}timestamp`) !== undefined
   const original = isWhole ? undefined : await originalOf(cluster, job)
-  if (original !== undefined) return { key: original.key, value: original.value, headers: original.headers }
+  if (original !== undefined) return withOwnHeaders(original)
   if (!isWhole && letter.value === null) throw new UsageError('Its record is deleted, and its dead letter has no copy')
-  const headers = letter.headers.filter(({ key }) => !key.startsWith(deadLetterPrefix))
-  return { key: letter.key, value: letter.value, headers }
+  return withOwnHeaders(letter)
+}
+
+/** Without the time of the next occurrence, since a worker would skip the job for that one. */
+function withOwnHeaders({ key, value, headers }: FetchedRecord): Omit<RecordInput, 'timestamp'> {
+  const isOwn = (name: string) => !name.startsWith(deadLetterPrefix) && name !== jobHeaders.nextAt
+  return { key, value, headers: headers.filter((header) => isOwn(header.key)) }
 }
 
 async function originalOf(cluster: Cluster, job: FailedJob): Promise<FetchedRecord | undefined> {

@@ -1,8 +1,8 @@
-import { partitionName, scheduleHeaders, statedDueTime } from '../../base/index.ts'
+import { jobHeaders, partitionName, scheduleHeaders, statedDueTime } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { type FetchedRecord, Fetcher } from '../fetcher.ts'
 import { earliest, latest, listOffsets } from '../offsets.ts'
-import { deadLetterPrefix, jobIdHeader } from '../queue-topics.ts'
+import { deadLetterPrefix } from '../queue-topics.ts'
 
 /**
  * Passes a topic's committed records to `take`, in the order of each partition. Resolves with false if it has left out
@@ -10,11 +10,19 @@ import { deadLetterPrefix, jobIdHeader } from '../queue-topics.ts'
  */
 export type TopicScan = (topic: string, take: (record: FetchedRecord) => void) => Promise<boolean>
 
-export interface ScheduledJob {
-  readonly id: string
-  /** Milliseconds since 1970. Null until the first occurrence of a cron expression. */
+/** A job that has not ended. */
+export interface OpenJob {
+  /** The position of its record: `emails-0@17`, or `emails.scheduled-0@3` before its first delivery. */
+  readonly name: string
+  /** The topic that it runs in. */
+  readonly topic: string
+  readonly id: string | null
+  /** Milliseconds since 1970, since when it waits if it is not scheduled. Null if that is invalid or not known. */
   readonly dueTimestamp: number | null
+  /** The attempts that have failed. */
+  readonly attempts: number
   readonly repeat: string | null
+  readonly zone: string | null
   /** The start of the value, as UTF-8. */
   readonly preview: string
 }
@@ -29,10 +37,12 @@ export interface FailedJob {
   readonly id: string | null
   readonly deliveryCount: number
   readonly error: string
+  /** Null unless a worker wrote the letter, for an `Error`. */
+  readonly stack: string | null
   readonly letter: FetchedRecord
 }
 
-/** The header of a record in a dead-letter topic that lists retried jobs. Its value is their group. */
+/** The header of a record in a dead-letter topic that lists retried or discarded jobs. Its value is their group. */
 export const retriedHeader = '__dlq.retried'
 const previewBytes = 200
 
@@ -72,7 +82,7 @@ export async function readRanges(
 
 /** The pending records of a schedule topic, the next one first. */
 export async function scanScheduled(scan: TopicScan, topic: string) {
-  const pending = new Map<string, ScheduledJob>()
+  const pending = new Map<string, Omit<OpenJob, 'topic'>>()
   const isComplete = await scan(topic, (record) => {
     if (record.key === null) return
     const name = `${record.partition} ${record.key.toString('latin1')}`
@@ -80,9 +90,12 @@ export async function scanScheduled(scan: TopicScan, topic: string) {
     const repeat = headerOf(record, scheduleHeaders.repeat) ?? null
     const due = statedDueTime((header) => headerOf(record, header), record.timestamp)?.due
     pending.set(name, {
+      name: `${partitionName(record)}@${record.offset}`,
       id: record.key.toString(),
       dueTimestamp: due?.ok ? due.ms : null,
+      attempts: 0,
       repeat,
+      zone: headerOf(record, scheduleHeaders.zone) ?? null,
       preview: previewOf(record),
     })
   })
@@ -90,7 +103,7 @@ export async function scanScheduled(scan: TopicScan, topic: string) {
   return { jobs, isComplete }
 }
 
-/** The jobs of all groups that have a dead letter and were not retried since, the oldest first. */
+/** The jobs of all groups that have a dead letter and were not retried or discarded since, the oldest first. */
 export async function scanFailed(scan: TopicScan, topic: string) {
   // A crash can repeat a letter. The letters of a job and the record of its retry are all in one partition.
   const failed = new Map<string, FailedJob>()
@@ -106,7 +119,7 @@ export async function scanFailed(scan: TopicScan, topic: string) {
   return { jobs, isComplete }
 }
 
-export function previewOf({ value }: FetchedRecord): string {
+export function previewOf({ value }: Pick<FetchedRecord, 'value'>): string {
   return value === null ? '' : value.toString('utf8', 0, previewBytes) + (value.length > previewBytes ? '…' : '')
 }
 
@@ -127,9 +140,10 @@ function failedJobOf(letter: FetchedRecord): FailedJob | undefined {
     topic,
     partition,
     offset,
-    id: headerOf(letter, jobIdHeader) ?? null,
+    id: headerOf(letter, jobHeaders.id) ?? null,
     deliveryCount: Number(field('delivery.count')) || 0,
     error: field('message') ?? '',
+    stack: field('stack') ?? null,
     letter,
   }
 }

@@ -1,26 +1,29 @@
-import { RookeryError, scheduleSuffix, type TopicPartition, UsageError } from '../../base/index.ts'
-import { apis } from '../../protocol/index.ts'
+import { jobListLimits, RookeryError, scheduleSuffix, UsageError } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { connectionFaultText, UnknownTopicError } from '../errors.ts'
 import { describeMembership } from '../membership.ts'
-import { groupByLeader } from '../offsets.ts'
+import { earliest, latest, listOffsets } from '../offsets.ts'
 import { deadLetterTopicKey, groupSettingsOf } from '../queue-topics.ts'
 import { describeConfigs } from './configs.ts'
-import { type FailedJob, type ScheduledJob, scanFailed, scanScheduled, type TopicScan } from './queue-records.ts'
-import { fetchShareOffsets } from './share-offsets.ts'
+import { askLeaders, listedJobs } from './job-surveys.ts'
+import { type FailedJob, type OpenJob, scanFailed, scanScheduled, type TopicScan } from './queue-records.ts'
+import { fetchShareOffsets, type ShareOffset } from './share-offsets.ts'
 
 /** The jobs of one share group in one topic. A count that cannot be had is null. */
 type QueueCounts = {
   readonly topic: string
-  /** Unfinished and not locked. It includes the running jobs if their count is null. */
+  /** Due and not locked. It includes the running jobs if their count is null, and on Kafka also markers. */
   readonly waiting: number | null
-  /** Locked by a worker, which may also be waiting to retry them. Only Rookery tells it. */
+  /** Locked by a worker. Only Rookery tells it. */
   readonly running: number | null
+  /** Delayed, repeated, or waiting for a retry. */
   readonly scheduled: number | null
-  /** Dead letters that were not retried. Null without a dead-letter topic. */
+  /** Dead letters that were not retried or discarded. Null without a dead-letter topic. */
   readonly failed: number | null
   /** The counts that are lower bounds, because the scan has left out old records. */
   readonly partial: readonly ('scheduled' | 'failed')[]
+  /** False if `waiting` is an upper bound, because it may include transaction markers. */
+  readonly isWaitingExact: boolean
 }
 
 export interface QueueDescription {
@@ -28,22 +31,32 @@ export interface QueueDescription {
   readonly workers: number
   readonly deadLetterTopic: string | null
   readonly topics: readonly QueueCounts[]
-  /** The next one first. */
-  readonly scheduledJobs: readonly (ScheduledJob & { readonly topic: string })[]
+  /** These three have the earliest jobs, up to the survey's limit. Only Rookery tells the first two. */
+  readonly waitingJobs: readonly OpenJob[]
+  readonly runningJobs: readonly OpenJob[]
+  readonly scheduledJobs: readonly OpenJob[]
   /** The oldest first. */
   readonly failedJobs: readonly FailedJob[]
-  /** The reasons for missing counts, and for scheduled jobs that will not arrive. */
+  /** The reasons for missing counts, and for jobs that will not run. */
   readonly problems: readonly string[]
+}
+
+interface Scheduled {
+  readonly count: number
+  readonly jobs: readonly OpenJob[]
+  readonly isComplete: boolean
 }
 
 /** Describes share groups as queues. A topic that several of them use is read once. */
 export class QueueSurvey {
   readonly #cluster: Cluster
   readonly #scan: TopicScan
-  readonly #scheduled = new Map<string, ReturnType<typeof scanScheduled>>()
+  readonly #maxListed: number
+  readonly #scheduled = new Map<string, Promise<Scheduled>>()
   readonly #failed = new Map<string, ReturnType<typeof scanFailed>>()
 
-  constructor(cluster: Cluster, scan: TopicScan) {
+  constructor(cluster: Cluster, scan: TopicScan, maxListed = 0) {
+    this.#maxListed = maxListed
     this.#cluster = cluster
     this.#scan = scan
   }
@@ -61,27 +74,47 @@ export class QueueSurvey {
     const deadLetterTopic = (await unlessFailed(this.#deadLetterTopicOf(groupId))) ?? null
     const failed = deadLetterTopic === null ? undefined : await unlessFailed(this.#failedOf(groupId, deadLetterTopic))
     const topics: QueueCounts[] = []
-    let scheduledJobs: QueueDescription['scheduledJobs'] = []
+    const lists = { waiting: [] as OpenJob[], running: [] as OpenJob[], scheduled: [] as OpenJob[] }
     for (const [topic, partitions] of Map.groupBy(offsets, (each) => each.topic)) {
-      const running = workers === 0 ? 0 : ((await unlessFailed(this.#countRunning(groupId, partitions))) ?? null)
-      const scheduled = await unlessFailed(this.#scheduledOf(topic, problems))
-      const lags = partitions.flatMap(({ lag }) => lag ?? [])
-      const isKnown = lags.length > 0 && partitions.every(({ errorCode }) => errorCode === 0)
+      const answers = (await unlessFailed(askLeaders(this.#cluster, groupId, partitions, this.#maxListed))) ?? []
+      const scheduled = await unlessFailed(this.#scheduledOf(groupId, topic, problems))
+      const { waiting, running, retrying, deleted, isWaitingExact } = countsOf(partitions, answers, workers)
       topics.push({
         topic,
-        waiting: isKnown ? Math.max(0, lags.reduce((sum, lag) => sum + lag) - (running ?? 0)) : null,
+        waiting,
         running,
-        scheduled: scheduled?.jobs.length ?? null,
+        scheduled: scheduled === undefined ? null : scheduled.count + retrying,
         failed: failed?.jobs.filter((job) => job.topic === topic).length ?? null,
         partial: (['scheduled', 'failed'] as const).filter(
           (name) => ({ scheduled, failed })[name]?.isComplete === false,
         ),
+        isWaitingExact,
       })
-      scheduledJobs = scheduledJobs.concat(scheduled?.jobs.map((job) => ({ topic, ...job })) ?? [])
+      for (const [state, list] of Object.entries(lists)) list.push(...listedJobs(answers, state, topic))
+      lists.scheduled = lists.scheduled.concat(scheduled?.jobs ?? [])
+      if (workers === 0 && waiting)
+        problems.push(`Group ${groupId} has no worker, and ${waitText(waiting)} in ${topic}`)
+      if (deleted > 0)
+        problems.push(`Group ${groupId} will skip ${deleted} unfinished records that were deleted from ${topic}`)
     }
     topics.sort((left, right) => (left.topic < right.topic ? -1 : 1))
-    scheduledJobs = scheduledJobs.toSorted((left, right) => (left.dueTimestamp ?? 0) - (right.dueTimestamp ?? 0))
-    return { groupId, workers, deadLetterTopic, topics, scheduledJobs, failedJobs: failed?.jobs ?? [], problems }
+    const first = (list: OpenJob[]) =>
+      list.sort((left, right) => (left.dueTimestamp ?? 0) - (right.dueTimestamp ?? 0)).slice(0, this.#maxListed)
+    const open = {
+      waitingJobs: first(lists.waiting),
+      runningJobs: first(lists.running),
+      scheduledJobs: first(lists.scheduled),
+    }
+    return { groupId, workers, deadLetterTopic, topics, ...open, failedJobs: failed?.jobs ?? [], problems }
+  }
+
+  /** The counts of a topic that no group has read. All its offsets count as waiting. */
+  async describeUnread(topic: string): Promise<Pick<QueueCounts, 'waiting' | 'running' | 'scheduled' | 'failed'>> {
+    const partitions = (await this.#cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+    const sumOf = async (time: typeof earliest | typeof latest) =>
+      [...(await listOffsets(this.#cluster, partitions, time)).values()].reduce((sum, each) => sum + each, 0)
+    const waiting = -(await sumOf(earliest)) + (await sumOf(latest))
+    return { waiting, running: 0, scheduled: (await this.#scheduledOf(topic, topic, [])).count, failed: 0 }
   }
 
   /** The group's failed jobs, or those that `names` gives by name or id. Throws `UsageError` if one is missing. */
@@ -118,33 +151,60 @@ export class QueueSurvey {
     return { jobs: jobs.filter((job) => job.groupId === groupId), isComplete }
   }
 
-  async #scheduledOf(target: string, problems: string[]): ReturnType<typeof scanScheduled> {
+  async #scheduledOf(groupId: string, target: string, problems: string[]): Promise<Scheduled> {
     const name = target + scheduleSuffix
     const settings = await describeConfigs(this.#cluster, { kind: 'topic', name }).catch((error: unknown) =>
       error instanceof UnknownTopicError ? [] : Promise.reject(error),
     )
     const settingOf = (key: string) => settings.find((each) => each.key === key)?.value
-    if (settingOf('schedule.target') !== target) return { jobs: [], isComplete: true }
+    if (settingOf('schedule.target') !== target) return { count: 0, jobs: [], isComplete: true }
     if (settingOf('schedule.paused') === 'true')
       problems.push(`${name} delivers nothing while it has schedule.paused=true`)
-    if (!this.#scheduled.has(name)) this.#scheduled.set(name, scanScheduled(this.#scan, name))
+    if (!this.#scheduled.has(name)) this.#scheduled.set(name, this.#readScheduled(groupId, name, target))
     return await this.#scheduled.get(name)!
   }
 
-  /** Only a partition's leader knows its locks. */
-  async #countRunning(groupId: string, partitions: readonly TopicPartition[]): Promise<number | null> {
-    let count = 0
-    for (const [leaderId, led] of await groupByLeader(this.#cluster, partitions)) {
-      const topics = [{ topicName: led[0]!.topic, partitions: led.map(({ partition }) => partition) }]
-      const leader = await this.#cluster.broker(leaderId)
-      const { groups } = await leader.call(apis.DescribeShareGroupOffsets, {
-        groups: [{ groupId, topics }],
-        asksLeader: true,
-      })
-      const counts = groups[0]?.topics[0]?.partitions.map(({ acquired }) => acquired) ?? []
-      if (counts.length !== led.length || counts.includes(-1)) return null
-      count += counts.reduce((sum, each) => sum + each)
+  /** The scheduler knows the pending ids. Without its answer, they are found by reading the topic. */
+  async #readScheduled(groupId: string, topic: string, target: string): Promise<Scheduled> {
+    const partitions = (await this.#cluster.topic(topic)).partitions.map(({ partition }) => ({ topic, partition }))
+    const mayAsk = this.#maxListed <= jobListLimits.jobs
+    const answers = mayAsk ? await askLeaders(this.#cluster, groupId, partitions, this.#maxListed) : []
+    if (answers.length === partitions.length && answers.every(({ jobs }) => jobs !== null)) {
+      const count = answers.reduce((sum, { jobs }) => sum + jobs!.scheduled, 0)
+      return { count, jobs: listedJobs(answers, 'scheduled', target), isComplete: true }
     }
-    return count
+    const { jobs, isComplete } = await scanScheduled(this.#scan, topic)
+    return {
+      count: jobs.length,
+      jobs: jobs.slice(0, this.#maxListed).map((job) => ({ ...job, topic: target })),
+      isComplete,
+    }
   }
+}
+
+/** A partition without a survey is counted by its lag. */
+function countsOf(
+  partitions: readonly ShareOffset[],
+  answers: Awaited<ReturnType<typeof askLeaders>>,
+  workers: number,
+) {
+  const sums = { waiting: 0, running: 0, retrying: 0, deleted: 0, isWaitingExact: true }
+  const byPartition = new Map(answers.map((each) => [each.partition, each]))
+  let isRunningKnown = true
+  for (const { partition, lag } of partitions) {
+    const { jobs = null, acquired = null } = byPartition.get(partition) ?? {}
+    const running = jobs?.running ?? (workers === 0 ? 0 : acquired)
+    isRunningKnown &&= running !== null
+    sums.running += running ?? 0
+    sums.waiting += jobs?.waiting ?? Math.max(0, (lag ?? 0) - (running ?? 0))
+    sums.retrying += jobs?.scheduled ?? 0
+    sums.deleted += jobs?.deleted ?? 0
+    sums.isWaitingExact &&= jobs?.isExact ?? !lag
+  }
+  const isKnown = partitions.some(({ lag }) => lag !== null) && partitions.every(({ errorCode }) => errorCode === 0)
+  return { ...sums, waiting: isKnown ? sums.waiting : null, running: isRunningKnown ? sums.running : null }
+}
+
+function waitText(count: number): string {
+  return count === 1 ? '1 job waits' : `${count} jobs wait`
 }

@@ -19,10 +19,15 @@ export interface OffsetRange {
 
 interface AcquiredRange extends OffsetRange {
   readonly deliveryCount: number
+  readonly retry?: { readonly deliveries: number; readonly attempts: number } | null
+}
+
+export interface AcquiredRecord extends Omit<AcquiredRange, keyof OffsetRange> {
+  readonly record: FetchedRecord
 }
 
 export interface AcquiredRecords {
-  readonly records: readonly { readonly record: FetchedRecord; readonly deliveryCount: number }[]
+  readonly records: readonly AcquiredRecord[]
   /** Acquired offsets for which `records` has nothing: transaction markers and compacted records. */
   readonly gaps: readonly OffsetRange[]
   /** Set if a batch cannot be read. The gaps may hide records then. */
@@ -37,7 +42,7 @@ export function acquiredRecordsOf(
 ): AcquiredRecords {
   const ranges = acquired.toSorted((left, right) => left.firstOffset - right.firstOffset)
   const endOffset = (ranges.at(-1)?.lastOffset ?? -1) + 1
-  const records: AcquiredRecords['records'][number][] = []
+  const records: AcquiredRecord[] = []
   let damage: CorruptBatchError | undefined
   const report = (offset: number, problem: string) => {
     damage ??= new CorruptBatchError(`The batch near ${partitionName(place)}@${offset} cannot be read: ${problem}`)
@@ -60,8 +65,8 @@ export function acquiredRecordsOf(
       for (const record of readRecords(batch, openRecordBytes(batch, maxConsumedBatchBytes))) {
         if (record.offset >= endOffset) break
         while (ranges[index]!.lastOffset < record.offset) index++
-        const { firstOffset, deliveryCount } = ranges[index]!
-        if (record.offset >= firstOffset) records.push({ record: located(record, place, batch), deliveryCount })
+        const { firstOffset, deliveryCount, retry = null } = ranges[index]!
+        if (record.offset >= firstOffset) records.push({ record: located(record, place, batch), deliveryCount, retry })
       }
     } catch (error) {
       if (!(error instanceof CorruptBatchError || error instanceof BatchTooLargeError)) throw error

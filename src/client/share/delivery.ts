@@ -1,7 +1,21 @@
 import { RookeryError } from '../../base/index.ts'
+import type { JobOutcome } from '../../protocol/index.ts'
 import type { FetchedRecord } from '../fetcher.ts'
 
-export type Outcome = 'accept' | 'release' | 'reject'
+/** A job outcome needs a broker that knows it. Others take it for an acceptance or a release. */
+export type Outcome = 'accept' | 'release' | 'reject' | Exclude<JobOutcome, 'cancel' | 'resume'>
+
+/** The facts about a job that only Rookery tells. */
+export interface JobFacts {
+  /** The attempts that have failed. */
+  readonly attempts: number
+  /** The deliveries in a row that ended without an outcome, as they do when a worker dies. */
+  readonly crashCount: number
+  /** The group's `share.delivery.count.limit`. */
+  readonly deliveryLimit: number
+  /** The broker's time at the fetch. */
+  readonly nowMs: number
+}
 
 /** The broker no longer holds a record for this consumer. */
 export class LockLostError extends RookeryError {
@@ -19,23 +33,31 @@ export class Delivery {
   readonly record: FetchedRecord
   /** 1 for the first delivery of the record. */
   readonly deliveryCount: number
+  /** Undefined if the broker does not know job outcomes. */
+  readonly facts: JobFacts | undefined
   /** Called at most once, before or after `settle`. The outcome has no effect then. */
   onLost: ((error: LockLostError) => void) | undefined
   /** True from the moment at which `onLost` is due. */
   isLost = false
-  readonly #onSettled: (outcome: Outcome) => void
+  readonly #onSettled: (outcome: Outcome, delayMs: number) => void
   #isSettled = false
 
-  constructor(record: FetchedRecord, deliveryCount: number, onSettled: (outcome: Outcome) => void) {
+  constructor(
+    record: FetchedRecord,
+    deliveryCount: number,
+    facts: JobFacts | undefined,
+    onSettled: (outcome: Outcome, delayMs: number) => void,
+  ) {
+    this.facts = facts
     this.record = record
     this.deliveryCount = deliveryCount
     this.#onSettled = onSettled
   }
 
   /** Only the first call counts. */
-  settle(outcome: Outcome): void {
+  settle(outcome: Outcome, delayMs = 0): void {
     if (this.#isSettled) return
     this.#isSettled = true
-    this.#onSettled(outcome)
+    this.#onSettled(outcome, Math.ceil(delayMs))
   }
 }

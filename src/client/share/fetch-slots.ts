@@ -50,6 +50,11 @@ export class FetchSlots {
     this.#remaining = limit
   }
 
+  /** The records that are held, or that a fetch under way may return. */
+  get takenCount(): number {
+    return this.#held + this.#reserved
+  }
+
   /** Undefined puts the session in line: it is woken at its turn, unless it calls `withdraw`. */
   reserve(session: SlotUser, holdsLocks: boolean): FetchGrant | undefined {
     if (this.isStarting && !holdsLocks) {

@@ -16,12 +16,12 @@
  * - The consumer never asks for more records than it has free slots. Each acquisition counts toward a record's delivery
  *   limit, so a record that only waited in a buffer could be archived without ever being handled. The exception is
  *   `fixStartOffsets`, during which each session may acquire one record.
- * - A slot is free once the broker has answered the acknowledgement. A crash so repeats at most `capacity` records.
+ * - A slot is free once the broker has answered the acknowledgement. A crash of the consumer so repeats at most `capacity` records.
  * - A session has one request under way, because its epochs must arrive in order.
  *
  * It needs version 2 of ShareFetch, which has the strict record limit and renewals (KIP-1206, KIP-1222).
  */
-export type { Delivery } from './delivery.ts'
+export { type Delivery, LockLostError } from './delivery.ts'
 export type { FetchGate } from './fetch-slots.ts'
 export { ShareConsumer } from './share-consumer.ts'
 export { ShareReader } from './share-reader.ts'

@@ -1,8 +1,7 @@
 import { messageOf, type TopicPartition, type Uuid } from '../../base/index.ts'
-import { acknowledgeTypes } from '../../protocol/index.ts'
-import type { FetchedRecord } from '../fetcher.ts'
-import type { OffsetRange } from './acquired-records.ts'
-import { Delivery, LockLostError, type Outcome } from './delivery.ts'
+import { acknowledgeTypes, jobOutcomes } from '../../protocol/index.ts'
+import type { AcquiredRecord, OffsetRange } from './acquired-records.ts'
+import { Delivery, type JobFacts, LockLostError, type Outcome } from './delivery.ts'
 
 export interface SharePartition extends TopicPartition {
   readonly topicId: Uuid
@@ -13,6 +12,7 @@ export interface Lock extends OffsetRange {
   readonly delivery: Delivery | undefined
   /** Undefined while the record is being handled. */
   outcome: Outcome | 'gap' | undefined
+  delayMs: number
   /** Infinity after the broker has rejected a renewal. */
   renewAtMs: number
   expiresAtMs: number
@@ -23,7 +23,14 @@ export interface Lock extends OffsetRange {
 /** The locks in one request for one partition, by offset, and their form on the wire. */
 export interface Acknowledgements {
   readonly locks: readonly { readonly lock: Lock; readonly isRenewal: boolean }[]
-  readonly batches: readonly (OffsetRange & { readonly acknowledgeTypes: readonly number[] })[]
+  readonly batches: readonly Batch[]
+}
+
+interface Batch {
+  readonly firstOffset: number
+  lastOffset: number
+  readonly acknowledgeTypes: readonly number[]
+  readonly job: { readonly outcome: number; readonly delayMs: number } | null
 }
 
 export interface LockListener {
@@ -62,10 +69,26 @@ export class PartitionLocks {
     return dueMs
   }
 
-  addRecord(record: FetchedRecord, deliveryCount: number, nowMs: number, durationMs: number): Delivery {
+  /** `jobs` is from the response, if the broker knows job outcomes. */
+  addRecord(
+    { record, deliveryCount, retry }: AcquiredRecord,
+    jobs: Pick<JobFacts, 'deliveryLimit' | 'nowMs'> | null,
+    nowMs: number,
+    durationMs: number,
+  ): Delivery {
     const { offset } = record
-    const delivery = new Delivery(record, deliveryCount, (outcome) => {
+    const facts =
+      jobs === null
+        ? undefined
+        : {
+            deliveryLimit: jobs.deliveryLimit,
+            nowMs: jobs.nowMs,
+            attempts: retry?.attempts ?? 0,
+            crashCount: deliveryCount - 1,
+          }
+    const delivery = new Delivery(record, deliveryCount + (retry?.deliveries ?? 0), facts, (outcome, delayMs) => {
       lock.outcome = outcome
+      lock.delayMs = delayMs
       if (this.#locks.get(offset) === lock) this.#listener.onSettled()
       else this.#listener.onSlotFree()
     })
@@ -83,12 +106,12 @@ export class PartitionLocks {
     if (due.length === 0) return undefined
     const suspect = due.find(({ isSuspect }) => isSuspect)
     const locks = suspect === undefined ? due.sort((left, right) => left.firstOffset - right.firstOffset) : [suspect]
-    const batches: { firstOffset: number; lastOffset: number; acknowledgeTypes: number[] }[] = []
-    for (const { firstOffset, lastOffset, outcome } of locks) {
-      const type = acknowledgeTypes[outcome ?? 'renew']
-      const last = batches.at(-1)
-      if (last?.lastOffset === firstOffset - 1 && last.acknowledgeTypes[0] === type) last.lastOffset = lastOffset
-      else batches.push({ firstOffset, lastOffset, acknowledgeTypes: [type] })
+    const batches: Batch[] = []
+    for (const [index, lock] of locks.entries()) {
+      const [last, previous] = [batches.at(-1), locks[index - 1]]
+      const isAlike = previous?.outcome === lock.outcome && previous?.delayMs === lock.delayMs
+      if (last?.lastOffset === lock.firstOffset - 1 && isAlike) last.lastOffset = lock.lastOffset
+      else batches.push(batchOf(lock))
     }
     return { locks: locks.map((lock) => ({ lock, isRenewal: lock.outcome === undefined })), batches }
   }
@@ -128,7 +151,14 @@ export class PartitionLocks {
   #add(range: OffsetRange, delivery: Delivery | undefined, nowMs: number, durationMs: number): Lock {
     const earlier = this.#locks.get(range.firstOffset)
     if (earlier !== undefined) this.#lose(earlier, 'It has expired')
-    const lock = { ...range, ...deadlines(nowMs, durationMs), delivery, outcome: undefined, isSuspect: false }
+    const lock = {
+      ...range,
+      ...deadlines(nowMs, durationMs),
+      delivery,
+      outcome: undefined,
+      delayMs: 0,
+      isSuspect: false,
+    }
     this.#locks.set(range.firstOffset, lock)
     return lock
   }
@@ -147,6 +177,16 @@ export class PartitionLocks {
     if (lock.delivery !== undefined && lock.outcome !== undefined) this.#listener.onSlotFree()
     return true
   }
+}
+
+function batchOf({ firstOffset, lastOffset, outcome, delayMs, delivery }: Lock): Batch {
+  if (outcome === undefined || !(outcome in jobOutcomes)) {
+    const type = acknowledgeTypes[(outcome ?? 'renew') as keyof typeof acknowledgeTypes]
+    return { firstOffset, lastOffset, acknowledgeTypes: [type], job: null }
+  }
+  const { id, type } = jobOutcomes[outcome as keyof typeof jobOutcomes]
+  const job = delivery?.facts === undefined ? null : { outcome: id, delayMs }
+  return { firstOffset, lastOffset, acknowledgeTypes: [type], job }
 }
 
 function deadlines(nowMs: number, durationMs: number): Pick<Lock, 'renewAtMs' | 'expiresAtMs'> {

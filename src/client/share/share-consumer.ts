@@ -23,6 +23,11 @@ export interface ShareConsumerOptions extends Omit<OutageOptions, 'platform'> {
   /** The most records that are acquired in total. */
   readonly limit?: number | undefined
   readonly gate?: FetchGate | undefined
+  /**
+   * On Rookery, fetches from all partitions of the topics. A member that has died keeps its assignment until its session
+   * times out, and its partitions would have no consumer meanwhile.
+   */
+  readonly ignoresAssignment?: boolean | undefined
   /** Must not throw, and must settle each delivery in the end. */
   readonly onDeliveries: (deliveries: readonly Delivery[]) => void
 }
@@ -48,6 +53,7 @@ export class ShareConsumer {
   #partitions: readonly SharePartition[] = []
   /** Set during `fixStartOffsets`. */
   #startOffsets: StartOffsets | undefined
+  #readsAll = false
   #isStopping = false
   #failure: { readonly error: unknown } | undefined
 
@@ -117,6 +123,16 @@ export class ShareConsumer {
   setExtraCapacity(count: number): void {
     this.#slots.extra = count
     this.wake()
+  }
+
+  /** The records that are held, or that a fetch under way may return. */
+  get takenCount(): number {
+    return this.#slots.takenCount
+  }
+
+  /** True if outcomes or renewals are due. */
+  get isBehind(): boolean {
+    return [...this.#sessions.values()].some(({ session }) => session.isBehind)
   }
 
   /** Fetches if there is room. */
@@ -191,7 +207,9 @@ export class ShareConsumer {
       const topic = name ?? topicId
       if (errorCode !== ErrorCode.NONE) problem = new RequestRefusedError(`Topic ${topic}`, errorCode)
       const leaders = new Map(partitions.map(({ partitionIndex, leaderId }) => [partitionIndex, leaderId]))
-      for (const partition of this.#assignment.get(topicId) ?? []) {
+      // An empty assignment means that the group has no state for the partitions yet.
+      const readsAll = this.#readsAll && this.#assignment.size > 0
+      for (const partition of readsAll ? leaders.keys() : (this.#assignment.get(topicId) ?? [])) {
         assigned.push({ topic, topicId, partition })
         const led = byLeader.get(leaders.get(partition) ?? -1)
         if (led !== undefined) led.push({ topic, topicId, partition })
@@ -216,6 +234,11 @@ export class ShareConsumer {
       memberId: this.#member.memberId,
       slots: this.#slots,
       onFetched: (partitions) => this.#startOffsets?.onFetched(partitions),
+      onJobsKnown: () => {
+        if (this.#readsAll || this.#options.ignoresAssignment !== true) return
+        this.#readsAll = true
+        this.#routingAlarm.wake()
+      },
       onStaleMetadata: () => this.#routingAlarm.wake(),
     })
     this.#sessions.set(brokerId, { session, ended: session.run().catch((error: unknown) => this.#fail(error)) })

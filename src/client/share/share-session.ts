@@ -20,6 +20,8 @@ export interface ShareSessionOptions extends OutageOptions {
   readonly onDeliveries: (deliveries: readonly Delivery[]) => void
   /** Called with the partitions of each fetch that had no error. */
   readonly onFetched: (partitions: Iterable<SharePartition>) => void
+  /** Called with each response of a broker that knows job outcomes. */
+  readonly onJobsKnown: () => void
   /** Called after a failure that fresh metadata may cure. */
   readonly onStaleMetadata: () => void
 }
@@ -112,6 +114,12 @@ export class ShareSession {
     this.wake()
   }
 
+  /** True if an outcome or a renewal is due, and can be sent. */
+  get isBehind(): boolean {
+    const nowMs = this.#nowMs
+    return nowMs >= this.#acknowledgeAtMs && [...this.#locks.values()].some((locks) => locks.due(nowMs) !== undefined)
+  }
+
   wake(): void {
     this.#alarm.wake()
   }
@@ -199,6 +207,7 @@ export class ShareSession {
       maxBytes: fetchMaxBytes,
       maxRecords,
       batchSize: maxRecords,
+      runsJobs: true,
       shareAcquireMode: shareAcquireModes.recordLimit,
       topics: added.map(([topicId, partitions]) => ({
         topicId,
@@ -219,6 +228,7 @@ export class ShareSession {
   /** Locks the acquired records and adds them to `deliveries`. Returns the error of a partition, if any has one. */
   #take(response: ShareFetchResponse, deliveries: Delivery[]): RequestRefusedError | undefined {
     if (response.acquisitionLockTimeoutMs > 0) this.#lockDurationMs = response.acquisitionLockTimeoutMs
+    if (response.jobs !== null) this.#options.onJobsKnown()
     const nowMs = this.#nowMs
     let failure: RequestRefusedError | undefined
     for (const { topicId, partitions } of response.responses) {
@@ -234,8 +244,8 @@ export class ShareSession {
         if (acquiredRecords.length === 0) continue
         const acquired = acquiredRecordsOf(records ?? Buffer.alloc(0), partition, acquiredRecords)
         const locks = this.#locksOf(key, partition)
-        for (const { record, deliveryCount } of acquired.records) {
-          deliveries.push(locks.addRecord(record, deliveryCount, nowMs, this.#lockDurationMs))
+        for (const record of acquired.records) {
+          deliveries.push(locks.addRecord(record, response.jobs, nowMs, this.#lockDurationMs))
         }
         // Unreadable records are released, so that they end as dead letters and don't vanish.
         const outcome = acquired.damage === undefined ? 'gap' : 'release'

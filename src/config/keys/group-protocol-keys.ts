@@ -104,7 +104,7 @@ export const groupProtocolKeys = {
     default: 5,
     min: 1,
     max: 32_767,
-    doc: 'A share group archives a record after this many deliveries',
+    doc: 'A job has failed after this many deliveries, unless its worker sets attempts',
   }),
   groupShareMinDeliveryCountLimit: bound('minimum', 'share.delivery.count.limit', 2),
   groupShareMaxDeliveryCountLimit: bound('maximum', 'share.delivery.count.limit', 10),

@@ -9,7 +9,16 @@ import { QueueProgress } from './queue-progress.ts'
 import type { ObservedQueue, QueueCounts, QueuePartition, WaitOptions } from './types.ts'
 
 const retryMs = 50
-const noCounts: QueueCounts = { lag: 0, available: 0, acquired: 0, accepted: 0, archived: 0, deadLettered: 0 }
+const noCounts: QueueCounts = {
+  lag: 0,
+  available: 0,
+  acquired: 0,
+  done: 0,
+  failed: 0,
+  accepted: 0,
+  archived: 0,
+  deadLettered: 0,
+}
 
 /** Waits only while a partition has no leader, or its stored state cannot be read. */
 export async function readQueue(
@@ -104,9 +113,9 @@ async function readPartition(
   const key = { groupId, topicId, partition }
   const counts = await broker.unlessHalted(share.countsOf(key))
   if (counts !== undefined) {
-    const { startOffset, lag, acquired, accepted, archived, deadLettered } = counts
+    const { startOffset, lag, acquired, done, failed, accepted, archived, deadLettered } = counts
     const available = Math.max(0, lag - acquired)
-    return { partition, startOffset, lag, available, acquired, accepted, archived, deadLettered }
+    return { partition, startOffset, lag, available, acquired, done, failed, accepted, archived, deadLettered }
   }
   // Asking for the state would create its topic.
   const hasState = observation.image.topics.byName(shareStateTopic) !== undefined

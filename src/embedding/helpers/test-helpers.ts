@@ -1,4 +1,3 @@
-import { asTestWait } from '../../base/index.ts'
 import { invalid, knownOptions } from './arguments.ts'
 import type { BrokerRecord } from './broker-record.ts'
 import { type FixtureRecord, fixtureRecords } from './fixture-records.ts'
@@ -18,7 +17,7 @@ export interface HelperBackend
 /** Normalizes the user's arguments. It runs in the test's process, so warnings appear beside the test. */
 export function testHelpers(bootstrapServers: string, backend: HelperBackend): TestHelpers {
   const waitForRecords: HelperBackend['waitForRecords'] = (topic, count, options) =>
-    asTestWait(() => backend.waitForRecords(nameOf('topic', topic), count, options))
+    backend.waitForRecords(nameOf('topic', topic), count, options)
   return {
     bootstrapServers,
     brokers: bootstrapServers.split(','),
@@ -38,14 +37,14 @@ export function testHelpers(bootstrapServers: string, backend: HelperBackend): T
     waitForConsumers: async (groupId, options) =>
       await backend.waitForConsumers(nameOf('groupId', groupId), knownOptions('waitForConsumers', options)),
     waitForCatchUp: async (groupId, options) =>
-      await asTestWait(() =>
-        backend.waitForCatchUp(nameOf('groupId', groupId), knownOptions('waitForCatchUp', options)),
-      ),
+      await backend.waitForCatchUp(nameOf('groupId', groupId), knownOptions('waitForCatchUp', options)),
     queue: async (groupId, topic, options) =>
       await backend.queue(nameOf('groupId', groupId), nameOf('topic', topic), knownOptions('queue', options)),
     waitForQueue: async (groupId, topic, options) =>
-      await asTestWait(() =>
-        backend.waitForQueue(nameOf('groupId', groupId), nameOf('topic', topic), knownOptions('waitForQueue', options)),
+      await backend.waitForQueue(
+        nameOf('groupId', groupId),
+        nameOf('topic', topic),
+        knownOptions('waitForQueue', options),
       ),
     tier: async (topic, options) => await backend.tier(nameOf('topic', topic), knownOptions('tier', options)),
   }

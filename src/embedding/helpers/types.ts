@@ -38,7 +38,7 @@ export interface TestHelpers {
   waitForCatchUp(groupId: string, options?: WaitForCatchUpOptions): Promise<void>
   /** Counts the records of a topic by their state in a share group. */
   queue(groupId: string, topic: string, options?: WaitOptions): Promise<ObservedQueue>
-  /** Waits until a share group has accepted or archived every record of a topic, and returns the counts. */
+  /** Waits until a share group has finished every record of a topic, and returns the counts. */
   waitForQueue(groupId: string, topic: string, options?: WaitOptions): Promise<ObservedQueue>
   /** Uploads all records of a tiered topic, and deletes its local segments. Consumers then read them from the store. */
   tier(topic: string, options?: WaitOptions): Promise<void>
@@ -144,11 +144,15 @@ export interface QueueCounts {
   readonly available: number
   /** Locked by a member. */
   readonly acquired: number
-  /** This count and the next two start again at 0 when a partition gets a new leader, or the group's offsets are reset. */
+  /** Jobs that have succeeded. This and the following counts restart at 0 with a new leader, or a reset of offsets. */
+  readonly done: number
+  /** Jobs that have failed for good. */
+  readonly failed: number
+  /** Kafka's view, which includes cancelled jobs, and failed ones whose dead letter a worker wrote. */
   readonly accepted: number
   /** Rejected, or past the delivery limit. */
   readonly archived: number
-  /** The archived records that were written to the dead-letter topic. */
+  /** The archived records that the broker wrote to the dead-letter topic. */
   readonly deadLettered: number
 }
 

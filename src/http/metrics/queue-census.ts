@@ -41,6 +41,18 @@ export async function recordsInFlight(node: NodeView, pacer: Pacer): Promise<Que
   return sums.rows()
 }
 
+/** The jobs that have ended on this broker, by their end. */
+export async function jobEnds(node: NodeView, pacer: Pacer) {
+  const sums = { done: new Sums(), failed: new Sums(), cancelled: new Sums(), skipped: new Sums() }
+  for (const totals of [...(node.instruments.share?.totals() ?? [])]) {
+    if (pacer.isDue()) await pacer.pause()
+    for (const end of Object.keys(sums) as (keyof typeof sums)[])
+      sums[end].add(totals.groupId, totals.topic, totals[end])
+  }
+  const { done, failed, cancelled, skipped } = sums
+  return { done: done.rows(), failed: failed.rows(), cancelled: cancelled.rows(), skipped: skipped.rows() }
+}
+
 class Sums {
   readonly #byLabels = new Map<string, number>()
 

@@ -4,7 +4,7 @@ export const queueMetrics: Sections = {
   Queues: [
     gauge(
       'rookery_sharegroup_lag',
-      "Records that are neither accepted nor archived, from the group's coordinator. Left out if a partition's state cannot be read.",
+      "Unfinished records, from the group's coordinator. Left out if a partition's state cannot be read.",
       listed(['sharegroup', 'topic'], ({ queues }) => queues.lags),
     ),
     gauge(
@@ -18,6 +18,26 @@ export const queueMetrics: Sections = {
       listed(['sharegroup'], ({ groups }) => groups.shareGroups),
     ),
     counter(
+      'rookery_sharegroup_jobs_done_total',
+      'Jobs that have succeeded.',
+      listed(['sharegroup', 'topic'], ({ queues }) => queues.done),
+    ),
+    counter(
+      'rookery_sharegroup_jobs_failed_total',
+      'Jobs that have failed for good, with or without a dead letter.',
+      listed(['sharegroup', 'topic'], ({ queues }) => queues.failed),
+    ),
+    counter(
+      'rookery_sharegroup_jobs_cancelled_total',
+      'Waiting jobs that were cancelled, and occurrences that a later one replaced.',
+      listed(['sharegroup', 'topic'], ({ queues }) => queues.cancelled),
+    ),
+    counter(
+      'rookery_sharegroup_jobs_skipped_total',
+      'Unfinished records that retention or DeleteRecords removed. Counted when the group next reads.',
+      listed(['sharegroup', 'topic'], ({ queues }) => queues.skipped),
+    ),
+    counter(
       'kafka_server_sharegroupmetrics_recordacknowledgementspersec_total',
       'Records that members acknowledged with Accept, Release, Reject or Renew.',
       probed('RecordAcknowledgementsPerSec', ['ackType']),
@@ -29,7 +49,7 @@ export const queueMetrics: Sections = {
     ),
     counter(
       'kafka_server_sharegroupmetrics_deadletterqueuerecordcount_total',
-      'Records written to dead-letter topics.',
+      'Dead letters that the broker has written.',
       probed('DeadLetterQueueRecordCount'),
     ),
     gauge('kafka_server_sharesessioncache_sharesessionscount', 'Open share sessions.', probed('ShareSessionsCount')),

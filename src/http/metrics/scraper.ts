@@ -6,7 +6,7 @@ import { GroupCensus } from './group-census.ts'
 import { Pacer } from './pacer.ts'
 import { PartitionCensus } from './partition-census.ts'
 import { ProcessWatch } from './process-watch.ts'
-import { type QueueRow, queueLags, recordsInFlight } from './queue-census.ts'
+import { jobEnds, type QueueRow, queueLags, recordsInFlight } from './queue-census.ts'
 import { type Readings, RecentWindow } from './readings.ts'
 import { labelText, type Row } from './text-format.ts'
 import { withThreads } from './thread-values.ts'
@@ -22,7 +22,9 @@ export interface Scrape {
   readonly lateThreads: number
   readonly partitions: PartitionCensus
   readonly groups: GroupCensus
-  readonly queues: { readonly lags: readonly QueueRow[]; readonly inFlight: readonly QueueRow[] }
+  readonly queues: Readonly<
+    Record<'lags' | 'inFlight' | 'done' | 'failed' | 'cancelled' | 'skipped', readonly QueueRow[]>
+  >
   readonly directories: readonly DirectoryRow[]
 }
 
@@ -86,7 +88,7 @@ export class Scraper {
     ])
     await groups.computeLag(node.config.values.httpMetricsMaxPartitions, pacer)
     const inFlight = speaksForCluster ? await recordsInFlight(node, pacer) : []
-    return { image, isController, partitions, groups, queues: { lags, inFlight } }
+    return { image, isController, partitions, groups, queues: { lags, inFlight, ...(await jobEnds(node, pacer)) } }
   }
 
   async #read(): Promise<Pick<Scrape, 'readings' | 'lateThreads'>> {

@@ -115,6 +115,7 @@ class DataThread {
       },
       describeDirectories: () => this.#describeDirectories(),
       describeTieredReplicas: () => this.#tiering?.describeReplicas() ?? [],
+      surveySchedule: async (...input) => await this.#parts?.schedules.survey(...input),
       measure: () => this.#measure(),
       takeLongestSyncMs: () => this.#scheduler.watch?.takeLongestMs() ?? 0,
       surveyReplicas: () => this.#plane && surveyReplicas(this.#plane.replicas.manager, this.#member.platform.timers),

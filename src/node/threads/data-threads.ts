@@ -207,6 +207,11 @@ export class DataThreads implements NodeThreads {
     return (await Promise.all(this.#others.map((other) => other.call('describeTieredReplicas')))).flat()
   }
 
+  readonly surveySchedule: NodeThreads['surveySchedule'] = async (...input) => {
+    const surveys = await Promise.all(this.#others.map((other) => other.call('surveySchedule', ...input)))
+    return surveys.find((survey) => survey !== undefined)
+  }
+
   async whenOpened(): Promise<void> {
     await Promise.all(this.#others.map((other) => other.call('whenOpened')))
   }

@@ -24,6 +24,7 @@ import type { MetricValues } from '../../telemetry/index.ts'
 import type { NodeTime } from '../node-time.ts'
 import type { handleLimitsOf } from '../open-files.ts'
 import type { ReplicaPorts } from '../replicas.ts'
+import type { ScheduleHost } from '../schedule-host.ts'
 import type { OpenTieredStore } from '../tiering/thread-tiering.ts'
 import type { SentUsage } from './shared-usage.ts'
 
@@ -94,6 +95,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 'de
   compareClocks(comparison: ClockComparison): void
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
   describeTieredReplicas(): readonly TieredReplicaInfo[]
+  readonly surveySchedule: ScheduleHost['survey']
   measure(): MetricValues
   /** See `SyncWatch`. The response also shows that the thread doesn't hang. */
   takeLongestSyncMs(): number

@@ -9,6 +9,8 @@ export interface RecordStates {
   readonly lastOffset: Offset
   readonly deliveryState: number
   readonly deliveryCount: number
+  /** The attempts and the due time of a job that was postponed. */
+  readonly retry?: Readonly<Record<'sequence' | 'deliveries' | 'attempts' | 'dueMs', number>>
 }
 
 interface StoredState {
@@ -48,9 +50,11 @@ export class ShareStates {
       const { startOffset, stateBatches } = only(response)
       const states = stateBatches
         .filter(({ lastOffset }) => lastOffset >= startOffset)
-        .map(({ firstOffset, lastOffset, deliveryState, deliveryCount }) => {
-          return { firstOffset: Math.max(firstOffset, startOffset), lastOffset, deliveryState, deliveryCount }
-        })
+        .map(({ retry, ...batch }) => ({
+          ...batch,
+          firstOffset: Math.max(batch.firstOffset, startOffset),
+          ...(retry && { retry }),
+        }))
       return { startOffset, states }
     })
   }

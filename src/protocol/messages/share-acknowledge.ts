@@ -7,6 +7,8 @@ export const acknowledgementBatches = array({
   lastOffset: int64(),
   /** One of `acknowledgeTypes` for the whole range, or one for each offset. */
   acknowledgeTypes: arrayOf(int8()),
+  /** Only Rookery has it. `outcome` is the id of one of `jobOutcomes`. */
+  job: struct({ outcome: int8(), delayMs: int32() }, { nullable: true, default: null, tag: 10_000 }),
 })
 export const currentLeader = struct({ leaderId: int32(), leaderEpoch: int32() }, { versions: '1+' })
 export const nodeEndpoints = array(

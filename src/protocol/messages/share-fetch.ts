@@ -1,6 +1,7 @@
 import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, int8, int16, int32, int64, records, string, uuid } from '../schema.ts'
+import { array, arrayOf, boolean, int8, int16, int32, int64, records, string, struct, uuid } from '../schema.ts'
 import { acknowledgementBatches, currentLeader, nodeEndpoints } from './share-acknowledge.ts'
+import { retry } from './share-group-state.ts'
 
 export const ShareFetchRequest = request({
   apiKey: 78,
@@ -20,6 +21,8 @@ export const ShareFetchRequest = request({
     isRenewAck: boolean({ versions: '2+' }),
     topics: array({ topicId: uuid(), partitions: array({ partitionIndex: int32(), acknowledgementBatches }) }),
     forgottenTopicsData: array({ topicId: uuid(), partitions: arrayOf(int32()) }),
+    /** Only Rookery has it. Asks for `jobs` and `retry` in the response. */
+    runsJobs: boolean({ default: false, tag: 10_000 }),
   },
 })
 export type ShareFetchRequest = MessageType<typeof ShareFetchRequest>
@@ -44,10 +47,12 @@ export const ShareFetchResponse = response({
         acknowledgeErrorMessage: string({ nullable: true, default: null }),
         currentLeader,
         records: records({ nullable: '0' }),
-        acquiredRecords: array({ firstOffset: int64(), lastOffset: int64(), deliveryCount: int16() }),
+        acquiredRecords: array({ firstOffset: int64(), lastOffset: int64(), deliveryCount: int16(), retry }),
       }),
     }),
     nodeEndpoints,
+    /** Only Rookery has it, and so says that it knows `jobOutcomes`. `nowMs` is the clock that due times refer to. */
+    jobs: struct({ deliveryLimit: int16(), nowMs: int64() }, { nullable: true, default: null, tag: 10_000 }),
   },
 })
 export type ShareFetchResponse = MessageType<typeof ShareFetchResponse>

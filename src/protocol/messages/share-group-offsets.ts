@@ -1,7 +1,41 @@
 import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, int16, int32, int64, string, uuid } from '../schema.ts'
+import { array, arrayOf, boolean, bytes, int16, int32, int64, string, struct, uuid } from '../schema.ts'
 
 const error = { errorCode: int16(), errorMessage: string({ nullable: true, default: null }) }
+
+const optionalText = string({ nullable: true })
+/** Only Rookery has it. The unfinished jobs of a share partition, or the pending ones of a schedule partition. */
+const jobs = struct(
+  {
+    waiting: int64(),
+    running: int64(),
+    scheduled: int64(),
+    /** Unfinished records that were deleted, and that the group has not passed yet. */
+    deleted: int64(),
+    /** False if `waiting` may include offsets without a job, because the backlog is too large to read. */
+    isExact: boolean(),
+    /** The survey covers the log up to this offset, exclusive. */
+    endOffset: int64(),
+    /** The first jobs of each state. */
+    listed: array({
+      /** The name of its count. */
+      state: string(),
+      offset: int64(),
+      id: optionalText,
+      /** The due time of a scheduled job, or -1 if it is invalid. For other jobs, the time of the record. */
+      timestamp: int64(),
+      /** The attempts that have failed. */
+      attempts: int32(),
+      repeat: optionalText,
+      zone: optionalText,
+      valueStart: bytes(),
+    }),
+  },
+  { nullable: true, default: null, tag: 10_001 },
+)
+export type JobSurvey = NonNullable<
+  DescribeShareGroupOffsetsResponse['groups'][number]['topics'][number]['partitions'][number]['jobs']
+>
 
 export const DescribeShareGroupOffsetsRequest = request({
   apiKey: 90,
@@ -16,6 +50,8 @@ export const DescribeShareGroupOffsetsRequest = request({
     }),
     /** Only Rookery has it. The broker answers as the partitions' leader, with `acquired` and nothing else. */
     asksLeader: boolean({ default: false, tag: 10_000 }),
+    /** With `asksLeader`, asks for `jobs` too, with at most this many of each state in the list. */
+    maxListedJobs: int32({ default: -1, tag: 10_001 }),
   },
 })
 export type DescribeShareGroupOffsetsRequest = MessageType<typeof DescribeShareGroupOffsetsRequest>
@@ -40,6 +76,7 @@ export const DescribeShareGroupOffsetsResponse = response({
           ...error,
           /** Only Rookery has it. The records that members have locked. */
           acquired: int32({ default: -1, tag: 10_000 }),
+          jobs,
         }),
       }),
       ...error,

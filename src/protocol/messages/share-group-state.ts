@@ -1,13 +1,19 @@
 import { data, recordKey, request, response } from '../message.ts'
-import { array, type Fields, int8, int16, int32, int64, string, uuid } from '../schema.ts'
+import { array, type Fields, int8, int16, int32, int64, string, struct, uuid } from '../schema.ts'
 
 /** The five APIs of the share coordinator, and the records of its topic. */
 
+/** Only Rookery has it. `Retry` in `share/state-batches.ts` explains the fields. */
+export const retry = struct(
+  { sequence: int32(), deliveries: int32(), attempts: int32(), dueMs: int64() },
+  { nullable: true, default: null, tag: 10_000 },
+)
 const stateBatches = array({
   firstOffset: int64(),
   lastOffset: int64(),
   deliveryState: int8(),
   deliveryCount: int16(),
+  retry,
 })
 const deliveryCompleteCount = int32({ versions: '1+', default: -1, ignorable: true })
 const outcome = { partition: int32(), errorCode: int16(), errorMessage: string({ nullable: true, default: null }) }

@@ -100,6 +100,30 @@ test('queues retry leaves a job whose record is gone, or whose letter names a fo
   expect(await broker.records('payments')).toEqual([])
 })
 
+test('jobs without a worker are counted once each, and reported', async () => {
+  await using broker = await startBroker({ topics: ['emails'], clock: 'manual' })
+  await using queue = await openQueue(emails(broker))
+  await queue.add('bad')
+  expect(await queue.counts()).toEqual({ waiting: 1, running: 0, scheduled: 0, failed: 0 })
+  const worker = await work({ ...mailers(broker), deadLetters: true }, (job) => job.reject())
+  await broker.waitForQueue('mailers', 'emails', patiently)
+  await worker.stop()
+  await queue.addMany([
+    { value: 1, delay: '1m' },
+    { value: 2, delay: '2m' },
+    { value: 3, id: 'c', repeat: '0 0 29 2 *', zone: 'Asia/Tokyo' },
+  ])
+  await broker.clock.advance(120_000)
+  expect(await queue.counts()).toEqual({ waiting: 2, running: 0, scheduled: 1, failed: 1 })
+  const described = await run(broker, 'queues', 'describe', 'mailers')
+  expect(described.stdout).toContain('0 0 29 2 * (Asia/Tokyo)')
+  expect(described.stderr).toContain('Group mailers has no worker, and 2 jobs wait in emails')
+  expect((await run(broker, 'doctor')).stdout).toContain('Group mailers has no worker for 2 waiting jobs in emails')
+  expect((await run(broker, 'queues', 'discard', 'mailers')).stderr).toContain('Nothing was changed')
+  expect((await run(broker, 'queues', 'discard', 'mailers', '--execute')).stdout).toBe('Discarded 1 job\n')
+  expect(await queue.counts('mailers')).toMatchObject({ waiting: 2, failed: 0 })
+})
+
 test('queues list shows the counts that a user may see, and says which are denied', async () => {
   await using folder = await temporaryFolder()
   const allow = [

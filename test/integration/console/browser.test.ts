@@ -265,7 +265,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await page.goto(url)
   })
 
-  test("a queue's jobs, with markup in every field, and their retry", async () => {
+  test("a queue's jobs, with markup in every field, and their changes", async () => {
     await using own = await startBroker({ topics: ['emails'] })
     const target = { bootstrapServers: own.brokers, topic: 'emails' }
     const dlq = 'errors.deadletterqueue.topic.name'
@@ -275,35 +275,74 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     })
     await using queue = await openQueue(target)
     const job = { value: Buffer.from(hostile), key: hostile, headers: { [hostile]: hostile } }
-    await queue.addMany([{ ...job, id: hostile }, { value: { to: 'anna' } }, { value: 'slow' }, { value: 'next' }])
+    await queue.addMany([0, 1, 2, 3, 4].map((n) => (n === 1 ? { value: { to: 'anna' } } : { ...job, id: hostile })))
     const gate = Promise.withResolvers<void>()
-    await using _worker = await work({ ...target, group: hostile, deadLetters: true }, (each) =>
-      each.offset < 2 ? each.reject(each.offset === 0 ? hostile : 'The mailbox is full') : gate.promise,
-    )
+    await using _worker = await work({ ...target, group: hostile, deadLetters: true }, (each) => {
+      if (each.offset < 2) return each.reject(each.offset === 0 ? new Error(hostile) : 'The mailbox is full')
+      return each.offset === 2 ? each.retryAfter(86_400_000) : gate.promise
+    })
+    const counts = (text: string) => shows(`emails ${text}`, table('Jobs'))
+    const confirm = async (action: string, verb: string) => {
+      await press(button(action))
+      await press(button(verb))
+    }
     try {
-      await queue.addMany([{ ...job, id: hostile, at: '2100-01-01T12:00Z', headers: { repeat: '0 9 * * 1' } }])
+      await queue.add(job.value, { id: hostile, repeat: '0 9 29 2 *', zone: 'Europe/Berlin' })
       await page.goto(`${await own.console()}#/queues`)
-      await shows(`Workers Waiting Running Scheduled Failed ${hostile} emails 1 1 1 1 2`)
+      await shows(`Workers Waiting Running Scheduled Failed ${hostile} emails 1 1 1 2 2`)
       await inspect('queues')
       await press(link(hostile))
-      await shows(`emails-0@0 ${hostile} ${hostile} ${hostile} 1`, table('Failed jobs'))
-      await shows(`${hostile} emails ${hostile} 0 9 * * 1 2100-01-0`, table('Scheduled jobs'))
+      await shows(`emails-0@0 ${hostile} ${hostile} Stack ${hostile} 1`, table('Failed jobs'))
+      await shows(`emails-0@2 ${hostile} ${hostile} – 0`, table('Scheduled jobs'))
+      await shows(`emails.scheduled-0@0 ${hostile} ${hostile} 0 9 29 2 * Europe/Berlin`, table('Scheduled jobs'))
+      await shows(`emails-0@3 ${hostile} ${hostile}`, table('Running jobs'))
+      await shows(`emails-0@4 ${hostile} ${hostile}`, table('Waiting jobs'))
       await inspect('queue')
+      await press(button('Stack of emails-0@0'))
+      await shows(`Error: ${hostile} at`, dialog())
+      await inspect('job-stack')
       expect(await page.getByRole('main').locator('img, script').count()).toBe(0)
+      await page.keyboard.press('Escape')
 
       await page.getByLabel('Read-only').check()
-      await expect.poll(() => table('Failed jobs').locator('td button').count(), patiently).toBe(0)
-      expect(await button('Retry 2 failed jobs').count()).toBe(0)
+      await expect.poll(() => page.locator('td.actions button').count(), patiently).toBe(0)
+      expect(await page.getByRole('button', { name: /2 failed jobs/ }).count()).toBe(0)
       await page.getByLabel('Read-only').uncheck()
       await press(button('Retry emails-0@0'))
       await shows('Every group that reads the topic gets it', dialog())
       await press(button('Retry now'))
-      await shows('emails 2 1 1 1', table('Jobs'))
-      expect((await own.records('emails')).at(-1)).toMatchObject({ offset: 4, keyText: hostile, valueText: hostile })
+      await counts('2 1 2 1')
+      expect((await own.records('emails')).at(-1)).toMatchObject({ offset: 5, keyText: hostile, valueText: hostile })
+      await confirm('Discard emails-0@1', 'Discard for good')
+      await counts('2 1 2 0')
+      await press(button('Cancel emails-0@4'))
+      await shows(`${hostile} will not run in this group`, dialog())
+      await inspect('cancel-job')
+      await press(button('Cancel the job'))
+      await counts('1 1 2 0')
+      await confirm('Run now emails-0@2', 'Run the job')
+      await counts('2 1 1 0')
+      await confirm('Run now emails.scheduled-0@0', 'Run the job')
+      await counts('3 1 1 0')
+      await confirm('Cancel emails.scheduled-0@2', 'Cancel the job')
+      await counts('3 1 0 0')
     } finally {
       gate.resolve()
     }
     await page.goto(url)
+  })
+
+  test('a phone shows the first message without scrolling, and the filters on demand', async () => {
+    await page.setViewportSize(phone)
+    await page.goto(`${url}#/messages?topic=orders`)
+    const first = table('Messages').locator('tbody tr').first()
+    await shows('messages, newest first')
+    expect((await first.boundingBox())!.y).toBeLessThan(phone.height * 0.7)
+    expect(await page.getByLabel('Header').isVisible()).toBe(false)
+    await press(button('Filters'))
+    await page.getByLabel('Header').waitFor()
+    await press(button('Filters'))
+    await inspect('folded-filters')
   })
 
   test('read-only mode and internal topics show no button that changes anything', async () => {

@@ -237,6 +237,8 @@ test('a password guards all but health, is never shown, and does not lift read-o
     'resetOffsets',
     'deleteGroup',
     'retryJobs',
+    'discardJobs',
+    'changeJob',
   ] as const) {
     await expect(callConsole(address, name, {}, { authorization: 'Bearer open:sesame' })).rejects.toThrow(
       '403 The console is read-only',

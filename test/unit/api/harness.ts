@@ -653,5 +653,7 @@ function shareOf(coordination: Pick<Coordination, 'image'>): Parameters<typeof c
     coordinate: async () => unavailable,
     topicsInSession: () => [],
     countsOf: async () => undefined,
+    survey: async () => undefined,
+    nowMs: 0,
   }
 }

@@ -15,6 +15,18 @@ test.each<[unknown, object]>([
     { delay: '1h', key: 'k', id: 'a' },
     { isScheduled: true, key: 'a', headers: ['job-id=a', 'deliver-key=k', 'deliver-after=3600000'] },
   ],
+  [
+    { attempts: 9, backoff: { initialMs: 86_400_000 } },
+    { isScheduled: false, key: undefined, headers: ['job-attempts=9', 'job-backoff=86400000,86400000', 'job-id=new'] },
+  ],
+  [
+    { id: 'a', repeat: '0 9 * * *', zone: 'Asia/Tokyo' },
+    {
+      isScheduled: true,
+      key: 'a',
+      headers: ['repeat=0 9 * * *', 'job-missed=skip', 'repeat-zone=Asia/Tokyo', 'job-id=a'],
+    },
+  ],
   ...['2030-01-01T01:00+01:00', new Date('2030-01-01'), Date.UTC(2030, 0)].map((at): [unknown, object] => [
     { at },
     { isScheduled: true, key: 'new', headers: ['job-id=new', 'deliver-at=2030-01-01T00:00:00.000Z'] },
@@ -38,7 +50,12 @@ test.each([
   [{ headers: { a: 1 } }, 'headers.a must be a string or a Buffer'],
   [{ headers: new Map() }, 'headers must be an object of strings'],
   [{ headers: { 'deliver-at': '0' } }, 'use the option at'],
-  [{ headers: { repeat: '* * * * *' } }, 'headers.repeat requires delay or at'],
+  [{ headers: { repeat: '* * * * *' } }, 'headers.repeat requires id, delay or at'],
+  [{ repeat: '* * * * *' }, 'repeat requires an id'],
+  [{ id: 'a', repeat: '* * * * *', at: 0 }, 'repeat cannot be set with delay or at'],
+  [{ zone: 'UTC' }, 'zone requires repeat'],
+  [{ attempts: 0 }, 'attempts must be a whole number between 1 and'],
+  [{ backoff: { type: 'fixed' } }, 'type is not an option of backoff'],
 ])('add() refuses the options %j', (options, message) => {
   expect(() => recordOf(1, options)).toThrow(message)
 })

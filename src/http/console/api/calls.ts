@@ -4,7 +4,7 @@ import { schemaExample } from './encoding.ts'
 import { deleteGroup, group, groups, previewReset, resetOffsets } from './groups.ts'
 import { download, message } from './message.ts'
 import { messages, produce } from './messages.ts'
-import { queue, queues, retryJobs } from './queues.ts'
+import { changeJob, discardJobs, queue, queues, retryJobs } from './queues.ts'
 import { reassignments } from './reassignments.ts'
 import { deleteSchema, previewSchema, registerSchema, setCompatibility } from './schema-changes.ts'
 import { subject, subjects } from './schemas.ts'
@@ -53,6 +53,8 @@ export const changes = {
   resetOffsets,
   deleteGroup,
   retryJobs,
+  discardJobs,
+  changeJob,
   // It changes nothing, but a read-only console has no reason to check passwords.
   previewSchema,
   registerSchema,

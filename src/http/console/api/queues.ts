@@ -2,6 +2,8 @@ import { UsageError } from '../../../base/index.ts'
 import {
   type Cluster,
   ClusterUnreachableError,
+  changeJob as changeOpenJob,
+  discardJobs as discardFailedJobs,
   previewOf,
   type QueueDescription,
   QueueSurvey,
@@ -27,7 +29,7 @@ const offsetsPerItem = 10
 type QueueSummary = Pick<QueueDescription, 'groupId' | 'workers' | 'topics'>
 
 export async function queues(input: Input, context: CallContext) {
-  const { result } = await surveyed('queues', input, context, async (survey, cluster) => {
+  const { result } = await surveyed('queues', 0, input, context, async (survey, cluster) => {
     const { groups, problems } = await surveyGroups(cluster)
     const shares = groups.filter(({ type }) => type === 'share')
     if (shares.length > maxQueues) problems.push(`Only ${maxQueues} of ${shares.length} queues are shown`)
@@ -44,15 +46,25 @@ export async function queues(input: Input, context: CallContext) {
 
 export async function queue(input: Input, context: CallContext) {
   const groupId = input.text('group')
-  const { result } = await surveyed(`queue ${groupId}`, input, context, async (survey) => {
-    const { scheduledJobs, failedJobs, ...summary } = await survey.describe(groupId)
+  const { result } = await surveyed(`queue ${groupId}`, maxJobs, input, context, async (survey) => {
+    const { waitingJobs, runningJobs, scheduledJobs, failedJobs, ...summary } = await survey.describe(groupId)
     const failed = failedJobs.slice(-maxJobs).map(({ letter, ...job }) => {
       const { partition, offset, timestamp } = letter
-      const texts = { id: job.id && cut(job.id), error: cut(job.error), preview: previewOf(letter) }
+      const texts = {
+        id: job.id && cut(job.id),
+        error: cut(job.error),
+        stack: job.stack && cut(job.stack, 4000),
+        preview: previewOf(letter),
+      }
       return { ...job, ...texts, letter: { partition, offset, timestamp } }
     })
-    const scheduled = scheduledJobs.slice(0, maxJobs).map((job) => ({ ...job, id: cut(job.id) }))
-    return { ...summary, scheduledJobs: scheduled, failedJobs: failed.reverse() }
+    const shown = (jobs: typeof waitingJobs) => jobs.map((job) => ({ ...job, id: job.id && cut(job.id) }))
+    const open = {
+      waitingJobs: shown(waitingJobs),
+      runningJobs: shown(runningJobs),
+      scheduledJobs: shown(scheduledJobs),
+    }
+    return { ...summary, ...open, failedJobs: failed.reverse() }
   })
   return result
 }
@@ -60,8 +72,7 @@ export async function queue(input: Input, context: CallContext) {
 /** Retries the jobs that the visitor saw, and not those that have failed since. */
 export async function retryJobs(input: Input, context: CallContext): Promise<RetryResult> {
   const groupId = input.text('group')
-  const names = input.list('jobs').map((each) => each.text('name'))
-  if (names.length === 0 || names.length > maxJobs) throw new UsageError(`jobs: expected 1 to ${maxJobs} jobs`)
+  const names = jobNames(input)
   const result = await context.withClient(async (cluster) => {
     const jobs = await gentleSurvey(cluster, context).survey.failedJobs(groupId, names)
     return await retryFailedJobs(cluster, groupId, jobs)
@@ -70,49 +81,80 @@ export async function retryJobs(input: Input, context: CallContext): Promise<Ret
   return result
 }
 
+export async function discardJobs(input: Input, context: CallContext): Promise<{ readonly discarded: number }> {
+  const groupId = input.text('group')
+  const names = jobNames(input)
+  const discarded = await context.withClient(async (cluster) => {
+    const jobs = await gentleSurvey(cluster, context).survey.failedJobs(groupId, names)
+    await discardFailedJobs(cluster, groupId, jobs)
+    return jobs.length
+  }, 'read_committed')
+  context.logger.info({ groupId, jobs: discarded }, 'failed jobs were discarded from the console')
+  return { discarded }
+}
+
+/** Cancels a waiting or scheduled job, or makes a scheduled one due now. */
+export async function changeJob(input: Input, context: CallContext): Promise<object> {
+  const [groupId, job, change] = [input.text('group'), input.text('job'), input.oneOf('change', ['cancel', 'resume'])]
+  await context.withClient((cluster) => changeOpenJob(cluster, groupId, job, change), 'read_committed')
+  context.logger.info({ groupId, job, change }, 'job was changed from the console')
+  return {}
+}
+
+function jobNames(input: Input): string[] {
+  const names = input.list('jobs').map((each) => each.text('name'))
+  if (names.length === 0 || names.length > maxJobs) throw new UsageError(`jobs: expected 1 to ${maxJobs} jobs`)
+  return names
+}
+
 function surveyed<T>(
   key: string,
+  maxListed: number,
   input: Input,
   context: CallContext,
   work: (survey: QueueSurvey, cluster: Cluster) => Promise<T>,
 ): Promise<{ readonly result: T }> {
   const walk = () =>
     context.withClient(async (cluster) => {
-      const { survey, scanned } = gentleSurvey(cluster, context)
+      const { survey, scanned } = gentleSurvey(cluster, context, maxListed)
       return { result: await work(survey, cluster), scanned }
     }, 'read_committed')
   return context.surveys.take(key, input, walk, ({ scanned }) => scanned.offsets / offsetsPerItem)
 }
 
-function gentleSurvey(cluster: Cluster, { platform }: CallContext) {
+function gentleSurvey(cluster: Cluster, { platform }: CallContext, maxListed = 0) {
   const scanned = { offsets: 0 }
   const endMs = platform.clock.monotonic() + scanTimeMs
-  const survey = new QueueSurvey(cluster, async (topic, take) => {
-    const { ranges, unreadable } = await readableRanges(cluster, [topic])
-    const share = Math.ceil(maxScannedOffsets / Math.max(1, ranges.length))
-    const tails = ranges.map((each) => ({ ...each, nextOffset: Math.max(each.nextOffset, each.endOffset - share) }))
-    scanned.offsets += sizeOf(tails)
-    let sizeBytes = 0
-    const { finished, oversized } = await readGently(cluster, platform, tails, {
-      take(records) {
-        for (const record of records) {
-          sizeBytes += record.value?.length ?? 0
-          take(record)
-        }
-      },
-      mayGoOn: () => sizeBytes < maxScannedBytes && platform.clock.monotonic() < endMs,
-    })
-    // Without its newest records, a scan would show jobs that are cancelled or retried.
-    if (finished.size < tails.length || oversized !== undefined) {
-      throw new ClusterUnreachableError(`${topic} is too large for the console: use rookery queues`, {
-        retriable: false,
+  const survey = new QueueSurvey(
+    cluster,
+    async (topic, take) => {
+      const { ranges, unreadable } = await readableRanges(cluster, [topic])
+      const share = Math.ceil(maxScannedOffsets / Math.max(1, ranges.length))
+      const tails = ranges.map((each) => ({ ...each, nextOffset: Math.max(each.nextOffset, each.endOffset - share) }))
+      scanned.offsets += sizeOf(tails)
+      let sizeBytes = 0
+      const { finished, oversized } = await readGently(cluster, platform, tails, {
+        take(records) {
+          for (const record of records) {
+            sizeBytes += record.value?.length ?? 0
+            take(record)
+          }
+        },
+        mayGoOn: () => sizeBytes < maxScannedBytes && platform.clock.monotonic() < endMs,
       })
-    }
-    return unreadable.length === 0 && sizeOf(tails) === sizeOf(ranges)
-  })
+      // Without its newest records, a scan would show jobs that are cancelled or retried.
+      if (finished.size < tails.length || oversized !== undefined) {
+        throw new ClusterUnreachableError(`${topic} is too large for the console: use rookery queues`, {
+          retriable: false,
+        })
+      }
+      return unreadable.length === 0 && sizeOf(tails) === sizeOf(ranges)
+    },
+    maxListed,
+  )
   return { survey, scanned }
 }
 
-function cut(text: string): string {
-  return text.length <= 500 ? text : `${text.slice(0, 500).toWellFormed()}…`
+function cut(text: string, maxLength = 500): string {
+  return text.length <= maxLength ? text : `${text.slice(0, maxLength).toWellFormed()}…`
 }

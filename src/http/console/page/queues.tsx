@@ -1,23 +1,29 @@
+import { useState } from 'preact/hooks'
 import { link, type Params } from './address.ts'
-import { type Answers, call, usePolled } from './calls.ts'
+import { type Answers, usePolled } from './calls.ts'
 import { counted, numberText, timeText, visible } from './format.ts'
-import { Action, Confirm, Heading, Loaded, Problem, Prose } from './parts.tsx'
+import { ChangeJob, Discard, Retry } from './job-dialogs.tsx'
+import { Action, Dialog, Heading, Loaded, Problem, Prose } from './parts.tsx'
 import { type Column, Table } from './table.tsx'
 
 type Queue = Answers['queue']
 type Counts = Queue['topics'][number]
 type FailedJob = Queue['failedJobs'][number]
+type OpenJob = Queue['waitingJobs'][number]
 
 const countTitles = { waiting: 'Waiting', running: 'Running', scheduled: 'Scheduled', failed: 'Failed' } as const
 const countNames = Object.keys(countTitles) as (keyof typeof countTitles)[]
 
-/** A plus marks a lower bound. */
+/** A plus marks a lower bound, and ≤ an upper one. */
 const countColumns = countNames.map(
   (name): Column<Partial<Counts>> => ({
     title: countTitles[name],
     class: 'number',
     value: (row) => row[name],
-    cell: (row) => numberText(row[name]) + (row.partial?.some((each) => each === name) ? '+' : ''),
+    cell: (row) =>
+      (name === 'waiting' && row.waiting && !row.isWaitingExact ? '≤' : '') +
+      numberText(row[name]) +
+      (row.partial?.some((each) => each === name) ? '+' : ''),
   }),
 )
 
@@ -69,9 +75,14 @@ export function QueueScreen({ params: { group = '' } }: { params: Params }) {
     <>
       <Heading kind="Queue" title={group}>
         {failedJobs.length > 0 && (
-          <Action label={`Retry ${counted(failedJobs.length, 'failed job')}`}>
-            {(close) => <Retry group={group} jobs={failedJobs} onDone={polled.refresh} onClose={close} />}
-          </Action>
+          <>
+            <Action label={`Retry ${counted(failedJobs.length, 'failed job')}`}>
+              {(close) => <Retry group={group} jobs={failedJobs} onDone={polled.refresh} onClose={close} />}
+            </Action>
+            <Action label={`Discard ${counted(failedJobs.length, 'failed job')}`}>
+              {(close) => <Discard group={group} jobs={failedJobs} onDone={polled.refresh} onClose={close} />}
+            </Action>
+          </>
         )}
       </Heading>
       <Loaded from={polled}>
@@ -85,13 +96,14 @@ export function QueueScreen({ params: { group = '' } }: { params: Params }) {
               columns={[{ ...topicColumn, class: queue.topics.length > 1 ? 'wrap' : 'wrap minor' }, ...countColumns]}
             />
             <p class="muted">
-              <a href={link('group', { group })}>{counted(queue.workers, 'worker')}</a>. Running jobs include those that
-              wait for a retry. The lists have up to 200 jobs each.
+              <a href={link('group', { group })}>{counted(queue.workers, 'worker')}</a>. Scheduled jobs include those
+              that wait for a retry. The lists have up to 200 jobs each.
             </p>
             <h2>Failed</h2>
-            <FailedJobs queue={queue} onRetried={polled.refresh} />
-            <h2>Scheduled</h2>
-            <ScheduledJobs jobs={queue.scheduledJobs} />
+            <FailedJobs queue={queue} onChanged={polled.refresh} />
+            {(['running', 'waiting', 'scheduled'] as const).map((state) => (
+              <OpenJobs key={state} state={state} queue={queue} onChanged={polled.refresh} />
+            ))}
           </>
         )}
       </Loaded>
@@ -99,110 +111,177 @@ export function QueueScreen({ params: { group = '' } }: { params: Params }) {
   )
 }
 
-function FailedJobs({
-  queue: { groupId, deadLetterTopic, failedJobs },
-  onRetried,
-}: {
-  queue: Queue
-  onRetried(): void
-}) {
+interface ListProps {
+  readonly queue: Queue
+  onChanged(): void
+}
+
+function FailedJobs({ queue, onChanged }: ListProps) {
+  const { groupId, deadLetterTopic, failedJobs } = queue
+  const [traced, setTraced] = useState<FailedJob>()
   const notKept = 'Failed jobs are not kept. Start the workers with `deadLetters: true`.'
+  const dialogProps = (job: FailedJob, onClose: () => void) => ({
+    group: groupId,
+    jobs: [job],
+    onDone: onChanged,
+    onClose,
+  })
   return (
-    <Table
-      label="Failed jobs"
-      rows={failedJobs}
-      pageSize={20}
-      keyOf={({ name }) => name}
-      empty={deadLetterTopic === null ? <Prose text={notKept} /> : 'No job has failed.'}
-      columns={[
-        {
-          title: 'Job',
-          class: 'wrap',
-          value: ({ name }) => name,
-          cell: ({ name, id, letter: { partition, offset } }) => (
-            <>
-              <a href={link('message', { topic: deadLetterTopic!, partition: `${partition}`, offset: `${offset}` })}>
-                {visible(name)}
-              </a>
-              {id !== null && <small>{visible(id)}</small>}
-            </>
-          ),
-        },
-        { title: 'Error', class: 'wrap free', value: ({ error }) => error },
-        { title: 'Value', class: 'wrap free minor', value: ({ preview }) => preview },
-        { title: 'Deliveries', class: 'number minor', value: ({ deliveryCount }) => deliveryCount },
-        {
-          title: 'Failed at',
-          class: 'minor',
-          value: ({ letter }) => letter.timestamp,
-          cell: ({ letter }) => timeText(letter.timestamp),
-        },
-        {
-          title: 'Retry',
-          value: () => null,
-          cell: (job) => (
-            <Action label="Retry" name={`Retry ${visible(job.name)}`} tone="small">
-              {(close) => <Retry group={groupId} jobs={[job]} onDone={onRetried} onClose={close} />}
-            </Action>
-          ),
-        },
-      ]}
-    />
+    <>
+      <Table
+        label="Failed jobs"
+        rows={failedJobs}
+        pageSize={20}
+        keyOf={({ name }) => name}
+        empty={deadLetterTopic === null ? <Prose text={notKept} /> : emptyText(queue, 'failed')}
+        columns={[
+          jobColumn<FailedJob>(({ letter: { partition, offset } }) => ({
+            topic: deadLetterTopic!,
+            partition: `${partition}`,
+            offset: `${offset}`,
+          })),
+          {
+            title: 'Error',
+            class: 'wrap free',
+            value: ({ error }) => error,
+            cell: (job) => (
+              <>
+                {visible(job.error)}
+                {job.stack !== null && (
+                  <small>
+                    <button
+                      type="button"
+                      class="small"
+                      aria-label={`Stack of ${visible(job.name)}`}
+                      onClick={() => setTraced(job)}
+                    >
+                      Stack
+                    </button>
+                  </small>
+                )}
+              </>
+            ),
+          },
+          valueColumn,
+          { title: 'Deliveries', class: 'number minor', value: ({ deliveryCount }) => deliveryCount },
+          {
+            title: 'Failed at',
+            class: 'minor',
+            value: ({ letter }) => letter.timestamp,
+            cell: ({ letter }) => timeText(letter.timestamp),
+          },
+          {
+            title: 'Actions',
+            class: 'actions',
+            value: () => null,
+            cell: (job) => (
+              <>
+                <Action label="Retry" name={`Retry ${visible(job.name)}`} tone="small">
+                  {(close) => <Retry {...dialogProps(job, close)} />}
+                </Action>
+                <Action label="Discard" name={`Discard ${visible(job.name)}`} tone="small">
+                  {(close) => <Discard {...dialogProps(job, close)} />}
+                </Action>
+              </>
+            ),
+          },
+        ]}
+      />
+      {traced && (
+        <Dialog title={`Stack of ${visible(traced.name)}`} onClose={() => setTraced(undefined)}>
+          <pre class="stack">{traced.stack!.split('\n').map(visible).join('\n')}</pre>
+        </Dialog>
+      )}
+    </>
   )
 }
 
-function ScheduledJobs({ jobs }: { jobs: Queue['scheduledJobs'] }) {
-  return (
-    <Table
-      label="Scheduled jobs"
-      rows={jobs}
-      pageSize={20}
-      empty="No job is scheduled."
-      columns={[
-        {
-          title: 'Job',
-          class: 'wrap',
-          value: ({ id }) => id,
-          cell: ({ id, topic }) => (
-            <>
-              {visible(id)}
-              <small>{topic}</small>
-            </>
-          ),
-        },
-        { title: 'Value', class: 'wrap free minor', value: ({ preview }) => preview },
-        { title: 'Repeats', class: 'wrap minor', value: ({ repeat }) => repeat },
-        {
-          title: 'Due',
-          value: ({ dueTimestamp }) => dueTimestamp,
-          cell: ({ dueTimestamp }) => (dueTimestamp === null ? '–' : timeText(dueTimestamp)),
-        },
-      ]}
-    />
+function OpenJobs({ state, queue, onChanged }: ListProps & { state: 'waiting' | 'running' | 'scheduled' }) {
+  const isScheduled = state === 'scheduled'
+  const action = (job: OpenJob, change: 'cancel' | 'resume', label: string) => (
+    <Action label={label} name={`${label} ${visible(job.name)}`} tone="small">
+      {(close) => <ChangeJob group={queue.groupId} job={job} change={change} onDone={onChanged} onClose={close} />}
+    </Action>
   )
-}
-
-interface RetryProps {
-  readonly group: string
-  readonly jobs: readonly FailedJob[]
-  onDone(): void
-  onClose(): void
-}
-
-function Retry({ group, jobs, onDone, onClose }: RetryProps) {
-  const retry = async () => {
-    const { retried, failures } = await call('retryJobs', { group, jobs: jobs.map(({ name }) => ({ name })) })
-    onDone()
-    const [first] = failures
-    if (first === undefined) return `Retried ${counted(retried.length, 'job')}`
-    throw new Error(visible(`${counted(failures.length, 'job')} could not be retried. ${first.name}: ${first.error}`))
+  const repeatColumn: Column<OpenJob> = {
+    title: 'Repeats',
+    class: 'wrap minor',
+    value: ({ repeat }) => repeat,
+    cell: ({ repeat, zone }) =>
+      repeat === null ? (
+        '–'
+      ) : (
+        <>
+          {visible(repeat)}
+          <small>{visible(zone ?? 'UTC')}</small>
+        </>
+      ),
+  }
+  const actionsColumn: Column<OpenJob> = {
+    title: 'Actions',
+    class: 'actions',
+    value: () => null,
+    cell: (job) => (
+      <>
+        {isScheduled && action(job, 'resume', 'Run now')}
+        {action(job, 'cancel', 'Cancel')}
+      </>
+    ),
   }
   return (
-    <Confirm title={`Retry ${counted(jobs.length, 'job')}?`} verb="Retry now" onConfirm={retry} onClose={onClose}>
-      <p>
-        A retry adds a job to <b>{visible([...new Set(jobs.map(({ topic }) => topic))].join(', '))}</b> again. Every
-        group that reads the topic gets it, also those that have finished it before.
-      </p>
-    </Confirm>
+    <>
+      <h2>{countTitles[state]}</h2>
+      <Table
+        label={`${countTitles[state]} jobs`}
+        rows={queue[`${state}Jobs`]}
+        pageSize={20}
+        keyOf={({ name }) => name}
+        empty={emptyText(queue, state)}
+        columns={[
+          jobColumn(({ name }) => {
+            const [, topic = '', partition = '', offset = ''] = /^(.+)-(\d+)@(\d+)$/.exec(name) ?? []
+            return { topic, partition, offset }
+          }),
+          valueColumn,
+          ...(isScheduled ? [repeatColumn] : []),
+          { title: 'Failed attempts', class: 'number minor', value: ({ attempts }) => attempts },
+          {
+            title: isScheduled ? 'Due' : 'Added',
+            class: 'wrap',
+            value: ({ dueTimestamp }) => dueTimestamp,
+            cell: ({ dueTimestamp }) => (dueTimestamp === null ? '–' : timeText(dueTimestamp)),
+          },
+          ...(state === 'running' ? [] : [actionsColumn]),
+        ]}
+      />
+    </>
   )
+}
+
+const valueColumn: Column<OpenJob | FailedJob> = {
+  title: 'Value',
+  class: 'wrap free minor',
+  value: ({ preview }) => preview,
+}
+
+/** `recordOf` gives the message that the name links to. */
+function jobColumn<Job extends OpenJob | FailedJob>(recordOf: (job: Job) => Params): Column<Job> {
+  return {
+    title: 'Job',
+    class: 'wrap',
+    value: ({ name }) => name,
+    cell: (job) => (
+      <>
+        <a href={link('message', recordOf(job))}>{visible(job.name)}</a>
+        {job.id !== null && <small>{visible(job.id)}</small>}
+      </>
+    ),
+  }
+}
+
+/** An empty list must not pass for an empty queue. */
+function emptyText({ topics }: Queue, state: keyof typeof countTitles): string {
+  const isEmpty = topics.every((counts) => counts[state] === 0 && !counts.partial.some((each) => each === state))
+  if (!isEmpty) return `The ${state} jobs cannot all be listed here.`
+  return state === 'failed' ? 'No job has failed.' : `No job is ${state}.`
 }

@@ -9,8 +9,8 @@ function setUp(count: number) {
   const locks = new PartitionLocks({ ...place, topicId: zeroUuid }, listener)
   const add = (offset: number) => {
     const delivery = locks.addRecord(
-      { ...place, offset, timestamp: 0, key: null, value: null, headers: [] },
-      1,
+      { record: { ...place, offset, timestamp: 0, key: null, value: null, headers: [] }, deliveryCount: 1 },
+      null,
       0,
       3000,
     )

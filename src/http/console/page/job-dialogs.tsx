@@ -1,0 +1,76 @@
+import { type Answers, call } from './calls.ts'
+import { counted, visible } from './format.ts'
+import { Confirm } from './parts.tsx'
+
+interface DialogProps {
+  readonly group: string
+  onDone(): void
+  onClose(): void
+}
+
+interface FailedProps extends DialogProps {
+  readonly jobs: Answers['queue']['failedJobs']
+}
+
+export function Retry({ group, jobs, onDone, onClose }: FailedProps) {
+  const retry = async () => {
+    const { retried, failures } = await call('retryJobs', { group, jobs: jobs.map(({ name }) => ({ name })) })
+    onDone()
+    const [first] = failures
+    if (first === undefined) return `Retried ${counted(retried.length, 'job')}`
+    throw new Error(visible(`${counted(failures.length, 'job')} could not be retried. ${first.name}: ${first.error}`))
+  }
+  return (
+    <Confirm title={`Retry ${counted(jobs.length, 'job')}?`} verb="Retry now" onConfirm={retry} onClose={onClose}>
+      <p>
+        A retry adds a job to <b>{visible([...new Set(jobs.map(({ topic }) => topic))].join(', '))}</b> again. Every
+        group that reads the topic gets it, also those that have finished it before.
+      </p>
+    </Confirm>
+  )
+}
+
+export function Discard({ group, jobs, onDone, onClose }: FailedProps) {
+  const discard = async () => {
+    const { discarded } = await call('discardJobs', { group, jobs: jobs.map(({ name }) => ({ name })) })
+    onDone()
+    return `Discarded ${counted(discarded, 'job')}`
+  }
+  const title = `Discard ${counted(jobs.length, 'job')}?`
+  return (
+    <Confirm title={title} verb="Discard for good" isDestructive onConfirm={discard} onClose={onClose}>
+      <p>A discarded job leaves this list, and cannot be retried. Its dead letter stays until it expires.</p>
+    </Confirm>
+  )
+}
+
+interface ChangeProps extends DialogProps {
+  readonly job: Answers['queue']['scheduledJobs'][number]
+  readonly change: 'cancel' | 'resume'
+}
+
+export function ChangeJob({ group, job, change, onDone, onClose }: ChangeProps) {
+  const isCancel = change === 'cancel'
+  const confirm = async () => {
+    await call('changeJob', { group, job: job.name, change })
+    onDone()
+    return isCancel ? 'Cancelled the job' : 'The job is due now'
+  }
+  const isInSchedule = !job.name.startsWith(`${job.topic}-`)
+  return (
+    <Confirm
+      title={isCancel ? 'Cancel this job?' : 'Run this job now?'}
+      verb={isCancel ? 'Cancel the job' : 'Run the job'}
+      isDestructive={isCancel}
+      onConfirm={confirm}
+      onClose={onClose}
+    >
+      <p>
+        <b>{visible(job.id ?? job.name)}</b> {isCancel ? 'will not run' : 'becomes due now'}
+        {isInSchedule ? `, in every group that reads ${job.topic}.` : ' in this group.'}
+        {job.repeat !== null &&
+          (isCancel ? ' All later occurrences are cancelled too.' : ' Its later occurrences stay.')}
+      </p>
+    </Confirm>
+  )
+}

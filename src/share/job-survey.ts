@@ -1,0 +1,145 @@
+import { jobHeaders, jobListLimits, type Offset } from '../base/index.ts'
+import type { Offload } from '../platform/index.ts'
+import {
+  BatchTooLargeError,
+  BatchView,
+  CorruptBatchError,
+  type JobSurvey,
+  maxUnpackedBytes,
+  openRecordBytesOff,
+  readRecords,
+} from '../protocol/index.ts'
+import type { LedReplica } from '../replication/index.ts'
+import { abortedTest, batchesOf } from './record-selection.ts'
+import type { SharePartition, UnfinishedRange } from './share-partition.ts'
+
+/** The limits of one request. A survey counts `bytes` down. */
+export interface SurveyBudget {
+  readonly maxListed: number
+  bytes: number
+}
+
+interface SurveyParts {
+  readonly replica: LedReplica
+  readonly isCommittedOnly: boolean
+  readonly offload: Offload
+  readonly budget: SurveyBudget
+}
+
+const readBytes = 128 * 1024
+const names = { available: 'waiting', acquired: 'running', archiving: 'running', postponed: 'scheduled' } as const
+
+/**
+ * Counts and lists the unfinished jobs of a share partition. An offset that was never delivered may hold a marker or an
+ * aborted record, so those are read. The others are read only for the list.
+ */
+export async function surveyJobs(state: SharePartition, parts: SurveyParts): Promise<JobSurvey> {
+  const { replica, isCommittedOnly, budget } = parts
+  const { logStartOffset } = replica.log
+  const endOffset = replica.endOffsetFor(isCommittedOnly ? 'stable' : 'committed')
+  const tail = {
+    firstOffset: state.endOffset,
+    lastOffset: endOffset - 1,
+    state: 'available',
+    deliveryCount: 0,
+  } as const
+  const counts = { waiting: 0, running: 0, scheduled: 0, deleted: 0 }
+  const lists: Record<(typeof names)[keyof typeof names], JobSurvey['listed'][number][]> = {
+    waiting: [],
+    running: [],
+    scheduled: [],
+  }
+  const reader = new BatchReader(parts, endOffset)
+  let isExact = true
+  for (const range of [...state.unfinished, tail] as UnfinishedRange[]) {
+    const name = names[range.state]
+    const isUnseen = range.deliveryCount === 0 && range.retry === undefined
+    const rangeEnd = range.lastOffset + 1
+    let offset =
+      name === 'running' ? range.firstOffset : Math.min(rangeEnd, Math.max(range.firstOffset, logStartOffset))
+    counts.deleted += Math.max(0, offset - range.firstOffset)
+    while (offset < rangeEnd && (isUnseen || lists[name].length < budget.maxListed)) {
+      const found = await reader.from(offset)
+      if (found === undefined) break
+      const { batch, holdsJobs } = found
+      const [first, end] = [Math.max(offset, batch.baseOffset), Math.min(rangeEnd, batch.lastOffset + 1)]
+      offset = end
+      if (!holdsJobs || first >= end) continue
+      counts[name] += Math.min(end - first, batch.recordCount)
+      for (const record of lists[name].length < budget.maxListed ? await reader.recordsOf(found) : []) {
+        if (record.offset < first || record.offset >= end || lists[name].length === budget.maxListed) continue
+        lists[name].push({
+          state: name,
+          offset: record.offset,
+          id:
+            record.headers
+              .findLast(({ key }) => key === jobHeaders.id)
+              ?.value?.toString('utf8', 0, jobListLimits.idBytes) ?? null,
+          timestamp: name === 'scheduled' ? range.retry!.dueMs : record.timestamp,
+          attempts: range.retry?.attempts ?? 0,
+          repeat: null,
+          zone: null,
+          valueStart: Buffer.from(record.value?.subarray(0, jobListLimits.valueBytes) ?? []),
+        })
+      }
+    }
+    counts[name] += Math.max(0, rangeEnd - offset)
+    if (isUnseen && offset < rangeEnd) isExact = false
+  }
+  return { ...counts, isExact, endOffset, listed: Object.values(lists).flat() }
+}
+
+interface ReadBatch {
+  readonly batch: BatchView
+  readonly holdsJobs: boolean
+  records?: ReturnType<typeof recordsIn>
+}
+
+/** Reads a log's local batches at ascending offsets, within the budget. */
+class BatchReader {
+  readonly #parts: SurveyParts
+  readonly #endOffset: Offset
+  /** Descending, so that the next one is the last. */
+  #batches: ReadBatch[] = []
+
+  constructor(parts: SurveyParts, endOffset: Offset) {
+    this.#parts = parts
+    this.#endOffset = endOffset
+  }
+
+  /** The first batch that ends at or above `fetchOffset`; undefined if it cannot be read. */
+  async from(fetchOffset: Offset): Promise<ReadBatch | undefined> {
+    const { replica, isCommittedOnly: withAborted, budget } = this.#parts
+    while ((this.#batches.at(-1)?.batch.lastOffset ?? fetchOffset) < fetchOffset) this.#batches.pop()
+    if (this.#batches.length > 0 || budget.bytes <= 0 || fetchOffset >= this.#endOffset) return this.#batches.at(-1)
+    const range = { fetchOffset, endOffset: this.#endOffset, maxBytes: readBytes, minOneBatch: true }
+    const read = await replica.log.read({ ...range, withAborted, isLocalOnly: true })
+    if ('outOfRange' in read) return undefined
+    const chunks = read.chunks.map((chunk) => Buffer.from(chunk))
+    const isAborted = abortedTest(read)
+    budget.bytes -= read.sizeBytes
+    read.release()
+    for (const { buffer, position } of batchesOf(chunks)) {
+      const batch = new BatchView(buffer, position)
+      this.#batches.push({ batch, holdsJobs: !batch.isControl && !isAborted(batch) })
+    }
+    return this.#batches.reverse().at(-1)
+  }
+
+  recordsOf(read: ReadBatch): ReturnType<typeof recordsIn> {
+    read.records ??= recordsIn(read.batch, this.#parts)
+    return read.records
+  }
+}
+
+/** The jobs of a batch that cannot be unpacked are counted, but not listed. */
+async function recordsIn(batch: BatchView, { offload, budget }: SurveyParts) {
+  try {
+    const recordBytes = await openRecordBytesOff(batch, maxUnpackedBytes, offload)
+    budget.bytes -= recordBytes.length
+    return [...readRecords(batch, recordBytes)]
+  } catch (error) {
+    if (error instanceof CorruptBatchError || error instanceof BatchTooLargeError) return []
+    throw error
+  }
+}

@@ -1,0 +1,85 @@
+import { expect, test } from 'vitest'
+import { zeroUuid } from '../../../src/base/index.ts'
+import { type JobOutcome, jobOutcomes } from '../../../src/protocol/index.ts'
+import { shareRecordCodec } from '../../../src/share/records.ts'
+import { SharePartition } from '../../../src/share/share-partition.ts'
+import { mergeBatches } from '../../../src/share/state-batches.ts'
+
+const rules = { deliveryCountLimit: 5, hasDeadLetters: false }
+const job = { firstOffset: 0, lastOffset: 0 }
+const at = (wallMs: number, monotonicMs = 0) => ({ wallMs, monotonicMs })
+
+function deliver(state: SharePartition, range = job) {
+  const planned = state.plan(range, { ...rules, records: 20_000, locks: 20_000, isEmpty: true, isStrict: true })
+  state.acquire(planned, 'worker', 1000)
+  return planned
+}
+
+/** Returns the refusal, or the stored batches. */
+function decide(state: SharePartition, outcome: JobOutcome, delayMs = 0, range = job) {
+  const { id, type } = jobOutcomes[outcome]
+  const acknowledgement = { ...range, acknowledgeTypes: [type], job: { outcome: id, delayMs } }
+  const refusal = state.acknowledge('worker', [acknowledgement], rules, 0, at(5000))
+  const { writeId, stateBatches } = state.beginWrite()
+  state.onStored(writeId)
+  return { error: refusal?.error, stateBatches }
+}
+
+test('a postponed job is due by the stored time after a load, or by the monotonic clock', () => {
+  const state = new SharePartition(0, [])
+  deliver(state)
+  const { stateBatches } = decide(state, 'retry', 300)
+  for (const due of [at(5300), at(0, 200)]) {
+    const loaded = new SharePartition(0, stateBatches, at(5100))
+    loaded.endDelays(at(5299, 199))
+    expect(deliver(loaded)).toEqual([])
+    loaded.endDelays(due)
+    expect(deliver(loaded)).toMatchObject([{ deliveryCount: 1, retry: { deliveries: 1, attempts: 1 } }])
+  }
+})
+
+test('a late write of a crash does not undo a later retry', () => {
+  const state = new SharePartition(0, [])
+  deliver(state)
+  state.release('worker', rules)
+  const crash = state.beginWrite()
+  state.onStored(crash.writeId)
+  deliver(state)
+  const { stateBatches } = decide(state, 'retry', 300)
+  expect(mergeBatches(stateBatches, crash.stateBatches, 0)).toEqual(stateBatches)
+  expect(mergeBatches(crash.stateBatches, stateBatches, 0)).toEqual(stateBatches)
+})
+
+test('a job can be cancelled while it waits, but not while it runs or after its end', () => {
+  const state = new SharePartition(0, [])
+  deliver(state)
+  expect(decide(state, 'cancel').error).toBe('INVALID_RECORD_STATE')
+  decide(state, 'postpone', 300)
+  expect(decide(state, 'cancel').error).toBeUndefined()
+  expect(decide(state, 'cancel').error).toBe('INVALID_RECORD_STATE')
+  expect(state.jobTotals).toEqual({ done: 0, failed: 0, cancelled: 1, skipped: 0 })
+})
+
+test('no record enters a window in which 10,000 jobs wait for a retry', () => {
+  const state = new SharePartition(0, [])
+  const range = { firstOffset: 0, lastOffset: 9989 }
+  deliver(state, range)
+  decide(state, 'retry', 300, range)
+  expect(state.room(2000)).toBe(10)
+})
+
+test("a retry is stored as a tagged field behind Kafka's fields of its batch", () => {
+  const { key } = shareRecordCodec.encode({ key: { groupId: 'g', topicId: zeroUuid, partition: 0 }, value: null })
+  const batch = `${'0000000000000007'.repeat(2)}000000`
+  const retry = ['01904e1601', '00000001', '00000002', '00000003', '0000000000000004', '00'].join('')
+  const value = Buffer.from(`0000${'00'.repeat(36)}02${batch}${retry}00`, 'hex')
+  expect(shareRecordCodec.decode(key, value)?.value?.stateBatches).toEqual([
+    {
+      firstOffset: 7,
+      lastOffset: 7,
+      deliveryState: 0,
+      deliveryCount: 0,
+      retry: { sequence: 1, deliveries: 2, attempts: 3, dueMs: 4 },
+    },
+  ])
+})
