@@ -6,6 +6,7 @@ export const brokerConditionKinds = [
   'slow-follower',
   'wrong-clock',
   'wrong-store',
+  'diverged-node',
 ] as const
 
 export interface BrokerCondition {

@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { type BrokerId, isEveryAddress, maxTimerMs, type Uuid } from '../base/index.ts'
 import {
   type InternalTopic,
@@ -13,9 +13,17 @@ import {
   validateTopicOverrides,
 } from '../config/index.ts'
 import type { PeerContact, Witnesses } from '../controller/index.ts'
+import { setMetadataLogAside } from '../log/index.ts'
 import type { Endpoint, MetadataImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
-import { type Membership, type NodeId, RaftNode, type RaftStorage, type Voter } from '../raft/index.ts'
+import {
+  type Membership,
+  type NodeId,
+  RaftNode,
+  type RaftStorage,
+  RaftStorageError,
+  type Voter,
+} from '../raft/index.ts'
 import { RpcError } from '../rpc/index.ts'
 import { type Logger, Metrics, type MetricValues } from '../telemetry/index.ts'
 import type { VoterReach } from './coordination.ts'
@@ -143,6 +151,8 @@ export class LocalControlPlane implements ControlPlane {
   #identity: StartingIdentity | undefined
   #peerServices: OpenedPeerServices | undefined
   #quorum: LocalQuorum | undefined
+  /** The log, between `identify` and `open`. */
+  #storage: RaftStorage | undefined
   #raft: RaftNode | undefined
   #isStopping = false
 
@@ -159,23 +169,42 @@ export class LocalControlPlane implements ControlPlane {
     const messages = countingRaftMessages(services.messages, this.#metrics)
     const peers = new NodePeers(config, platform, logger, { ...services, messages }, this.#options)
     this.#peers = peers
+    const hasLostLog = namesOtherVoters(config) && (await peers.hadLog()) && !(await this.#openUsedLog())
     await peers.listen()
     if (this.#isStopping) peers.giveUp()
-    this.#identity = await peers.identify()
+    this.#identity = await peers.identify(hasLostLog)
     return this.#identity
   }
 
+  /** False if the log is damaged or missing. It is then moved aside, as if its disk had been replaced. */
+  async #openUsedLog(): Promise<boolean> {
+    const { config, platform, logger } = this.#options
+    const directory = resolve(config.metadataLogDir)
+    try {
+      this.#storage = await this.#openLog(directory, undefined)
+      return true
+    } catch (error) {
+      if (!(error instanceof RaftStorageError && error.isDamage)) throw error
+      const keptIn = await setMetadataLogAside({ platform, logger }, directory)
+      const advice = `if this node was a voter, run rookery quorum add-voter ${config.nodeId} --replace`
+      logger.error({ reason: error.message, keptIn, advice }, 'metadata log is damaged, copying it from the quorum')
+      return false
+    }
+  }
+
+  #openLog(directory: string, bootstrap: Membership | undefined): Promise<RaftStorage> {
+    const { platform, openRaftStorage, scheduleSync } = this.#options
+    return openRaftStorage({ directory: join(directory, metadataLogFolder), platform, scheduleSync, bootstrap })
+  }
+
   async open(folders: NodeFolders): Promise<MetadataQuorum> {
-    const { config, platform, logger, openRaftStorage, scheduleSync } = this.#options
+    const { config, platform, logger } = this.#options
     const id = config.nodeId as number as NodeId
     const directoryId = folders.metadataDirectoryId
     const peers = this.#peers
-    const storage = await openRaftStorage({
-      directory: join(folders.metadataDirectory, metadataLogFolder),
-      platform,
-      scheduleSync,
-      bootstrap: bootstrapOf(folders, this.#identity, { id, directoryId }),
-    })
+    const bootstrap = bootstrapOf(folders, this.#identity, { id, directoryId })
+    const storage = this.#storage ?? (await this.#openLog(folders.metadataDirectory, bootstrap))
+    this.#storage = undefined
     const raft = new RaftNode({
       id,
       directoryId,
@@ -228,7 +257,8 @@ export class LocalControlPlane implements ControlPlane {
 
   async stop(): Promise<void> {
     this.giveUp()
-    await Promise.all([this.#peerServices?.stop(), this.#peers?.stop()])
+    await Promise.all([this.#peerServices?.stop(), this.#peers?.stop(), this.#storage?.close()])
+    this.#storage = undefined
   }
 
   get #voterIds(): number[] {
@@ -373,6 +403,14 @@ export function controllerOptionsOf(
       ? Math.min(values.leaderImbalanceCheckIntervalSeconds * 1000, maxTimerMs)
       : undefined,
   }
+}
+
+/** False if this node may have the only copy of the metadata. */
+function namesOtherVoters(config: ControlConfig): boolean {
+  const { quorumVoters, quorumBootstrapServers, nodeId, roles } = config
+  if (!roles.controller) return true
+  if (quorumVoters.length > 0) return quorumVoters.some((voter) => voter.nodeId !== nodeId)
+  return quorumBootstrapServers.length > 1
 }
 
 /** The voters that an empty metadata log begins with; undefined where there must be a log already. */

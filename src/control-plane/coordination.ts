@@ -87,6 +87,8 @@ export interface Standing {
   readonly trouble: Trouble | undefined
   /** True while a heartbeat is held back, because a data thread has not responded. */
   readonly waitsForThreads?: boolean
+  /** The nodes whose metadata log has diverged, as the controller knows them. */
+  readonly divergedIds?: readonly number[] | undefined
 }
 
 /** `sinceMs` is in milliseconds since 1970. `reason` is `QuorumState.outageReason`. */

@@ -28,6 +28,8 @@ export interface ActiveControllerOptions {
   readonly localBrokerId: BrokerId | undefined
   /** The current voters of the metadata quorum. */
   readonly voterIds?: () => readonly number[]
+  /** The nodes whose metadata log contradicts this controller's. */
+  readonly divergedIds?: () => readonly number[]
   readonly sessionTimeoutMs: number
   /**
    * Decides which brokers are alive, in place of their heartbeats. Heartbeats still carry shutdowns and failed
@@ -245,13 +247,14 @@ export class ActiveController {
   }
 
   #context(): DecisionContext {
-    const { settings, configRules, platform, voterIds } = this.#options
+    const { settings, configRules, platform, voterIds, divergedIds } = this.#options
     return {
       settings,
       configRules,
       clock: platform.clock,
       random: platform.random,
       voterIds,
+      divergedIds,
       sessions: this.#sessions,
       stepBacks: this.#stepBacks,
       clocks: this.#clocks,

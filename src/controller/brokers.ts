@@ -84,7 +84,7 @@ export function registerBroker(
 /**
  * Selects the replicas that may have lost acknowledged records since the run `before`. After a crash, only intact
  * directories vouch for theirs. The metadata may not know of a move between directories, so all must be intact.
- * A clean stop of an earlier run than `before` shows that the disks were restored from a copy.
+ * Disks that don't know the run `before`, or have the clean stop of an earlier one, were restored from a copy.
  */
 function lossesOf(before: BrokerImage, registration: BrokerRegistration): PartitionFilter {
   const { brokerId, logDirs, previousBrokerEpoch, intactLogDirs = [], replicasInDoubt = [] } = registration
@@ -92,6 +92,7 @@ function lossesOf(before: BrokerImage, registration: BrokerRegistration): Partit
   const wasClean = previousBrokerEpoch === before.brokerEpoch
   const areIntact =
     (previousBrokerEpoch ?? before.brokerEpoch) >= before.brokerEpoch &&
+    registration.earlierRuns?.includes(before.incarnationId) !== false &&
     logDirs.length > 0 &&
     logDirs.length === before.logDirs.length &&
     logDirs.every((id) => before.logDirs.includes(id) && intactLogDirs.includes(id))

@@ -67,6 +67,7 @@ export interface DecisionContext {
   readonly clocks: BrokerClocks
   readonly replicaReports: ReplicaReports
   readonly voterIds: (() => readonly number[]) | undefined
+  readonly divergedIds: (() => readonly number[]) | undefined
   /** The head image when the request arrived. The decision runs later, on a newer one. */
   readonly headOnArrival: MetadataImage | undefined
   /** True if the registered incarnation is alive, and `registration` is not its restart. */
@@ -192,7 +193,7 @@ export const metadataRequests = {
         features: arrayOf(feature),
         previousBrokerEpoch: nullable(whole),
       },
-      { intactLogDirs: arrayOf(uuid), replicasInDoubt: arrayOf(topicPartition) },
+      { intactLogDirs: arrayOf(uuid), earlierRuns: arrayOf(uuid), replicasInDoubt: arrayOf(topicPartition) },
     ),
     isIdempotent: true,
     decide(registration: BrokerRegistration, { settings, sessions, isStillAlive }) {
@@ -210,7 +211,7 @@ export const metadataRequests = {
       { offlineLogDirs: arrayOf(uuid), trouble: text, nearTrouble: text, wallMs: whole },
     ),
     isIdempotent: true,
-    decide(heartbeat: BrokerHeartbeat, { settings, clock, sessions, stepBacks, clocks, headOnArrival }) {
+    decide(heartbeat: BrokerHeartbeat, { settings, clock, sessions, stepBacks, clocks, divergedIds, headOnArrival }) {
       const nowMs = clock.monotonic()
       const { brokerId, brokerEpoch, wallMs } = heartbeat
       // Count the heartbeat on arrival, however long the queue. Another incarnation must not replace the session.
@@ -227,8 +228,8 @@ export const metadataRequests = {
       }
       return (head, nextIndex): Decision<BrokerHeartbeatResult> => {
         const { records, response } = decide(head, nextIndex)
-        const comparesClocks = response.ok && wallMs !== undefined
-        return { records, response: comparesClocks ? { ...response, timesMs: clocks.timesMs() } : response }
+        if (!response.ok || wallMs === undefined) return { records, response }
+        return { records, response: { ...response, timesMs: clocks.timesMs(), divergedIds: divergedIds?.() ?? [] } }
       }
     },
   },

@@ -116,6 +116,8 @@ export interface BrokerRegistration {
   readonly previousBrokerEpoch: BrokerEpoch | null
   /** The log directories that have kept every acknowledged record, even if the run before crashed. */
   readonly intactLogDirs?: readonly Uuid[]
+  /** The incarnation ids of the earlier runs that the log directories know. Absent if they keep no such list. */
+  readonly earlierRuns?: readonly Uuid[] | undefined
   /** The replicas that may have lost acknowledged records, however the run before ended. */
   readonly replicasInDoubt?: readonly TopicPartition[]
 }
@@ -201,6 +203,8 @@ export type BrokerHeartbeatResult =
       readonly steppedBackFor?: Trouble
       /** The time by the wall clock of each node that the controller hears, if the heartbeat had `wallMs`. */
       readonly timesMs?: readonly number[]
+      /** The nodes that were stopped because their metadata log has diverged. Comes with `timesMs`. */
+      readonly divergedIds?: readonly number[]
     }
   /** The controller knows no such run: the broker must register again. */
   | { readonly ok: false; readonly reason: 'stale-broker-epoch' }

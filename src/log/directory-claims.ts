@@ -7,6 +7,7 @@ import { partitionMetadataFile } from './checkpoint-files.ts'
 import { DiskReserve } from './disk-reserve.ts'
 import { ClusterIdMismatchError, ForeignFormatError, isDamage, StorageError, storageErrorOf } from './errors.ts'
 import {
+  changeDirectoryId,
   type MetaProperties,
   parseMetaProperties,
   readMetaProperties,
@@ -14,7 +15,7 @@ import {
   writeMetaProperties,
 } from './meta-properties.ts'
 
-/** Ids for a metadata directory that was never used. */
+/** Ids for the metadata directory. A used one gets another id only if its metadata log is lost. */
 export interface NewIdentity {
   readonly clusterId: string
   readonly metadataDirectoryId: Uuid
@@ -93,8 +94,9 @@ export class DirectoryClaims {
     const directoryIds = new Map<string, Uuid>()
     for (const [path, meta] of this.#metas) {
       const given = path === this.metadataDirectory ? identity?.metadataDirectoryId : undefined
-      const directoryId = meta?.directoryId ?? given ?? random.uuid()
+      const directoryId = given ?? meta?.directoryId ?? random.uuid()
       if (meta === undefined) await writeMetaProperties(files, path, { clusterId, nodeId, directoryId, coordination })
+      else if (meta.directoryId !== directoryId) await changeDirectoryId(files, path, directoryId)
       directoryIds.set(path, directoryId)
     }
     return { clusterId, directoryIds }

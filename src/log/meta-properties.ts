@@ -62,6 +62,13 @@ export async function writeMetaProperties(files: Files, directory: string, meta:
   await replaceFile(files, directory, metaPropertiesFile, Buffer.from(text + mode))
 }
 
+/** Changes the directory id, and keeps the rest of the file. */
+export async function changeDirectoryId(files: Files, directory: string, directoryId: Uuid): Promise<void> {
+  const text = (await readMetaText(files, directory)) ?? ''
+  const changed = text.replace(/^([ \t]*directory\.id[ \t]*=[ \t]*)\S+/m, (_, key) => `${key}${directoryId}`)
+  await replaceFile(files, directory, metaPropertiesFile, Buffer.from(changed))
+}
+
 /**
  * Sets the file's version to 2 while the directory has a journal, and back to 1 afterwards. A release that knows no
  * journal would lose its records, and it refuses version 2. Durable when it resolves.

@@ -1,5 +1,6 @@
 import { basename, join, sep } from 'node:path'
 import { assert, metadataTopic, type TopicPartition } from '../base/index.ts'
+import { metadataLogFolder } from '../config/index.ts'
 import type { Files } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 
@@ -16,7 +17,7 @@ export interface Remover {
 const partitionFileName =
   /^(?:partition\.metadata|(?:leader-epoch|tiering)-checkpoint(?:\.tmp)?|\d{20}\.(?:log\.(?:cleaned|swap)|(?:txnindex|snapshot)\.tmp|(?:log|index|timeindex|txnindex|snapshot)(?:\.deleted)?))$/
 const logDirectoryFileName =
-  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|(?:log-move|replica-marks)-checkpoint|\.rookery-integrity|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+\.\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
+  /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|(?:log-move|replica-marks)-checkpoint|\.rookery-(?:integrity|runs)|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+\.\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
 /** See `integrity/cut-records.ts`. */
 export const cutRecordsFolder = 'cut-records'
 /** Foreign entries that a warning names. */
@@ -97,6 +98,11 @@ export function removeEmptyCut(files: Files, path: string): Promise<void> {
 export function renameOwn(files: Files, from: string, to: string): Promise<void> {
   const own = isPartitionFile(basename(from)) || isLogDirectoryFile(basename(from)) ? ownFile : ownDirectory
   return files.rename(own(from), own(to))
+}
+
+/** Moves the metadata log of `directory` into `target`. Nothing ever removes it. */
+export function moveMetadataLog(files: Files, directory: string, target: string): Promise<void> {
+  return files.rename(join(directory, metadataLogFolder), join(target, metadataLogFolder))
 }
 
 export function renameOwnDirectorySync(files: Files, from: string, to: string): void {

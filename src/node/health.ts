@@ -45,6 +45,8 @@ export interface HealthSubject extends HealthOptions {
   /** Paths of the log directories whose disk is full. */
   readonly fullDirectories?: readonly string[] | undefined
   readonly threads: Pick<ThreadsWatch, 'unresponsive'>
+  /** See `advertised-addresses.ts`. */
+  unreachableBrokers(image: MetadataImage): Promise<readonly string[]>
   minInSyncReplicas(topic: string, image: MetadataImage): number
 }
 
@@ -56,6 +58,7 @@ export interface Membership {
 const controllerTimeoutMs = 2_000
 const threadTimeoutMs = 2_000
 const maxNamedPartitions = 5
+const noController = 'The node is waiting for the metadata quorum: no controller is known'
 
 /** Only `rolling` asks another node, so the other checks answer as soon as the data threads have. */
 export async function checkHealth(check: HealthCheck, node: HealthSubject): Promise<HealthReport> {
@@ -70,12 +73,14 @@ export async function checkHealth(check: HealthCheck, node: HealthSubject): Prom
   if (problem !== undefined) problems.push(problem)
   if (check !== 'live' && state === 'running') {
     for (const { message, isCritical } of node.conditions ?? []) (isCritical ? problems : warnings).push(message)
+    if (problem === undefined && membership?.coordination.state.controllerId === null) warnings.push(noController)
   }
   if (check === 'rolling' && problems.length === 0 && membership !== undefined) {
     for (const found of [await askQuorum(config, membership), partitionFindings(node, membership.coordination.image)]) {
       problems.push(...found.problems)
       warnings.push(...found.warnings)
     }
+    if (config.roles.broker) problems.push(...(await node.unreachableBrokers(membership.coordination.image)))
   }
   const report = { ok: problems.length === 0, nodeId: config.nodeId, state, problems, warnings }
   return state === 'recovering' ? { ...report, recovery } : report
@@ -96,7 +101,8 @@ function readinessProblem({ config, state, recovery, membership }: HealthSubject
     if (config.zookeeper !== undefined) {
       return membership?.coordination.outage?.reason ?? 'The node is waiting for ZooKeeper: no controller is known'
     }
-    return 'The node is waiting for the metadata quorum: no controller is known'
+    // Brokers serve on while separate controllers are lost. One that is left behind has the condition `cut-off`.
+    if (membership === undefined || state !== 'running' || config.roles.controller) return noController
   }
   if (state === 'joining') return 'The node is catching up with the metadata and joining the cluster'
   if (!config.roles.broker) return undefined

@@ -19,6 +19,7 @@ import {
   HandlePool,
   type LogManager,
   type LogManagerOptions,
+  noteRun,
   openLogManager,
   type RecoveryProgress,
   recoveryProgress,
@@ -27,6 +28,7 @@ import { type MetadataImage, tieredStorageVersion } from '../metadata/index.ts'
 import type { Platform, Timer } from '../platform/index.ts'
 import { FollowerWatch } from '../replication/index.ts'
 import { type LogFields, Metrics } from '../telemetry/index.ts'
+import { unreachableBrokers } from './advertised-addresses.ts'
 import { type BrokerAccess, restrictsClients } from './broker-access.ts'
 import { openDataPlane } from './data-plane.ts'
 import { refusingCollisions } from './directory-collisions.ts'
@@ -253,6 +255,7 @@ class Node implements RunningNode {
         .flatMap(({ path, error }) => (error?.isDiskFull ? path : [])),
       membership: this.#membership,
       conditions: this.instruments.conditions?.(),
+      unreachableBrokers: (image) => unreachableBrokers(this.#machine.network, this.#config, image),
       minInSyncReplicas: (topic, image) => topicConfigAt(this.#dynamicConfig, topic, image).minInSyncReplicas,
     })
   }
@@ -349,6 +352,8 @@ class Node implements RunningNode {
     })
     const { replicas, listeners, endpoints } = dataPlane
     this.#bootstrapServers = bootstrapServersOf(endpoints)
+    const online = logs.directoryStates().flatMap(({ path, error }) => (error === undefined ? path : []))
+    const earlierRuns = this.#config.isAlone ? undefined : await noteRun(this.#machine.files, online, incarnationId)
     const reports = this.#reportWaiting(control)
     const integrity = logs.integrity()
     const started = coordination.start({
@@ -363,6 +368,7 @@ class Node implements RunningNode {
         ({ name }) => name !== tieredStorageVersion.feature || this.#tiering !== undefined,
       ),
       previousBrokerEpoch: logs.cleanBrokerEpoch,
+      earlierRuns,
       intactLogDirs: integrity.filter(({ isIntact }) => isIntact).map(({ directoryId }) => directoryId),
       replicasInDoubt: integrity.flatMap(({ inDoubt }) => inDoubt),
     })

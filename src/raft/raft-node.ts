@@ -157,6 +157,11 @@ export class RaftNode {
     }
   }
 
+  /** The followers whose logs contradict this leader's. Empty on other nodes. */
+  get divergedIds(): NodeId[] {
+    return [...this.#core.followers].flatMap(([id, { isDiverged }]) => (isDiverged ? id : []))
+  }
+
   /** The leader's view of every member. Undefined on other nodes. */
   describe(): QuorumDescription | undefined {
     const { role, term, commitIndex, lastIndex, membership, followers, id } = this.#core

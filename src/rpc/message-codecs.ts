@@ -1,5 +1,6 @@
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import { messageOf } from '../base/index.ts'
 import { RpcError } from './errors.ts'
 import type { MessageCodec, NodeMessages } from './messages.ts'
@@ -44,14 +45,35 @@ function codec<Message extends object>(
   const serialize = `${side}Serialize` as const
   const deserialize = `${side}Deserialize` as const
   return {
-    encode: (message) => codecsOf(method)[serialize](message),
+    encode: (message) => withChecksum(codecsOf(method)[serialize](message)),
     decode(bytes) {
       const decode = codecsOf(method)[deserialize]
       try {
-        return decode(bytes) as Message
+        return decode(checked(bytes)) as Message
       } catch (error) {
         throw new RpcError('invalid-message', `Malformed ${name}: ${messageOf(error)}`, { cause: error })
       }
     },
   }
+}
+
+/** Field 15 as a fixed32. An older node skips it, and never begins a message with it. */
+const checksumTag = 0x7d
+const checksumBytes = 5
+
+/** TCP's own checksum misses errors of a router's memory, and one wrong bit in an entry would stay for good. */
+function withChecksum(body: Buffer): Buffer {
+  const bytes = Buffer.allocUnsafe(checksumBytes + body.length)
+  bytes[0] = checksumTag
+  bytes.writeUInt32LE(crc32(body), 1)
+  body.copy(bytes, checksumBytes)
+  return bytes
+}
+
+/** A CRC that matches counts under any tag, so that a damaged tag doesn't pass for a message of an older node. */
+function checked(bytes: Buffer): Buffer {
+  const body = bytes.subarray(checksumBytes)
+  if (bytes.length >= checksumBytes && bytes.readUInt32LE(1) === crc32(body)) return body
+  if (bytes[0] === checksumTag) throw new Error('its checksum does not match')
+  return bytes
 }

@@ -55,14 +55,21 @@ export interface RaftBodies {
   readonly append: {
     readonly prevIndex: number
     readonly prevTerm: number
+    readonly prevCrc?: number
     readonly commitIndex: number
     readonly entries: readonly RaftEntry[]
   }
   readonly appendAnswer: {
     readonly index: number
     readonly rejection?: { readonly hintIndex: number; readonly hintTerm: number } | null
+    readonly isDiverged?: boolean
   }
-  readonly heartbeat: { readonly commitIndex: number; readonly commitTerm: number; readonly readRound: number }
+  readonly heartbeat: {
+    readonly commitIndex: number
+    readonly commitTerm: number
+    readonly readRound: number
+    readonly isDiverged?: boolean
+  }
   readonly heartbeatAnswer: { readonly readRound: number }
   readonly snapshotChunk: {
     readonly header?: RaftSnapshotHeader | null

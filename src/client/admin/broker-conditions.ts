@@ -20,6 +20,7 @@ const advice: Readonly<Record<string, string>> = {
   'slow-follower': "Check the follower's disk, and its link to this node",
   'wrong-clock': 'Synchronize the clocks of all nodes (NTP)',
   'wrong-store': 'Check its remote.log.storage.url, and that a shared directory is mounted',
+  'diverged-node': 'Replace that node as a dead machine, with empty data directories',
 } satisfies Record<BrokerCondition['kind'], string>
 
 /** Asks every registered broker, fenced ones too. Leaves out those that don't respond. Kafka reports no conditions. */

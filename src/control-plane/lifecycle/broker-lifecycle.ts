@@ -87,6 +87,7 @@ export class BrokerLifecycle {
   /** Log directories that the controller was told to be offline. */
   #reportedOffline: readonly Uuid[] = []
   #confirmedAtMs: number | undefined
+  #divergedIds: readonly number[] | undefined
   #report: TroubleReport = {}
   #hurriedBeatsLeft = 0
   /** The longest delay of this event loop while the last heartbeat was in flight. */
@@ -106,7 +107,13 @@ export class BrokerLifecycle {
   get standing(): Standing {
     const steppedBackFor = this.#hasReturned ? undefined : this.#stepBack?.trouble
     const { trouble } = this.#report
-    return { confirmedAtMs: this.#confirmedAtMs, steppedBackFor, trouble, waitsForThreads: this.#waitsForThreads }
+    return {
+      confirmedAtMs: this.#confirmedAtMs,
+      steppedBackFor,
+      trouble,
+      waitsForThreads: this.#waitsForThreads,
+      divergedIds: this.#divergedIds,
+    }
   }
 
   /** This run, as it is registered. */
@@ -303,6 +310,7 @@ export class BrokerLifecycle {
     if (!result.ok) return result
     this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
     this.#noteStanding(result)
+    this.#divergedIds = result.divergedIds
     if (platform.clock.monotonic() - sentAtMs <= maxClockTripMs) onTimes?.(result.timesMs ?? [])
     return result
   }

@@ -177,17 +177,19 @@ export class NodePeers {
   /**
    * Reads the identity from meta.properties, or agrees on it with the voters at first boot. Throws `CoordinationError`,
    * `StorageError`.
+   *
+   * A node that `hasLostLog` has forgotten its votes, so it takes a new directory id. It joins as an observer, and never
+   * forms a cluster: a new one would take its partitions for strays.
    */
-  async identify(): Promise<StartingIdentity> {
-    const { files, random } = this.#platform
-    const directory = this.#directory
-    const meta = await readMetaProperties(files, directory)
-    const forming = (await files.readFile(join(directory, formingFile), 1024))?.toString()
+  async identify(hasLostLog = false): Promise<StartingIdentity> {
+    const { random } = this.#platform
+    const { meta, forming } = await this.#readIdentity()
     if (meta !== undefined && forming === undefined) {
-      this.#clusterId = meta.clusterId
-      this.#directoryId = meta.directoryId
-      const { clusterId, directoryId: metadataDirectoryId } = meta
-      return { clusterId, metadataDirectoryId, voters: undefined, endpoint: this.endpoint }
+      const { clusterId } = meta
+      this.#clusterId = clusterId
+      this.#directoryId = hasLostLog ? random.uuid() : meta.directoryId
+      const voters = hasLostLog ? [] : undefined
+      return { clusterId, metadataDirectoryId: this.#directoryId, voters, endpoint: this.endpoint }
     }
     // After a crash during formation, the directory has an id and maybe meta.properties, but no log. Reuse the id.
     this.#directoryId = forming !== undefined && isUuid(forming) ? forming : await this.#nameDirectory()
@@ -209,6 +211,18 @@ export class NodePeers {
       signal: this.#stopping.signal,
     })
     return { ...formation, metadataDirectoryId: this.#directoryId, endpoint: this.endpoint }
+  }
+
+  /** True if an earlier run has begun the metadata log. */
+  async hadLog(): Promise<boolean> {
+    const { meta, forming } = await this.#readIdentity()
+    return meta !== undefined && forming === undefined
+  }
+
+  async #readIdentity() {
+    const { files } = this.#platform
+    const meta = await readMetaProperties(files, this.#directory)
+    return { meta, forming: (await files.readFile(join(this.#directory, formingFile), 1024))?.toString() }
   }
 
   /** Publishes the cluster id and voters to peers, once the folders are formatted. */

@@ -76,14 +76,14 @@ function bodyOf(message: Message): Omit<RaftMessage, 'from' | 'fromDirectoryId' 
     case 'append':
       return {
         append: {
-          ...pick(message, ['prevIndex', 'prevTerm', 'commitIndex']),
+          ...pick(message, ['prevIndex', 'prevTerm', 'prevCrc', 'commitIndex']),
           entries: message.entries.map(entryToWire),
         },
       }
     case 'appendAnswer':
-      return { appendAnswer: pick(message, ['index', 'rejection']) }
+      return { appendAnswer: pick(message, ['index', 'rejection', 'isDiverged']) }
     case 'heartbeat':
-      return { heartbeat: pick(message, ['commitIndex', 'commitTerm', 'readRound']) }
+      return { heartbeat: pick(message, ['commitIndex', 'commitTerm', 'readRound', 'isDiverged']) }
     case 'heartbeatAnswer':
       return { heartbeatAnswer: { readRound: message.readRound } }
     case 'snapshotChunk':
@@ -133,6 +133,7 @@ function appendFrom(wire: RaftBodies['append']) {
   return {
     prevIndex,
     prevTerm: natural(wire.prevTerm, 'prev_term') as Term,
+    ...(wire.prevCrc ? { prevCrc: wire.prevCrc } : {}),
     commitIndex: index(wire.commitIndex, 'commit_index'),
     entries: wire.entries.map((entry, i) => entryFrom(entry, prevIndex + 1 + i)),
   }
@@ -145,12 +146,13 @@ function entryFrom(wire: RaftEntry, at: number): Entry {
   return { index: index(at, 'index'), term: natural(wire.term, 'term') as Term, type, data: ownCopy(wire.data) }
 }
 
-function appendAnswerFrom({ index: at, rejection }: RaftBodies['appendAnswer']) {
+function appendAnswerFrom({ index: at, rejection, isDiverged }: RaftBodies['appendAnswer']) {
   if (rejection === undefined || rejection === null) return { index: index(at, 'index'), rejection: null }
   const { hintIndex, hintTerm } = rejection
   return {
     index: index(at, 'index'),
     rejection: { hintIndex: index(hintIndex, 'hint_index'), hintTerm: natural(hintTerm, 'hint_term') as Term },
+    ...(isDiverged && { isDiverged }),
   }
 }
 
@@ -159,6 +161,7 @@ function heartbeatFrom(wire: RaftBodies['heartbeat']) {
     commitIndex: index(wire.commitIndex, 'commit_index'),
     commitTerm: natural(wire.commitTerm, 'commit_term') as Term,
     readRound: natural(wire.readRound, 'read_round'),
+    ...(wire.isDiverged && { isDiverged: true }),
   }
 }
 

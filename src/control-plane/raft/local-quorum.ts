@@ -111,6 +111,7 @@ export class LocalQuorum implements MetadataQuorum {
       configRules,
       clusterId,
       voterIds: () => raft.state.membership.voters.map(({ id }) => id),
+      divergedIds: () => raft.divergedIds,
       localBrokerId: isBrokerApart ? undefined : options.brokerId,
       sessionTimeoutMs,
       witnesses: options.witnesses,

@@ -119,7 +119,7 @@ export const clusterMetrics: Sections = {
   Failover: [
     gauge(
       'rookery_broker_condition',
-      '1 while the broker has this condition: cut-off, stalled-disk, unreachable, slow-follower, wrong-clock or wrong-store.',
+      '1 while the broker has this condition: cut-off, stalled-disk, unreachable, slow-follower, wrong-clock, wrong-store or diverged-node.',
       conditions,
     ),
     counter(

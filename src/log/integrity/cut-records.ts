@@ -9,6 +9,7 @@ import type { LogEnvironment } from '../environment.ts'
 import {
   cutRecordsFolder,
   isPartitionFile,
+  moveMetadataLog,
   type Remover,
   removeEmptyCut,
   removeOwnDirectory,
@@ -20,7 +21,7 @@ import { type Segment, segmentFileName } from '../segments/segment.ts'
 import type { PartitionLog } from '../types.ts'
 import type { SoundEnd } from './segment-check.ts'
 
-export type CutCause = 'damaged' | 'truncated' | 'repaired' | 'journal'
+export type CutCause = 'damaged' | 'truncated' | 'repaired' | 'journal' | 'metadata'
 
 type Environment = Remover & { readonly platform: Pick<Platform, 'files' | 'clock'> }
 
@@ -43,6 +44,15 @@ export async function makeCutDirectory(
   await files.makeDirectory(path)
   for (let at = path; at !== logDirectory; at = dirname(at)) await files.syncDirectory(dirname(at))
   return path
+}
+
+/** Moves a damaged metadata log out of `directory`, durably, and returns where it is kept. */
+export async function setMetadataLogAside(environment: Environment, directory: string): Promise<string> {
+  const { files } = environment.platform
+  const kept = await makeCutDirectory(environment, directory, 'metadata')
+  await moveMetadataLog(files, directory, kept)
+  for (const parent of [kept, directory]) await files.syncDirectory(parent)
+  return kept
 }
 
 /** Copies the batches from `offset` on out of a log that is about to be truncated. Returns their directory. */

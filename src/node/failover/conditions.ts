@@ -4,7 +4,7 @@ import type { Standing } from '../../control-plane/index.ts'
 /** The conditions that hold for a broker now. `slowIds` are its slow followers. */
 export function conditionsOf(
   isCutOff: boolean,
-  { steppedBackFor, trouble }: Standing,
+  { steppedBackFor, trouble, divergedIds = [] }: Standing,
   slowIds: readonly BrokerId[],
 ): BrokerCondition[] {
   const conditions: BrokerCondition[] = []
@@ -26,6 +26,10 @@ export function conditionsOf(
   if (slowIds.length > 0) {
     const subject = slowIds.length === 1 ? `Follower ${slowIds[0]} is` : `Followers ${listText(slowIds)} are`
     conditions.push({ kind: 'slow-follower', message: `${subject} slow, and kept out of ISRs`, isCritical: false })
+  }
+  for (const id of divergedIds) {
+    const message = `Node ${id} was stopped, because its metadata log has diverged from the majority's`
+    conditions.push({ kind: 'diverged-node', message, isCritical: false })
   }
   return conditions
 }

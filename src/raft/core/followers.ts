@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { assert, type Uuid } from '../../base/index.ts'
+import { crcAt, divergedError } from './divergence.ts'
 import type { RaftLog } from './log.ts'
 import { hasVoter } from './membership.ts'
 import { Inflights, Progress } from './progress.ts'
@@ -184,7 +185,15 @@ export class Followers {
     let bytes = 0
     for (const { data } of entries) bytes += data.length
     progress.sent(entries.length, bytes)
-    this.#options.send(to, { type: 'append', prevIndex, prevTerm, entries, commitIndex: this.#log.commitIndex })
+    const prevCrc = crcAt(this.#log, prevIndex)
+    this.#options.send(to, {
+      type: 'append',
+      prevIndex,
+      prevTerm,
+      prevCrc,
+      entries,
+      commitIndex: this.#log.commitIndex,
+    })
     return true
   }
 
@@ -202,9 +211,21 @@ export class Followers {
     this.#maybeSendAppend(from, progress, true)
   }
 
+  /** Throws if a majority contradicts this leader. `isEstablished`: it has committed an entry of its term. */
+  onDiverged(from: NodeId, progress: Progress, isEstablished: boolean): void {
+    const { id, send } = this.#options
+    const { voters } = this.#log.membership
+    progress.isDiverged = true
+    if (progress.state !== 'probe') progress.becomeProbe()
+    if (voters.filter((voter) => this.ofVoter(voter)?.isDiverged).length >= majority(voters.length))
+      throw divergedError(id)
+    if (!isEstablished) return
+    send(from, { type: 'heartbeat', commitIndex: 0 as LogIndex, commitTerm: 0 as Term, readRound: 0, isDiverged: true })
+  }
+
   /** Records that the follower has all entries up to `index`. Returns false for a stale answer. */
   onAccepted({ index }: AppendAnswerMessage, progress: Progress): boolean {
-    assert(index <= this.#log.lastIndex, 'a follower accepts only what the leader has')
+    progress.isDiverged = false
     const isNews = progress.maybeUpdate(index)
     this.#noteCaughtUp(progress)
     if (!isNews && !(progress.state === 'probe' && progress.matchIndex === index)) return false

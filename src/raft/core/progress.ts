@@ -57,6 +57,7 @@ export type ProgressView = Readonly<
     | 'matchIndex'
     | 'nextIndex'
     | 'isPaused'
+    | 'isDiverged'
     | 'inflights'
     | 'lastContactTick'
     | 'lastCaughtUpTick'
@@ -89,6 +90,8 @@ export class Progress {
   nextIndex: LogIndex
   /** No append until an answer of any kind comes. */
   isPaused: boolean = false
+  /** Its last answer showed that its log contradicts the leader's. */
+  isDiverged: boolean = false
   /** The follower's disk. The same node id with another disk is a new follower. */
   readonly directoryId: Uuid
   /** Tick of the last message from it in this term. */

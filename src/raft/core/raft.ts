@@ -1,5 +1,6 @@
 import { assert, type Uuid, unreachable } from '../../base/index.ts'
 import type { Random } from '../../platform/index.ts'
+import { contradicts, divergedError } from './divergence.ts'
 import { type Draft, Followers } from './followers.ts'
 import type { RaftLog } from './log.ts'
 import { encodeMembership, hasVoter, votersChanged } from './membership.ts'
@@ -426,6 +427,7 @@ export class RaftCore {
         this.#handleAppend(message)
         break
       case 'heartbeat':
+        if (message.isDiverged) throw divergedError(this.id)
         this.#heardFromLeader(message.from)
         // Commit only if this log has the entry with the same term. The leader's view of this log may be wrong.
         if (message.commitTerm !== noTerm && this.#log.has(message.commitIndex, message.commitTerm)) {
@@ -550,6 +552,11 @@ export class RaftCore {
 
   #handleAppend(message: AppendMessage): void {
     const { from, prevIndex, prevTerm, entries } = message
+    if (contradicts(message, this.#log)) {
+      const rejection = { hintIndex: noIndex, hintTerm: noTerm }
+      this.#send(from, { type: 'appendAnswer', index: noIndex, rejection, isDiverged: true })
+      return
+    }
     if (prevIndex < this.#log.commitIndex) {
       // A stale message. Committed entries always match the leader's.
       this.#send(from, { type: 'appendAnswer', index: this.#log.commitIndex, rejection: null })
@@ -766,14 +773,16 @@ export class RaftCore {
   #handleAppendAnswer(message: AppendAnswerMessage): void {
     const progress = this.#progressOfSender(message)
     if (progress === undefined) return
-    if (message.rejection !== null) {
+    // A follower that has committed more than its leader has is of another history too.
+    if (message.isDiverged || (message.rejection === null && message.index > this.#log.lastIndex)) {
+      this.#followers.onDiverged(message.from, progress, this.#hasCommittedInTerm)
+    } else if (message.rejection !== null) {
       this.#followers.onRejected(message, progress)
-      return
+    } else if (this.#followers.onAccepted(message, progress)) {
+      this.#maybeCommit()
+      this.#followers.sendAppends(message.from, progress)
+      if (this.#transfer?.to === message.from) this.#maybeAskToTakeOver(progress)
     }
-    if (!this.#followers.onAccepted(message, progress)) return
-    this.#maybeCommit()
-    this.#followers.sendAppends(message.from, progress)
-    if (this.#transfer?.to === message.from) this.#maybeAskToTakeOver(progress)
   }
 
   /** Undefined when this node doesn't lead, or doesn't know the sender. Notes that it was heard. */

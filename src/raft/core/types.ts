@@ -126,6 +126,8 @@ export type Message =
       readonly commitTerm: Term
       /** Sent as 0. The field remains on the wire, and the response echoes it, for leaders of release 0.2.0. */
       readonly readRound: number
+      /** The receiver's log has diverged from the majority's, and it must stop. See `divergence.ts`. */
+      readonly isDiverged?: boolean
     })
   | (Envelope & { readonly type: 'heartbeatAnswer'; readonly readRound: number })
   | SnapshotChunkMessage
@@ -150,6 +152,8 @@ export type AppendMessage = Envelope & {
   /** The entry before `entries`: the receiver takes them only if it has this one. */
   readonly prevIndex: LogIndex
   readonly prevTerm: Term
+  /** See `crcAt`. Absent or 0 if the sender doesn't know it. */
+  readonly prevCrc?: number
   readonly entries: readonly Entry[]
   readonly commitIndex: LogIndex
 }
@@ -162,6 +166,8 @@ export type AppendAnswerMessage = Envelope & {
   readonly index: LogIndex
   /** Hint for the retry: the logs may agree at `hintIndex`, where the receiver has `hintTerm` (0: it can't tell). */
   readonly rejection: { readonly hintIndex: LogIndex; readonly hintTerm: Term } | null
+  /** The append contradicts the receiver's log. The rejection is then at index 0, which an older leader ignores. */
+  readonly isDiverged?: boolean
 }
 
 /** One at a time to one receiver. At most `maxSnapshotChunkBytes` of data. */

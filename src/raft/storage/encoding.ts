@@ -86,7 +86,7 @@ export function crcOf(sealed: Uint8Array): number {
  */
 export function unseal(sealed: Uint8Array, name: string, maxVersion = 1): Fields {
   if (sealed.length < 5 || crcOf(sealed) !== crc32(sealed.subarray(4))) {
-    throw new RaftStorageError(`Checksum of ${name} does not match`)
+    throw new RaftStorageError(`Checksum of ${name} does not match`, { isDamage: true })
   }
   let body: unknown
   try {
@@ -282,11 +282,13 @@ export function decodeChunk(sealed: Uint8Array): Uint8Array {
 export function joinChunks(manifest: Manifest, sealedChunks: readonly Uint8Array[]): Uint8Array {
   const name = `the snapshot at index ${manifest.index}`
   if (sealedChunks.length !== manifest.chunkCount) {
-    throw new RaftStorageError(`Only ${sealedChunks.length} of ${manifest.chunkCount} chunks of ${name} are present`)
+    throw new RaftStorageError(`Only ${sealedChunks.length} of ${manifest.chunkCount} chunks of ${name} are present`, {
+      isDamage: true,
+    })
   }
   const data = Buffer.concat(sealedChunks.map((sealed, i) => unseal(sealed, `chunk ${i} of ${name}`).bytes()))
   if (data.length !== manifest.dataBytes || crc32(data) !== manifest.dataCrc) {
-    throw new RaftStorageError(`Checksum of ${name} does not match`)
+    throw new RaftStorageError(`Checksum of ${name} does not match`, { isDamage: true })
   }
   return data
 }

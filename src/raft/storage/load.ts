@@ -22,9 +22,7 @@ import { RaftStorageError } from './errors.ts'
 import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts'
 import type { QuorumState } from './quorum-state.ts'
 
-const remedy =
-  'The node must not rejoin after losing Raft data. In a quorum of several voters: remove this voter, empty its ' +
-  'metadata directory, start it and add it again. A single node: restore the directory from a backup'
+const remedy = 'Unless other voters have the metadata, restore the data directory from a backup'
 
 /** Everything that a store holds, after every check that can be made. */
 export interface LoadedState {
@@ -79,7 +77,7 @@ export async function loadState(
 }
 
 function lost(what: string): RaftStorageError {
-  return new RaftStorageError(`${what}: the Raft log is damaged. ${remedy}`)
+  return new RaftStorageError(`${what}: the Raft log is damaged. ${remedy}`, { isDamage: true })
 }
 
 /** Runs `decode`, adding the remedy to any `RaftStorageError`. */
@@ -98,7 +96,7 @@ async function checkFormat(store: KeyValueStore, witnessed: QuorumState | undefi
     if (witnessed !== undefined) throw lost('The store is empty, but its quorum-state file says it was used')
     for await (const _ of store.iterate(new Uint8Array(0), Uint8Array.of(255)))
       throw lost('The format version is missing')
-    throw new RaftStorageError('The Raft log is not formatted, and no initial voters are given')
+    throw new RaftStorageError('The Raft log is not formatted, and no initial voters are given', { isDamage: true })
   }
   const version = decoded(() => unseal(value, 'the format version').integer(1))
   if (version > formatVersion) {

@@ -109,6 +109,7 @@ describe('after a crash', () => {
   test.each<[string, Partial<BrokerRegistration>]>([
     ['is in doubt', inDoubt],
     ['is in a directory that is not intact', { intactLogDirs: [] }],
+    ['is in a directory that was restored from before the last run', { earlierRuns: [uuid(78)] }],
     ['is on a broker with another directory', { logDirs: [uuid(77)], intactLogDirs: [uuid(77)] }],
   ])('a replica that %s leaves the ELR', (_case, fields) => {
     expect(new Cluster().restart(2).restart(3, fields).fence(1).partition).toMatchObject({ leader: -1, elr: [] })

@@ -10,6 +10,8 @@ interface Situation {
   readonly state?: NodeState
   readonly controllerId?: null
   readonly isBroker?: boolean
+  readonly isController?: boolean
+  readonly unreachable?: readonly string[]
   readonly conditions?: readonly BrokerCondition[]
   readonly broker?: { readonly fenced?: boolean; readonly brokerEpoch?: number }
   readonly partition?: Partial<Record<'replicas' | 'isr' | 'addingReplicas', number[]>>
@@ -41,12 +43,13 @@ function check(kind: HealthCheck, situation: Situation) {
     },
   } as unknown as Coordination
   return checkHealth(kind, {
-    config: { ...parseConfig(), roles: { broker: isBroker, controller: true } },
+    config: { ...parseConfig(), roles: { broker: isBroker, controller: situation.isController ?? true } },
     state,
     recovery: { partitionsLeft: 3, segmentsLeft: 8 },
     membership: { coordination, metadataDirectoryId: 'folder' as Uuid },
     threads: { unresponsive: async () => [] },
     conditions: situation.conditions,
+    unreachableBrokers: async () => situation.unreachable ?? [],
     minInSyncReplicas: () => 2,
   })
 }
@@ -63,6 +66,30 @@ describe('checkHealth', () => {
   ])('names the condition of a broker that turns its clients away: %s', async (text, conditions) => {
     expect(await check('live', { conditions })).toMatchObject({ ok: true })
     expect(await check('ready', { conditions })).toMatchObject(failure(text))
+  })
+
+  test('keeps a serving broker ready while its separate controllers are lost', async () => {
+    const situation = { isController: false, controllerId: null, voters: 'no answer' } as const
+    expect(await check('ready', situation)).toMatchObject({
+      ok: true,
+      warnings: [expect.stringContaining('no controller')],
+    })
+    expect(await check('rolling', situation)).toMatchObject(failure('does not respond'))
+    expect(await check('ready', { ...situation, state: 'joining' })).toMatchObject(failure('no controller'))
+    expect(await check('ready', { ...situation, conditions: conditionsOf(true, well, []) })).toMatchObject(
+      failure('cut off'),
+    )
+  })
+
+  test('stops a rolling restart while a broker cannot be reached', async () => {
+    const unreachable = ['Broker 3 cannot be reached']
+    expect(await check('ready', { unreachable })).toMatchObject({ ok: true })
+    expect(await check('rolling', { unreachable })).toMatchObject(failure('Broker 3'))
+  })
+
+  test('names a node whose metadata log has diverged', async () => {
+    const { warnings } = await check('ready', { conditions: conditionsOf(false, { ...well, divergedIds: [3] }, []) })
+    expect(warnings).toEqual(["Node 3 was stopped, because its metadata log has diverged from the majority's"])
   })
 
   test('only warns of conditions under which the broker serves', async () => {

@@ -31,6 +31,7 @@ const bodies = {
   append: {
     prevIndex: fc.nat(1_000_000),
     prevTerm: index,
+    prevCrc: fc.integer({ min: 1, max: 2 ** 32 - 1 }),
     commitIndex: index,
     entries: fc.array(fc.record({ term: index, type: fc.constantFrom('noop', 'data', 'config'), data: bytes }), {
       maxLength: 4,
@@ -76,6 +77,40 @@ describe("Raft's messages", () => {
       { numRuns: 2000 },
     )
     expect([...seen].sort()).toEqual(Object.keys(bodies).sort())
+  })
+
+  const envelope = { from: 1, fromDirectoryId: 'AAAAAAAAAAAAAAAAAAAAAQ', to: 2, term: 3 }
+  const entries = [{ index: 8, term: 3, type: 'data', data: Buffer.from('payments') }]
+  const append = {
+    ...envelope,
+    type: 'append',
+    prevIndex: 7,
+    prevTerm: 3,
+    commitIndex: 7,
+    entries,
+  } as unknown as Message
+
+  test('keep the news that a log has diverged', () => {
+    const answer = { type: 'appendAnswer', index: 0, rejection: { hintIndex: 0, hintTerm: 0 } }
+    for (const body of [answer, { type: 'heartbeat', commitIndex: 0, commitTerm: 0, readRound: 0 }]) {
+      const each = { ...envelope, ...body, isDiverged: true } as Message
+      expect(overTheWire(each)).toEqual(each)
+    }
+  })
+
+  test('are refused or unchanged, whichever bit flips', () => {
+    const sent = peerMessage.encode({ raft: toWire(append) })
+    for (let bit = 0; bit < 8 * sent.length; bit++) {
+      const damaged = Buffer.from(sent)
+      damaged[bit >> 3]! ^= 1 << (bit & 7)
+      if (bit < 8) expect(fromWire(peerMessage.decode(damaged).raft!)).toEqual(append)
+      else expect(() => peerMessage.decode(damaged)).toThrow('checksum')
+    }
+  })
+
+  test('are read without a checksum, as an older node sends them', () => {
+    const sent = peerMessage.encode({ raft: toWire(append) }).subarray(5)
+    expect(fromWire(peerMessage.decode(sent).raft!)).toEqual(append)
   })
 
   const good: RaftMessage = { from: 1, fromDirectoryId: 'AAAAAAAAAAAAAAAAAAAAAQ', to: 2, term: 3 }

@@ -820,3 +820,51 @@ test('RaftCore ignores hints that its leader crashed for a while after one that 
   host.core.forgetLeader(id(2))
   expect(host.core.leaderId).toBe(null)
 })
+
+describe('logs of two histories', () => {
+  /** Entries 1 to 3 are common. Each of `terms` adds one, which is `bytes` long. */
+  const history = (terms: number[], bytes: number) =>
+    [1, 1, 1, ...terms].map((each, i) => entry(i + 1, each, i < 3 ? 1 : bytes))
+
+  /** Runs nodes 1 and 2 against node 3 until all is quiet, after `first` has campaigned. Returns the nodes that stopped. */
+  function stoppedWith(majority: Entry[], minority: Entry[], first: number): number[] {
+    const hosts = [majority, majority, minority].map(
+      (entries, i) =>
+        new Host({ own: i + 1, entries: [...entries], commit: entries.length, random: new SeededRandom(i + 1) }),
+    )
+    const stopped: number[] = []
+    const running = () => hosts.filter(({ core }) => !stopped.includes(core.id))
+    hosts[first - 1]!.core.campaign()
+    for (let round = 0; round < 100; round++) {
+      for (const message of running().flatMap((host) => host.settle())) {
+        try {
+          if (!stopped.includes(message.to)) hosts[message.to - 1]!.core.step(message)
+        } catch (error) {
+          expect(String(error)).toContain(`node ${message.to} has diverged from the majority's`)
+          stopped.push(message.to)
+        }
+      }
+      if (round % 2 === 1) for (const { core } of running()) core.tick()
+    }
+    const leader = running().find(({ core }) => core.role === 'leader')!
+    expect(leader.core.commitIndex).toBeGreaterThan(majority.length)
+    expect(leader.applied.slice(0, majority.length)).toEqual(majority)
+    return stopped
+  }
+
+  describe.each([1, 3])('when node %d campaigns first', (first) => {
+    test.each([
+      ['is far ahead in an earlier term', history([2, 2], 2), history([1, 1, 1, 1, 1, 1, 1, 1], 3)],
+      ['is behind in an earlier term', history([2, 2, 2], 2), history([1], 3)],
+      ['has other entries of the same term', history([2, 2], 2), history([2, 2], 3)],
+      ['has more entries of the same term', history([2, 2], 2), history([2, 2, 2, 2, 2], 3)],
+      ['has a later term, and so wins elections', history([2, 2], 2), history([1, 5], 3)],
+    ])('stop only the node that %s', (_name, majority, minority) => {
+      expect(stoppedWith(majority, minority, first)).toEqual([3])
+    })
+
+    test('stop nobody if one only lacks entries', () => {
+      expect(stoppedWith(history([2, 2], 2), history([], 2), first)).toEqual([])
+    })
+  })
+})

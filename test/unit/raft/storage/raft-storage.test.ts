@@ -480,7 +480,7 @@ describe('RaftStorage after damage', () => {
     await simulation.run(withStorage(host, fill))
     await simulation.run(host.platform.files.remove(`${directory}/store.log`))
     await expect(simulation.run(openOn(host.platform))).rejects.toThrow(
-      /was used.*remove this voter.*restore the directory/s,
+      /was used.*other voters.*restore the data directory/s,
     )
   })
 })

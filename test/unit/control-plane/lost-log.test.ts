@@ -1,0 +1,69 @@
+import { join } from 'node:path'
+import { describe, expect, test } from 'vitest'
+import type { Uuid } from '../../../src/base/index.ts'
+import { LocalControlPlane } from '../../../src/control-plane/index.ts'
+import { createMemoryFiles, createRealPlatform, replaceFile } from '../../../src/platform/index.ts'
+import { seal } from '../../../src/raft/storage/encoding.ts'
+import { MemoryStore, openDurableStorage } from '../../../src/raft/index.ts'
+import { loadNodeMessages, type RpcNetwork } from '../../../src/rpc/index.ts'
+import { silentLogger } from '../../../src/telemetry/index.ts'
+import { configOf } from './control-planes.ts'
+
+const directoryId = 'AAAAAAAAAAAAAAAAAAAAAg' as Uuid
+const log = '/data/__cluster_metadata-0'
+const network = { listen: async () => ({ port: 9093, close: async () => undefined }) } as unknown as RpcNetwork
+
+/** Starts node 1 on a used directory whose quorum-state file has `content`. */
+async function startWith(content: Buffer | undefined, voters = '1@n1:9093,2@n2:9093,3@n3:9093') {
+  const platform = { ...createRealPlatform(), files: createMemoryFiles() }
+  const { files, timers } = platform
+  await files.makeDirectory(content === undefined ? '/data' : log)
+  const meta = `version=1\ncluster.id=ours\nnode.id=1\ndirectory.id=${directoryId}\n`
+  await replaceFile(files, '/data', 'meta.properties', Buffer.from(meta))
+  if (content !== undefined) await replaceFile(files, log, 'quorum-state', content)
+  const plane = new LocalControlPlane({
+    config: configOf({
+      'log.dirs': '/data',
+      'process.roles': 'broker,controller',
+      listeners: 'PLAINTEXT://n1:9092,CONTROLLER://n1:9093',
+      'controller.listener.names': 'CONTROLLER',
+      'controller.quorum.voters': voters,
+    }),
+    platform,
+    logger: silentLogger,
+    incarnationId: platform.random.uuid(),
+    loadPeerServices: async () => ({ network, messages: await loadNodeMessages() }),
+    openRaftStorage: (request) =>
+      openDurableStorage({ ...request, files, timers, openStore: async () => new MemoryStore() }),
+    scheduleSync: (work) => work(),
+  })
+  return { files, identity: await plane.identify().finally(() => plane.stop()) }
+}
+
+describe('a node with other voters', () => {
+  test('keeps a damaged metadata log aside, and joins under a new directory id without a vote', async () => {
+    const { files, identity } = await startWith(Buffer.from('damaged'))
+    expect(identity).toMatchObject({ clusterId: 'ours', voters: [] })
+    expect(identity?.metadataDirectoryId).not.toBe(directoryId)
+    expect(await files.kindOf(log)).toBeUndefined()
+    const [cut] = (await files.list('/data/cut-records'))!
+    const kept = join('/data/cut-records', cut!.name, '__cluster_metadata-0', 'quorum-state')
+    expect(String(await files.readFile(kept, 100))).toBe('damaged')
+  })
+
+  test('gives up its vote when its metadata log is missing', async () => {
+    const { identity } = await startWith(undefined)
+    expect(identity?.voters).toEqual([])
+    expect(identity?.metadataDirectoryId).not.toBe(directoryId)
+  })
+
+  test('refuses a metadata log of a newer release', async () => {
+    await expect(startWith(seal([9]))).rejects.toThrow('newer version')
+  })
+})
+
+test('the only voter leaves a damaged metadata log where it is', async () => {
+  const { files, identity } = await startWith(Buffer.from('damaged'), '1@n1:9093')
+  expect(identity).toMatchObject({ metadataDirectoryId: directoryId, voters: undefined })
+  expect(await files.kindOf(`${log}/quorum-state`)).toBe('file')
+})
