@@ -34,6 +34,7 @@ import { type ClusterView, registeredFeatures } from './peers/login-requirement.
 import { NodePeers, type PeerServices, type StartingIdentity } from './peers/node-peers.ts'
 import { type OpenedPeerServices, openPeerServices } from './peers/peer-services.ts'
 import { countingRaftMessages } from './peers/probe.ts'
+import { RollbackGuard } from './peers/rollback-guard.ts'
 import {
   type CommitListener,
   LocalQuorum,
@@ -273,6 +274,12 @@ export class LocalControlPlane implements ControlPlane {
 
   /** Routes peer requests and liveness events to the quorum. */
   async #join(peers: NodePeers, raft: RaftNode, quorum: LocalQuorum, clusterId: string): Promise<void> {
+    const { logger } = this.#options
+    peers.transport.rollbacks = new RollbackGuard({
+      image: () => quorum.image,
+      lastIndex: () => raft.state.lastIndex,
+      logger,
+    })
     peers.findLeaderFor(raft)
     await peers.forgetForming()
     peers.formatted(clusterId, raft.state.membership.voters)

@@ -31,6 +31,7 @@ export interface RaftMessage {
   readonly fromDirectoryId: string
   readonly to: number
   readonly term: number
+  readonly reachedIndex?: number
   readonly body?: keyof RaftBodies
   readonly preVote?: RaftBodies['preVote']
   readonly vote?: RaftBodies['vote']

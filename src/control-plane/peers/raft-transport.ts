@@ -15,6 +15,7 @@ import type { AcceptedStreams } from './accepted-streams.ts'
 import { helloTo, type NodeIdentity, rescueRefusalOf } from './identity.ts'
 import { PeerLink } from './peer-link.ts'
 import { fromWire, toWire } from './raft-codec.ts'
+import type { RollbackGuard } from './rollback-guard.ts'
 import type { SilenceWatch } from './silence-watch.ts'
 
 export interface PeerTransportOptions {
@@ -71,6 +72,8 @@ interface LinkEvents {
 
 /** Raft's messages over streams between nodes. */
 export class PeerTransport implements RaftTransport {
+  /** Set once the metadata log is open. */
+  rollbacks: RollbackGuard | undefined
   readonly #options: PeerTransportOptions
   readonly #peers = new Map<NodeId, Peer>()
   /** Addresses from leader hints and bootstrap servers. */
@@ -154,11 +157,13 @@ export class PeerTransport implements RaftTransport {
       if (refusal !== undefined) throw new RpcError('refused-by-peer', refusal)
       if (own.term) this.#acceptedTerm = message.term
     }
-    this.#receiver?.onMessage(fromWire(message))
+    if (this.rollbacks?.admits(message.reachedIndex ?? 0) !== false) this.#receiver?.onMessage(fromWire(message))
   }
 
   send(message: Message): void {
-    const bytes = this.#options.messages.peerMessage.encode({ raft: toWire(message) })
+    const reachedIndex = this.rollbacks?.reachedIndexFor(message)
+    const raft = reachedIndex ? { ...toWire(message), reachedIndex } : toWire(message)
+    const bytes = this.#options.messages.peerMessage.encode({ raft })
     const peer = this.#peers.get(message.to)
     // A peer that has moved may still have a stream to this node. Use that, for snapshots too.
     if (peer === undefined || (!peer.converse.isOpen && this.#options.accepted.isOpenTo(message.to))) {
