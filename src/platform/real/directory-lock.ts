@@ -11,6 +11,7 @@ import { lstat, readdir, readFile, realpath, rename, rm, writeFile } from 'node:
 import { join } from 'node:path'
 import { DirectoryLockedError, FileError, systemCodeOf } from '../errors.ts'
 import type { DirectoryLock } from '../ports.ts'
+import { patiently } from './busy-files.ts'
 import { fileErrorOfLevel, loadLevel } from './level.ts'
 import { fillWithRandomBytes } from './random-bytes.ts'
 
@@ -20,6 +21,8 @@ interface Holder {
   readonly startTime: string
   /** Changes with each boot; empty where the system doesn't tell. */
   readonly bootId: string
+  /** `startedAtMs` of the holder. Releases up to 0.4.0 don't write it. */
+  readonly startedAtMs: number | undefined
   /** Different for each lock ever taken. */
   readonly token: string
 }
@@ -30,6 +33,10 @@ const databaseName = '.rookery-lock'
 const draftName = /^\.lock(?:\.[0-9a-f]+(?:-takeover)?)+$/
 /** LevelDB's files, except `LOCK`. */
 const levelFileName = /^(?:CURRENT|LOG|LOG\.old|MANIFEST-\d+|\d+\.(?:log|ldb|sst|dbtmp))$/
+
+/** The start of this process on the system's monotonic clock, the same on all its threads. Tells it from an earlier one with its pid. */
+const startedAtMs = Math.round(Number(process.hrtime.bigint()) / 1e6 - process.uptime() * 1000)
+const startToleranceMs = 1000
 
 /** Folders locked by this process, by real path. In the process, not in the platform: two platforms share the disk. */
 const lockedHere = new Set<string>()
@@ -56,7 +63,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   }
   let released: Promise<void> | undefined
   const removeHolder = async () => {
-    if (isNamed) await rm(join(folder, lockName), { force: true })
+    if (isNamed) await patiently(() => rm(join(folder, lockName), { force: true }))
   }
   return { release: () => (released ??= attempt(path, () => removeHolder().finally(unlock))) }
 }
@@ -81,10 +88,23 @@ async function lockInKernel(path: string, location: string) {
   }
 }
 
-/** The process that holds the lock of a folder at the moment; undefined when none does. Changes nothing. */
+/** The process that holds the lock of a folder at the moment; undefined when none does. */
 export async function directoryLockHolder(path: string): Promise<number | undefined> {
   const holder = await attempt(path, () => readHolder(join(path, lockName)))
-  return typeof holder === 'object' && isAlive(holder) ? holder.pid : undefined
+  if (typeof holder !== 'object' || !isAlive(holder)) return undefined
+  // Without /proc, as on macOS and Windows, the process may only have got a dead holder's pid.
+  return holder.startTime !== '' || (await isStillHeld(path, holder)) ? holder.pid : undefined
+}
+
+/** Asks the kernel. True if it can't tell. */
+async function isStillHeld(path: string, holder: Holder): Promise<boolean> {
+  // The attempt would drop the lock of another thread.
+  if (holder.pid === process.pid) return Math.abs((holder.startedAtMs ?? startedAtMs) - startedAtMs) < startToleranceMs
+  const location = join(path, databaseName)
+  if ((await lstat(location).catch(() => undefined)) === undefined) return true
+  const database = await lockInKernel(path, location).catch(() => undefined)
+  await database?.close()
+  return database === undefined
 }
 
 /** Returns false, and writes nothing, if `.lock` is another program's. */
@@ -93,11 +113,17 @@ async function writeHolder(folder: string): Promise<boolean> {
   const token = Buffer.alloc(9)
   fillWithRandomBytes(token)
   const { pid } = process
-  const holder: Holder = { pid, startTime: statusOf(pid).startTime, bootId: bootId(), token: token.toString('hex') }
+  const holder: Holder = {
+    pid,
+    startTime: statusOf(pid).startTime,
+    startedAtMs,
+    bootId: bootId(),
+    token: token.toString('hex'),
+  }
   const draft = join(folder, `${lockName}.${holder.token}`)
   try {
     await writeFile(draft, JSON.stringify(holder))
-    await rename(draft, join(folder, lockName))
+    await patiently(() => rename(draft, join(folder, lockName)))
   } finally {
     await removeFiles(folder, async (name) => draftName.test(name) && !(await isForeign(join(folder, name))))
   }
@@ -114,7 +140,8 @@ async function isForeign(path: string): Promise<boolean> {
 }
 
 async function removeFiles(folder: string, isOwn: (name: string) => boolean | Promise<boolean>): Promise<void> {
-  for (const name of await readdir(folder)) if (await isOwn(name)) await rm(join(folder, name), { force: true })
+  for (const name of await readdir(folder))
+    if (await isOwn(name)) await patiently(() => rm(join(folder, name), { force: true }))
 }
 
 async function readHolder(path: string): Promise<Holder | 'missing' | 'unreadable'> {
@@ -127,14 +154,22 @@ async function readHolder(path: string): Promise<Holder | 'missing' | 'unreadabl
     throw error
   }
   try {
-    const { pid, startTime, bootId, token } = JSON.parse(text) as Record<string, unknown>
+    const { pid, startTime, startedAtMs, bootId, token } = JSON.parse(text) as Record<string, unknown>
     const isWhole =
       Number.isSafeInteger(pid) &&
       typeof startTime === 'string' &&
       typeof bootId === 'string' &&
       typeof token === 'string' &&
       /^[0-9a-f]+$/.test(token)
-    return isWhole ? { pid: pid as number, startTime, bootId, token } : 'unreadable'
+    return isWhole
+      ? {
+          pid: pid as number,
+          startTime,
+          startedAtMs: typeof startedAtMs === 'number' ? startedAtMs : undefined,
+          bootId,
+          token,
+        }
+      : 'unreadable'
   } catch {
     return 'unreadable' // not JSON: cut short by a loss of power, or not ours
   }

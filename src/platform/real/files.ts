@@ -5,8 +5,9 @@ import { assert } from '../../base/index.ts'
 import { FileError, isOutOfFiles, systemCodeOf } from '../errors.ts'
 import type { DirectoryEntry, DirectoryLock, FileHandle, FileStat, Files, OpenMode } from '../ports.ts'
 import { BlockingReads } from './blocking-reads.ts'
+import { isBusy, patiently, patientlySync } from './busy-files.ts'
 import { lockDirectory } from './directory-lock.ts'
-import { nativeTimers, sleep } from './native-timers.ts'
+import { nativeTimers } from './native-timers.ts'
 import { maxOpenFiles } from './open-file-limit.ts'
 
 const { O_CREAT, O_DIRECT, O_DSYNC, O_RDONLY, O_RDWR } = fs.constants
@@ -49,7 +50,8 @@ export class RealFiles implements Files {
 
   openSync(path: string, mode: OpenMode): FileHandle {
     try {
-      return new RealFileHandle(path, fs.openSync(checked(path), openFlags[mode]), this.#blocking)
+      const fd = patientlySync(() => fs.openSync(checked(path), openFlags[mode]))
+      return new RealFileHandle(path, fd, this.#blocking)
     } catch (error) {
       throw failure('open', path, error)
     }
@@ -149,12 +151,12 @@ export class RealFiles implements Files {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return call('rename', from, (done) => fs.rename(checked(from), checked(to), done))
+    return patiently(() => call('rename', from, (done) => fs.rename(checked(from), checked(to), done)))
   }
 
   renameSync(from: string, to: string): void {
     try {
-      fs.renameSync(checked(from), checked(to))
+      patientlySync(() => fs.renameSync(checked(from), checked(to)))
     } catch (error) {
       throw failure('rename', from, error)
     }
@@ -162,21 +164,23 @@ export class RealFiles implements Files {
 
   remove(path: string): Promise<void> {
     // Every replaced file comes here for a leftover that is mostly missing, and an error costs a stack trace.
-    return call('remove', path, (done) =>
-      fs.unlink(checked(path), (error) => done(isMissingCode(error?.code) ? null : error)),
+    return patiently(() =>
+      call('remove', path, (done) =>
+        fs.unlink(checked(path), (error) => done(isMissingCode(error?.code) ? null : error)),
+      ),
     )
   }
 
   async removeDirectory(path: string): Promise<void> {
     try {
-      await call('remove', path, (done) => fs.rmdir(checked(path), done))
+      await patiently(() => call('remove', path, (done) => fs.rmdir(checked(path), done)))
     } catch (error) {
       if (!isMissing(error) && !(error instanceof FileError && error.systemCode === 'ENOTEMPTY')) throw error
     }
   }
 
   removeTree(path: string): Promise<void> {
-    return call('remove', path, (done) => fs.rm(checked(path), { recursive: true, force: true }, done))
+    return patiently(() => call('remove', path, (done) => fs.rm(checked(path), { recursive: true, force: true }, done)))
   }
 
   async syncDirectory(path: string): Promise<void> {
@@ -208,21 +212,10 @@ export class RealFiles implements Files {
   }
 }
 
-/** Time limit and retry interval of an open that hits the open-file limit. */
-const openPatienceMs = 5000
-const openAgainMs = 20
-
-/** Opens a file, retrying while the process or system is at its open-file limit. */
-async function openSoon(operation: string, path: string, flags: number): Promise<number> {
-  const deadlineMs = nativeTimers.monotonicMs() + openPatienceMs
-  for (;;) {
-    try {
-      return await call<number>(operation, path, (done) => fs.open(path, flags, done))
-    } catch (error) {
-      if (!isOutOfFiles(error) || nativeTimers.monotonicMs() >= deadlineMs) throw error
-      await sleep(openAgainMs)
-    }
-  }
+/** Opens a file, retrying while it is busy, or the process or system is at its open-file limit. */
+function openSoon(operation: string, path: string, flags: number): Promise<number> {
+  const open = () => call<number>(operation, path, (done) => fs.open(path, flags, done))
+  return patiently(open, (error) => isOutOfFiles(error) || isBusy(error))
 }
 
 class RealFileHandle implements FileHandle {

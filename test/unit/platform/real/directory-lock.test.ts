@@ -69,6 +69,22 @@ test('a pid that another process has now does not hold a lock', async () => {
   }
 })
 
+test("without /proc, the kernel's lock tells a holder from a process that has only its pid", async () => {
+  const holder = spawn(process.execPath, [holderProgram, folder], { stdio: ['ignore', 'pipe', 'inherit'] })
+  onTestFinished(() => void holder.kill('SIGKILL'))
+  await once(holder.stdout, 'data')
+  const path = join(folder, '.lock')
+  const content = { ...JSON.parse(readFileSync(path, 'utf8')), startTime: '', bootId: '' }
+  writeFileSync(path, JSON.stringify(content))
+  await expect(files.lockDirectory(folder)).rejects.toMatchObject({ holderPid: holder.pid })
+  holder.kill('SIGKILL')
+  await once(holder, 'exit')
+  for (const pid of [process.ppid, process.pid]) {
+    writeFileSync(path, JSON.stringify({ ...content, pid, startedAtMs: content.startedAtMs + 60_000 }))
+    await (await files.lockDirectory(folder)).release()
+  }
+})
+
 test.each([
   ['nothing', ''],
   ['half a holder', '{"pid": 12'],
