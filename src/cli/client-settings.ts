@@ -15,10 +15,14 @@ export type Target = Pick<ClusterOptions, 'platform' | 'bootstrapServers' | 'cli
 
 /** Finds out where and how a command connects. Throws `ConfigError`, `UsageError`. */
 export async function targetOf({ bootstrapServer, commandConfig, clientProperties }: TargetOptions): Promise<Target> {
-  const platform = createRealPlatform()
+  const real = createRealPlatform()
   const properties = clientProperties ?? (await readProperties(commandConfig || undefined))
   const settings = properties.size === 0 ? undefined : await parse(properties, commandConfig)
-  const addresses = bootstrapServer ?? settings?.bootstrapServers?.replace(/[\w-]+:\/\//g, '') ?? 'localhost:9092'
+  const given = bootstrapServer ?? settings?.bootstrapServers?.replace(/[\w-]+:\/\//g, '')
+  const isInImage = given === undefined && Boolean(process.env.ROOKERY_IMAGE_LOG_DIRS)
+  const own = isInImage ? (await import('./container-target.ts')).containerTarget(real.network) : undefined
+  const addresses = given ?? own?.bootstrapServers ?? 'localhost:9092'
+  const platform = own === undefined ? real : { ...real, network: own.network }
   try {
     const surroundings = { files: platform.files, nowMs: platform.clock.now(), listens: false }
     const identity = settings?.tls && (await loadTlsIdentity(settings.tls, surroundings))

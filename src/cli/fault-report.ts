@@ -61,8 +61,11 @@ function adviceFor({ path, operation, systemCode, message }: FileError): string 
     case 'EROFS':
       return `The disk of ${path} is read-only: make it writable, or ${remedy}`
     case 'EACCES':
-    case 'EPERM':
-      return `This user may not ${operation} ${path}: ${remedy}`
+    case 'EPERM': {
+      const userId = process.getuid?.()
+      const chown = userId ? `give the data directory to user id ${userId} with chown -R ${userId} DIR, or ` : ''
+      return `This user may not ${operation} ${path}: ${chown}${remedy}`
+    }
     case 'ENOSPC':
     case 'EDQUOT':
       return `The disk is full: cannot ${operation} ${path}`
