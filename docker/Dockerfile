@@ -1,7 +1,7 @@
 # Rookery in a container. From the root of the repository:
 #
 #   docker build -f docker/Dockerfile -t rookery .
-#   docker run -p 9092:9092 -v rookery:/var/lib/rookery rookery
+#   docker run -p 9092:9092 --stop-timeout 120 -v rookery:/var/lib/rookery rookery
 #
 # Settings come as ROOKERY_ or KAFKA_ variables (ROOKERY_LOG_RETENTION_MS=...), or from a file that is mounted: rookery start --config FILE.
 
@@ -35,7 +35,8 @@ COPY docker/rookery /usr/local/bin/rookery
 COPY docker/link-kafka-tools link-kafka-tools
 RUN sh link-kafka-tools
 # The other folders are those of Kafka's images. A new volume takes the owner of the folder that it is mounted on.
-RUN install -d -o 10001 -g 10001 /var/lib/rookery \
+# Group 0 may write, because OpenShift runs an image with that group and any user id.
+RUN install -d -o 10001 -g 0 -m 775 /var/lib/rookery \
     /var/lib/kafka /var/lib/kafka/data /bitnami /bitnami/kafka /bitnami/kafka/data /tmp/kraft-combined-logs /tmp/kafka-logs
 USER 10001:10001
 VOLUME /var/lib/rookery

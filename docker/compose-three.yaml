@@ -5,7 +5,7 @@
 x-node: &node # The first node builds the image for all. Parallel builds of one tag collide.
   image: rookery
   pull_policy: never
-  stop_grace_period: 30s
+  stop_grace_period: 2m
   restart: unless-stopped
 
 x-settings: &settings

@@ -16,8 +16,8 @@ services:
       - "127.0.0.1:9092:9092"
     volumes:
       - data:/var/lib/rookery
-    # A node hands over and closes its logs in order: longer than the ten seconds that are the default.
-    stop_grace_period: 30s
+    # A large node needs that long to hand over its partitions and close its logs.
+    stop_grace_period: 2m
     restart: unless-stopped
 
 volumes:

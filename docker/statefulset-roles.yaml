@@ -1,11 +1,33 @@
-# Three controllers and three brokers in Kubernetes: kubectl apply -f docker/statefulset-roles.yaml. Clients in the cluster use
-# rookery-bootstrap:9092.
+# Three controllers and three brokers in Kubernetes: kubectl apply -f docker/statefulset-roles.yaml. Clients use rookery-bootstrap:9092.
+# Generated from docker/chart by: npm test -- test/interop/helm-chart.test.ts --update
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: rookery-controller
+spec:
+  # Two of three are a quorum, and take records.
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: rookery-controller
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: rookery-broker
+spec:
+  # Two of three are a quorum, and take records.
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: rookery-broker
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: rookery-controller
 spec:
-  # Names of single pods. A new quorum forms itself before any pod is ready: the names have to be known by then.
+  # Names of single pods. A new cluster forms before any pod is ready, so the names must resolve by then.
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
@@ -19,7 +41,7 @@ kind: Service
 metadata:
   name: rookery-broker
 spec:
-  # Names of single pods, which clients are told.
+  # Names of single pods. A new cluster forms before any pod is ready, so the names must resolve by then.
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
@@ -32,23 +54,15 @@ apiVersion: v1
 kind: Service
 metadata:
   name: rookery-bootstrap
+  annotations:
+    # The chart refuses an upgrade that would change it.
+    rookery/quorum: PLAINTEXT 1@rookery-controller-0.rookery-controller:9093,2@rookery-controller-1.rookery-controller:9093,3@rookery-controller-2.rookery-controller:9093
 spec:
   selector:
     app: rookery-broker
   ports:
     - name: kafka
       port: 9092
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: rookery-controller
-spec:
-  # Two of three are a quorum.
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app: rookery-controller
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -57,7 +71,7 @@ metadata:
 spec:
   serviceName: rookery-controller
   replicas: 3
-  # One after the other, the first would wait for ever for the others that it needs to be ready.
+  # No pod is ready without a quorum, so the first must not hold up the others.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -72,17 +86,19 @@ spec:
     spec:
       # The variables of a Service named rookery-... look like settings.
       enableServiceLinks: false
-      # The preStop hook's wait, and 30 s to stop.
-      terminationGracePeriodSeconds: 330
       securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
         runAsNonRoot: true
         runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        # Otherwise every start walks through all files of the volume.
-        fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      volumes:
+        - name: tmp
+          emptyDir: {}
+      # The preStop hook's wait, and two minutes to stop.
+      terminationGracePeriodSeconds: 420
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -94,43 +110,49 @@ spec:
                     app: rookery-controller
       containers:
         - name: rookery
-          image: rookery
-          # For an image without a tag the default is Always, which fails for one that was loaded onto the node.
+          image: "rookery"
           imagePullPolicy: IfNotPresent
-          # No limits: throttling delays heartbeats, and the page cache counts as the container's memory.
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           resources:
             requests:
               cpu: 250m
               memory: 512Mi
-          # Pods are counted from 0, nodes from 1.
           command:
             - sh
             - -ec
             - |
-              export ROOKERY_NODE_ID=$((${HOSTNAME##*-} + 1))
+              ordinal=${HOSTNAME##*-}
+              export ROOKERY_NODE_ID=$((ordinal + 1))
               export ROOKERY_ADVERTISED_LISTENERS=CONTROLLER://$HOSTNAME.rookery-controller:9093
               exec rookery start
           env:
-            - name: ROOKERY_PROCESS_ROLES
-              value: controller
-            - name: ROOKERY_CONTROLLER_QUORUM_VOTERS
-              value: 1@rookery-controller-0.rookery-controller:9093,2@rookery-controller-1.rookery-controller:9093,3@rookery-controller-2.rookery-controller:9093
+            # Clients in other namespaces need it in the advertised name.
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
             - name: ROOKERY_CONTROLLER_LISTENER_NAMES
-              value: CONTROLLER
-            - name: ROOKERY_LISTENERS
-              value: CONTROLLER://0.0.0.0:9093
-            # The controller that leads decides by its own: they are the same on all nodes.
+              value: "CONTROLLER"
+            - name: ROOKERY_CONTROLLER_QUORUM_VOTERS
+              value: "1@rookery-controller-0.rookery-controller:9093,2@rookery-controller-1.rookery-controller:9093,3@rookery-controller-2.rookery-controller:9093"
             - name: ROOKERY_DEFAULT_REPLICATION_FACTOR
               value: "3"
-            - name: ROOKERY_MIN_INSYNC_REPLICAS
-              value: "2"
-            - name: ROOKERY_LOG_DIRS
-              value: /var/lib/rookery/data
-            - name: ROOKERY_HTTP_PORT
-              value: "9644"
-            # Probes come from outside the pod.
             - name: ROOKERY_HTTP_HOST
               value: "::"
+            - name: ROOKERY_HTTP_PORT
+              value: "9644"
+            - name: ROOKERY_LISTENERS
+              value: "CONTROLLER://0.0.0.0:9093"
+            - name: ROOKERY_LOG_DIRS
+              value: "/var/lib/rookery/data"
+            - name: ROOKERY_MIN_INSYNC_REPLICAS
+              value: "2"
+            - name: ROOKERY_PROCESS_ROLES
+              value: "controller"
           ports:
             - name: controller
               containerPort: 9093
@@ -158,19 +180,11 @@ spec:
             preStop:
               exec:
                 command: [sh, -c, "rookery health --wait 10 && rookery health --rolling --wait 290"]
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/rookery
             - name: tmp
               mountPath: /tmp
-      volumes:
-        - name: tmp
-          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data
@@ -180,17 +194,6 @@ spec:
           requests:
             storage: 2Gi
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: rookery-broker
-spec:
-  # Two of three replicas take records (ROOKERY_MIN_INSYNC_REPLICAS).
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app: rookery-broker
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -198,7 +201,7 @@ metadata:
 spec:
   serviceName: rookery-broker
   replicas: 3
-  # One after the other, the first would wait for ever for the others that it needs to be ready.
+  # No pod is ready without a quorum, so the first must not hold up the others.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -213,17 +216,19 @@ spec:
     spec:
       # The variables of a Service named rookery-... look like settings.
       enableServiceLinks: false
-      # The preStop hook's wait, and 30 s to stop.
-      terminationGracePeriodSeconds: 330
       securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
         runAsNonRoot: true
         runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        # Otherwise every start walks through all files of the volume.
-        fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      volumes:
+        - name: tmp
+          emptyDir: {}
+      # The preStop hook's wait, and two minutes to stop.
+      terminationGracePeriodSeconds: 420
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -235,20 +240,23 @@ spec:
                     app: rookery-broker
       containers:
         - name: rookery
-          image: rookery
-          # For an image without a tag the default is Always, which fails for one that was loaded onto the node.
+          image: "rookery"
           imagePullPolicy: IfNotPresent
-          # No limits: throttling delays heartbeats, and the page cache counts as the container's memory.
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           resources:
             requests:
               cpu: 500m
               memory: 1Gi
-          # Pods are counted from 0, these nodes from 11.
           command:
             - sh
             - -ec
             - |
-              export ROOKERY_NODE_ID=$((${HOSTNAME##*-} + 11))
+              ordinal=${HOSTNAME##*-}
+              export ROOKERY_NODE_ID=$((ordinal + 11))
               export ROOKERY_ADVERTISED_LISTENERS=PLAINTEXT://$HOSTNAME.rookery-broker.$POD_NAMESPACE.svc:9092
               exec rookery start
           env:
@@ -257,26 +265,24 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            - name: ROOKERY_PROCESS_ROLES
-              value: broker
-            - name: ROOKERY_CONTROLLER_QUORUM_VOTERS
-              value: 1@rookery-controller-0.rookery-controller:9093,2@rookery-controller-1.rookery-controller:9093,3@rookery-controller-2.rookery-controller:9093
             - name: ROOKERY_CONTROLLER_LISTENER_NAMES
-              value: CONTROLLER
-            - name: ROOKERY_LISTENERS
-              value: PLAINTEXT://0.0.0.0:9092
-            # The controller that leads decides by its own: they are the same on all nodes.
+              value: "CONTROLLER"
+            - name: ROOKERY_CONTROLLER_QUORUM_VOTERS
+              value: "1@rookery-controller-0.rookery-controller:9093,2@rookery-controller-1.rookery-controller:9093,3@rookery-controller-2.rookery-controller:9093"
             - name: ROOKERY_DEFAULT_REPLICATION_FACTOR
               value: "3"
-            - name: ROOKERY_MIN_INSYNC_REPLICAS
-              value: "2"
-            - name: ROOKERY_LOG_DIRS
-              value: /var/lib/rookery/data
-            - name: ROOKERY_HTTP_PORT
-              value: "9644"
-            # Probes come from outside the pod.
             - name: ROOKERY_HTTP_HOST
               value: "::"
+            - name: ROOKERY_HTTP_PORT
+              value: "9644"
+            - name: ROOKERY_LISTENERS
+              value: "PLAINTEXT://0.0.0.0:9092"
+            - name: ROOKERY_LOG_DIRS
+              value: "/var/lib/rookery/data"
+            - name: ROOKERY_MIN_INSYNC_REPLICAS
+              value: "2"
+            - name: ROOKERY_PROCESS_ROLES
+              value: "broker"
           ports:
             - name: kafka
               containerPort: 9092
@@ -304,19 +310,11 @@ spec:
             preStop:
               exec:
                 command: [sh, -c, "rookery health --wait 10 && rookery health --rolling --wait 290"]
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/rookery
             - name: tmp
               mountPath: /tmp
-      volumes:
-        - name: tmp
-          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

@@ -1,10 +1,22 @@
-# Three nodes in Kubernetes: kubectl apply -f docker/statefulset.yaml. Clients in the cluster use rookery-bootstrap:9092.
+# Three nodes in Kubernetes: kubectl apply -f docker/statefulset.yaml. Clients use rookery-bootstrap:9092.
+# Generated from docker/chart by: npm test -- test/interop/helm-chart.test.ts --update
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: rookery
+spec:
+  # Two of three are a quorum, and take records.
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: rookery
+---
 apiVersion: v1
 kind: Service
 metadata:
   name: rookery
 spec:
-  # Names of single pods. A new cluster forms itself before any pod is ready: the names have to be known by then.
+  # Names of single pods. A new cluster forms before any pod is ready, so the names must resolve by then.
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
@@ -19,23 +31,15 @@ apiVersion: v1
 kind: Service
 metadata:
   name: rookery-bootstrap
+  annotations:
+    # The chart refuses an upgrade that would change it.
+    rookery/quorum: PLAINTEXT 1@rookery-0.rookery:9093,2@rookery-1.rookery:9093,3@rookery-2.rookery:9093
 spec:
   selector:
     app: rookery
   ports:
     - name: kafka
       port: 9092
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: rookery
-spec:
-  # Two of three are a quorum.
-  maxUnavailable: 1
-  selector:
-    matchLabels:
-      app: rookery
 ---
 apiVersion: apps/v1
 kind: StatefulSet
@@ -44,7 +48,7 @@ metadata:
 spec:
   serviceName: rookery
   replicas: 3
-  # One after the other, the first would wait for ever for the quorum that it needs to be ready.
+  # No pod is ready without a quorum, so the first must not hold up the others.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
@@ -59,17 +63,19 @@ spec:
     spec:
       # The variables of a Service named rookery-... look like settings.
       enableServiceLinks: false
-      # The preStop hook's wait, and 30 s to stop.
-      terminationGracePeriodSeconds: 330
       securityContext:
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        runAsGroup: 10001
         runAsNonRoot: true
         runAsUser: 10001
-        runAsGroup: 10001
-        fsGroup: 10001
-        # Otherwise every start walks through all files of the volume.
-        fsGroupChangePolicy: OnRootMismatch
         seccompProfile:
           type: RuntimeDefault
+      volumes:
+        - name: tmp
+          emptyDir: {}
+      # The preStop hook's wait, and two minutes to stop.
+      terminationGracePeriodSeconds: 420
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -81,21 +87,28 @@ spec:
                     app: rookery
       containers:
         - name: rookery
-          image: rookery
-          # For an image without a tag the default is Always, which fails for one that was loaded onto the node.
+          image: "rookery"
           imagePullPolicy: IfNotPresent
-          # No limits: throttling delays heartbeats, and the page cache counts as the container's memory.
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
           resources:
             requests:
               cpu: 500m
               memory: 1Gi
-          # Pods are counted from 0, nodes from 1.
           command:
             - sh
             - -ec
             - |
-              export ROOKERY_NODE_ID=$((${HOSTNAME##*-} + 1))
+              ordinal=${HOSTNAME##*-}
+              export ROOKERY_NODE_ID=$((ordinal + 1))
               export ROOKERY_ADVERTISED_LISTENERS=PLAINTEXT://$HOSTNAME.rookery.$POD_NAMESPACE.svc:9092
+              # Pods after the voters are only brokers.
+              if [ "$ordinal" -ge 3 ]; then
+                export ROOKERY_PROCESS_ROLES=broker ROOKERY_LISTENERS="${ROOKERY_LISTENERS%,CONTROLLER:*}"
+              fi
               exec rookery start
           env:
             # Clients in other namespaces need it in the advertised name.
@@ -103,25 +116,24 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.namespace
-            - name: ROOKERY_PROCESS_ROLES
-              value: broker,controller
-            - name: ROOKERY_CONTROLLER_QUORUM_VOTERS
-              value: 1@rookery-0.rookery:9093,2@rookery-1.rookery:9093,3@rookery-2.rookery:9093
             - name: ROOKERY_CONTROLLER_LISTENER_NAMES
-              value: CONTROLLER
-            - name: ROOKERY_LISTENERS
-              value: PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093
+              value: "CONTROLLER"
+            - name: ROOKERY_CONTROLLER_QUORUM_VOTERS
+              value: "1@rookery-0.rookery:9093,2@rookery-1.rookery:9093,3@rookery-2.rookery:9093"
             - name: ROOKERY_DEFAULT_REPLICATION_FACTOR
               value: "3"
-            - name: ROOKERY_MIN_INSYNC_REPLICAS
-              value: "2"
-            - name: ROOKERY_LOG_DIRS
-              value: /var/lib/rookery/data
-            - name: ROOKERY_HTTP_PORT
-              value: "9644"
-            # Probes come from outside the pod.
             - name: ROOKERY_HTTP_HOST
               value: "::"
+            - name: ROOKERY_HTTP_PORT
+              value: "9644"
+            - name: ROOKERY_LISTENERS
+              value: "PLAINTEXT://0.0.0.0:9092,CONTROLLER://0.0.0.0:9093"
+            - name: ROOKERY_LOG_DIRS
+              value: "/var/lib/rookery/data"
+            - name: ROOKERY_MIN_INSYNC_REPLICAS
+              value: "2"
+            - name: ROOKERY_PROCESS_ROLES
+              value: "broker,controller"
           ports:
             - name: kafka
               containerPort: 9092
@@ -151,19 +163,11 @@ spec:
             preStop:
               exec:
                 command: [sh, -c, "rookery health --wait 10 && rookery health --rolling --wait 290"]
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /var/lib/rookery
             - name: tmp
               mountPath: /tmp
-      volumes:
-        - name: tmp
-          emptyDir: {}
   volumeClaimTemplates:
     - metadata:
         name: data

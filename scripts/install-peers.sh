@@ -27,4 +27,5 @@ fi
 scripts/kafka-jars.sh
 scripts/kafka-jars.sh 3.9.1 # the last Kafka with ZooKeeper
 scripts/seaweedfs.sh
+scripts/helm.sh
 if [ "${1:-}" = --long ]; then scripts/build-apps.sh; else xargs scripts/build-apps.sh <test/apps/gate.txt; fi

@@ -1,6 +1,9 @@
+import { equal, notEqual, ok } from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { parseAllDocuments } from 'yaml'
+import { type ParsedConfig, parseConfig } from '../../src/config/index.ts'
+import { runProgram } from '../support/programs.ts'
 
 export const checkout = join(import.meta.dirname, '../..')
 
@@ -36,7 +39,10 @@ interface Container {
   readonly env: readonly {
     readonly name: string
     readonly value?: unknown
-    readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } }
+    readonly valueFrom?: {
+      readonly fieldRef?: { readonly fieldPath: string }
+      readonly secretKeyRef?: { readonly key: string }
+    }
   }[]
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[]
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[]
@@ -49,12 +55,40 @@ interface Container {
 /** The Kubernetes namespace in which the tests apply a manifest. */
 export const namespace = 'streaming'
 
-/** A container's variables, with those of the downward API. */
+/** A container's variables, with those of the downward API and references expanded. A Secret's key `k` holds `secret-k`. */
 export function variablesOf({ env }: Container): Record<string, string> {
-  const fields: Record<string, string> = { 'metadata.namespace': namespace }
-  return Object.fromEntries(
-    env.map(({ name, value, valueFrom }) => [name, `${valueFrom ? fields[valueFrom.fieldRef.fieldPath] : value}`]),
-  )
+  const fields: Record<string, string> = {
+    'metadata.namespace': namespace,
+    "metadata.labels['topology.kubernetes.io/zone']": 'zone-a',
+  }
+  const variables: Record<string, string> = {}
+  for (const { name, value, valueFrom: { fieldRef, secretKeyRef } = {} } of env) {
+    if (fieldRef !== undefined) variables[name] = fields[fieldRef.fieldPath]!
+    else if (secretKeyRef !== undefined) variables[name] = `secret-${secretKeyRef.key}`
+    else {
+      ok(typeof value === 'string', `Kubernetes takes only a string for ${name}`)
+      variables[name] = value.replace(/\$\((\w+)\)/g, (reference, other: string) => variables[other] ?? reference)
+    }
+  }
+  return variables
+}
+
+/** The settings of each pod, as its shell would give them to Rookery. A mounted file holds its own path. */
+export async function podConfigs({ metadata, spec }: StatefulSet): Promise<ParsedConfig[]> {
+  const container = spec.template.spec.containers[0]!
+  const [shell, flags, script] = container.command
+  const shown = script!.replace('exec rookery start', 'exec env')
+  notEqual(shown, script)
+  const configs: ParsedConfig[] = []
+  for (let ordinal = 0; ordinal < spec.replicas; ordinal++) {
+    const given = { ...imageVariables(), ...variablesOf(container), HOSTNAME: `${metadata.name}-${ordinal}` }
+    const { exitCode, stdout, output } = await runProgram(shell!, [flags!, shown], { env: given })
+    equal(exitCode, 0, output)
+    const lines = stdout.split('\n').filter((line) => line.startsWith('ROOKERY_'))
+    const env = Object.fromEntries(lines.map((line) => line.split(/=(.*)/s)))
+    configs.push(parseConfig({ env, readFile: (path) => path }))
+  }
+  return configs
 }
 
 interface KubernetesObject<Spec> {

@@ -16,6 +16,7 @@ export type PeerName =
   | 'prometheus'
   | 'protoc'
   | 'seaweedfs'
+  | 'helm'
   | 'kafka'
   | 'kafka-compiled'
   | 'namespaces'
@@ -62,7 +63,8 @@ export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
   if (name === 'apps' || name === 'all-apps') return findApps(name)
   if (name === 'prlimit') return findPrlimit()
   if (name === 'protoc') return findProtoc()
-  if (name === 'seaweedfs') return findSeaweedFs()
+  if (name === 'seaweedfs') return findInCache('seaweedfs', 'weed')
+  if (name === 'helm') return findInCache('helm', 'helm')
   if (
     name === 'kcat' ||
     name === 'chromium' ||
@@ -127,9 +129,10 @@ function findProtoc(): Peer | MissingPeer {
   return { missing: 'protoc', remedy: 'apt-get install protobuf-compiler libprotobuf-dev' }
 }
 
-function findSeaweedFs(): Peer | MissingPeer {
-  const command = join(import.meta.dirname, '../../node_modules/.cache/seaweedfs/bin/weed')
-  return existsSync(command) ? { command, args: [] } : { missing: 'SeaweedFS', remedy: 'scripts/seaweedfs.sh' }
+/** A program that the script of the same name installs. */
+function findInCache(name: string, program: string): Peer | MissingPeer {
+  const command = join(import.meta.dirname, `../../node_modules/.cache/${name}/bin/${program}`)
+  return existsSync(command) ? { command, args: [] } : { missing: name, remedy: `scripts/${name}.sh` }
 }
 
 /** The tests in test/apps need their programs, kcat and Apache Kafka's tools. Returns the tools. `apps` are those of gate.txt. */

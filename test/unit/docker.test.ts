@@ -10,11 +10,10 @@ import {
   instructions,
   manifestsOf,
   namespace,
+  podConfigs,
   readDockerFile as read,
   type StatefulSet,
-  variablesOf,
 } from '../deploy/docker-files.ts'
-import { runProgram } from '../support/programs.ts'
 import { root } from '../support/readme.ts'
 
 // As far as it goes without a container engine: what is in the files is read as Rookery, and sh, would read it.
@@ -27,6 +26,7 @@ interface Service {
   readonly image: string
   readonly build?: unknown
   readonly pull_policy?: string
+  readonly stop_grace_period: string
   readonly ports: readonly string[]
   readonly volumes: readonly string[]
 }
@@ -61,7 +61,7 @@ describe('the image', () => {
   test('runs as a user that is not root, and owns its data only', () => {
     const [user] = instructions().filter(({ name }) => name === 'USER')
     expect(user!.rest).toMatch(/^[1-9]\d*:[1-9]\d*$/)
-    expect(read('Dockerfile')).toContain(`install -d -o ${user!.rest.replace(':', ' -g ')} /var/lib/rookery`)
+    expect(read('Dockerfile')).toContain(`install -d -o ${user!.rest.split(':')[0]} -g 0 -m 775 /var/lib/rookery`)
     expect(statSync(join(root, 'docker/rookery')).mode & 0o111).toBe(0o111)
   })
 
@@ -133,13 +133,17 @@ describe.each([
   })
 })
 
-test.each(['compose.yaml', 'compose-three.yaml', 'compose-roles.yaml'])('%s builds the image once', (name) => {
-  const [first, ...others] = Object.values(composeOf(name).services)
-  expect(first!.build).toBeDefined()
-  for (const other of others) {
-    expect([other.image, other.build, other.pull_policy]).toEqual([first!.image, undefined, 'never'])
-  }
-})
+test.each(['compose.yaml', 'compose-three.yaml', 'compose-roles.yaml'])(
+  '%s builds the image once, and gives a node time to stop',
+  (name) => {
+    const [first, ...others] = Object.values(composeOf(name).services)
+    expect(first!.build).toBeDefined()
+    for (const service of [first!, ...others]) expect(service.stop_grace_period).toBe('2m')
+    for (const other of others) {
+      expect([other.image, other.build, other.pull_policy]).toEqual([first!.image, undefined, 'never'])
+    }
+  },
+)
 
 test("compose-prometheus.yaml pins Prometheus' version", () => {
   expect(composeOf('compose-prometheus.yaml').services.prometheus!.image).toMatch(/:v\d+\.\d+\.\d+$/)
@@ -168,27 +172,7 @@ function expectSafe({ spec }: StatefulSet): void {
   const hook = container!.lifecycle.preStop.exec.command.at(-1)!
   for (const command of hook.split(' && ')) expectKnown(command.split(' ').slice(1))
   const waitSeconds = hook.match(/(?<=--wait )\d+/g)!.reduce((sum, seconds) => sum + Number(seconds), 0)
-  expect(pod.terminationGracePeriodSeconds).toBeGreaterThan(waitSeconds)
-}
-
-/** The settings of each pod, as its shell would give them to Rookery. */
-async function configsOf({ metadata, spec }: StatefulSet): Promise<ParsedConfig[]> {
-  const [container] = spec.template.spec.containers
-  // A string each: anything else is refused by Kubernetes.
-  expect(container!.env.every(({ value, valueFrom }) => typeof value === 'string' || valueFrom)).toBe(true)
-  const environment = variablesOf(container!)
-  const configs: ParsedConfig[] = []
-  for (let ordinal = 0; ordinal < spec.replicas; ordinal++) {
-    const [shell, flags, script] = container!.command
-    const shown = script!.replace('exec rookery start', 'exec env')
-    expect(shown).not.toBe(script)
-    const env = { ...environment, HOSTNAME: `${metadata.name}-${ordinal}` }
-    const { exitCode, stdout, output } = await runProgram(shell!, [flags!, shown], { env })
-    expect(exitCode, output).toBe(0)
-    const lines = stdout.split('\n').filter((line) => line.startsWith('ROOKERY_'))
-    configs.push(configOf(Object.fromEntries(lines.map((line) => line.split(/=(.*)/s) as [string, string]))))
-  }
-  return configs
+  expect(pod.terminationGracePeriodSeconds).toBeGreaterThanOrEqual(waitSeconds + 120)
 }
 
 describe('statefulset.yaml', () => {
@@ -197,12 +181,12 @@ describe('statefulset.yaml', () => {
 
   test('is well-formed, starts all pods at once and as a user that is not root', () => {
     expect(errors).toEqual([])
-    expect(objects.map(({ kind }) => kind)).toEqual(['Service', 'Service', 'PodDisruptionBudget', 'StatefulSet'])
+    expect(objects.map(({ kind }) => kind)).toEqual(['PodDisruptionBudget', 'Service', 'Service', 'StatefulSet'])
     expectSafe(set)
   })
 
   test('gives each pod the settings of its voter', async () => {
-    const configs = await configsOf(set)
+    const configs = await podConfigs(set)
     expect(configs.map(({ nodeId }) => nodeId)).toEqual([1, 2, 3])
     configs.forEach(({ quorumVoters, listeners, controllerListeners, unused }, ordinal) => {
       expect(unused).toEqual([])
@@ -272,8 +256,15 @@ describe('statefulset-roles.yaml', () => {
 
   test('is well-formed, starts all pods at once and as a user that is not root', () => {
     expect(errors).toEqual([])
-    const sets = ['PodDisruptionBudget', 'StatefulSet']
-    const kinds = ['Service', 'Service', 'Service', ...sets, ...sets]
+    const kinds = [
+      'PodDisruptionBudget',
+      'PodDisruptionBudget',
+      'Service',
+      'Service',
+      'Service',
+      'StatefulSet',
+      'StatefulSet',
+    ]
     expect(objects.map(({ kind }) => kind)).toEqual(kinds)
     for (const set of [controllers, brokers]) {
       expectSafe(set)
@@ -286,8 +277,8 @@ describe('statefulset-roles.yaml', () => {
     const voters = [0, 1, 2].map((ordinal) => {
       return { nodeId: ordinal + 1, host: `rookery-controller-${ordinal}.rookery-controller`, port: 9093 }
     })
-    const asControllers = await configsOf(controllers)
-    const asBrokers = await configsOf(brokers)
+    const asControllers = await podConfigs(controllers)
+    const asBrokers = await podConfigs(brokers)
     expect(asControllers.map(({ nodeId }) => nodeId as number)).toEqual([1, 2, 3])
     expect(asBrokers.map(({ nodeId }) => nodeId as number)).toEqual([11, 12, 13])
     for (const config of [...asControllers, ...asBrokers]) {

@@ -1,0 +1,162 @@
+{{/* The StatefulSets, as a JSON array. Brokers come last. */}}
+{{- define "rookery.sets" -}}
+{{- $name := .Release.Name -}}
+{{- if .Values.controllers.separate -}}
+  {{- $controllers := dict "name" (print $name "-controller") "isController" true "firstId" 1 -}}
+  {{- $brokers := dict "name" (print $name "-broker") "isBroker" true "firstId" 11 -}}
+  {{- list (merge $controllers .Values.controllers) (merge $brokers .Values.brokers) | toJson -}}
+{{- else -}}
+  {{- list (merge (dict "name" $name "isController" true "isBroker" true "firstId" 1) .Values.brokers) | toJson -}}
+{{- end -}}
+{{- end -}}
+
+{{/* The security protocol of all listeners. */}}
+{{- define "rookery.protocol" -}}
+{{- if .Values.logins.secret }}SASL_{{ end }}{{ if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end -}}
+{{- end -}}
+
+{{/* The end of the controllers' host names. A wildcard in a certificate needs at least two labels after it. */}}
+{{- define "rookery.controllerDomain" -}}
+{{- (include "rookery.sets" . | fromJsonArray | first).name }}{{ if .Values.tls.secret }}.{{ .Release.Namespace }}.svc{{ end -}}
+{{- end -}}
+
+{{- define "rookery.voters" -}}
+{{- $set := include "rookery.sets" . | fromJsonArray | first -}}
+{{- range $i := until (int .Values.controllers.count) -}}
+  {{- if $i }},{{ end }}{{ add1 $i }}@{{ $set.name }}-{{ $i }}.{{ include "rookery.controllerDomain" $ }}:9093
+{{- end -}}
+{{- end -}}
+
+{{/* The variables with the settings of one StatefulSet. Takes `root` and `set`. */}}
+{{- define "rookery.settings" -}}
+{{- $values := .root.Values -}}
+{{- $protocol := include "rookery.protocol" .root -}}
+{{- $roles := list -}}
+{{- $listeners := list -}}
+{{- if .set.isBroker -}}
+  {{- $roles = append $roles "broker" -}}
+  {{- $listeners = append $listeners (print $protocol "://0.0.0.0:9092") -}}
+  {{- if $values.external.type }}{{ $listeners = append $listeners "EXTERNAL://0.0.0.0:9094" }}{{ end -}}
+{{- end -}}
+{{- if .set.isController -}}
+  {{- $roles = append $roles "controller" -}}
+  {{- $listeners = append $listeners "CONTROLLER://0.0.0.0:9093" -}}
+{{- end -}}
+{{- $own := dict
+  "process.roles" (join "," $roles)
+  "listeners" (join "," $listeners)
+  "controller.listener.names" "CONTROLLER"
+  "controller.quorum.voters" (include "rookery.voters" .root)
+  "log.dirs" "/var/lib/rookery/data"
+  "http.port" 9644
+  "http.host" "::" -}}
+{{- if or (ne $protocol "PLAINTEXT") $values.external.type -}}
+  {{- $_ := set $own "listener.security.protocol.map" (printf "%[1]s:%[1]s,EXTERNAL:%[1]s,CONTROLLER:%[1]s" $protocol) -}}
+  {{- if .set.isBroker }}{{ $_ := set $own "inter.broker.listener.name" $protocol }}{{ end -}}
+{{- end -}}
+{{- if $values.tls.secret -}}
+  {{- $own = merge $own (dict
+    "config.providers" "dir"
+    "config.providers.dir.class" "org.apache.kafka.common.config.provider.DirectoryConfigProvider"
+    "ssl.keystore.type" "PEM"
+    "ssl.keystore.key" "${dir:/etc/rookery/tls:tls.key}"
+    "ssl.keystore.certificate.chain" "${dir:/etc/rookery/tls:tls.crt}"
+    "ssl.truststore.type" "PEM"
+    "ssl.truststore.location" "/etc/rookery/tls/ca.crt") -}}
+{{- end -}}
+{{- $brokerCount := int $values.brokers.count -}}
+{{- $defaults := dict "default.replication.factor" (min 3 $brokerCount) "min.insync.replicas" (ge $brokerCount 3 | ternary 2 1) -}}
+{{- if $values.logins.secret -}}
+  {{- $login := `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="$(NODE_PASSWORD)";` -}}
+  {{- $own = merge $own (dict
+    "sasl.mechanism.controller.protocol" "SCRAM-SHA-512"
+    "listener.name.controller.scram-sha-512.sasl.jaas.config" $login
+    "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer") -}}
+  {{- if .set.isBroker -}}
+    {{- $_ := set $own "sasl.mechanism.inter.broker.protocol" "SCRAM-SHA-512" -}}
+    {{- $_ := set $own (printf "listener.name.%s.scram-sha-512.sasl.jaas.config" (lower $protocol)) $login -}}
+  {{- end -}}
+  {{- $defaults = merge $defaults (dict "sasl.enabled.mechanisms" "SCRAM-SHA-512" "super.users" "User:admin;User:node") -}}
+  {{- if not $values.console.secret }}{{ $_ := set $defaults "http.hide.names" true }}{{ end -}}
+{{- end -}}
+{{- if $values.tiering.url -}}
+  {{- $_ := set $own "remote.log.storage.system.enable" true -}}
+  {{- range $key, $value := omit $values.tiering "secret" -}}
+    {{- if $value }}{{ $_ := set $own (print "remote.log.storage." $key) $value }}{{ end -}}
+  {{- end -}}
+{{- end -}}
+{{- $derived := list "node.id" "advertised.listeners" ($values.zones | ternary "broker.rack" "") ($values.console.secret | empty | ternary "" "http.password") -}}
+{{- range $key, $value := $values.settings -}}
+  {{- if or (hasKey $own $key) (has $key $derived) }}{{ fail (printf "settings has %s, which the chart sets itself: remove it" $key) }}{{ end -}}
+  {{- /* Helm reads a number as a float, and would write a large one with an exponent. */ -}}
+  {{- $_ := set $defaults $key (kindIs "float64" $value | ternary (toJson $value) $value) -}}
+{{- end -}}
+{{- range $key, $value := mergeOverwrite $defaults $own }}
+- name: ROOKERY_{{ $key | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
+  value: {{ $value | toString | quote }}
+{{- end -}}
+{{- end -}}
+
+{{/* The next three give commands in a pod the client settings of a secured cluster. */}}
+{{- define "rookery.clientVariables" -}}
+{{- if ne (include "rookery.protocol" .) "PLAINTEXT" }}
+- name: ROOKERY_COMMAND_CONFIG
+  value: /etc/rookery/client/client.properties
+{{- end }}
+{{- with .Values.logins.secret }}
+- name: ADMIN_PASSWORD
+  valueFrom:
+    secretKeyRef: { name: {{ quote . }}, key: admin-password }
+{{- end }}
+{{- end -}}
+
+{{- define "rookery.mounts" -}}
+- name: tmp
+  mountPath: /tmp
+{{- if ne (include "rookery.protocol" .) "PLAINTEXT" }}
+- name: client
+  mountPath: /etc/rookery/client
+{{- end }}
+{{- if .Values.tls.secret }}
+- name: tls
+  mountPath: /etc/rookery/tls
+{{- end }}
+{{- end -}}
+
+{{- define "rookery.volumes" -}}
+- name: tmp
+  emptyDir: {}
+{{- if ne (include "rookery.protocol" .) "PLAINTEXT" }}
+- name: client
+  configMap: { name: {{ .Release.Name }}-client }
+{{- end }}
+{{- with .Values.tls.secret }}
+- name: tls
+  secret: { secretName: {{ quote . }} }
+{{- end }}
+{{- end -}}
+
+{{/* The fields that the nodes' pods share with the test's. */}}
+{{- define "rookery.pod" -}}
+# The variables of a Service named rookery-... look like settings.
+enableServiceLinks: false
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- range $key := list "imagePullSecrets" "serviceAccountName" "nodeSelector" "tolerations" }}
+{{- with get $.Values $key }}
+{{ dict $key . | toYaml }}
+{{- end }}
+{{- end }}
+volumes:
+  {{- include "rookery.volumes" . | nindent 2 }}
+{{- end -}}
+
+{{- define "rookery.container" -}}
+image: {{ quote .Values.image }}
+imagePullPolicy: {{ .Values.imagePullPolicy }}
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+{{- end -}}

@@ -1,0 +1,167 @@
+{{- $values := .Values }}
+{{- range include "rookery.sets" . | fromJsonArray }}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ .name }}
+spec:
+  # Two of three are a quorum, and take records.
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app: {{ .name }}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ .name }}
+spec:
+  serviceName: {{ .name }}
+  replicas: {{ .count }}
+  # No pod is ready without a quorum, so the first must not hold up the others.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels:
+      app: {{ .name }}
+  template:
+    metadata:
+      labels:
+        app: {{ .name }}
+      annotations:
+        prometheus.io/scrape: "true"
+        prometheus.io/port: "9644"
+    spec:
+      {{- include "rookery.pod" $ | nindent 6 }}
+      # The preStop hook's wait, and two minutes to stop.
+      terminationGracePeriodSeconds: 420
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    app: {{ .name }}
+      {{- if $values.zones }}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app: {{ .name }}
+      {{- end }}
+      containers:
+        - name: rookery
+          {{- include "rookery.container" $ | nindent 10 }}
+          resources:
+            {{- toYaml .resources | nindent 12 }}
+          command:
+            - sh
+            - -ec
+            - |
+              ordinal=${HOSTNAME##*-}
+              export ROOKERY_NODE_ID=$((ordinal + {{ .firstId }}))
+              {{- if .isBroker }}
+              export ROOKERY_ADVERTISED_LISTENERS={{ include "rookery.protocol" $ }}://$HOSTNAME.{{ .name }}.$POD_NAMESPACE.svc:9092
+              {{- with $values.external }}{{ if .type }},EXTERNAL://{{ replace "{id}" "${ROOKERY_NODE_ID}" .host }}:
+              {{- if eq .type "NodePort" }}$((ordinal + {{ .port }})){{ else }}{{ .port }}{{ end }}{{ end }}{{ end }}
+              {{- else }}
+              export ROOKERY_ADVERTISED_LISTENERS=CONTROLLER://$HOSTNAME.{{ include "rookery.controllerDomain" $ }}:9093
+              {{- end }}
+              {{- if and .isBroker .isController }}
+              # Pods after the voters are only brokers.
+              if [ "$ordinal" -ge {{ $values.controllers.count }} ]; then
+                export ROOKERY_PROCESS_ROLES=broker ROOKERY_LISTENERS="${ROOKERY_LISTENERS%,CONTROLLER:*}"
+              fi
+              {{- end }}
+              {{- if and .isBroker $values.zones }}
+              : "${ROOKERY_BROKER_RACK:?the pod has no label topology.kubernetes.io/zone}"
+              {{- end }}
+              {{- if $values.logins.secret }}
+              case $NODE_PASSWORD$ADMIN_PASSWORD in *[\"\\[:space:]]*)
+                echo 'The passwords of logins.secret must have no double quote, backslash or white space' >&2; exit 2
+              esac
+              {{- end }}
+              exec rookery start
+          {{- with $values.tiering.secret }}
+          envFrom:
+            - secretRef: { name: {{ quote . }} }
+          {{- end }}
+          env:
+            # Clients in other namespaces need it in the advertised name.
+            - name: POD_NAMESPACE
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.namespace
+            {{- if and .isBroker $values.zones }}
+            - name: ROOKERY_BROKER_RACK
+              valueFrom:
+                fieldRef:
+                  fieldPath: metadata.labels['topology.kubernetes.io/zone']
+            {{- end }}
+            {{- with include "rookery.clientVariables" $ }}{{ trim . | nindent 12 }}{{ end }}
+            {{- with $values.logins.secret }}
+            - name: NODE_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ quote . }}, key: node-password }
+            - name: ROOKERY_USERS
+              value: "admin=$(ADMIN_PASSWORD)\nnode=$(NODE_PASSWORD)"
+            {{- end }}
+            {{- with $values.console.secret }}
+            - name: ROOKERY_HTTP_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ quote . }}, key: password }
+            {{- end }}
+            {{- include "rookery.settings" (dict "root" $ "set" .) | trim | nindent 12 }}
+          ports:
+            {{- if .isBroker }}
+            - name: kafka
+              containerPort: 9092
+            {{- end }}
+            {{- if .isController }}
+            - name: controller
+              containerPort: 9093
+            {{- end }}
+            - name: http
+              containerPort: 9644
+          # Not /readyz?rolling: with one pod down, that would mark all others as not ready.
+          readinessProbe:
+            httpGet:
+              path: /readyz
+              port: http
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 3
+          # Passes during recovery and without a quorum, so no startup probe is needed.
+          livenessProbe:
+            httpGet:
+              path: /livez
+              port: http
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 12
+            terminationGracePeriodSeconds: 30
+          # In a rollout or a drain, the pod keeps serving until the one restarted before it has caught up.
+          lifecycle:
+            preStop:
+              exec:
+                command: [sh, -c, "rookery health --wait 10 && rookery health --rolling --wait 290"]
+          volumeMounts:
+            - name: data
+              mountPath: /var/lib/rookery
+            {{- include "rookery.mounts" $ | nindent 12 }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $values.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .storage }}
+{{- end }}

@@ -1,0 +1,29 @@
+apiVersion: v1
+kind: Pod
+metadata:
+  name: {{ .Release.Name }}-test
+  annotations:
+    helm.sh/hook: test
+    helm.sh/hook-delete-policy: before-hook-creation
+spec:
+  restartPolicy: Never
+  {{- include "rookery.pod" . | nindent 2 }}
+  containers:
+    - name: test
+      {{- include "rookery.container" . | nindent 6 }}
+      command:
+        - sh
+        - -ec
+        - |
+          topic=helm-test-`date +%s`
+          rookery topics create $topic
+          trap "rookery topics delete $topic" EXIT
+          echo hello | rookery produce $topic
+          rookery consume $topic --from beginning --exit | grep -x hello
+          rookery cluster --check
+      env:
+        - name: KAFKA_BOOTSTRAP_SERVERS
+          value: {{ .Release.Name }}-bootstrap.{{ .Release.Namespace }}.svc:9092
+        {{- with include "rookery.clientVariables" . }}{{ trim . | nindent 8 }}{{ end }}
+      volumeMounts:
+        {{- include "rookery.mounts" . | nindent 8 }}

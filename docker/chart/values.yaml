@@ -1,0 +1,87 @@
+# The controllers, `tls` and `logins` are fixed at the install: nodes that disagree on them can't reach each other.
+
+# With a new tag for each version.
+image: rookery
+# For an image without a tag Kubernetes' default is Always, which fails for one that was loaded onto the node.
+imagePullPolicy: IfNotPresent
+imagePullSecrets: []
+
+brokers:
+  # Drain the last brokers before you lower it. A single node also needs `controllers.count: 1`.
+  count: 3
+  storage: 20Gi
+  # No limits: throttling delays heartbeats, and the page cache counts as the container's memory.
+  resources:
+    requests: { cpu: 500m, memory: 1Gi }
+
+controllers:
+  # The voters of the quorum: 1, 3 or 5.
+  count: 3
+  # If false, the first brokers are the controllers, and `storage` and `resources` don't apply.
+  separate: false
+  storage: 2Gi
+  resources:
+    requests: { cpu: 250m, memory: 512Mi }
+
+# Empty is the cluster's default class.
+storageClass: ""
+
+# Spreads the pods over zones, and makes a pod's zone its broker.rack. Needs Kubernetes 1.35, which tells a pod its zone.
+zones: false
+
+# Further settings of all nodes, such as `log.retention.hours: 24`.
+settings: {}
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt, as cert-manager writes it. A renewed certificate needs no restart.
+  # For a release NAME it must name NAME-bootstrap.NAMESPACE.svc, the external hosts, and *.NAME.NAMESPACE.svc, or with
+  # separate controllers *.NAME-broker.NAMESPACE.svc and *.NAME-controller.NAMESPACE.svc.
+  secret: ""
+
+logins:
+  # A Secret with admin-password and node-password, for the super users `admin` and `node`. Turns on SCRAM-SHA-512 and ACLs.
+  # Commands in a pod log in as `admin`.
+  secret: ""
+
+# Clients outside of Kubernetes. Each broker gets a Service of its own. {id} stands for its node id.
+external:
+  # LoadBalancer or NodePort. Empty is off.
+  type: ""
+  # The name under which clients reach a broker, such as kafka-{id}.example.com.
+  host: ""
+  # With NodePort, the port of the first broker. The others follow.
+  port: 9094
+  annotations: {}
+
+tiering:
+  # The store of tiered topics, such as s3://my-bucket/rookery. Empty is off.
+  url: ""
+  endpoint: ""
+  region: ""
+  # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, unless the service account has a role.
+  secret: ""
+
+console:
+  # A Secret with the key `password`. Turns on the console on port 9644, and guards /metrics.
+  secret: ""
+
+# For the Prometheus Operator.
+podMonitor:
+  enabled: false
+  # The labels that your Prometheus's podMonitorSelector asks for.
+  labels: {}
+
+serviceAccountName: ""
+nodeSelector: {}
+tolerations: []
+
+# OpenShift assigns the three ids itself: set them to null there.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 10001
+  runAsGroup: 10001
+  fsGroup: 10001
+  # Otherwise every start walks through all files of the volume.
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
