@@ -60,6 +60,7 @@ async function install(tarball: string): Promise<string | undefined> {
     '--prefer-offline',
     tarball,
     'kafkajs@2',
+    '@platformatic/kafka@2',
     '@kafkajs/confluent-schema-registry@4',
   )
   if (exitCode === 0) return undefined

@@ -87,9 +87,10 @@ test('kafkajs and @platformatic/kafka find the new leader with the settings of t
     bootstrapBrokers: brokers,
     serializers: stringSerializers,
     requestTimeout: 2000,
-    connectTimeout: 2000,
-    metadataMaxAge: 1000,
-    retries: 20,
+    connectTimeout: 1000,
+    retries: 30,
+    retryDelay: 250,
+    idempotent: true,
   })
   const read = new Set<string>()
   const roundTrip = async (word: string) => {

@@ -19,6 +19,7 @@ const gitManagers = triesAll ? otherManagers : []
 const tarballManagers = otherManagers.filter(({ name }) => triesAll || name !== 'yarn-1')
 
 const testTools = [
+  '@platformatic/kafka@2',
   'jest@30.5.2',
   'ts-jest@29.4.15',
   'typescript@5.9.3',

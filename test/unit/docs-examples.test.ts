@@ -40,7 +40,7 @@ async function makeProject(path: string): Promise<void> {
     const text = name !== 'vitest' ? `export * from ${source}\n` : `export { default, sharedBroker } from ${source}\n`
     await writeFile(join(modules, `rookery/${name}.js`), text)
   }
-  for (const name of ['kafkajs', 'vitest']) await symlink(join(root, 'node_modules', name), join(modules, name))
+  for (const name of ['@platformatic', 'vitest']) await symlink(join(root, 'node_modules', name), join(modules, name))
 }
 
 async function runFile(name: string): Promise<string> {
