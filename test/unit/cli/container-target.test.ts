@@ -1,9 +1,11 @@
 import { expect, test } from 'vitest'
 import { containerTarget } from '../../../src/cli/container-target.ts'
 import { parseConfig } from '../../../src/config/index.ts'
-import type { ConnectOptions, Network } from '../../../src/platform/index.ts'
+import type { Network } from '../../../src/platform/index.ts'
 
-const network = { connect: async ({ host, port }: ConnectOptions) => `${host}:${port}` } as unknown as Network
+const network = {
+  connect: async ({ host, port }: { host: string; port: number }) => `${host}:${port}`,
+} as unknown as Network
 const targetOf = (env: Record<string, string>) =>
   containerTarget(network, parseConfig({ env: { ROOKERY_IMAGE_LOG_DIRS: '/data', ...env } }))
 
