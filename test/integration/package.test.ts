@@ -61,6 +61,7 @@ async function install(tarball: string): Promise<string | undefined> {
     tarball,
     'kafkajs@2',
     '@platformatic/kafka@2',
+    '@types/debug@4', // the declarations of @platformatic/kafka need it
     '@kafkajs/confluent-schema-registry@4',
   )
   if (exitCode === 0) return undefined

@@ -33,7 +33,10 @@ test('the programs in README are accepted by strict TypeScript, with all declara
     types: ['node'],
     paths: { rookery: ['./types/index.d.ts'], 'rookery/vitest': ['./types/vitest.d.ts'] },
   }
-  const include = files.map(({ name }) => name)
+  // The declarations of @platformatic/kafka need those of a package that has none.
+  const debugTypes = "declare module 'debug' { namespace debug { type Debugger = unknown } export default debug }"
+  await writeFile(join(folder.path, 'debug.d.ts'), debugTypes)
+  const include = [...files.map(({ name }) => name), 'debug.d.ts']
   await writeFile(join(folder.path, 'tsconfig.json'), JSON.stringify({ compilerOptions, include }))
   const { exitCode, output } = await tsc('-p', folder.path)
   expect(exitCode, output).toBe(0)
