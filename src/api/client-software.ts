@@ -1,3 +1,4 @@
+import { brokerSoftwareName } from '../network/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
 import type { Session } from './session.ts'
 
@@ -22,6 +23,7 @@ export class ClientSoftware {
 
   identify(session: Session, name: string, version: string): void {
     session.isLibrdkafka ||= librdkafkaNames.test(name) || librdkafkaNames.test(version)
+    session.isCurrentBroker ||= name === brokerSoftwareName
     session.isJava ||= name === 'apache-kafka-java'
     session.isFranzGo ||= name === 'kgo'
     if (!this.#keyOfSession.has(session) || !plainText.test(name) || !plainText.test(version)) return

@@ -82,6 +82,7 @@ const codes: Readonly<Record<Refusal, ErrorCode>> = {
   'not-leader-or-follower': ErrorCode.NOT_LEADER_OR_FOLLOWER,
   'storage-error': ErrorCode.KAFKA_STORAGE_ERROR,
   'offset-out-of-range': ErrorCode.OFFSET_OUT_OF_RANGE,
+  'ineligible-replica': ErrorCode.INELIGIBLE_REPLICA,
   'offset-moved-to-tiered-storage': ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE,
   'offset-not-available': ErrorCode.OFFSET_NOT_AVAILABLE,
   'unsupported-version': ErrorCode.UNSUPPORTED_VERSION,

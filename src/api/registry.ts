@@ -52,6 +52,7 @@ import { offsetDelete } from './handlers/offset-delete.ts'
 import { offsetFetch } from './handlers/offset-fetch.ts'
 import { offsetForLeaderEpoch } from './handlers/offset-for-leader-epoch.ts'
 import { produce } from './handlers/produce.ts'
+import { relay } from './handlers/relay.ts'
 import { removeRaftVoter } from './handlers/remove-raft-voter.ts'
 import { replicate } from './handlers/replicate.ts'
 import { saslAuthenticate, saslHandshake } from './handlers/sasl.ts'
@@ -143,4 +144,4 @@ export const servedApis: readonly ServedApi[] = [
 ].sort((left, right) => left.api.key - right.api.key)
 
 /** The APIs of a node: those of `servedApis`, and the unlisted ones between brokers. */
-export const nodeApis: readonly ServedApi[] = [...servedApis, replicate]
+export const nodeApis: readonly ServedApi[] = [...servedApis, replicate, relay]

@@ -9,7 +9,7 @@ import { FetchSessions, type ReplicaService, type TopicTraffic } from '../replic
 import type { Authenticator } from '../security/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
-import type { TransactionCoordinator } from '../transaction/index.ts'
+import type { Brokers, TransactionCoordinator } from '../transaction/index.ts'
 import { type AccessServices, createAccessServices } from './access-services.ts'
 import type { ProducerIds } from './producer-ids.ts'
 import { TopicCreator } from './topic-creator.ts'
@@ -135,6 +135,8 @@ export interface ApiServicesOptions {
     'state' | 'fetch' | 'acknowledge' | 'coordinate' | 'topicsInSession' | 'countsOf' | 'nowMs' | 'survey'
   >
   readonly producerIds: ProducerIds
+  /** Sends a request over this broker's own link. Without it, nothing is relayed. */
+  readonly askBroker?: Brokers['ask']
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'random'>
   readonly log: Logger
   readonly metrics: Metrics

@@ -43,6 +43,7 @@ export class ReplicaReports {
  * ignored, so a repeated request changes nothing.
  *
  * - A damaged replica leaves ISR and ELR. The leader epoch moves, so that no earlier fetch brings it back.
+ * - An offline replica leaves the ISR, if another can lead. It has lost nothing, so it may stay eligible.
  * - A member of ISR or ELR that is ahead of the leader replaces it. No record was committed without that member.
  * - A partition without a leader gets the longest log, once all replicas that count have reported.
  */
@@ -56,6 +57,7 @@ export function reportReplicas(
   }
   const { brokerId } = request
   const rules = new PartitionRules(image, context.settings)
+  const others = new PartitionRules(image, context.settings, { gone: brokerId })
   const elections = new LengthElections(image, rules, context.known)
   const changes = new Map<string, MetadataRecord>()
   for (const report of request.reports) {
@@ -64,6 +66,7 @@ export function reportReplicas(
     const topic = image.topics.byId(report.topicId)!
     const change =
       (report.state === 'damaged' ? withoutDamaged(rules, topic, partition, brokerId) : undefined) ??
+      (report.state === 'offline' ? withoutOffline(others, topic, partition, brokerId) : undefined) ??
       (report.state === 'ahead' ? replacingLeader(rules, topic, partition, brokerId) : undefined) ??
       elections.automatic(topic, partition)
     if (change !== undefined) changes.set(keyOf(report.topicId, report.partition), change)
@@ -79,6 +82,13 @@ function withoutDamaged(rules: PartitionRules, topic: TopicImage, partition: Par
     election: 'online',
     bumpsLeaderEpoch: leader !== noLeader && leader !== brokerId,
   })
+}
+
+function withoutOffline(others: PartitionRules, topic: TopicImage, partition: PartitionImage, brokerId: BrokerId) {
+  if (partition.leader === noLeader || !partition.isr.includes(brokerId)) return undefined
+  const isr = partition.isr.filter((member) => member !== brokerId)
+  const change = others.change(topic, partition, { isr, election: 'online' })
+  return change?.leader === noLeader ? undefined : change
 }
 
 function replacingLeader(rules: PartitionRules, topic: TopicImage, partition: PartitionImage, brokerId: BrokerId) {

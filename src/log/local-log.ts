@@ -1,11 +1,12 @@
 import { assert, type LeaderEpoch, type Offset, type ProducerEpoch, type ProducerId, type Uuid } from '../base/index.ts'
 import type { TopicConfig } from '../config/index.ts'
+import { trustedNow } from '../platform/index.ts'
 import { BatchView, CorruptBatchError } from '../protocol/index.ts'
 import { AppendQueue } from './append-queue.ts'
 import { checkReplicated, startsWithin } from './batch-validator.ts'
 import { CleaningTurn } from './cleaning/cleaning-turn.ts'
 import type { LogInCleaning } from './cleaning/compaction.ts'
-import { removeExpired } from './cleaning/retention.ts'
+import { hasExpiredBelow, removeExpired } from './cleaning/retention.ts'
 import { findAborted, readWithAborted } from './committed-reads.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
 import type { StorageError } from './errors.ts'
@@ -416,6 +417,14 @@ export class LocalLog implements PartitionLog {
     this.#listener?.onLogStartMoved(offset)
   }
 
+  get followsLogStart(): boolean {
+    return this.#listener?.followsLogStart === true && this.isOnline
+  }
+
+  hasExpiredBelow(offset: Offset): Promise<boolean> {
+    return hasExpiredBelow(this, offset, trustedNow(this.#environment.platform.clock))
+  }
+
   /** Drops segments at the start that are too old, too much, or below the log start. Also on a full disk. */
   async enforceRetention(nowMs: number, onMovingStart?: () => void): Promise<void> {
     // A cleaning needs the segments, and retention follows it.
@@ -471,14 +480,14 @@ export class LocalLog implements PartitionLog {
         await this.#host.checkpoints.recoveryPoints.run()
         signal.throwIfAborted()
       },
-      deletionsKeptFrom: () => this.#listener?.deletionWatch?.keptFrom() ?? Number.POSITIVE_INFINITY,
+      deletionsKeptFrom: () => this.#listener?.leadership?.deletionWatch.keptFrom() ?? Number.POSITIVE_INFINITY,
       replaceSegments: async (old, cleaned, deletionsEnd) => {
         await this.#exclusive(async () => {
           if (signal.aborted) return
           // The cleaned segment takes the file name of an old one.
           await this.#journaled.fenced(async () => {
             if (signal.aborted) return
-            const onRemoving = () => this.#listener?.deletionWatch?.onRemoved(deletionsEnd)
+            const onRemoving = () => this.#listener?.leadership?.deletionWatch.onRemoved(deletionsEnd)
             const isReplaced = await this.#remover.compact(old, cleaned, this.#config.fileDeleteDelayMs, onRemoving)
             if (!isReplaced) this.#cleaning.abort()
           })

@@ -85,7 +85,9 @@ export interface LogListener {
   onFailed(error: Error): void
   /** Retention or deleteRecords moved the start of the log. */
   onLogStartMoved(logStartOffset: Offset): void
-  readonly deletionWatch?: DeletionWatch | undefined
+  /** True if another replica decides the log start. Retention then removes only the segments below it, unless the disk is full. */
+  readonly followsLogStart?: boolean
+  readonly leadership?: { readonly deletionWatch: DeletionWatch } | undefined
 }
 
 /** Follows the removal of deletions by compaction. A deletion is a tombstone or a transaction marker. */
@@ -187,6 +189,8 @@ export interface PartitionLog {
    * during a divergence or a start-over. Throws `StorageError`.
    */
   remove(removal: LogRemoval): Promise<boolean>
+  /** True if the log has no record below `offset` that its retention settings keep. Throws `StorageError`. */
+  hasExpiredBelow(offset: Offset): Promise<boolean>
   /**
    * Appends the first batches of a leader whose log starts inside a batch, as after DeleteRecords. This log must be
    * empty with the same start offset, which it keeps. Nothing else is appended until it resolves. Rejects with

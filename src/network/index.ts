@@ -36,7 +36,7 @@ export type { ConnectionLimits } from './connection-limits.ts'
 export { FrameError, KafkaClientError, LoginError } from './errors.ts'
 export { FrameReader } from './frame-reader.ts'
 export { limitConnections } from './http-connection-limit.ts'
-export { type ClientSecurity, KafkaClient, type KafkaClientOptions } from './kafka-client.ts'
+export { brokerSoftwareName, type ClientSecurity, KafkaClient, type KafkaClientOptions } from './kafka-client.ts'
 export { KafkaServer, type ServerThreads } from './kafka-server.ts'
 export { isFromOtherSite } from './other-site.ts'
 export type {

@@ -5,6 +5,7 @@ import {
   type ApiMessage,
   apis,
   decodeMessage,
+  ErrorCode,
   encodeRequest,
   type MessageInput,
   type MessageType,
@@ -23,6 +24,9 @@ const maxResponseBytes = 256 * 1024 * 1024
 /** The part of a session's lifetime after which the next request logs in again. */
 const renewalShare = 0.75
 
+/** The software that a connection with `expects` names. */
+export const brokerSoftwareName = 'rookery-broker'
+
 /** TLS and login of an outgoing connection. */
 export interface ClientSecurity {
   /** Called at each connect, so that a replaced certificate applies (KAFKA-8336). */
@@ -40,6 +44,8 @@ export interface KafkaClientOptions {
   /** Replaces `timeoutMs` for connecting. */
   readonly connectTimeoutMs?: number
   readonly security?: ClientSecurity | undefined
+  /** The broker that the address should lead to. A cached DNS answer may lead to another. */
+  readonly expects?: { readonly clusterId: string; readonly nodeId: number } | undefined
   /** True if the caller will call `releaseFetched`. */
   readonly reusesMemory?: boolean
 }
@@ -75,7 +81,7 @@ export class KafkaClient {
   /** Set while the login is renewed: the sends that wait for it, oldest first. */
   #held: (() => void)[] | undefined
 
-  /** Connects and logs in. Throws `NetworkError`, `LoginError`, or `KafkaClientError` if the login gets no answer. */
+  /** Connects and logs in. Throws `NetworkError`, `LoginError`, or `KafkaClientError` if it gets no response or reaches the wrong broker. */
   static async connect(options: KafkaClientOptions): Promise<KafkaClient> {
     const { platform, host, port } = options
     const timeoutMs = options.connectTimeoutMs ?? options.timeoutMs
@@ -83,6 +89,7 @@ export class KafkaClient {
     const socket = await platform.network.connect({ host, port, timeoutMs, ...(tls && { tls }) })
     const client = new KafkaClient(options, socket)
     if (options.security?.login !== undefined) await client.#logIn(options.security.login)
+    if (options.expects !== undefined) await client.#identify(options.expects, timeoutMs)
     return client
   }
 
@@ -178,6 +185,15 @@ export class KafkaClient {
     this.#fault ??= new KafkaClientError('The connection was closed')
     this.#rejectAll(this.#fault)
     this.#socket.end()
+  }
+
+  /** KIP-1242. A failure closes the connection. */
+  async #identify(expected: NonNullable<KafkaClientOptions['expects']>, timeoutMs: number): Promise<void> {
+    const body = { clientSoftwareName: brokerSoftwareName, clientSoftwareVersion: '1', ...expected }
+    const { errorCode } = await this.#request(apis.ApiVersions, 5, body, timeoutMs)
+    if (errorCode === ErrorCode.NONE) return
+    this.#fail(`This address does not lead to node ${expected.nodeId} of cluster ${expected.clusterId}`)
+    throw this.#fault
   }
 
   /** A failure closes the connection. */

@@ -1,4 +1,4 @@
-import { type BrokerEpoch, type BrokerId, messageOf } from '../base/index.ts'
+import { type BrokerEpoch, type BrokerId, deferred, messageOf } from '../base/index.ts'
 import type { BrokerImage } from '../metadata/index.ts'
 import { type ClientSecurity, KafkaClient, KafkaClientError } from '../network/index.ts'
 import type { Platform } from '../platform/index.ts'
@@ -7,6 +7,8 @@ import type { Api, ApiMessage, MessageInput, MessageType } from '../protocol/ind
 export interface BrokerLinksOptions {
   readonly platform: Pick<Platform, 'network' | 'timers' | 'random'>
   readonly localId: BrokerId
+  /** If given, each new connection checks that it has reached the right broker. */
+  readonly clusterId?: string
   /** `inter.broker.listener.name`. */
   readonly listenerName: string
   readonly security?: ClientSecurity | undefined
@@ -16,7 +18,18 @@ export interface BrokerLinksOptions {
   readonly timeoutMs: number
 }
 
+/** The final target of a request that another broker relays, and its API. */
+interface Relayed {
+  readonly targetId: BrokerId
+  readonly apiKey: number
+}
+
 interface Link {
+  readonly brokerId: BrokerId
+  /** Differs from `brokerId` if that one relays. */
+  readonly targetId: BrokerId
+  /** Fails the requests that wait for the connection. */
+  readonly fail: (error: KafkaClientError) => void
   readonly brokerEpoch: BrokerEpoch
   readonly connecting: Promise<KafkaClient>
   /** Undefined while it connects. */
@@ -32,7 +45,7 @@ interface Link {
  */
 export class BrokerLinks {
   readonly #options: BrokerLinksOptions
-  /** By broker id and API key. */
+  /** By broker, target and API key. */
   readonly #links = new Map<string, Link>()
   #isStopped = false
 
@@ -49,9 +62,20 @@ export class BrokerLinks {
     api: Api<Request, Response>,
     version: number,
     body: MessageInput<Request>,
+    { targetId, apiKey }: Relayed = { targetId: brokerId, apiKey: api.key },
   ): Promise<MessageType<Response>> {
-    const client = await this.#linkTo(brokerId, api.key).connecting
+    const client = await this.#linkTo(brokerId, targetId, apiKey).connecting
     return client.request(api, version, body)
+  }
+
+  /** Fails all waiting requests that go to the broker, or through it. */
+  abandon(brokerId: BrokerId, reason: string): void {
+    for (const [key, link] of this.#links) {
+      if (link.brokerId !== brokerId && link.targetId !== brokerId) continue
+      this.#links.delete(key)
+      link.fail(new KafkaClientError(reason))
+      link.client?.abandon(reason)
+    }
   }
 
   /** Closes all connections. Pending and later requests fail. */
@@ -61,10 +85,10 @@ export class BrokerLinks {
     this.#links.clear()
   }
 
-  #linkTo(brokerId: BrokerId, apiKey: number): Link {
+  #linkTo(brokerId: BrokerId, targetId: BrokerId, apiKey: number): Link {
     if (this.#isStopped) throw new KafkaClientError('The node is stopped')
-    const { platform, localId, listenerName, timeoutMs, security } = this.#options
-    const key = `${brokerId}/${apiKey}`
+    const { platform, localId, clusterId, listenerName, timeoutMs, security } = this.#options
+    const key = `${brokerId}/${targetId}/${apiKey}`
     const broker = this.#options.broker(brokerId)
     const known = this.#links.get(key)
     if (known !== undefined && known.brokerEpoch === broker?.brokerEpoch && known.client?.isOpen !== false) return known
@@ -76,19 +100,21 @@ export class BrokerLinks {
     if (endpoint === undefined) throw new KafkaClientError(`Broker ${brokerId} has no listener ${listenerName}`)
     const { host, port } = endpoint
     const clientId = `broker-${localId}`
-    const connecting = KafkaClient.connect({ platform, host, port, clientId, timeoutMs, security }).then(
+    const expects = clusterId === undefined ? undefined : { clusterId, nodeId: brokerId }
+    const { promise: connecting, resolve, reject: fail } = deferred<KafkaClient>()
+    KafkaClient.connect({ platform, host, port, clientId, timeoutMs, security, expects }).then(
       (client) => {
         link.client = client
         // The link was stopped or replaced while it connected.
         if (this.#links.get(key) !== link) client.close()
-        return client
+        resolve(client)
       },
       (cause: unknown) => {
         if (this.#links.get(key) === link) this.#links.delete(key)
-        throw new KafkaClientError(`Broker ${brokerId} cannot be reached: ${messageOf(cause)}`, { cause })
+        fail(new KafkaClientError(`Broker ${brokerId} cannot be reached: ${messageOf(cause)}`, { cause }))
       },
     )
-    const link: Link = { brokerEpoch: broker.brokerEpoch, connecting, client: undefined }
+    const link: Link = { brokerId, targetId, brokerEpoch: broker.brokerEpoch, connecting, fail, client: undefined }
     this.#links.set(key, link)
     return link
   }

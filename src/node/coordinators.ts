@@ -16,6 +16,7 @@ import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { type Brokers, MarkerSender, Membership, TransactionCoordinator } from '../transaction/index.ts'
 import { BrokerLinks } from './broker-links.ts'
+import { BrokerRoutes } from './broker-routes.ts'
 import { endOffsetsFrom } from './end-offsets.ts'
 import { LedPartitionStore } from './partition-store.ts'
 import { scheduleCallOf } from './schedule-host.ts'
@@ -23,6 +24,7 @@ import { type CurrentSettings, createShareService } from './share-service.ts'
 
 interface CoordinatorsOptions extends CurrentSettings {
   readonly config: ParsedConfig
+  readonly clusterId: string
   readonly groupSettings: GroupSettingsOf
   readonly platform: Platform
   readonly security: ClientSecurity
@@ -52,6 +54,8 @@ interface Coordinators {
   readonly membership: Membership
   readonly producerIds: ProducerIds
   readonly scheduleCall: ScheduleCall
+  /** Sends a request that another broker relays through this one. */
+  readonly askDirectly: Brokers['ask']
   stop(): void
 }
 
@@ -66,13 +70,20 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
   const links = new BrokerLinks({
     platform,
     localId,
+    clusterId: options.clusterId,
     listenerName: config.interBrokerListenerName,
     security: options.security,
     broker: (brokerId) => coordination.image.cluster.broker(brokerId),
     // The other broker waits up to offsets.commit.timeout.ms for its write.
     timeoutMs: Math.min(2 * values.offsetsCommitTimeoutMs, 2 ** 31 - 1),
   })
-  const ask: Brokers['ask'] = (...request) => links.ask(...request)
+  const routes = new BrokerRoutes({ links, localId, timers: platform.timers, logger, image: () => coordination.image })
+  coordination.onMetadata(({ base, changedBrokers }, { cluster }) => {
+    for (const id of changedBrokers) {
+      if (base.cluster.broker(id)?.fenced === false && cluster.broker(id)?.fenced !== false) routes.onFenced(id)
+    }
+  })
+  const ask: Brokers['ask'] = (...request) => routes.ask(...request)
   const brokers = { localId, image: () => coordination.image, ask }
   const transactionLogger = logger.child({ part: 'transaction' })
   const transactions = new TransactionCoordinator({
@@ -85,6 +96,7 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     store,
     markers: new MarkerSender({
       brokers,
+      brokerEpoch: () => coordination.brokerEpoch,
       writeHere: (partition, marker) =>
         writeMarker({ coordination, config, groups, replicas: service }, partition, marker),
       platform,
@@ -163,6 +175,7 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     membership,
     producerIds,
     scheduleCall: scheduleCallOf({ ...options, brokers, transactions }),
+    askDirectly: (...request) => links.ask(...request),
     stop() {
       for (const coordinator of byTopic.values()) coordinator.stop()
       links.stop()

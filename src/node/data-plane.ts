@@ -94,6 +94,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   )
   const coordinators = createCoordinators({
     config,
+    clusterId: options.clusterId,
     groupSettings,
     platform,
     security,
@@ -168,6 +169,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     surveySchedule: async (...input) =>
       (await parts.schedules.survey(...input)) ?? (await threads.surveySchedule(...input)),
     producerIds,
+    askBroker: coordinators.askDirectly,
     platform: waitPlatform,
     log: logger,
     metrics,

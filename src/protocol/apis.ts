@@ -72,6 +72,7 @@ import { OffsetDeleteRequest, OffsetDeleteResponse } from './messages/offset-del
 import { OffsetFetchRequest, OffsetFetchResponse } from './messages/offset-fetch.ts'
 import { OffsetForLeaderEpochRequest, OffsetForLeaderEpochResponse } from './messages/offset-for-leader-epoch.ts'
 import { ProduceRequest, ProduceResponse } from './messages/produce.ts'
+import { RelayRequest, RelayResponse } from './messages/relay.ts'
 import { RemoveRaftVoterRequest, RemoveRaftVoterResponse } from './messages/remove-raft-voter.ts'
 import { RenewDelegationTokenRequest, RenewDelegationTokenResponse } from './messages/renew-delegation-token.ts'
 import { ReplicateRequest, ReplicateResponse } from './messages/replicate.ts'
@@ -266,6 +267,7 @@ export const apis = {
 /** The APIs that Kafka lacks. Only brokers send them. */
 export const ownApis = {
   Replicate: api(ReplicateRequest.apiKey, 'Replicate', ReplicateRequest, ReplicateResponse),
+  Relay: api(RelayRequest.apiKey, 'Relay', RelayRequest, RelayResponse),
 } as const
 
 const byKey = new Map<number, Api>(Object.values({ ...apis, ...ownApis }).map((each) => [each.key, each]))

@@ -143,6 +143,7 @@ export {
   readRecords,
   walkRecords,
 } from './records.ts'
+export { requestChecksum, responseChecksum } from './replicate-checksum.ts'
 export type { SaslCredentials } from './sasl/credentials.ts'
 export { isSameSecret, SaslError, type SaslSend } from './sasl/exchange.ts'
 export { decodeBearerToken, sendBearerToken } from './sasl/oauth-bearer.ts'

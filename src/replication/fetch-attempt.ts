@@ -160,9 +160,9 @@ export class FetchAttempt implements FetchAnswer {
     const isOutOfSync = follower !== undefined && !partition.leadership?.inSync.has(follower.replica)
     const quotaMs = isOutOfSync && partition.isThrottledAsLeader ? this.#sources.quotas.leader.waitMs : 0
     if (follower !== undefined) {
-      const { replica, brokerEpoch } = follower
       const { fetchOffset, logStartOffset = 0 } = asked
-      partition.leadership?.onFollowerFetch({ replica, brokerEpoch, fetchOffset, logStartOffset }, this.#nowMs)
+      partition.leadership?.onFollowerFetch({ ...follower, fetchOffset, logStartOffset }, this.#nowMs)
+      if (this.#sendsBack(index, partition, emptyRead)) return
     }
     if (quotaMs > 0) {
       // The follower's fetch offset still counts. Throttled bytes don't end its wait.
@@ -281,15 +281,24 @@ export class FetchAttempt implements FetchAnswer {
     if (follower !== undefined && asked.fetchOffset < partition.highWatermark && read.sizeBytes > 0) {
       partition.leadership?.noteServed(follower.replica, asked.fetchOffset)
     }
-    const startOver = startOverEpochOf(partition, asked, this.#request, read)
-    if (startOver !== undefined) {
-      this.mustAnswer = true
-      this.partitions[index] = fetchedFrom(partition, emptyRead, startOver)
-      return
-    }
+    if (this.#sendsBack(index, partition, read)) return
     this.sizeBytes += read.sizeBytes
     if (this.#countsForQuota(partition)) this.throttledBytes += read.sizeBytes
     this.partitions[index] = fetchedFrom(partition, read)
+  }
+
+  /** Returns true if the reader is a follower that has to copy the log again, and is told so instead. */
+  #sendsBack(index: number, partition: Partition, { chunks }: ReadResult): boolean {
+    const { follower, partitions } = this.#request
+    const { fetchOffset, lastFetchedEpoch = -1 as LeaderEpoch } = partitions[index]!
+    const step = follower && partition.leadership?.recopyStep(follower.replica, fetchOffset, chunks)
+    if (step === undefined) return false
+    this.mustAnswer = true
+    this.partitions[index] =
+      step === 'leave'
+        ? refusedFetch({ ok: false, reason: 'ineligible-replica' })
+        : fetchedFrom(partition, emptyRead, startOverEpoch(lastFetchedEpoch))
+    return true
   }
 
   #refuse(index: number, refused: ReplicaRefused): void {
@@ -363,18 +372,6 @@ export function sendToStore(
   leadership?.deletionWatch.onFetch({ ...follower, fetchOffset, logStartOffset: fetchOffset }, highWatermark)
   partition.tiered?.remote.wake()
   return { ok: false, reason: 'offset-moved-to-tiered-storage' }
-}
-
-/** A divergence at offset 0, which makes a follower copy the log again, if it would miss a deletion otherwise. */
-function startOverEpochOf(
-  { leadership }: Partition,
-  { fetchOffset, lastFetchedEpoch = -1 as LeaderEpoch }: FetchPartition,
-  { follower }: FetchRequest,
-  { chunks }: ReadResult,
-): FetchedPartition['divergingEpoch'] {
-  if (follower === undefined || leadership?.deletionWatch.wouldMiss(follower.replica, fetchOffset, chunks) !== true)
-    return undefined
-  return startOverEpoch(lastFetchedEpoch)
 }
 
 const served = { ok: true } as const

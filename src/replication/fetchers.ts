@@ -1,7 +1,7 @@
 import type { BrokerId, LeaderEpoch } from '../base/index.ts'
 import { type MetadataDelta, type MetadataImage, noLeader, type PartitionImage } from '../metadata/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
-import type { LeaderOptions } from './leader-connection.ts'
+import { addressOf, type LeaderOptions } from './leader-connection.ts'
 import { LeaderLink } from './leader-link.ts'
 import type { Partition } from './partition.ts'
 
@@ -66,10 +66,7 @@ export class Fetchers {
     const existing = this.#byLeader.get(leaderId)
     if (existing !== undefined) return existing
     const { listenerName, metrics, ...shared } = this.#options
-    const endpoint = () => {
-      const endpoints = this.#image?.cluster.broker(leaderId)?.endpoints ?? []
-      return endpoints.find(({ name }) => name === listenerName)
-    }
+    const endpoint = () => this.#image && addressOf(this.#image, leaderId, listenerName)
     const fetcher = new LeaderLink({
       ...shared,
       leaderId,

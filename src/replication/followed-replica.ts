@@ -9,6 +9,8 @@ import { divergenceOf, outOfRangeOf, removalOf, type Truncation } from './trunca
 
 /** The first wait after a leader refused a partition; doubled up to a quarter of `replica.fetch.backoff.ms`. */
 const firstRefusedMs = 5
+/** That many take 2 s by default, which is longer than any move of a leadership. */
+const lastingRefusals = 13
 /** The wait after a start from tiered storage has failed; doubled, because each attempt lists the store. */
 const firstStoreRetryMs = 100
 const maxStoreRetryMs = 10_000
@@ -45,8 +47,13 @@ export class FollowedReplica {
   isCaughtUp: boolean
   /** The log is offline and has reported that. A reopened log gets another `Partition`. */
   isOffline: boolean = false
-  /** The leader lacks records that this member of ISR or ELR knows as committed. It keeps them, and asks to lead. */
-  isAhead: boolean = false
+  /**
+   * Set while this member of ISR or ELR cannot follow, and keeps its log until the controller has acted. 'ahead': the leader lacks
+   * committed records, so this replica asks to lead. 'incomplete': it has to copy the log again, and asks to leave first.
+   */
+  conflict: 'ahead' | 'incomplete' | undefined
+  /** Set by the receiver of pushed records, whose requests name no idle partition otherwise. */
+  onLogStartMoved: (() => void) | undefined
   /** From the leader's last response. */
   leaderHighWatermark: Offset = 0
   readonly #options: LeaderOptions
@@ -71,6 +78,10 @@ export class FollowedReplica {
     return log.storedOffset >= log.logEndOffset
   }
 
+  get isRefused(): boolean {
+    return this.#refusals >= lastingRefusals
+  }
+
   get isThrottled(): boolean {
     return this.partition.isThrottledAsFollower && !this.isCaughtUp
   }
@@ -92,10 +103,11 @@ export class FollowedReplica {
       return { kind: 'store', done: this.#startFromStore(logStartOffset, true) }
     }
     if (errorCode !== ErrorCode.NONE) {
-      this.#onRefused(errorCode)
+      if (errorCode === ErrorCode.INELIGIBLE_REPLICA) this.#leave()
+      else this.#onRefused(errorCode)
       return { kind: 'position' }
     }
-    if (divergingEpoch.epoch >= 0) return { kind: 'position', done: this.#onDiverged(divergingEpoch) }
+    if (divergingEpoch.epoch >= 0) return { kind: 'position', done: this.#onDiverged(divergingEpoch, logStartOffset) }
     if (!this.continuesAt(offset)) return { kind: 'position' }
     if (this.#prefersStore(highWatermark)) return { kind: 'store', done: this.#startFromStore(logStartOffset, false) }
     return this.append(records, highWatermark, logStartOffset)
@@ -127,6 +139,7 @@ export class FollowedReplica {
   /** The leader deleted the records below `logStartOffset`. */
   async followLogStart(logStartOffset: Offset): Promise<void> {
     const { log, highWatermark } = this.partition
+    if (!this.partition.follows(this.leaderEpoch)) return
     await log.remove({ cause: 'leader-log-start', offset: Math.min(logStartOffset, highWatermark) })
   }
 
@@ -141,7 +154,7 @@ export class FollowedReplica {
   }
 
   /** Truncates the log after a response with a diverging epoch. */
-  #onDiverged({ epoch, endOffset }: LeaderResponse['divergingEpoch']): Promise<void> {
+  #onDiverged({ epoch, endOffset }: LeaderResponse['divergingEpoch'], logStartOffset: Offset): Promise<void> {
     const { log } = this.partition
     this.#refusals = 0
     const message =
@@ -149,7 +162,7 @@ export class FollowedReplica {
         ? 'deleting the log to copy it again from the leader'
         : "truncating the log: it diverges from the leader's"
     const fields = { epoch, endOffset, own: log.logEndOffset }
-    const truncation = divergenceOf(log, { epoch: epoch as LeaderEpoch, endOffset })
+    const truncation = divergenceOf(log, { epoch: epoch as LeaderEpoch, endOffset }, logStartOffset)
     // After a change of leaders, every idle partition drops an epoch without records.
     const keepsAll = truncation.restartOffset === undefined && truncation.divergesAt >= log.logEndOffset
     return this.#cut(truncation, (logger) => logger[keepsAll ? 'debug' : 'info'](fields, message))
@@ -180,6 +193,7 @@ export class FollowedReplica {
     const { tiered } = partition
     // This broker's metadata is behind the leader's, or ahead of it.
     if (tiered === undefined) return this.#onRefused(ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE)
+    if (isRequired && partition.isEligible) return this.#leave()
     this.delayedUntilMs = Number.POSITIVE_INFINITY
     const start = { partition, tiered, leaderEpoch, logStartOffset, isRequired }
     const problem = await startAtUploadedState(this.#options, start).then(
@@ -200,6 +214,7 @@ export class FollowedReplica {
   #onRefused(errorCode: number): void {
     this.delay(firstRefusedMs * 2 ** this.#refusals++)
     this.#logger.debug({ errorCode }, 'leader rejected a fetch')
+    if (this.isRefused) this.#options.onRefusals?.()
   }
 
   onFault(error: unknown): void {
@@ -220,25 +235,40 @@ export class FollowedReplica {
   }
 
   /**
-   * Drops the records that the leader lacks. A member of ISR or ELR keeps committed records, and `isAhead` instead: only a leader
-   * that has lost them would ask that. Backs off if nothing was truncated, because the leader would repeat its response at once.
+   * Drops the records that the leader lacks. A member of ISR or ELR keeps its committed records, and has a `conflict` instead.
+   * Backs off if nothing was truncated, because the leader would repeat its response at once.
    */
   async #cut(truncation: Truncation, tell: (logger: Logger) => void): Promise<void> {
-    const { partition, isAhead: wasAhead } = this
-    const { log, highWatermark } = partition
+    const { partition } = this
+    const { log, highWatermark, isEligible } = partition
     const { logEndOffset, latestEpoch } = log
-    if (partition.follows(this.leaderEpoch)) {
-      this.isAhead = partition.isEligible && truncation.divergesAt < highWatermark
-      this.isAhead &&= this.#options.onAhead?.(partition) ?? false
-      if (!this.isAhead) {
-        tell(this.#logger)
-        await partition.rewriteLog(() => log.remove(removalOf(truncation, partition.isEligible)))
-      } else if (!wasAhead) {
-        const fields = { offset: truncation.divergesAt, highWatermark }
-        this.#logger.error(fields, 'leader lacks committed records: asking the controller to replace it')
-      }
+    const removal = removalOf(truncation, isEligible)
+    if (!partition.follows(this.leaderEpoch)) return this.delay()
+    if (isEligible && removal.cause === 'start-over') return this.#leave()
+    const wasAhead = this.conflict === 'ahead'
+    if (isEligible && removal.offset < highWatermark && this.#report('ahead')) {
+      const fields = { offset: removal.offset, highWatermark }
+      if (!wasAhead) this.#logger.error(fields, 'leader lacks committed records: asking the controller to replace it')
+    } else {
+      this.conflict = undefined
+      tell(this.#logger)
+      await partition.rewriteLog(() => log.remove(removal))
     }
     if (log.logEndOffset === logEndOffset && log.latestEpoch === latestEpoch) this.delay()
+  }
+
+  #leave(): void {
+    this.delay()
+    if (this.conflict === 'incomplete' || !this.partition.follows(this.leaderEpoch)) return
+    const { logStartOffset, logEndOffset } = this.partition.log
+    this.#logger.warn({ logStartOffset, logEndOffset }, 'replica lacks records: leaving the ISR to copy the log again')
+    this.#report('incomplete')
+  }
+
+  /** Returns false if the controller cannot be told. */
+  #report(conflict: 'ahead' | 'incomplete'): boolean {
+    this.conflict = conflict
+    return this.#options.onConflict?.(this.partition) ?? false
   }
 
   get #logger(): Logger {

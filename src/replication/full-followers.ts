@@ -4,6 +4,7 @@ import { type ClientSecurity, KafkaClient } from '../network/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { apis, ErrorCode } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
+import { addressOf } from './leader-connection.ts'
 import type { Partition } from './partition.ts'
 
 interface FullFollowersOptions {
@@ -57,9 +58,8 @@ export class FullFollowers {
 
   async #follow(leaderId: BrokerId, followers: readonly Follower[]): Promise<void> {
     const { platform, localId, listenerName, security, image } = this.#options
-    const leader = image().cluster.broker(leaderId)
-    const endpoint = leader?.endpoints.find(({ name }) => name === listenerName)
-    if (endpoint === undefined) return
+    const address = addressOf(image(), leaderId, listenerName)
+    if (address === undefined) return
     const byTopic = Map.groupBy(followers, ({ log }) => log.topic)
     const topics = [...byTopic].map(([name, ofTopic]) => ({
       name,
@@ -69,9 +69,8 @@ export class FullFollowers {
         timestamp: earliestTimestamp,
       })),
     }))
-    const { host, port } = endpoint
     const clientId = `broker-${localId}-fetcher`
-    const client = await KafkaClient.connect({ platform, host, port, security, clientId, timeoutMs })
+    const client = await KafkaClient.connect({ platform, ...address, security, clientId, timeoutMs })
     const response = await client
       .request(apis.ListOffsets, listOffsetsVersion, { replicaId: localId, isolationLevel: 0, topics }, { timeoutMs })
       .finally(() => client.close())

@@ -1,5 +1,6 @@
 import { assert, type BrokerEpoch, type BrokerId, type Offset, type PartitionEpoch } from '../base/index.ts'
 import type { PartitionImage } from '../metadata/index.ts'
+import { copyCount } from './partition-state.ts'
 
 /** A follower's state, as reported by its fetch. */
 export interface FollowerFetch {
@@ -9,6 +10,8 @@ export interface FollowerFetch {
   /** Everything below is on its disk, where acknowledgements wait for syncs. Exclusive. */
   readonly fetchOffset: Offset
   readonly logStartOffset: Offset
+  /** False for release 0.4, which runs its own retention, and cannot copy the log from a lower start. */
+  readonly followsLogStart?: boolean
   /** Batches above `fetchOffset` are on their way to it. */
   readonly hasMoreUnderWay?: boolean
 }
@@ -53,6 +56,7 @@ export class InSyncReplicas {
   /** First offset of this leader epoch. A follower below it may hold leftover records of another epoch. */
   readonly #epochStartOffset: Offset
   #replicas: readonly BrokerId[]
+  #adding: readonly BrokerId[]
   #committed: readonly BrokerId[]
   /** Out of the ISR, and may be elected all the same: they have all that is committed (KIP-966). */
   #eligible: readonly BrokerId[]
@@ -67,6 +71,7 @@ export class InSyncReplicas {
     this.#localId = localId
     this.#epochStartOffset = epochStartOffset
     this.#replicas = image.replicas
+    this.#adding = image.addingReplicas
     this.#committed = image.isr
     this.#eligible = image.elr
     this.#partitionEpoch = image.partitionEpoch
@@ -83,8 +88,11 @@ export class InSyncReplicas {
     return this.#committed
   }
 
+  /** See `copyCount`. */
   get replicaCount(): number {
-    return this.#replicas.length
+    const replicas = this.#replicas
+    if (this.#adding.length === 0) return replicas.length
+    return copyCount({ replicas, addingReplicas: this.#adding, isr: this.#committed, elr: this.#eligible })
   }
 
   get partitionEpoch(): PartitionEpoch {
@@ -105,6 +113,19 @@ export class InSyncReplicas {
   /** True for a member of the committed ISR. */
   has(replica: BrokerId): boolean {
     return this.#committed.includes(replica)
+  }
+
+  /** True for a replica that may be in ISR or ELR. */
+  mayLead(replica: BrokerId): boolean {
+    return this.maximal.includes(replica) || this.#eligible.includes(replica)
+  }
+
+  /** True if a member may leave on purpose: enough remain, or no other replica could join to make it so. */
+  hasSpare(minInSyncReplicas: number): boolean {
+    const { length } = this.#committed
+    return (
+      this.#wanted === undefined && (length > this.enoughCount(minInSyncReplicas) || length === this.#replicas.length)
+    )
   }
 
   /** Another broker that has a replica. */
@@ -128,10 +149,9 @@ export class InSyncReplicas {
    * would bring back deleted records.
    */
   lowWatermark(localLogStartOffset: Offset, isAlive: (replica: BrokerId) => boolean): Offset {
-    const mayLead = [...this.maximal, ...this.#eligible]
     let lowest = localLogStartOffset
     for (const replica of this.#replicas) {
-      if (replica === this.#localId || (!isAlive(replica) && !mayLead.includes(replica))) continue
+      if (replica === this.#localId || (!isAlive(replica) && !this.mayLead(replica))) continue
       lowest = Math.min(lowest, this.#followers.get(replica)?.logStartOffset ?? 0)
     }
     return lowest
@@ -140,10 +160,11 @@ export class InSyncReplicas {
   /** Applies metadata of the same leader epoch. A later partition epoch settles the pending change. */
   applyImage(image: PartitionImage): void {
     this.#replicas = image.replicas
+    this.#adding = image.addingReplicas
+    if (image.partitionEpoch >= this.#partitionEpoch) this.#eligible = image.elr
     if (image.partitionEpoch <= this.#partitionEpoch) return
     this.#partitionEpoch = image.partitionEpoch
     this.#committed = image.isr
-    this.#eligible = image.elr
     this.#isRecovering = image.leaderRecoveryState === 'recovering'
     this.#wanted = undefined
   }
@@ -206,7 +227,12 @@ export class InSyncReplicas {
 
   /** The members that an early shrink must leave: a majority of the replicas, and min.insync.replicas. */
   enoughCount(minInSyncReplicas: number): number {
-    return Math.max(minInSyncReplicas, Math.floor(this.#replicas.length / 2) + 1)
+    return Math.max(minInSyncReplicas, Math.floor(this.replicaCount / 2) + 1)
+  }
+
+  /** As `enoughCount`, but half of the replicas will do. It is lower only for an even number of them. */
+  halfCount(minInSyncReplicas: number): number {
+    return Math.max(minInSyncReplicas, Math.ceil(this.replicaCount / 2))
   }
 
   /** The highest offset that this leader and `count` members in all have stored. The ISR has at least `count`. */
@@ -246,6 +272,8 @@ export class InSyncReplicas {
       this.#wanted = undefined
       if (answer.partitionEpoch <= this.#partitionEpoch) return
       this.#partitionEpoch = answer.partitionEpoch
+      // Only the metadata will say whether the members that have left are eligible.
+      this.#eligible = [...this.#eligible, ...this.#committed].filter((replica) => !answer.isr.includes(replica))
       this.#committed = answer.isr
       this.#isRecovering = false
     } else if (answer.reason === 'refused') {

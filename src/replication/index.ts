@@ -34,6 +34,8 @@
  * - A follower's fetch offset is its acknowledgement. If acknowledgements wait for syncs, it fetches again only after its
  *   appends are on disk. Failed and refused fetches acknowledge nothing. With push, only the stored offset acknowledges, never
  *   the sent one, and records are appended only if they were read from the follower's log end.
+ * - In sync means complete. A follower that lacks records leaves ISR and ELR before it empties its log (`Leadership.recopyStep`).
+ * - Only the leader moves the log start. It never adopts a follower's (`FollowerStarts`).
  * - A follower never drops committed records silently. A member of ISR or ELR keeps them, and any other saves them in a file.
  * - A damaged log is cut only while another replica leads, and this one is outside ISR and ELR.
  * - A fetch never waits for tiered storage in a read: the partition has no records, and its download ends the long poll. A
@@ -60,7 +62,7 @@ export type { AskForIsrs, IsrChangeRequest } from './isr-changes.ts'
 export { followerSoftwareName } from './leader-link.ts'
 export type { LedReplica, LedReplicas } from './led-replica.ts'
 export { Partition } from './partition.ts'
-export { effectiveMinIsr } from './partition-state.ts'
+export { copyCount, effectiveMinIsr } from './partition-state.ts'
 export type { TopicTraffic, TrafficCounts } from './probe.ts'
 export {
   type ReplicaLogs,

@@ -1,8 +1,11 @@
 import type { BrokerEpoch, BrokerId, TopicPartition } from '../base/index.ts'
-import { type ClientSecurity, KafkaClient } from '../network/index.ts'
+import type { MetadataImage } from '../metadata/index.ts'
+import { type ClientSecurity, KafkaClient, type KafkaClientOptions } from '../network/index.ts'
 import type { Platform } from '../platform/index.ts'
 import type { Counter, Logger } from '../telemetry/index.ts'
 import type { ReplicationQuota } from './replication-quota.ts'
+
+type BrokerAddress = Pick<KafkaClientOptions, 'host' | 'port' | 'expects'>
 
 export interface FetcherSettings {
   /** `replica.fetch.wait.max.ms`. */
@@ -30,21 +33,30 @@ export interface LeaderOptions {
   /** This broker's epoch; undefined until it is registered. */
   readonly brokerEpoch: () => BrokerEpoch | undefined
   /** The leader's current address; undefined if unknown. */
-  readonly endpoint: () => { readonly host: string; readonly port: number } | undefined
+  readonly endpoint: () => BrokerAddress | undefined
   readonly security?: ClientSecurity | undefined
   readonly settings: FetcherSettings
   /** Counts the answered fetches. */
   readonly fetches?: Counter | undefined
   /** Quota for throttled replicas, shared by all fetchers of this broker. */
   readonly quota: ReplicationQuota
-  /** The leader lacks committed records of this replica. Returns false if the controller cannot be told. */
-  readonly onAhead?: (replica: TopicPartition) => boolean
+  /** `FollowedReplica.conflict` was set. Returns false if the controller cannot be told. */
+  readonly onConflict?: (replica: TopicPartition) => boolean
+  /** A replica has been refused many times in a row. */
+  readonly onRefusals?: () => void
 }
 
 /** The first wait after a failure; doubled up to the setting. */
 const firstBackoffMs = 25
 /** A longer attempt would wait in TCP's backoff after the network is repaired. */
 const maxConnectMs = 5000
+
+/** Undefined if the broker is not registered with this listener. */
+export function addressOf(image: MetadataImage, nodeId: BrokerId, listenerName: string): BrokerAddress | undefined {
+  const endpoints = image.cluster.broker(nodeId)?.endpoints ?? []
+  const endpoint = endpoints.find(({ name }) => name === listenerName)
+  return endpoint && { host: endpoint.host, port: endpoint.port, expects: { clusterId: image.clusterId, nodeId } }
+}
 
 export function connectToLeader(options: LeaderOptions): Promise<KafkaClient> {
   const { platform, endpoint, security, localId, settings } = options

@@ -11,6 +11,7 @@ import { SilenceLimit } from './silence-limit.ts'
 import { PartitionThreads } from './spread/partition-threads.ts'
 
 const apiVersionsVersion = 3
+const refusalsCheckMs = 2000
 /** A leader tells only this software whether it pushes. */
 export const followerSoftwareName = 'rookery-follower'
 
@@ -36,9 +37,11 @@ export class LeaderLink {
   readonly #silences = new Map<number, SilenceLimit>()
   #attempt: Attempt = {}
   #failures = 0
+  /** Monotonic. */
+  #refusalsCheckedMs = Number.NEGATIVE_INFINITY
 
   constructor(options: LeaderOptions) {
-    this.#options = options
+    this.#options = { ...options, onRefusals: () => this.#onRefusals() }
     this.#begin()
   }
 
@@ -153,6 +156,16 @@ export class LeaderLink {
     attempt.client = undefined
     connecting.then((client) => receiver.start(client), onFailed)
     return receiver
+  }
+
+  /** A peer that refuses everything may be a former run of the leader. A new connection resolves the name again. */
+  #onRefusals(): void {
+    const { clock, timers } = this.#options.platform
+    if (clock.monotonic() - this.#refusalsCheckedMs < refusalsCheckMs) return
+    this.#refusalsCheckedMs = clock.monotonic()
+    if (![...this.#replicas.values()].every(({ isRefused }) => isRefused)) return
+    const attempt = this.#attempt
+    timers.defer(() => this.#onFailed(attempt, new Error('The leader refuses all partitions')))
   }
 
   #onFailed(attempt: Attempt, error: unknown): void {

@@ -2,9 +2,11 @@ import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset } from '../base/index.t
 import type { PartitionLog } from '../log/index.ts'
 import type { PartitionImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
+import { FollowerStarts } from './follower-starts.ts'
 import { type FollowerFetch, InSyncReplicas, type IsrAnswer, type WantedIsr } from './in-sync-replicas.ts'
 import { MissedDeletions } from './missed-deletions.ts'
 import { OffsetWaiters, type WaitOutcome } from './offset-waiters.ts'
+import type { PartitionChanges } from './partition-changes.ts'
 import { effectiveMinIsr, highWatermarkAfter } from './partition-state.ts'
 
 /** The replica that leads. `Partition` implements it. */
@@ -13,6 +15,7 @@ interface Leader {
   readonly highWatermark: Offset
   /** False once its log has failed. The ISR and the high watermark stay as they are then. */
   readonly isLeader: boolean
+  readonly changes: PartitionChanges
   minInSyncReplicas(): number
   moveHighWatermark(offset: Offset): void
   requestIsr(inSync: InSyncReplicas): void
@@ -27,10 +30,18 @@ export interface LeadershipOptions {
   readonly mayJoinIsr: (replica: BrokerId, brokerEpoch: BrokerEpoch | undefined) => boolean
   /** The leader has stored records that are not committed. */
   readonly onUncommitted?: (() => void) | undefined
+  /** The log has failed, or `isFailing` has become true. */
+  readonly onFailing?: ((error: Error) => void) | undefined
+  /** True if the log's gaps come from a mirror, and not from compaction. */
+  readonly hasMirroredGaps?: (() => boolean) | undefined
 }
 
 /** Fewer repeats of a fetch are usual: a response may be lost with its connection. */
 const suspectRepeats = 3
+/** A leader is failing after this many storage errors over this time, without a pause of `errorPauseMs`. */
+const failingErrorCount = 3
+const failingMs = 1000
+const errorPauseMs = 3000
 
 /**
  * A replica's state as the leader of one leader epoch: the ISR, the followers' progress, and the requests that wait for
@@ -45,11 +56,15 @@ export class Leadership {
   readonly commitWaiters: OffsetWaiters = new OffsetWaiters()
   readonly flushWaiters: OffsetWaiters = new OffsetWaiters()
   readonly #leader: Leader
+  readonly #starts: FollowerStarts
   readonly #options: LeadershipOptions
   /** The checks of waiting DeleteRecords requests. They pass to the next epoch of the same leader. */
   #progressChecks: Set<() => void> | undefined
   /** By follower: the committed offset that it was last sent batches from. */
   #served: Map<BrokerId, { readonly offset: Offset; repeats: number }> | undefined
+
+  /** The latest run of storage errors, with monotonic times. */
+  #errors: { readonly firstMs: number; lastMs: number; count: number } | undefined
 
   /** `previous` is set if the replica has led until now. Call `applyImage` next. */
   constructor(leader: Leader, options: LeadershipOptions, image: PartitionImage, previous: Leadership | undefined) {
@@ -62,7 +77,9 @@ export class Leadership {
     // In a skipped epoch another replica may have led.
     const continued = previous?.epoch === image.leaderEpoch - 1 ? previous : undefined
     this.takeoverOffset = continued?.takeoverOffset ?? logEndOffset
-    this.deletionWatch = continued?.deletionWatch ?? new MissedDeletions(clock, logEndOffset)
+    const removedBelow = options.hasMirroredGaps?.() === true ? 0 : logEndOffset
+    this.deletionWatch = continued?.deletionWatch ?? new MissedDeletions(clock, removedBelow)
+    this.#starts = new FollowerStarts(leader.log, () => leader.changes.onStateChanged())
     if (previous !== undefined) this.#progressChecks = previous.#progressChecks
   }
 
@@ -87,12 +104,51 @@ export class Leadership {
     if (!isLeader) return
     inSync.onFetch(fetch, log.logEndOffset, nowMs)
     this.deletionWatch.onFetch(fetch, highWatermark)
+    if (fetch.followsLogStart === true) this.#starts.note(fetch.replica, fetch.logStartOffset)
     if (inSync.expand(fetch.replica, highWatermark, this.#mayJoinIsr)) this.#leader.requestIsr(inSync)
     this.maybeCommit()
     this.checkProgress()
   }
 
-  readonly #mayJoinIsr = (replica: BrokerId) => this.#options.mayJoinIsr(replica, this.inSync.brokerEpochOf(replica))
+  readonly #mayJoinIsr = (replica: BrokerId) =>
+    // A member of the ELR may be elected anyway, and must not lose its log while the ISR is short.
+    (this.inSync.mayLead(replica) || this.#starts.isComplete(replica) === true) &&
+    this.#options.mayJoinIsr(replica, this.inSync.brokerEpochOf(replica))
+
+  /**
+   * Undefined unless the follower has to copy the log again: it lacks the first records, or `chunks`, which were read for it
+   * from `fetchOffset`, may skip a deletion. A member of ISR or ELR is never told to start over. It leaves first, one at a time.
+   */
+  recopyStep(replica: BrokerId, fetchOffset: Offset, chunks: readonly Buffer[]): 'leave' | 'start-over' | undefined {
+    const { inSync } = this
+    // A member has all committed records, and compaction removes no others.
+    const hasDeletions = fetchOffset >= this.#leader.highWatermark && inSync.mayLead(replica)
+    const wouldMiss = !hasDeletions && this.deletionWatch.wouldMiss(replica, fetchOffset, chunks)
+    if (!wouldMiss && this.#starts.isComplete(replica) !== false) return undefined
+    if (!inSync.mayLead(replica)) return 'start-over'
+    const isNext =
+      inSync.hasSpare(this.#leader.minInSyncReplicas()) && this.#starts.worstOf(inSync.committed) === replica
+    return wouldMiss || isNext ? 'leave' : undefined
+  }
+
+  /** True while requests keep failing although the log is online, for example for lack of file descriptors. */
+  get isFailing(): boolean {
+    if (this.#errors === undefined) return false
+    const { firstMs, lastMs, count } = this.#errors
+    const isRecent = this.#options.platform.clock.monotonic() - lastMs < errorPauseMs
+    return isRecent && count >= failingErrorCount && lastMs - firstMs >= failingMs
+  }
+
+  onStorageError(error: Error): void {
+    const wasFailing = this.isFailing
+    const nowMs = this.#options.platform.clock.monotonic()
+    if (this.#errors === undefined || nowMs - this.#errors.lastMs >= errorPauseMs) {
+      this.#errors = { firstMs: nowMs, lastMs: nowMs, count: 0 }
+    }
+    this.#errors.lastMs = nowMs
+    this.#errors.count++
+    if (!wasFailing && this.isFailing) this.#options.onFailing?.(error)
+  }
 
   /**
    * Notes that a follower was sent committed batches from `offset`. One that keeps asking for the same ones rejects them, so the
@@ -135,7 +191,7 @@ export class Leadership {
       replicaCount: inSync.replicaCount,
     })
     if (offset > leader.highWatermark) leader.moveHighWatermark(offset)
-    if (offset < localOffset && inSync.replicaCount > 2) this.#options.onUncommitted?.()
+    if (offset < localOffset && inSync.replicaCount > 1) this.#options.onUncommitted?.()
   }
 
   /** Resolves with the first result of `check`, which runs now and whenever followers or the ISR change. Never once `overdue`. */

@@ -28,10 +28,10 @@ export class MissedDeletions implements DeletionWatch {
   #removedBelow: Offset
   readonly #copies = new Map<BrokerId, Copy>()
 
-  /** Nothing records the deletions that were removed before this leadership, here or at an earlier leader. */
-  constructor(clock: Clock, logEndOffset: Offset) {
+  /** Nothing records the deletions that were removed before this leadership, so `removedBelow` is usually the log end. */
+  constructor(clock: Clock, removedBelow: Offset) {
     this.#clock = clock
-    this.#removedBelow = logEndOffset
+    this.#removedBelow = removedBelow
   }
 
   onFetch({ replica, fetchOffset, logStartOffset, hasMoreUnderWay }: FollowerFetch, highWatermark: Offset): void {
@@ -58,10 +58,7 @@ export class MissedDeletions implements DeletionWatch {
     for (const [replica, { offset }] of this.#copies) if (offset < endOffset) this.#copies.delete(replica)
   }
 
-  /**
-   * True if the batches that were read for `replica` have a gap in which a deletion may have been. Only committed
-   * records are compacted, so the follower is not in sync then, and emptying its log loses nothing.
-   */
+  /** True if the batches that were read for `replica` have a gap in which a deletion may have been. */
   wouldMiss(replica: BrokerId, fetchOffset: Offset, chunks: readonly Buffer[]): boolean {
     if (fetchOffset >= this.#removedBelow || this.#copies.has(replica)) return false
     let nextOffset = fetchOffset

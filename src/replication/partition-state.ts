@@ -1,6 +1,13 @@
 import type { BrokerId, Offset } from '../base/index.ts'
 import type { PartitionImage } from '../metadata/index.ts'
 
+/** A follower's state in one leader epoch, as its `Partition` sees it. `FollowedReplica` explains the members. */
+export interface Following {
+  readonly conflict: 'ahead' | 'incomplete' | undefined
+  readonly leaderHighWatermark: Offset
+  readonly onLogStartMoved: (() => void) | undefined
+}
+
 /** Input of the high watermark rule. */
 export interface HighWatermarkInput {
   readonly current: Offset
@@ -38,9 +45,18 @@ export function effectiveMinIsr(minInSyncReplicas: number, replicaCount: number)
   return Math.min(minInSyncReplicas, replicaCount)
 }
 
+type ReplicaSets = Pick<PartitionImage, 'replicas' | 'addingReplicas' | 'isr' | 'elr'>
+
+/** The replicas that count for min.insync.replicas and for a majority. */
+export function copyCount(partition: ReplicaSets): number {
+  return partition.replicas.filter((id) => isCopy(partition, id)).length
+}
+
+export function isOnlyCopy(partition: ReplicaSets, localId: BrokerId): boolean {
+  return partition.replicas.every((id) => id === localId || !isCopy(partition, id))
+}
+
 /** A replica that a reassignment adds is no copy until it has been in sync. */
-export function isOnlyCopy({ replicas, addingReplicas, isr, elr }: PartitionImage, localId: BrokerId): boolean {
-  return replicas.every(
-    (id) => id === localId || (addingReplicas.includes(id) && !isr.includes(id) && !elr.includes(id)),
-  )
+function isCopy({ addingReplicas, isr, elr }: ReplicaSets, id: BrokerId): boolean {
+  return !addingReplicas.includes(id) || isr.includes(id) || elr.includes(id)
 }

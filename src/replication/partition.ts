@@ -3,7 +3,6 @@ import {
   type AppendResult,
   type Confirmation,
   DamagedSegmentError,
-  type DeletionWatch,
   type LogListener,
   type PartitionLog,
   RemoteStorageError,
@@ -14,6 +13,7 @@ import type { InSyncReplicas, WantedIsr } from './in-sync-replicas.ts'
 import { Leadership, type LeadershipOptions } from './leadership.ts'
 import type { OffsetWaiter, WaitOutcome } from './offset-waiters.ts'
 import { PartitionChanges, type PartitionWatcher } from './partition-changes.ts'
+import type { Following } from './partition-state.ts'
 import type { TopicTraffic } from './probe.ts'
 import type { ReadLimit } from './readable-bytes.ts'
 import type { AppendSettings, ReplicaRefused } from './service.ts'
@@ -68,7 +68,7 @@ export class Partition implements LogListener {
   /** Set while the metadata names this replica as the leader, even if its log has failed. Only `applyImage` sets it. */
   leadership: Leadership | undefined
   /** The `FollowedReplica` of the current leader epoch, which sets this field. */
-  following: { readonly isAhead: boolean; readonly leaderHighWatermark: Offset } | undefined
+  following: Following | undefined
   /** `rewriteLog` is under way. It may outlast its leader epoch. */
   isTruncating: boolean = false
   readonly #options: PartitionOptions
@@ -105,8 +105,8 @@ export class Partition implements LogListener {
     return this.#failure === undefined ? this.leadership?.inSync : undefined
   }
 
-  get deletionWatch(): DeletionWatch | undefined {
-    return this.leadership?.deletionWatch
+  get followsLogStart(): boolean {
+    return this.leadership === undefined
   }
 
   get leaderEpoch(): LeaderEpoch {
@@ -162,7 +162,6 @@ export class Partition implements LogListener {
     return this.leadership?.hasEnoughInSync ?? false
   }
 
-  /** The offset below which a reader may read. */
   endOffsetFor(limit: ReadLimit): Offset {
     if (limit === 'appended') return this.log.logEndOffset
     return limit === 'committed' ? this.#highWatermark : this.lastStableOffset
@@ -230,7 +229,6 @@ export class Partition implements LogListener {
     return this.checkLeader(currentLeaderEpoch) ?? this.#storageRefusal
   }
 
-  /** Undefined unless its log failed. */
   get #storageRefusal(): ReplicaRefused | undefined {
     if (this.#failure === undefined) return undefined
     return { ok: false, reason: 'storage-error', message: messageOf(this.#failure) }
@@ -241,6 +239,7 @@ export class Partition implements LogListener {
     if (error instanceof StorageError || error instanceof RemoteStorageError) {
       // Clients retry a storage error silently.
       const isDamage = error instanceof RemoteStorageError ? error.isDamage : error instanceof DamagedSegmentError
+      if (error instanceof StorageError && !isDamage) this.leadership?.onStorageError(error)
       return { ok: false, reason: isDamage ? 'corrupt-message' : 'storage-error', message: error.message }
     }
     this.#options.onFault(error)
@@ -389,10 +388,12 @@ export class Partition implements LogListener {
     this.#isReadOnly = this.leadership !== undefined && this.log.isReadable
     this.leadership?.interrupt('storage-error')
     this.changes.onInterrupted()
+    this.#options.onFailing?.(error)
   }
 
   onLogStartMoved(logStartOffset: Offset): void {
     if (logStartOffset > this.#highWatermark) this.moveHighWatermark(logStartOffset)
     this.changes.onLogStartMoved(this.#highWatermark, this.lastStableOffset)
+    this.following?.onLogStartMoved?.()
   }
 }

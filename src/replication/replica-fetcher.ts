@@ -213,8 +213,7 @@ export class ReplicaFetcher {
         const followed = this.#followed.get(topic, answer.partitionIndex)
         const offset = followed && this.#fetchOffsets.get(followed)
         if (offset === undefined || followed?.topicId !== topicId) continue
-        const isOutOfRange = answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE
-        const work = isOutOfRange ? this.#onOutOfRange(followed, answer) : this.#onAnswer(followed, answer, offset)
+        const work = this.#onAnswer(followed, answer, offset)
         if (work !== undefined) slow.push(work.catch((error: unknown) => this.#onPartitionFault(followed, error)))
       }
     }
@@ -223,6 +222,23 @@ export class ReplicaFetcher {
 
   /** Appends synchronously. Returns a promise for any slower work that the next fetch waits for. */
   #onAnswer(followed: FollowedReplica, answer: PartitionAnswer, offset: Offset): Promise<void> | undefined {
+    if (answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#onOutOfRange(followed, answer)
+    const { logStartOffset } = followed.partition.log
+    if (answer.errorCode !== ErrorCode.NONE || answer.logStartOffset <= logStartOffset) {
+      return this.#apply(followed, answer, offset)
+    }
+    const applied = this.#apply(followed, { ...answer, logStartOffset }, offset)
+    return applied ?? this.#confirmLogStart(followed, answer.logStartOffset)
+  }
+
+  /** Fetch has no checksum, so a log start deletes records only after the leader has given it twice. */
+  async #confirmLogStart(followed: FollowedReplica, logStartOffset: Offset): Promise<void> {
+    const confirmed = await this.#leaderOffset(followed, earliestTimestamp)
+    if (confirmed === undefined) followed.delay()
+    else await followed.followLogStart(Math.min(logStartOffset, confirmed))
+  }
+
+  #apply(followed: FollowedReplica, answer: PartitionAnswer, offset: Offset): Promise<void> | undefined {
     try {
       const followup = followed.onResponse(answer, offset)
       if (followup?.kind !== 'store') return followup?.done
@@ -243,7 +259,7 @@ export class ReplicaFetcher {
       this.#leaderOffset(followed, latestTimestamp),
     ])
     if (logStartOffset === undefined || endOffset === undefined) followed.delay()
-    else await this.#onAnswer(followed, { ...answer, logStartOffset }, endOffset)
+    else await this.#apply(followed, { ...answer, logStartOffset }, endOffset)
   }
 
   async #leaderOffset(

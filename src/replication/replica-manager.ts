@@ -169,7 +169,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       localId,
       brokerEpoch,
       quota: quotas.follower,
-      onAhead: ({ topic, partition }) => {
+      onConflict: ({ topic, partition }) => {
         options.onReplicaChange?.(this.hosted(topic, partition)!)
         return takesReplicaReports(this.#image!)
       },
@@ -322,11 +322,21 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       mayJoinIsr: (replica, brokerEpoch) =>
         this.#mayJoinIsr(replica, brokerEpoch) && this.#slowFollowers.admits(hosted.partition!, replica),
       onUncommitted: () => this.#slowFollowers.watch(hosted.partition!),
+      onFailing: (error) => this.#onFailing(name, hosted, error),
+      hasMirroredGaps: () => hosted.config.wasMirrored && !hosted.config.cleanupPolicy.compact,
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),
       onFault: (error) => this.#options.logger.error({ partition: name, error }, 'request failed in a partition'),
     })
     this.#configure(hosted.partition, hosted)
     this.#changeRole(hosted.partition, hosted.image)
+  }
+
+  #onFailing(name: string, hosted: Hosted, error: Error): void {
+    // A log that goes offline reports that itself.
+    if (hosted.partition?.hasFailed === false) {
+      this.#options.logger.error({ partition: name, error: error.message }, 'leader cannot use its log')
+    }
+    if (this.#hosted.get(name) === hosted) this.#options.onReplicaChange?.(hosted)
   }
 
   #configure(partition: Partition, hosted: Hosted): void {

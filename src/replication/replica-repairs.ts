@@ -47,6 +47,8 @@ const maxReportsPerRequest = 2000
  *   damaged                  reported until it is out of ISR and ELR and another replica leads; then cut and reopened
  *   in doubt                 its mark is removed once it is in sync
  *   ahead of its leader      reported, so that it replaces the leader
+ *   incomplete               reported as damaged, so that it leaves ISR and ELR before it copies the log again
+ *   failing                  reported as offline, so that it leaves the ISR and another replica leads
  *   without a leader         its log is checked and reported, for an election by length
  *
  * A damaged log is cut only in a later leader epoch than its last fetch. Otherwise that fetch could still bring the
@@ -85,12 +87,12 @@ export class ReplicaRepairs {
     this.#runSoon()
   }
 
-  /** Call when a replica's metadata has changed, its log has opened or failed to, or it is ahead of its leader. */
+  /** Call when a replica's metadata has changed, its log has opened or is failing, or it has a conflict with its leader. */
   onChange(replica: HostedReplica): void {
-    const { topic, image, failure, partition } = replica
+    const { topic, image, partition } = replica
     if (
       image.replicas.length > 1 &&
-      (image.leader === noLeader || failure !== undefined || partition?.following?.isAhead)
+      (image.leader === noLeader || isFailing(replica) || partition?.following?.conflict)
     ) {
       if (this.#watch(topic, image.partition).reportedEpoch !== image.partitionEpoch) this.#runSoon()
     } else if (this.#options.logs.isInDoubt(topic, image.partition)) {
@@ -144,7 +146,8 @@ export class ReplicaRepairs {
   }
 
   /** Starts any work that is due. Returns the replica's report, or undefined if it needs nothing until it changes. */
-  #look(watched: Watched, { image, partition, failure }: HostedReplica): LogReport | 'wait' | undefined {
+  #look(watched: Watched, replica: HostedReplica): LogReport | 'wait' | undefined {
+    const { image, partition, failure } = replica
     const { logs, localId, replicas } = this.#options
     const { topic, partition: index } = watched
     if (watched.isBusy) return 'wait'
@@ -172,10 +175,13 @@ export class ReplicaRepairs {
       if (watched.checkedLog === log || log.highWatermark >= log.logEndOffset) return logReport(log, 'sound')
       return this.#start(watched, 'log cannot be checked for an election', () => this.#check(watched, log))
     }
+    const mayReport = takesReplicaReports(this.#options.image())
+    if (isFailing(replica) && isInSync && image.isr.length + image.elr.length > 1 && mayReport) return offlineReport
     if (partition === undefined || partition.hasFailed) return undefined
     // The doubt must outlast a crash while the log is restored.
     if (partition.tiered?.isRestoring) return 'wait'
-    if (partition.following?.isAhead) return logReport(partition.log, 'ahead')
+    const conflict = partition.following?.conflict
+    if (conflict !== undefined && mayReport) return logReport(partition.log, conflict === 'ahead' ? 'ahead' : 'damaged')
     if (!hasLeader || !isInSync || !logs.isInDoubt(topic, index)) return undefined
     return this.#start(watched, 'replica cannot be marked as intact', () => logs.clearDoubt(topic, index))
   }
@@ -217,4 +223,8 @@ export class ReplicaRepairs {
       this.#isFailing = true
     }
   }
+}
+
+function isFailing({ failure, partition }: HostedReplica): boolean {
+  return failure !== undefined || partition?.hasFailed === true || partition?.leadership?.isFailing === true
 }

@@ -23,7 +23,7 @@ const maxEpochs = 8
 
 export const offlineReport: LogReport = { state: 'offline', endOffset: 0, highWatermark: 0, epochs: [] }
 
-export function logReport(log: PartitionLog, state: 'sound' | 'ahead'): LogReport {
+export function logReport(log: PartitionLog, state: 'sound' | 'ahead' | 'damaged'): LogReport {
   const epochs: EpochEntry[] = []
   for (let endOffset = log.logEndOffset; endOffset > log.logStartOffset && epochs.length < maxEpochs; ) {
     const epoch = log.epochForOffset(endOffset - 1)

@@ -1,6 +1,7 @@
-import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid } from '../base/index.ts'
+import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 import type { AbortedTransaction, ActiveProducer, AppendOrigin, AppendRefusal, PartitionLog } from '../log/index.ts'
 import type { ReplicateRequest, TransactionMarker } from '../protocol/index.ts'
+import type { FollowerFetch } from './in-sync-replicas.ts'
 import type { ChangeWatch } from './partition-changes.ts'
 import type { MembershipRefusal } from './transaction-membership.ts'
 
@@ -66,6 +67,8 @@ export type ReplicaRefusal =
   | 'offset-not-available'
   /** Only for a follower: the offset is below the leader's local start. */
   | 'offset-moved-to-tiered-storage'
+  /** Only for a follower: it has to leave ISR and ELR, because it lacks records. */
+  | 'ineligible-replica'
   | 'unsupported-version'
 
 export interface ReplicaRefused {
@@ -155,7 +158,7 @@ export interface FetchRequest {
   readonly waitForMemory?: () => Promise<void> | undefined
   readonly isolation: 'read-uncommitted' | 'read-committed'
   /** Absent for consumers. A follower reads up to the LEO, and its fetch offset shows its progress. */
-  readonly follower?: { readonly replica: BrokerId; readonly brokerEpoch: BrokerEpoch | -1 }
+  readonly follower?: Pick<FollowerFetch, 'replica' | 'brokerEpoch' | 'followsLogStart'>
   /** True: a follower here may answer (KIP-392). */
   readonly anyReplica?: boolean
   /**

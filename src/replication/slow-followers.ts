@@ -30,6 +30,8 @@ interface Probation {
 }
 
 const tickMs = 250
+/** An ISR shrinks to half of the replicas, such as one of two, only after this many times the delay. */
+const halfDelayFactor = 3
 const firstProbationMs = 5000
 const maxProbationMs = 300_000
 /** A removal is a repeat if it comes this soon after the last probation, or within twice that one's duration. */
@@ -100,7 +102,9 @@ export class SlowFollowers {
 
   #checkWaiting(partition: WatchedLeader): void {
     const { inSync, highWatermark, log } = partition
-    const enoughCount = inSync?.enoughCount(partition.minInSyncReplicas()) ?? 0
+    const minInSync = partition.minInSyncReplicas()
+    const keepsMajority = inSync !== undefined && inSync.committed.length > inSync.enoughCount(minInSync)
+    const enoughCount = (keepsMajority ? inSync.enoughCount(minInSync) : inSync?.halfCount(minInSync)) ?? 0
     if (inSync === undefined || highWatermark >= log.storedOffset || inSync.committed.length <= enoughCount) {
       this.#waiting.delete(partition)
       return
@@ -111,7 +115,7 @@ export class SlowFollowers {
       return
     }
     mark.ageMs += tickMs
-    if (mark.ageMs < this.#maxDelayMs) return
+    if (mark.ageMs < this.#maxDelayMs * (keepsMajority ? 1 : halfDelayFactor)) return
     const removed = inSync.shrinkEarly(mark.offset, enoughCount)
     if (inSync.wanted === undefined || removed.length > 0) this.#waiting.set(partition, undefined)
     if (removed.length === 0) return

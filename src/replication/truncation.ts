@@ -22,13 +22,16 @@ export function startOverEpoch(lastFetchedEpoch: LeaderEpoch | -1): DivergingEpo
   return { epoch: (lastFetchedEpoch + 1) as LeaderEpoch, endOffset: 0 }
 }
 
-/** The logs agree up to the lower of their two ends of `diverging.epoch`. */
-export function divergenceOf(log: PartitionLog, diverging: DivergingEpoch): Truncation {
+/** The logs agree up to the lower of their two ends of `diverging.epoch`. `leaderStartOffset` is -1 if it is unknown. */
+export function divergenceOf(log: PartitionLog, diverging: DivergingEpoch, leaderStartOffset: Offset): Truncation {
   const { logStartOffset, latestEpoch } = log
   if (diverging.endOffset === 0) {
     const divergesAt = diverging.epoch > latestEpoch ? Number.POSITIVE_INFINITY : logStartOffset
     // Batches and open transactions below the log start have to go too.
-    return { divergesAt, restartOffset: logStartOffset }
+    return {
+      divergesAt,
+      restartOffset: leaderStartOffset < 0 ? logStartOffset : Math.min(logStartOffset, leaderStartOffset),
+    }
   }
   const own = log.endOffsetForEpoch(diverging.epoch)
   const ownEndOffset = own.leaderEpoch < 0 ? logStartOffset : own.endOffset

@@ -1,4 +1,4 @@
-import { type BrokerId, messageOf, partitionName, type TopicPartition } from '../base/index.ts'
+import { type BrokerEpoch, type BrokerId, messageOf, partitionName, type TopicPartition } from '../base/index.ts'
 import type { Leadership } from '../coordinator-runtime/index.ts'
 import { noLeader } from '../metadata/index.ts'
 import { type Platform, pause } from '../platform/index.ts'
@@ -9,6 +9,7 @@ import { groupPartitions, listPartitions, type Transaction } from './transaction
 
 interface MarkerSenderOptions {
   readonly brokers: Brokers
+  readonly brokerEpoch?: () => BrokerEpoch | undefined
   readonly writeHere: WriteMarker
   readonly platform: Pick<Platform, 'clock' | 'timers'>
   readonly logger: Logger
@@ -25,6 +26,8 @@ const warningIntervalMs = 30_000
 /** Sends the markers of prepared transactions to the leaders of their partitions. */
 export class MarkerSender {
   readonly #options: MarkerSenderOptions
+  /** By leader: the requests without a response. A leader refuses those once it has seen a later one. */
+  readonly #lostCounts = new Map<BrokerId, number>()
 
   constructor(options: MarkerSenderOptions) {
     this.#options = options
@@ -88,12 +91,15 @@ export class MarkerSender {
     const topics = [...groupPartitions(partitions)].map(([name, indexes]) => ({ name, partitionIndexes: [...indexes] }))
     const markers = [{ ...marker, transactionResult: marker.result === 'commit', topics }]
     const codes = new Map<string, number>()
+    const senderEpoch = this.#options.brokerEpoch?.() ?? -1
+    const lostRequestCount = this.#lostCounts.get(leader) ?? 0
     try {
-      const response = await brokers.ask(leader, apis.WriteTxnMarkers, 2, { markers })
+      const response = await brokers.ask(leader, apis.WriteTxnMarkers, 2, { markers, senderEpoch, lostRequestCount })
       for (const topic of response.markers[0]?.topics ?? []) {
         for (const each of topic.partitions) codes.set(partitionName(topic.name, each.partitionIndex), each.errorCode)
       }
     } catch (error) {
+      this.#lostCounts.set(leader, (this.#lostCounts.get(leader) ?? 0) + 1)
       logger.debug({ leader, error: messageOf(error) }, 'transaction markers not sent')
     }
     return partitions.map((each) => ({

@@ -18,6 +18,13 @@ export class FakeLog implements PartitionLog {
   isOnline = true
   isReadable = true
   activeListener: LogListener | undefined
+  /** The records below it have expired. */
+  expiredOffset: Offset = 0
+
+  hasExpiredBelow(offset: Offset): Promise<boolean> {
+    return Promise.resolve(offset <= this.expiredOffset)
+  }
+
   readonly batches: { readonly baseOffset: Offset; readonly bytes: Buffer }[] = []
   releasedReads = 0
   openReads = 0

@@ -288,7 +288,7 @@ function readRequest(
     lend: (maxBytes: number) => connection.lendResponseBytes(maxBytes),
     waitForMemory: () => connection.waitForResponseMemory(),
     isolation: isReadCommitted(request) ? 'read-committed' : 'read-uncommitted',
-    ...readerOf(request, apiVersion),
+    ...readerOf(request, apiVersion, session.isCurrentBroker),
     hasSeveralPartitions: partitions.length > 1 || changes !== undefined,
     partitions,
     changes,
@@ -297,12 +297,13 @@ function readRequest(
 }
 
 /** A follower, told by its broker id, or a consumer; from version 11 on that one may read from any replica. */
-function readerOf(request: FetchRequest, apiVersion: number) {
+function readerOf(request: FetchRequest, apiVersion: number, followsLogStart = false) {
   const { replicaState } = request
   const replica = replicaOf(request, apiVersion)
   if (replica < 0) return { anyReplica: apiVersion >= 11 }
   const brokerEpoch = apiVersion >= 15 ? replicaState.replicaEpoch : -1
-  return { follower: { replica: replica as BrokerId, brokerEpoch: brokerEpoch as BrokerEpoch | -1 } }
+  const follower = { replica: replica as BrokerId, brokerEpoch: brokerEpoch as BrokerEpoch | -1 }
+  return { follower: followsLogStart ? { ...follower, followsLogStart } : follower }
 }
 
 /** The broker that fetches; negative: a consumer. */

@@ -1,4 +1,4 @@
-import { ErrorCode, ownApis } from '../../protocol/index.ts'
+import { ErrorCode, ownApis, requestChecksum, responseChecksum } from '../../protocol/index.ts'
 import type { PushedPartition, PushStream } from '../../replication/index.ts'
 import { type DataContext, defineApi } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
@@ -19,6 +19,9 @@ export const replicate = defineApi({
   handle(request, context: DataContext) {
     const { connection, services } = context
     const { thread, threadCount } = request
+    if (request.checksum !== -1 && request.checksum !== requestChecksum(request)) {
+      return { body: failure(ErrorCode.CORRUPT_MESSAGE) }
+    }
     if (connection.signal.aborted) return { body: failure(ErrorCode.BROKER_NOT_AVAILABLE) }
     if (threadCount !== pushThreadCountOf(context) || thread < 0 || thread >= threadCount) {
       return { body: failure(ErrorCode.INVALID_REQUEST) }
@@ -30,7 +33,7 @@ export const replicate = defineApi({
     return streamOf(context, thread)
       .request({ ...request, maxBytes: loan.bytes })
       .then(({ partitions, release }) => ({
-        body: { errorCode: ErrorCode.NONE, partitions: partitions.map(partitionOf) },
+        body: responseOf(ErrorCode.NONE, partitions),
         release,
       }))
   },
@@ -59,6 +62,11 @@ function partitionOf({ id, refusal, offset, highWatermark, logStartOffset, diver
   return divergingEpoch === undefined ? partition : { ...partition, divergingEpoch }
 }
 
+function responseOf(errorCode: ErrorCode, pushed: readonly PushedPartition[]) {
+  const partitions = pushed.map(partitionOf)
+  return { errorCode, partitions, checksum: responseChecksum({ errorCode, partitions }) }
+}
+
 function failure(errorCode: ErrorCode) {
-  return { errorCode, partitions: [] }
+  return responseOf(errorCode, [])
 }

@@ -24,6 +24,7 @@ export const writeTxnMarkers = defineApi({
     if (!permissions.has('alter', 'cluster') && !permissions.authorize('clusterAction', 'cluster')) {
       return { body: refused(request, ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
     }
+    if (isOvertaken(request, services)) return { body: refused(request, ErrorCode.NETWORK_EXCEPTION) }
     const { timers } = services.platform
     const markers = await inTurns(request.markers, timers, async (asked) => {
       const { producerId, coordinatorEpoch, transactionVersion } = asked
@@ -42,6 +43,22 @@ export const writeTxnMarkers = defineApi({
   },
   errorResponse: refused,
 })
+
+/** By the sender's broker epoch: the highest `lostRequestCount`. */
+const lostCounts = new WeakMap<ApiServices, Map<number, number>>()
+
+/**
+ * True if the sender has given up on a request since it sent this one. A request that was stuck in a cut link may arrive
+ * long after its retry, and before transaction version 2 its marker would end the producer's next transaction.
+ */
+function isOvertaken(request: MessageType<typeof apis.WriteTxnMarkers.request>, services: ApiServices): boolean {
+  const { senderEpoch, lostRequestCount } = request
+  const counts = lostCounts.get(services) ?? new Map<number, number>()
+  const highest = counts.get(senderEpoch) ?? 0
+  if (senderEpoch >= 0 && lostRequestCount > highest)
+    lostCounts.set(services, counts.set(senderEpoch, lostRequestCount))
+  return lostRequestCount < highest
+}
 
 function refused(request: MessageType<typeof apis.WriteTxnMarkers.request>, errorCode: ErrorCode) {
   return {

@@ -1,7 +1,7 @@
 import { isUnderReplicated } from '../../base/index.ts'
 import { type MetadataImage, noLeader, type PartitionImage } from '../../metadata/index.ts'
 import type { NodeView } from '../../node/index.ts'
-import { effectiveMinIsr, type TrafficCounts } from '../../replication/index.ts'
+import { copyCount, effectiveMinIsr, type TrafficCounts } from '../../replication/index.ts'
 import type { Pacer } from './pacer.ts'
 import { labelPair, partitionLabelText, type Row } from './text-format.ts'
 
@@ -98,8 +98,8 @@ export class PartitionCensus {
 
   /** Returns the spare replicas. */
   #countLed(partition: PartitionImage, minInSyncReplicas: number): number {
-    const { isr, replicas, addingReplicas, removingReplicas } = partition
-    const spare = isr.length - effectiveMinIsr(minInSyncReplicas, replicas.length)
+    const { isr, addingReplicas, removingReplicas } = partition
+    const spare = isr.length - effectiveMinIsr(minInSyncReplicas, copyCount(partition))
     this.led.partitions++
     if (isUnderReplicated(partition)) this.led.underReplicated++
     if (spare < 0) this.led.underMinIsr++

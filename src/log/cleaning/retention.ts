@@ -1,8 +1,11 @@
 import { assert, deferred, forEachBounded, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import { type Files, nextTurn, type Time, trustedNow } from '../../platform/index.ts'
+import { BatchView } from '../../protocol/index.ts'
 import { Mutex } from '../mutex.ts'
 import type { Segment } from '../segments/segment.ts'
+import type { SegmentStore } from '../segments/segment-store.ts'
+import type { PartitionLog } from '../types.ts'
 
 /** The log that retention looks at. */
 interface RetainedLog {
@@ -13,6 +16,8 @@ interface RetainedLog {
   readonly logStartOffset: Offset
   readonly logEndOffset: Offset
   readonly isOnline: boolean
+  /** See `LogListener.followsLogStart`. */
+  readonly followsLogStart?: boolean | undefined
 }
 
 /** The parts of a log that retention changes. */
@@ -67,10 +72,10 @@ export async function enforceRetention(log: ExpiringLog, nowMs: number, onMoving
 
 /** Drops the segments at the start that have expired. The caller holds the log's mutex. */
 export async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: number): Promise<void> {
-  const { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline } = log
+  const { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline, followsLogStart } = log
   // A full log syncs no more, and records below its start need no sync.
   const stableOffset = () => Math.max(steps.stableOffset(), log.isOnline ? 0 : log.logStartOffset)
-  const before = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline }
+  const before = { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline, followsLogStart }
   let count = await countExpired(before, stableOffset(), nowMs, steps.files)
   // A roll writes, so on a full disk the closed segments go first.
   if (!log.isOnline && count > 1) count = Math.min(count, log.segments.length - 1)
@@ -94,17 +99,18 @@ export async function countExpired(
   files: Files,
 ): Promise<number> {
   const { cleanupPolicy, retentionMs, retentionBytes } = log.config
-  const { segments } = log
+  const { segments, followsLogStart = false } = log
+  const expires = cleanupPolicy.delete && !followsLogStart
   const active = segments.at(-1)
   let excessBytes = log.sizeBytes - retentionBytes
   let count = 0
   for (const segment of segments) {
     const endOffset = segments[count + 1]?.baseOffset ?? log.logEndOffset
     if (endOffset > stableOffset || (segment === active && segment.sizeBytes === 0)) break
-    const isBelowStart = endOffset <= log.logStartOffset && (segment !== active || !log.isOnline)
-    const isExcess = cleanupPolicy.delete && excessBytes >= segment.sizeBytes
+    const isBelowStart = endOffset <= log.logStartOffset && (segment !== active || !log.isOnline || followsLogStart)
+    const isExcess = expires && excessBytes >= segment.sizeBytes
     if (!isBelowStart && !isExcess) {
-      if (!cleanupPolicy.delete || retentionMs === Number.POSITIVE_INFINITY) break
+      if (!expires || retentionMs === Number.POSITIVE_INFINITY) break
       if (nowMs - (await writtenMs(segment, files)) <= retentionMs) break
       // A flipped bit in the time index must not delete records.
       if ((await segment.correctLargestTimestamp()) && nowMs - (await writtenMs(segment, files)) <= retentionMs) break
@@ -113,6 +119,37 @@ export async function countExpired(
     count++
   }
   return count
+}
+
+interface SearchedLog extends RetainedLog, Pick<PartitionLog, 'read' | 'offsetForTimestamp'> {
+  withFiles<T>(work: (store: SegmentStore) => Promise<T>): Promise<T>
+}
+
+/** See `PartitionLog.hasExpiredBelow`. It goes by records, because the segments of two replicas end at different offsets. */
+export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: number): Promise<boolean> {
+  const { cleanupPolicy, retentionMs, retentionBytes } = log.config
+  const endOffset = Math.min(offset, log.logEndOffset)
+  const first = await log.read({ fetchOffset: log.logStartOffset, endOffset, maxBytes: 1, minOneBatch: true })
+  if ('outOfRange' in first) return await hasExpiredBelow(log, offset, nowMs)
+  const isEmpty = first.sizeBytes === 0 || new BatchView(first.chunks[0]!).baseOffset >= endOffset
+  first.release()
+  if (isEmpty || !cleanupPolicy.delete) return isEmpty
+  if (
+    Number.isFinite(retentionBytes) &&
+    (await log.withFiles((store) => bytesFrom(store, endOffset))) >= retentionBytes
+  )
+    return true
+  if (!Number.isFinite(retentionMs)) return false
+  return (await log.offsetForTimestamp(Math.max(0, nowMs - retentionMs), endOffset)) === undefined
+}
+
+/** The size of the log from `offset` on, plus at most one index interval. The caller holds the log's mutex. */
+export async function bytesFrom(store: SegmentStore, offset: Offset): Promise<number> {
+  const index = store.indexOf(offset)
+  const segment = store.segments[index]!
+  const position = offset <= segment.baseOffset ? 0 : (await segment.loadIndexes()).offsets.lookup(offset)
+  store.touchIndexes(segment)
+  return store.segments.slice(index).reduce((sum, { sizeBytes }) => sum + sizeBytes, -position)
 }
 
 /** Best estimate of the time at which the newest record was written. */

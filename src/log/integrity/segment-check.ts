@@ -30,7 +30,7 @@ export interface CheckedSegment extends SoundEnd {
   /** The damage at `position`; undefined if the segment is sound. */
   readonly fault: string | undefined
   /**
-   * Set if the last batch skips offsets above the recovery point: the first of them. A mirror or compaction does that,
+   * Set if only the last batch skips offsets, above the recovery point: the first of them. A mirror or compaction does that,
    * and so does a flipped bit.
    */
   readonly gapOffset: Offset | undefined
@@ -42,6 +42,8 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
   let end = { position: 0, endOffset: baseOffset, leaderEpoch: -1 as LeaderEpoch }
   let previous = end
   let isAfterGap = false
+  // A gap that a later batch confirms shows that the log was compacted once, whatever the topic's settings say now.
+  let hasConfirmedGap = false
   let fault: string | undefined
   const visit = (view: BatchView, position: number): boolean => {
     fault = headerFaultOf(view, end, check)
@@ -53,6 +55,7 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
       return false
     }
     check.visit?.(view, position)
+    hasConfirmedGap ||= isAfterGap
     isAfterGap = view.baseOffset > end.endOffset
     previous = end
     const leaderEpoch = view.leaderEpoch as LeaderEpoch
@@ -60,7 +63,8 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
     return true
   }
   const scan = await scanBatches({ file, buffers, chunkBytes, from: 0, to: check.sizeBytes, verifyCrc: true, visit })
-  const gapOffset = isAfterGap && end !== previous && end.endOffset > recoveryPoint ? previous.endOffset : undefined
+  const isSuspect = isAfterGap && !hasConfirmedGap
+  const gapOffset = isSuspect && end !== previous && end.endOffset > recoveryPoint ? previous.endOffset : undefined
   return { ...end, segment: baseOffset, fault: fault ?? scan.fault, gapOffset }
 }
 

@@ -4,7 +4,7 @@
  *
  * | cause            | asked by                        | may remove                                                            |
  * |------------------|---------------------------------|-----------------------------------------------------------------------|
- * | retention        | the periodic task, the uploader | a prefix below the high watermark                                     |
+ * | retention        | a leader, or a full disk        | a prefix below the high watermark                                     |
  * | delete-records   | a client, on the leader         | a prefix below the high watermark                                     |
  * | leader-log-start | a follower                      | a prefix below the high watermark; on a full disk, below the log end  |
  * | local-retention  | a tiered log                    | segments that are committed and uploaded; the log start stays         |
@@ -97,6 +97,8 @@ export interface RemovalTarget extends TopicPartition {
   readonly highWatermark: Offset
   readonly lastStableOffset: Offset
   readonly isOnline: boolean
+  /** See `LogListener.followsLogStart`. */
+  readonly followsLogStart?: boolean
 }
 
 interface Witnesses {
@@ -124,6 +126,7 @@ function refusalOf(log: RemovalTarget, removal: Removal): string | undefined {
   switch (removal.cause) {
     case 'retention':
     case 'delete-records':
+      if (log.followsLogStart === true) return 'only the leader moves the log start'
       return removal.offset > committedEnd ? 'the records are not committed' : undefined
     case 'leader-log-start':
       // A follower with a full disk doesn't fetch, so it never learns that its last records are committed.

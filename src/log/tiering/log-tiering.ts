@@ -4,7 +4,7 @@ import type { TopicConfig } from '../../config/index.ts'
 import { trustedNow } from '../../platform/index.ts'
 import { CorruptBatchError } from '../../protocol/index.ts'
 import { writeEpochs } from '../checkpoint-files.ts'
-import { countExpired } from '../cleaning/retention.ts'
+import { bytesFrom, countExpired } from '../cleaning/retention.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { EpochEntry } from '../epoch-cache.ts'
 import type { LogState } from '../log-state.ts'
@@ -271,13 +271,7 @@ export class LogTiering implements TierableLog {
   async bytesFrom(offset: Offset): Promise<number> {
     const { log, store, exclusive } = this.#parts
     if (offset >= log.logEndOffset || !store.hasFiles) return 0
-    return await exclusive(async () => {
-      const index = store.indexOf(offset)
-      const segment = store.segments[index]!
-      const position = offset <= segment.baseOffset ? 0 : (await segment.loadIndexes()).offsets.lookup(offset)
-      store.touchIndexes(segment)
-      return store.segments.slice(index).reduce((sum, { sizeBytes }) => sum + sizeBytes, -position)
-    })
+    return await exclusive(() => bytesFrom(store, offset))
   }
 
   // States

@@ -42,6 +42,8 @@ export const ReplicateRequest = request({
       logStartOffset: int64(),
       maxReadOffset: int64(),
     }),
+    /** See `replicate-checksum.ts`. Release 0.4 sends none. */
+    checksum: int64({ default: -1, tag: 0 }),
   },
 })
 export type ReplicateRequest = MessageType<typeof ReplicateRequest>
@@ -64,6 +66,8 @@ export const ReplicateResponse = response({
       divergingEpoch: struct({ epoch: int32({ default: -1 }), endOffset: int64({ default: -1 }) }, { tag: 0 }),
       records: records(),
     }),
+    /** As in the request. */
+    checksum: int64({ default: -1, tag: 0 }),
   },
 })
 export type ReplicateResponse = MessageType<typeof ReplicateResponse>

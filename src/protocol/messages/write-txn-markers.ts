@@ -18,6 +18,9 @@ export const WriteTxnMarkersRequest = request({
       coordinatorEpoch: int32(),
       transactionVersion: int8({ versions: '2+', ignorable: true }),
     }),
+    /** Rookery's own: the sender's broker epoch, and the number of its requests that have got no response. */
+    senderEpoch: int64({ default: -1, ignorable: true, tag: 10_000 }),
+    lostRequestCount: int64({ ignorable: true, tag: 10_001 }),
   },
 })
 export type WriteTxnMarkersRequest = MessageType<typeof WriteTxnMarkersRequest>

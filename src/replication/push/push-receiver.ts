@@ -1,7 +1,15 @@
 import { type BrokerEpoch, type Marked, MarkedQueue, type Offset } from '../../base/index.ts'
 import type { KafkaClient } from '../../network/index.ts'
 import type { Timer } from '../../platform/index.ts'
-import { ErrorCode, errorName, ownApis, type ReplicateRequest, type ReplicateResponse } from '../../protocol/index.ts'
+import {
+  ErrorCode,
+  errorName,
+  ownApis,
+  type ReplicateRequest,
+  type ReplicateResponse,
+  requestChecksum,
+  responseChecksum,
+} from '../../protocol/index.ts'
 import type { FollowedReplica } from '../followed-replica.ts'
 import type { LeaderOptions } from '../leader-connection.ts'
 import type { SilenceLimit } from '../silence-limit.ts'
@@ -75,6 +83,8 @@ export class PushReceiver {
   #storingTimer: Timer | undefined
   /** A request was sent since `#storingTimer` was set. */
   #hasRequested = false
+  /** False for a leader of release 0.4. */
+  #hasChecksums = false
   #isSendPlanned = false
   #isStopped = false
 
@@ -96,6 +106,10 @@ export class PushReceiver {
 
   follow(replica: FollowedReplica): void {
     this.#replicas.set(replica, undefined)
+    replica.onLogStartMoved = () => {
+      const subscribed = this.#replicas.get(replica)
+      if (subscribed !== undefined) this.#tellSoon(subscribed)
+    }
     this.#subscribeSoon(replica)
   }
 
@@ -177,7 +191,9 @@ export class PushReceiver {
       ended,
       subscriptions,
       progress,
+      checksum: -1,
     }
+    request.checksum = requestChecksum(request)
     this.#hasRequested = true
     if (this.#unansweredCount++ === 0) this.#options.silence.begin(client, maxWaitMs)
     client.request(ownApis.Replicate, 0, request, noTimeout).then(this.#onResponse, this.#fail)
@@ -262,9 +278,15 @@ export class PushReceiver {
 
   // ---- responses ----
 
-  readonly #onResponse = ({ errorCode, partitions }: ReplicateResponse): void => {
+  readonly #onResponse = (response: ReplicateResponse): void => {
+    const { errorCode, partitions, checksum } = response
     const client = this.#client
     if (client === undefined) return
+    this.#hasChecksums ||= checksum !== -1
+    if (this.#hasChecksums && checksum !== responseChecksum(response)) {
+      this.#fail(new Error('A response of the leader was damaged on its way: its checksum does not match'))
+      return
+    }
     if (errorCode !== ErrorCode.NONE) {
       this.#fail(new Error(`The leader responded with ${errorName(errorCode)}`))
       return
@@ -290,20 +312,13 @@ export class PushReceiver {
   #apply(subscribed: Subscribed, pushed: Pushed): void {
     try {
       const followup = subscribed.replica.onResponse(pushed, pushed.offset)
-      if (followup === undefined) this.#touched.add(subscribed)
-      else if (followup.kind === 'log-start') this.#tellAfter(subscribed, followup.done!)
-      else this.#restart(subscribed, followup.done)
+      if (followup === undefined || followup.kind === 'log-start') {
+        this.#touched.add(subscribed)
+        followup?.done?.catch((error: unknown) => this.#onFault(subscribed, error))
+      } else this.#restart(subscribed, followup.done)
     } catch (error) {
       this.#onFault(subscribed, error)
     }
-  }
-
-  #tellAfter(subscribed: Subscribed, work: Promise<void>): void {
-    this.#touched.add(subscribed)
-    work.then(
-      () => this.#tellSoon(subscribed),
-      (error: unknown) => this.#onFault(subscribed, error),
-    )
   }
 
   #onFault(subscribed: Subscribed, error: unknown): void {

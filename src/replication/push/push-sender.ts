@@ -29,6 +29,7 @@ const loneHighWatermarkMs = 10
 /** A throttle may be lifted while replicas wait for it. */
 const maxRestMs = 500
 
+const noChunks: readonly Buffer[] = []
 const emptyResponse: PushResponse = { partitions: [], release() {} }
 
 /**
@@ -91,7 +92,13 @@ export class PushSender implements PushStream, Subscriber {
     this.#limits = { window: Math.max(0, window), maxWaitMs: Math.max(0, maxWaitMs), maxBytes, partitionMaxBytes }
     this.lastRequestMs = this.#options.platform.clock.monotonic()
     if (this.follower.replica < 0) {
-      this.follower = { replica: request.replicaId as BrokerId, brokerEpoch: request.replicaEpoch as BrokerEpoch }
+      const { replicaId, replicaEpoch, checksum } = request
+      // The release that brought checksums also ended the retention of followers.
+      this.follower = {
+        replica: replicaId as BrokerId,
+        brokerEpoch: replicaEpoch as BrokerEpoch,
+        followsLogStart: checksum !== -1,
+      }
     }
     if (this.#waiting.length === 0) this.#silentSinceMs = this.lastRequestMs
     const response = new Promise<PushResponse>((resolve) => this.#waiting.push(resolve))
@@ -194,6 +201,7 @@ export class PushSender implements PushStream, Subscriber {
       this.#end(subscription, 'fenced-leader-epoch')
       return
     }
+    if (logStartOffset > subscription.partition.log.logStartOffset) this.onChanged(subscription, 'other')
     subscription.storedOffset = storedOffset
     subscription.followerLogStartOffset = logStartOffset
     subscription.maxReadOffset = maxReadOffset
@@ -211,6 +219,16 @@ export class PushSender implements PushStream, Subscriber {
     const refused = this.#refusalOf(subscription.partition, subscription.leaderEpoch)
     if (refused !== undefined) this.#end(subscription, refused.reason)
     return refused === undefined
+  }
+
+  /** Returns true if the follower has to copy the log again, and the subscription has ended with that. Call `#check` first. */
+  #sendsBack(subscription: Subscription, chunks: readonly Buffer[]): boolean {
+    const { partition, sentOffset, leaderEpoch } = subscription
+    const step = partition.leadership!.recopyStep(this.follower.replica, sentOffset, chunks)
+    // The follower's last epoch is at most this leader's.
+    if (step !== undefined)
+      this.#end(subscription, step === 'leave' ? 'ineligible-replica' : startOverEpoch(leaderEpoch))
+    return step !== undefined
   }
 
   #end(subscription: Subscription, cause: ReplicaRefusal | DivergingEpoch): void {
@@ -279,7 +297,7 @@ export class PushSender implements PushStream, Subscriber {
   }
 
   #visit(subscription: Subscription): void {
-    if (!this.#check(subscription)) return
+    if (!this.#check(subscription) || this.#sendsBack(subscription, noChunks)) return
     if (subscription.isInSync) this.#outsideIsr.delete(subscription)
     else this.#outsideIsr.add(subscription)
     this.#enqueue(subscription)
@@ -369,7 +387,7 @@ export class PushSender implements PushStream, Subscriber {
   }
 
   #onRead(subscription: Subscription, read: ReadResult | OffsetOutOfRange): void {
-    const { partition, sentOffset, leaderEpoch } = subscription
+    const { partition, sentOffset } = subscription
     if ('outOfRange' in read) {
       if (!this.#check(subscription)) return
       const moved = isOnlyUploaded(partition, sentOffset)
@@ -384,11 +402,8 @@ export class PushSender implements PushStream, Subscriber {
       // The log has no batch for the offsets before its end. The follower tries again after a pause.
       read.release()
       this.#end(subscription, 'offset-not-available')
-    } else if (partition.leadership!.deletionWatch.wouldMiss(replica, sentOffset, read.chunks)) {
-      read.release()
-      // The follower's last epoch is at most this leader's.
-      this.#end(subscription, startOverEpoch(leaderEpoch))
-    } else {
+    } else if (this.#sendsBack(subscription, read.chunks)) read.release()
+    else {
       // A follower that rejects a batch subscribes at it again.
       const isFirst = sentOffset === subscription.firstOffset
       if (isFirst && sentOffset < partition.highWatermark) partition.leadership!.noteServed(replica, sentOffset)

@@ -8,7 +8,7 @@ import type { PushedPartition } from '../service.ts'
 
 /** A subscription's view of its connection. */
 export interface Subscriber {
-  readonly follower: Pick<FollowerFetch, 'replica' | 'brokerEpoch'>
+  readonly follower: Pick<FollowerFetch, 'replica' | 'brokerEpoch' | 'followsLogStart'>
   /** Monotonic. */
   readonly lastRequestMs: number
   onChanged(subscription: Subscription, kind: ChangeKind): void
@@ -71,10 +71,10 @@ export class Subscription implements ChangeListener, Marked {
   }
 
   get progress(): FollowerFetch {
-    const { replica, brokerEpoch } = this.subscriber.follower
+    const { replica, brokerEpoch, followsLogStart = false } = this.subscriber.follower
     const hasMoreUnderWay = this.isReading || this.sentOffset > this.storedOffset
     const logStartOffset = this.followerLogStartOffset
-    return { replica, brokerEpoch, fetchOffset: this.storedOffset, logStartOffset, hasMoreUnderWay }
+    return { replica, brokerEpoch, fetchOffset: this.storedOffset, logStartOffset, followsLogStart, hasMoreUnderWay }
   }
 
   /** Gives the partition the follower's progress, as a fetch does. */

@@ -61,7 +61,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
       },
     })
   }
-  await simulation.run(Promise.all(ids.map(start)))
+  const nodes = await simulation.run(Promise.all(ids.map(start)))
   const { platform } = simulation.host('client')
   const connect = (id = 1) =>
     KafkaClient.connect({ platform, host: `n${id}`, port: 9092, clientId: 'test', timeoutMs: 60_000 })
@@ -82,7 +82,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const produce = (topic: string, partition: number, value = Buffer.from('tea'), through = client) =>
     produceBatch(through, topic, partition, { records: [{ key: null, value, timestamp: platform.clock.now() }] })
 
-  return { simulation, start, client, connect, sleep, createTopic, produce }
+  return { simulation, nodes, start, client, connect, sleep, createTopic, produce }
 }
 
 /** A consumer with one fetch session over all partitions of its topics. Every batch has to be one record. */

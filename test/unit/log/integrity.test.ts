@@ -171,6 +171,21 @@ describe('recovery', () => {
     },
   )
 
+  test('accepts a gap before the last batch in the copy of a formerly compacted topic', async () => {
+    await startInSync()
+    for (const offset of [0, 2, 5]) {
+      const batch = batchOf(1, 'v')
+      batch.writeBigInt64BE(BigInt(offset))
+      batch.writeInt32BE(1, 12)
+      log.appendAsFollower(batch)
+    }
+    await simulation.run(log.flush())
+    crash()
+    for (const path of host.disk.filesUnder(directory)) if (/sync-notes|\.wal$/.test(path)) host.disk.loseFile(path)
+    await start()
+    expect([logs.damageOf('orders', 0), log.logEndOffset]).toEqual([undefined, 6])
+  })
+
   test('quarantines a log whose last batch has an epoch that the partition has not reached', async () => {
     await startInSync()
     await fill(3)

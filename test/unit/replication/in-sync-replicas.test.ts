@@ -190,3 +190,19 @@ describe('InSyncReplicas', () => {
     )
   })
 })
+
+test('a replica that is being added counts for the majority only once it has been in sync', () => {
+  const moving = { replicas: [1, 2, 4, 3].map(id), addingReplicas: [id(4)] }
+  const enoughWith = (isr: number[], elr: number[] = []) =>
+    new InSyncReplicas(image(isr, 0, { ...moving, elr: elr.map(id) }), leader, 0, 0).enoughCount(2)
+  expect([enoughWith([1, 2, 3]), enoughWith([1, 3, 4]), enoughWith([1], [4])]).toEqual([2, 3, 3])
+})
+
+test('a leader learns the ELR from metadata whose ISR it knows from the answer already', () => {
+  const inSync = new InSyncReplicas(image([1, 2, 3], 0), leader, 0, 0)
+  inSync.shrink(5, 2 * maxLagMs, maxLagMs)
+  inSync.onAnswer(inSync.wanted!, { ok: true, isr: [leader], partitionEpoch: 1 as PartitionEpoch })
+  expect([inSync.mayLead(b), inSync.mayLead(c)]).toEqual([true, true])
+  inSync.applyImage(image([1], 1, { elr: [b] }))
+  expect([inSync.mayLead(b), inSync.mayLead(c)]).toEqual([true, false])
+})

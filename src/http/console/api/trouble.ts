@@ -10,7 +10,7 @@ import {
 } from '../../../client/index.ts'
 import { isInternalTopic } from '../../../config/index.ts'
 import { directoryOf, type MetadataImage, noLeader, type PartitionImage } from '../../../metadata/index.ts'
-import { effectiveMinIsr } from '../../../replication/index.ts'
+import { copyCount, effectiveMinIsr } from '../../../replication/index.ts'
 
 /** One cause of trouble, with everything that follows from it. */
 export interface Cause {
@@ -86,7 +86,7 @@ export function metadataCauses(image: MetadataImage, minIsr: number): readonly C
       const share = `${isr.length} of ${replicas.length - addingReplicas.length}`
       tally.byReplicas.set(share, (tally.byReplicas.get(share) ?? 0) + 1)
       const needed = minIsrIn('topic', name) ?? minIsrIn('broker', String(leader)) ?? minIsrIn('broker', '') ?? minIsr
-      if (isr.length < effectiveMinIsr(Number(needed), replicas.length)) tally.belowMinIsr++
+      if (isr.length < effectiveMinIsr(Number(needed), copyCount(partition))) tally.belowMinIsr++
     }
   }
   const causes = [...tallies].flatMap(([fault, tally]) => (tally.nodes.size > 0 ? causeOf(fault, tally) : []))
