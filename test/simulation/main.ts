@@ -13,12 +13,16 @@ import {
   variants,
 } from './presets.ts'
 import { addUp, progressLine, resumed, save, summary } from './progress.ts'
+import { names, withheld } from './swarm/draw.ts'
 
 const settings = {
   'seeds N': 'the number of seeds; 100 by default',
   'from SEED': 'the first seed; 1 by default',
   'seconds N': 'start no seed after this time',
   'state FILE': 'keep the progress there, so that the same command resumes',
+  'with NAMES': 'features and faults that every seed of the swarm has, with commas between them',
+  'without NAMES': 'those that no seed has',
+  'only NAMES': 'those that every seed has, and no others',
   'keep-going': 'go on after a failure',
   twice: 'run each seed twice, and compare the traces',
   log: "print the nodes' logs, in virtual time",
@@ -30,7 +34,7 @@ const settings = {
 const reportMs = 20_000
 const saveMs = 1000
 
-const { values, flags, first, count, seconds } = readCommandLine()
+const { values, flags, choice, first, count, seconds } = readCommandLine()
 if (values.help) console.log(help())
 else if (values['list-presets']) console.log(presets.join('\n'))
 else await runSeries()
@@ -49,8 +53,15 @@ function readCommandLine() {
     }
     const flags = (Object.keys({ ...simulations, ...variants }) as Flag[]).filter((flag) => values[flag])
     simulationOf(flags)
+    const choice: Record<string, string[]> = {}
+    for (const option of ['with', 'without', 'only'].filter((each) => each in values)) {
+      if (!values.swarm) throw new Error(`--${option} needs --swarm`)
+      choice[option] = String(values[option]).split(',')
+      const unknown = choice[option].find((name) => !Object.values<string[]>(names).flat().includes(name))
+      if (unknown !== undefined) throw new Error(`--${option} names ${unknown}, which is no feature and no fault`)
+    }
     const seconds = numberOf('seconds', Number.POSITIVE_INFINITY)
-    return { values, flags, first: numberOf('from', 1), count: numberOf('seeds', 100), seconds }
+    return { values, flags, choice, first: numberOf('from', 1), count: numberOf('seeds', 100), seconds }
   } catch (error) {
     console.error(`${(error as Error).message}\nSee npm run simulate -- --help`)
     process.exit(2)
@@ -63,12 +74,19 @@ function help(): string {
   return [
     'Usage: npm run simulate -- [SIMULATION] [VARIANTS] [OPTIONS]',
     ...Object.entries({ Simulations: simulations, Variants: variants, Options: settings }).map(section),
+    `Features of the swarm: ${names.features.join(', ')}`,
+    `Faults of the swarm: ${names.faults.join(', ')}`,
+    `Drawn only when named: ${withheld.join(', ') || 'none'}`,
     'A variant that one node cannot have implies --cluster. A failure prints the command that replays it, and gives exit code 1.',
   ].join('\n\n')
 }
 
 async function runSeries(): Promise<void> {
-  const command = commandOf([...flags, ...(values.twice ? ['twice'] : [])])
+  const command = commandOf([
+    ...flags,
+    ...Object.entries(choice).map((words) => words.join(' ')),
+    ...(values.twice ? ['twice'] : []),
+  ])
   const stateFile = values.state as string | undefined
   const progress = resumed(stateFile, command, first, count)
   const logging: Partial<SeedOptions> = {
@@ -85,7 +103,10 @@ async function runSeries(): Promise<void> {
     const seed = progress.next
     const startedMs = performance.now()
     try {
-      addUp(progress.totals, await (values.twice ? runSeedTwice : runSeed)(flags, { seed, ...(values.log && logging) }))
+      addUp(
+        progress.totals,
+        await (values.twice ? runSeedTwice : runSeed)(flags, { seed, ...choice, ...(values.log && logging) }),
+      )
       progress.passed++
     } catch (error) {
       progress.failed.push(seed)

@@ -1,8 +1,10 @@
 /** The flags of `npm run simulate`, and the simulation that they select. Each simulation is loaded when it is first run. */
 import type { ClusterOptions } from './cluster/assembly.ts'
+import type { Choice } from './swarm/draw.ts'
 
 /** At most one of these. */
 export const simulations = {
+  swarm: 'a short cluster with a random subset of the features and of the faults',
   node: 'one node; the default',
   cluster: 'three nodes, and in a tenth of the seeds three brokers and three controllers',
   queues: 'a cluster whose only clients are a share group',
@@ -30,6 +32,7 @@ type Variant = keyof typeof variants
 export type Flag = Simulation | Variant
 
 const variantsOf: Readonly<Record<Simulation, readonly Variant[]>> = {
+  swarm: [],
   node: ['threads', 'power-losses'],
   cluster: Object.keys(variants) as Variant[],
   queues: ['threads'],
@@ -54,6 +57,7 @@ export const presets: readonly string[] = [
   '--zookeeper',
   '--queues',
   '--schedules',
+  '--schedules --threads --zookeeper',
   '--bad-disks',
   '--tiered',
   '--copies',
@@ -62,7 +66,7 @@ export const presets: readonly string[] = [
   '--raft-core',
 ]
 
-export type SeedOptions = Pick<ClusterOptions, 'seed' | 'recordTrace' | 'createLogger'>
+export type SeedOptions = Pick<ClusterOptions, 'seed' | 'recordTrace' | 'createLogger'> & Choice
 
 /** Counts of a run, and its trace if that was asked for. */
 export interface SeedResult {
@@ -88,6 +92,7 @@ export async function runSeed(flags: readonly Flag[], given: SeedOptions): Promi
   const { seed, createLogger, recordTrace = false } = given
   const options = { ...given, threads: has('threads'), zookeeper: has('zookeeper') }
   const runs: Record<Simulation, () => Promise<object>> = {
+    swarm: async () => (await import('./swarm/run.ts')).runSwarm(given),
     node: async () =>
       (await import('./node/run.ts')).runNode({
         ...{ seed, recordTrace, threads: has('threads'), powerLossesOnly: has('power-losses') },

@@ -54,7 +54,7 @@ describe('a simulated cluster', { timeout }, () => {
 
   test('loses nothing with ZooKeeper, and keeps transactions whole there', async () => {
     const least = { acked: 1, transactionsCommitted: 1 }
-    await expectSeedsPass(['zookeeper', 'transactions'], { seeds: 2, least, threadsEvery: 2 })
+    await expectSeedsPass(['zookeeper', 'transactions'], { seeds: 1, least })
   })
 
   test("delivers every record of a share group within the group's rules", async () => {
@@ -62,13 +62,9 @@ describe('a simulated cluster', { timeout }, () => {
     await expectSeedsPass(['queues'], { seeds: 1, least })
   })
 
-  test.for([[], ['threads', 'zookeeper']] as const)(
-    'delivers each due record of a schedule topic once, and no cancelled one %j',
-    async (variants) => {
-      const least = { deliveries: 1, replacements: 1, cancellations: 1 }
-      await expectSeedsPass(['schedules', ...variants], { seeds: 1, least })
-    },
-  )
+  test('delivers each due record of a schedule topic once, and no cancelled one', async () => {
+    await expectSeedsPass(['schedules'], { seeds: 1, least: { deliveries: 1, replacements: 1, cancellations: 1 } })
+  })
 })
 
 test('three brokers with failing disks keep acknowledged records', { timeout }, async () => {

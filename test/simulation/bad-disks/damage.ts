@@ -25,7 +25,7 @@ export function hasText({ host: { disk } }: Machine, text: string): boolean {
   return disk.filesUnder(logDirectory).some((path) => contentOf(disk, path).includes(text))
 }
 
-function contentOf(disk: Machine['host']['disk'], path: string): Buffer {
+export function contentOf(disk: Machine['host']['disk'], path: string): Buffer {
   const file = disk.file('read', path, false)
   const content = Buffer.alloc(file.sizeBytes)
   file.read(content, 0)

@@ -54,7 +54,7 @@ export class StableReads implements Checker {
     if (!topic.isDurable) this.#volatile.add(key)
     let expected = fetchOffset
     for (const { offset } of records) {
-      if (topic.isCompacted ? offset < expected : offset !== expected)
+      if (topic.isCompacted || topic.hasGaps ? offset < expected : offset !== expected)
         fail(`offset ${expected} was asked for, and ${offset} came`, key)
       expected = offset + 1
     }

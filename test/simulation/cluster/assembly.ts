@@ -1,6 +1,6 @@
 import type { LogManager, LogManagerOptions } from '../../../src/log/index.ts'
 import { loadDataThreads } from '../../../src/node/threads-loading.ts'
-import type { Clock, Platform } from '../../../src/platform/index.ts'
+import type { Clock, ObjectStore, Platform } from '../../../src/platform/index.ts'
 import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import { createSocketRpc } from '../../support/socket-rpc.ts'
@@ -12,6 +12,7 @@ import { ThreadDraws } from '../node/threads.ts'
 import { type ClientWorld, Pace, sleep } from '../node/world.ts'
 import { createSimulation, SimulationStuckError } from '../platform/index.ts'
 import { routersOf } from './cluster-router.ts'
+import { LogStarts } from './log-starts.ts'
 import { pushDraws } from './push-checks.ts'
 import { QuorumWatch } from './quorum-watch.ts'
 import { allFaults, type ClusterFault, type ClusterScenario, drawClusterScenario } from './scenario.ts'
@@ -37,6 +38,9 @@ export interface ClusterOptions {
   readonly recordTrace?: boolean
   /** Makes the logger of a node, over virtual time; it says nothing when left out. */
   readonly createLogger?: (node: string, clock: Pick<Clock, 'now'>) => Logger
+  readonly logSettings?: LogManagerOptions['settings']
+  /** The store of tiered topics, as one process sees it. */
+  readonly storeOf?: (node: string, platform: Platform) => ObjectStore
   readonly wrapPlatform?: (platform: Platform) => Platform
   readonly openLogs?: (options: LogManagerOptions) => Promise<LogManager>
 }
@@ -68,10 +72,11 @@ export async function assembleCluster(options: ClusterOptions) {
         watch.onDeleted(event.topic.topicId, event.partition, event.lowWatermark)
     },
   }
-  const history = new History([...clusterCheckers(() => isSettled), endings])
+  const starts = new LogStarts(scenario, () => simulation.nowMs)
+  const history = new History([...clusterCheckers(() => isSettled), starts, endings])
   const controllerNames = separateRoles ? separateControllerNames : nodeNames
   const allNames = [...new Set([...nodeNames, ...controllerNames])]
-  const watch = new ClusterWatch(scenario.isVolatile)
+  const watch = new ClusterWatch(scenario.isVolatile, starts)
   const quorumWatch = new QuorumWatch()
   const quorum = scenario.isDynamic
     ? `controller.quorum.bootstrap.servers=${controllerNames.map((name) => `${name}:${controllerPort}`)}`
@@ -100,6 +105,8 @@ export async function assembleCluster(options: ClusterOptions) {
         logger: options.createLogger?.(name, { now: () => Math.floor(simulation.nowMs) }) ?? silentLogger,
         drawSettings: pushDraws(seed, name),
         mayFailToStart: true,
+        logSettings: options.logSettings,
+        storeOf: options.storeOf?.bind(undefined, name),
         threads: options.threads ? new ThreadDraws(seed, name) : undefined,
         onThreadAssembled: (parts) => watch.onThreadAssembled(name, parts),
         moreOptions: (platform) => ({
@@ -118,6 +125,7 @@ export async function assembleCluster(options: ClusterOptions) {
     servers,
     watch,
     quorumWatch,
+    story: [] as string[],
     random: observer.random,
     timers: observer.timers,
     isDraining: false as boolean,
@@ -137,9 +145,9 @@ export async function assembleCluster(options: ClusterOptions) {
   })
 
   const unfinished = new Set<string>()
-  const phase = async (name: string, maxVirtualMs: number, work: Promise<unknown>): Promise<void> => {
+  const phase = async <T>(name: string, maxVirtualMs: number, work: Promise<T>): Promise<T> => {
     try {
-      await simulation.run(work, { maxVirtualMs })
+      return await simulation.run(work, { maxVirtualMs })
     } catch (error) {
       if (!(error instanceof SimulationStuckError)) throw error
       const cluster = watch.whyNotWhole() ?? 'it is whole'

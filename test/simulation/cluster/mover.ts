@@ -56,3 +56,21 @@ export class Mover {
     return answer?.responses[0]?.partitions[0]?.errorCode === ErrorCode.NONE
   }
 }
+
+/** Tries to make `node` the leader of all partitions that it has. */
+export async function lead(world: ClusterWorld, node: string, attempts = 10): Promise<void> {
+  const client = new Client(world, 'elector')
+  const id = nodeIdOf(node)
+  for (let left = attempts; left > 0; left--) {
+    const topics = [...world.watch.newest!.topics.all()].flatMap(({ name, partitions: all }) => {
+      const partitions = all
+        .filter(({ leader, replicas }) => leader !== id && replicas.some((each) => each === id))
+        .map(({ partition, replicas }) => ({ partitionIndex: partition, replicas: [...new Set([id, ...replicas])] }))
+      return partitions.length === 0 ? [] : [{ name, partitions }]
+    })
+    if (topics.length === 0) return
+    await client.request(apis.AlterPartitionReassignments, 1, { timeoutMs: 3000, topics })
+    await client.request(apis.ElectLeaders, 2, { electionType: 0, topicPartitions: null, timeoutMs: 3000 })
+    await client.sleep(100)
+  }
+}

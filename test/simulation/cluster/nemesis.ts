@@ -1,8 +1,21 @@
+import type { SimulatedTopic } from '../node/history.ts'
 import type { Server } from '../node/server.ts'
 import { sleep } from '../node/world.ts'
 import type { Operator } from './operator.ts'
 import type { ClusterFault } from './scenario.ts'
-import type { ClusterWorld } from './world.ts'
+import { type ClusterWorld, nodeNames } from './world.ts'
+
+/** A fault that the scenario brings along. It comes alone, and only when all topics exist. */
+export type OwnFault = (nemesis: ClusterNemesis, server: Server) => Promise<void>
+
+interface Clients {
+  /** The machines whose links may be cut. */
+  readonly hosts: readonly string[]
+  /** The scenario's topics, as they are created. */
+  readonly topics: readonly SimulatedTopic[]
+  /** Resolves when all workloads have their topics. */
+  readonly setup: Promise<unknown>
+}
 
 /** How long it waits for a cluster that gets no peace. */
 const longestRecoveryMs = 15_000
@@ -23,55 +36,59 @@ const roomCheckMs = 6000
  * again; after the others the next comes while it is at it.
  */
 export class ClusterNemesis {
-  readonly #world: ClusterWorld
+  readonly world: ClusterWorld
+  readonly clients: Clients
+  /** The only node whose disk gets damage. */
+  readonly victim: Server
   readonly #operator: Operator
-  readonly #clientHosts: readonly string[]
   faults = 0
   /** Disks that were wiped. */
   wipes = 0
 
-  /** `clientHosts`: machines whose links may be cut. */
-  constructor(world: ClusterWorld, operator: Operator, clientHosts: readonly string[]) {
-    this.#world = world
+  constructor(world: ClusterWorld, operator: Operator, clients: Clients) {
+    this.world = world
+    this.clients = clients
+    this.victim = world.servers[world.simulation.seed % nodeNames.length]!
     this.#operator = operator
-    this.#clientHosts = clientHosts
   }
 
   /** Starts the nodes, and makes all rounds of the scenario. Nobody is down on purpose when it resolves. */
   async run(): Promise<void> {
-    const { scenario, servers, random, history } = this.#world
+    const { scenario, servers, random, history } = this.world
     for (const server of servers) {
       server.host.disk.syncUs = scenario.syncUs
-      if (random.float() < 0.5) await this.#pass(0, 800)
+      if (random.float() < 0.5) await this.pass(0, 800)
       server.start()
     }
-    await this.#untilWhole()
+    await this.untilWhole()
+    if (scenario.ownFaults !== undefined) await this.clients.setup.then(() => this.underLoad(300, 1200))
+    const isAlone = (kind: ClusterFault | undefined) => alone.has(kind) || (kind ?? '') in (scenario.ownFaults ?? {})
     for (let round = 0; round < scenario.rounds; round++) {
       if (history.violation !== undefined) return
-      if (scenario.isVolatile) await this.#untilWhole(Number.POSITIVE_INFINITY)
-      await this.#pass(20, 800)
+      if (scenario.isVolatile) await this.untilWhole(Number.POSITIVE_INFINITY)
+      await this.pass(20, 800)
       const [one, other] = this.#pickServers()
       const first = this.#draw()
-      const mayOverlap = random.float() < scenario.overlap && !alone.has(first)
+      const mayOverlap = random.float() < scenario.overlap && !isAlone(first)
       const drawn = mayOverlap ? this.#draw() : undefined
-      const second = alone.has(drawn) ? undefined : drawn
+      const second = isAlone(drawn) ? undefined : drawn
       await Promise.all([
         this.#make(first, one),
-        second === undefined ? undefined : this.#pass(0, 500).then(() => this.#make(second, other)),
+        second === undefined ? undefined : this.pass(0, 500).then(() => this.#make(second, other)),
       ])
       for (const server of servers) if (!server.host.isUp) server.start()
-      if (random.float() < 0.6) await this.#untilWhole()
+      if (random.float() < 0.6) await this.untilWhole()
     }
   }
 
   #draw(): ClusterFault | undefined {
-    const { scenario, random } = this.#world
+    const { scenario, random } = this.world
     return scenario.faults[random.int(Math.max(1, scenario.faults.length))]
   }
 
   /** Two nodes; the first leads more often than others would. */
   #pickServers(): readonly [Server, Server] {
-    const { servers, random } = this.#world
+    const { servers, random } = this.world
     const i = random.int(servers.length)
     const j = (i + 1 + random.int(servers.length - 1)) % servers.length
     return [servers[i]!, servers[j]!]
@@ -80,8 +97,10 @@ export class ClusterNemesis {
   async #make(kind: ClusterFault | undefined, server: Server): Promise<void> {
     if (kind === undefined) return
     this.faults++
-    this.#world.pace.refresh()
-    const { random, servers, scenario, simulation } = this.#world
+    this.tell(`${kind} (${server.host.name})`)
+    if (this.world.scenario.isShort) this.world.pace.wake()
+    else this.world.pace.refresh()
+    const { random, servers, scenario, simulation } = this.world
     const operator = this.#operator
     const { network } = simulation
     const { host } = server
@@ -95,14 +114,14 @@ export class ClusterNemesis {
       case 'power-loss-of-all':
         for (const each of servers) each.end(true)
         for (const each of servers) {
-          await this.#pass(0, 300)
+          await this.pass(0, 300)
           if (!each.host.isUp) each.start()
         }
         break
       case 'kill-two': {
         const second = this.#serverAt(others[random.int(others.length)]!)
         server.end(random.float() < 0.5)
-        await this.#pass(0, 200)
+        await this.pass(0, 200)
         second.end(random.float() < 0.5)
         await Promise.all([this.#downFor(server), this.#downFor(second)])
         break
@@ -113,7 +132,7 @@ export class ClusterNemesis {
         break
       case 'pause':
         host.pause()
-        await this.#pass(1, 6000)
+        await this.pass(1, 6000)
         host.resume()
         break
       case 'cut-one-way':
@@ -121,36 +140,36 @@ export class ClusterNemesis {
         const other = others[random.int(others.length)]!
         network.cut(host.name, other)
         if (kind === 'cut-both-ways') network.cut(other, host.name)
-        await this.#pass(50, 6000)
+        await this.pass(50, 6000)
         network.heal(host.name, other)
         network.heal(other, host.name)
         break
       }
       case 'isolate': {
         // From the other nodes, not from clients.
-        this.#setIsolated(server, true)
-        await this.#pass(50, 6000)
-        this.#setIsolated(server, false)
+        this.setIsolated(server, true)
+        await this.pass(50, 6000)
+        this.setIsolated(server, false)
         break
       }
       case 'cut-client': {
-        const client = this.#clientHosts[random.int(this.#clientHosts.length)]!
+        const client = this.pick(this.clients.hosts)
         const [from, to] = random.float() < 0.5 ? [client, host.name] : [host.name, client]
         network.cut(from, to)
-        await this.#pass(50, 5000)
+        await this.pass(50, 5000)
         network.heal(from, to)
         break
       }
       case 'delay': {
         const other = others[random.int(others.length)]!
         network.delay(host.name, other, 1 + random.int(400))
-        await this.#pass(50, 3000)
+        await this.pass(50, 3000)
         network.delay(host.name, other, 0)
         break
       }
       case 'slow-disk':
         host.disk.syncUs = [5000, 5000 + random.int(200_000)]
-        await this.#pass(50, 2000)
+        await this.pass(50, 2000)
         if (random.float() < 0.5) {
           server.end(true)
           await this.#downFor(server)
@@ -163,7 +182,7 @@ export class ClusterNemesis {
       case 'disk-full':
         server.isExcused = true
         host.disk.capacityBytes = host.disk.usedBytes + random.int(20_000)
-        await this.#pass(100, 3000)
+        await this.pass(100, 3000)
         host.disk.capacityBytes = 2 ** 40
         if (random.float() < 0.5) server.end(false)
         // It comes back by itself: the logs look for room, and a node that ended is started by its service manager.
@@ -183,7 +202,7 @@ export class ClusterNemesis {
           path: /^\/data/,
           times: 1 + random.int(2),
         })
-        await this.#pass(20, 1500)
+        await this.pass(20, 1500)
         takeBack()
         server.end(isSync || random.float() < 0.5)
         await this.#downFor(server)
@@ -193,13 +212,15 @@ export class ClusterNemesis {
       case 'revote':
         if (!operator.looksAfter(server)) break
         operator.takeVote(server)
-        await this.#pass(50, 4000)
+        await this.pass(50, 4000)
         operator.giveVote(server)
         break
       case 'wipe':
       case 'revote-wipe':
-        await this.#wipe(kind, server)
+        await this.#wipe(kind, this.world.watch.hasDamage ? this.victim : server)
         break
+      default:
+        await scenario.ownFaults![kind]!(this, server)
     }
   }
 
@@ -209,12 +230,12 @@ export class ClusterNemesis {
    * may happen, but for another disk.
    */
   async #wipe(kind: ClusterFault, server: Server): Promise<void> {
-    const { watch, servers, random, history, timers } = this.#world
+    const { watch, servers, random, history, timers } = this.world
     const operator = this.#operator
     const isController = operator.looksAfter(server)
     if (kind === 'revote-wipe' && isController) operator.takeVote(server)
-    const isReady = await this.#untilReadyToWipe(server)
-    const [one, other] = this.#shuffled(
+    const isReady = await this.untilSpare(server)
+    const [one, other] = this.shuffled(
       servers.filter((each) => each !== server && (isController || operator.looksAfter(each))),
     )
     const plan =
@@ -222,33 +243,79 @@ export class ClusterNemesis {
     let disturbance: Promise<void> | undefined
     if (plan === 'disturbed') {
       disturbance = this.#make(disturbances[random.int(disturbances.length)], one!)
-      await this.#pass(0, 1500)
+      await this.pass(0, 1500)
     } else if (plan === 'relay') {
-      this.#setIsolated(one!, true)
-      await this.#pass(100, 2000)
+      this.setIsolated(one!, true)
+      await this.pass(100, 2000)
     }
     const isSpare = isReady && watch.isSpare(server.host.name)
     server.end(random.float() < 0.5)
-    if (isSpare) {
-      this.wipes++
-      server.host.disk.wipe()
-      watch.onWiped(server.host.name)
-      this.#world.quorumWatch.onWiped(server.host.name)
-      operator.onWiped()
-    }
+    if (isSpare) this.#replaceDisk(server)
     if (plan === 'relay') {
-      this.#setIsolated(other!, true)
-      this.#setIsolated(one!, false)
-      disturbance = this.#pass(500, 5000).then(() => this.#setIsolated(other!, false))
+      this.setIsolated(other!, true)
+      this.setIsolated(one!, false)
+      disturbance = this.pass(500, 5000).then(() => this.setIsolated(other!, false))
     }
     await Promise.all([disturbance, this.#downFor(server)])
     while (!watch.knowsOfWipe(server.host.name) && history.violation === undefined) await sleep(timers, lookMs)
     operator.giveVote(server)
   }
 
+  #replaceDisk({ host }: Server): void {
+    this.wipes++
+    host.disk.wipe()
+    this.world.watch.onWiped(host.name)
+    this.world.quorumWatch.onWiped(host.name)
+    this.#operator.onWiped()
+  }
+
+  /** Call before the victim's disk is harmed. If its node then refuses to run, it gets a new disk. */
+  onDamaged(): void {
+    const { victim, world } = this
+    world.watch.onDamaged(victim.host.name)
+    victim.replaceDisk = async ({ message }) => {
+      await this.pass(0, 0)
+      this.tell(`${victim.host.name} gets a new disk, after: ${message}`)
+      victim.end(false)
+      victim.replaceDisk = undefined
+      this.#replaceDisk(victim)
+      victim.start()
+    }
+  }
+
+  /** Stops or kills a node, and waits some time for it to serve again. */
+  async restart(server: Server): Promise<void> {
+    this.tell(`${server.host.name} restarts`)
+    if (this.chance(0.5)) await server.stop()
+    server.end(false)
+    server.start()
+    for (let leftMs = 2000; leftMs > 0 && !server.isUp; leftMs -= lookMs) await this.pass(lookMs, lookMs)
+  }
+
+  /** Clients slow down when nothing happens. This keeps them busy. */
+  async underLoad(leastMs: number, mostMs: number): Promise<void> {
+    const { pace, random, timers } = this.world
+    for (let leftMs = leastMs + random.int(mostMs - leastMs + 1); leftMs > 0; leftMs -= 300) {
+      pace.wake()
+      await sleep(timers, Math.min(leftMs, 300))
+    }
+  }
+
+  tell(event: string): void {
+    this.world.story.push(`${Math.round(this.world.simulation.nowMs)} ms: ${event}`)
+  }
+
+  pick<T>(values: readonly T[]): T {
+    return values[this.world.random.int(values.length)]!
+  }
+
+  chance(share: number): boolean {
+    return this.world.random.float() < share
+  }
+
   /** Cuts a node off from the others, or heals that; clients reach it. */
-  #setIsolated({ host }: Server, isIsolated: boolean): void {
-    const { servers, simulation } = this.#world
+  setIsolated({ host }: Server, isIsolated: boolean): void {
+    const { servers, simulation } = this.world
     const { network } = simulation
     const others = servers.map((each) => each.host.name).filter((name) => name !== host.name)
     if (isIsolated) network.partition([host.name], others)
@@ -260,8 +327,9 @@ export class ClusterNemesis {
     }
   }
 
-  async #untilReadyToWipe(server: Server): Promise<boolean> {
-    const { watch, servers, simulation, history, timers } = this.#world
+  /** Waits until the cluster is whole and needs nothing of the node. False if that takes too long. */
+  async untilSpare(server: Server): Promise<boolean> {
+    const { watch, servers, simulation, history, timers } = this.world
     const isReady = () =>
       servers.every(({ isUp }) => isUp) &&
       watch.isWhole &&
@@ -274,25 +342,25 @@ export class ClusterNemesis {
     return isReady()
   }
 
-  #shuffled(servers: readonly Server[]): Server[] {
+  shuffled(servers: readonly Server[]): Server[] {
     const left = [...servers]
-    return servers.map(() => left.splice(this.#world.random.int(left.length), 1)[0]!)
+    return servers.map(() => left.splice(this.world.random.int(left.length), 1)[0]!)
   }
 
   #serverAt(name: string): Server {
-    return this.#world.servers.find(({ host }) => host.name === name)!
+    return this.world.servers.find(({ host }) => host.name === name)!
   }
 
   /** Starts it after some time, unless somebody did. */
   async #downFor(server: Server): Promise<void> {
-    const { random } = this.#world
+    const { random } = this.world
     // Shorter and longer than what it takes the others to notice by silence.
-    await this.#pass(1, random.float() < 0.7 ? 400 : 5000)
+    await this.pass(1, random.float() < 0.7 ? 400 : 5000)
     if (!server.host.isUp) server.start()
   }
 
   async #untilUp(server: Server): Promise<void> {
-    const { simulation, history, timers } = this.#world
+    const { simulation, history, timers } = this.world
     const startedMs = simulation.nowMs
     while (!server.isUp && history.violation === undefined && simulation.nowMs - startedMs < longestRecoveryMs) {
       await sleep(timers, lookMs)
@@ -300,16 +368,17 @@ export class ClusterNemesis {
     await sleep(timers, roomCheckMs)
   }
 
-  async #untilWhole(mostMs = longestRecoveryMs): Promise<void> {
-    const { simulation, watch, history, timers } = this.#world
+  async untilWhole(mostMs = longestRecoveryMs): Promise<void> {
+    const { simulation, watch, history, timers } = this.world
     const startedMs = simulation.nowMs
     while (!watch.isWhole && history.violation === undefined && simulation.nowMs - startedMs < mostMs) {
       await sleep(timers, lookMs)
     }
   }
 
-  async #pass(leastMs: number, mostMs: number): Promise<void> {
-    const { random, timers } = this.#world
-    await sleep(timers, leastMs + random.int(mostMs - leastMs + 1))
+  async pass(leastMs: number, mostMs: number): Promise<void> {
+    const { random, timers, scenario } = this.world
+    const extraMs = random.int(mostMs - leastMs + 1)
+    await sleep(timers, leastMs + (scenario.isShort && this.chance(0.7) ? extraMs / 4 : extraMs))
   }
 }

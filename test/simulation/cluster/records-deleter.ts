@@ -21,11 +21,13 @@ export class RecordsDeleter {
     const client = this.#client
     const { random } = client.platform
     const starts = new Map<SimulatedTopic, number>()
+    // After one such request, the ledger of deletions allows the partition any start.
+    const allShare = client.chance(0.3) ? 0.3 : 0
     while (!client.world.isDraining) {
       await client.think(thinkMs)
       const topic = this.#topics[random.int(this.#topics.length)]!
       const partition = random.int(topic.partitionCount)
-      const offset = client.chance(0.15) ? highWatermark : (starts.get(topic) ?? 0) + random.int(mostAtOnce)
+      const offset = client.chance(allShare) ? highWatermark : (starts.get(topic) ?? 0) + random.int(mostAtOnce)
       const start = await deleteRecords(client, topic, partition, offset)
       if (start !== undefined) starts.set(topic, Math.max(starts.get(topic) ?? 0, start))
     }
@@ -36,6 +38,7 @@ export class RecordsDeleter {
 export async function deleteRecords(client: Client, topic: SimulatedTopic, partition: number, offset = highWatermark) {
   const subject = { topic: topic.name, partition }
   const topics = [{ name: topic.name, partitions: [{ partitionIndex: partition, offset }] }]
+  client.world.history.add({ kind: 'deletion-sent', topic, partition, offset: offset < 0 ? Infinity : offset })
   const response = await client.request(apis.DeleteRecords, 2, { timeoutMs: 2000, topics }, subject)
   const found = response?.topics[0]?.partitions[0]
   if (found?.errorCode !== ErrorCode.NONE) {

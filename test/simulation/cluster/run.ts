@@ -1,38 +1,27 @@
+import { loadSchedules } from '../../../src/node/schedule-host.ts'
+import { loadShareParts } from '../../../src/share/share-service.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
-import {
-  ledger,
-  TableWriter,
-  TransactionHistory,
-  table,
-  transactionalClients,
-  writerTimeoutMs,
-} from '../../jepsen/transactions/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { ConsumerGroupWorkload, consumerGroupSettings } from '../consumer-groups/workload.ts'
-import { createTopic } from '../node/admin.ts'
 import { Client } from '../node/client.ts'
-import { Consumer } from '../node/consumer.ts'
-import { GroupMember } from '../node/group-member.ts'
 import type { SimulatedTopic } from '../node/history.ts'
-import { OffsetCommitter } from '../node/offset-committer.ts'
-import { Producer } from '../node/producer.ts'
-import { readAll } from '../node/reading.ts'
-import { type NamedClient, named, numbered, runAll } from '../node/run-clients.ts'
-import { TopicChurn } from '../node/topic-churn.ts'
+import { runAll } from '../node/run-clients.ts'
 import { sleep } from '../node/world.ts'
-import {
-  createLedger,
-  createTable,
-  simulatedTransport,
-  transactionSettings,
-  verifyTransactions,
-} from '../transactions/workload.ts'
+import { scheduleSettings } from '../schedules/workload.ts'
+import { queueSettings } from '../share/workload.ts'
+import { transactionSettings } from '../transactions/workload.ts'
 import { assembleCluster, type ClusterOptions, untilWhole } from './assembly.ts'
-import { EndWatcher } from './end-watcher.ts'
-import { Mover } from './mover.ts'
+import { lead, Mover } from './mover.ts'
 import { ClusterNemesis } from './nemesis.ts'
 import { Operator } from './operator.ts'
-import { RecordsDeleter } from './records-deleter.ts'
+import {
+  compactionWorkload,
+  queueWorkload,
+  RecordsWorkload,
+  schedulesWorkload,
+  transactionsWorkload,
+  type Workload,
+} from './workloads.ts'
 import type { ClusterWorld } from './world.ts'
 
 export interface ClusterRunOptions extends ClusterOptions {
@@ -42,104 +31,117 @@ export interface ClusterRunOptions extends ClusterOptions {
   readonly compaction?: boolean
   /** Adds members of a group with the consumer protocol. */
   readonly consumerGroups?: boolean
-  /** Runs after the random faults, once the cluster is whole. See `aimed-faults.ts`. */
+  /** Adds a share group on a compacted topic, with dead letters. */
+  readonly queues?: boolean
+  /** Adds clients that schedule, replace and cancel records. */
+  readonly schedules?: boolean
+  /** Makes further workloads. `stack` ends with the run. */
+  readonly moreWorkloads?: (world: ClusterWorld, stack: DisposableStack) => readonly Workload[]
+  /** Runs after the random faults and the moves, once the cluster is whole. See `aimed-faults.ts`. */
   readonly aimedFault?: AimedFault
 }
 
 /** Leaves every node running. `topic` is the first of the scenario. */
 export type AimedFault = (world: ClusterWorld, topic: SimulatedTopic, operator: Operator) => Promise<void>
 
-export interface ClusterRunResult extends Partial<ConsumerGroupWorkload['counts']> {
-  /** Empty without `recordTrace`, like the lines. */
-  readonly traceHash: string
-  readonly traceLines: readonly string[]
-  readonly events: number
-  readonly virtualMs: number
-  readonly faults: number
-  /** Starts of nodes that came to serve. */
-  readonly resumes: number
-  readonly acked: number
-  readonly refused: number
-  readonly fetched: number
-  readonly commits: number
-  /** Votes that were taken or given. */
-  readonly voterChanges: number
-  readonly wipes: number
-  /** Reassignments that began, and those that were cancelled. */
-  readonly moves: number
-  readonly cancellations: number
-  /** Requests that deleted records. */
-  readonly deletions: number
-  readonly topicsDeleted: number
-  readonly transactionsCommitted: number
-  readonly transactionsAborted: number
-  readonly zombies: number
-}
-
 /** Virtual milliseconds that a phase may take, after which something hangs. */
 const faultsMs = 600_000
-const drainMs = 90_000
-const groupsPerCommitter = 12
+const drainMs = 120_000
 
 /**
- * Runs a cluster of three nodes, or of three brokers and three controllers, its clients and its faults from a seed. First everything at once; then no faults: every node
- * joins, the clients finish, all ISRs fill up, and everything is read and compared. Throws what was violated.
+ * Runs a cluster, its clients and its faults from a seed. First everything at once; then no faults: every node joins, the
+ * clients finish, all ISRs fill up, and everything is read and compared. Throws what was violated.
  */
-export async function runCluster(options: ClusterRunOptions): Promise<ClusterRunResult> {
-  const settings = [
-    ...(options.transactions || options.compaction ? transactionSettings : []),
-    ...(options.compaction ? ['log.cleaner.backoff.ms=200'] : []),
-    ...(options.consumerGroups ? consumerGroupSettings : []),
-    ...(options.settings ?? []),
-  ]
-  const consumerGroup = options.consumerGroups ? new ConsumerGroupWorkload() : undefined
-  const { world, controllerNames, unfinished, phase, settle, zookeeper } = await assembleCluster({
+export async function runCluster(options: ClusterRunOptions) {
+  if (options.queues) await loadShareParts()
+  if (options.schedules) await loadSchedules()
+  const group = options.consumerGroups ? new ConsumerGroupWorkload() : undefined
+  const cluster = await assembleCluster({
     ...options,
-    settings,
-    ...(consumerGroup && {
-      createLogger: (node, clock) => consumerGroup.observing(options.createLogger?.(node, clock) ?? silentLogger),
+    settings: [
+      ...(options.transactions || options.compaction ? transactionSettings : []),
+      ...(options.compaction ? ['log.cleaner.backoff.ms=200'] : []),
+      ...(group ? consumerGroupSettings : []),
+      ...(options.queues ? queueSettings : []),
+      ...(options.schedules ? scheduleSettings : []),
+      ...(options.settings ?? []),
+    ],
+    ...(group && {
+      createLogger: (node, clock) => group.observing(options.createLogger?.(node, clock) ?? silentLogger),
     }),
   })
-  const { simulation, scenario, servers, history } = world
-  const operator = new Operator(
-    world,
-    servers.filter(({ host }) => controllerNames.includes(host.name)),
-  )
-  const transactionHistory = new TransactionHistory()
-  const transactional: NamedClient[] = options.transactions
-    ? transactionalClients(transactionHistory, (name) => simulatedTransport(world, name))
-    : []
-  if (options.compaction) transactional.push(new TableWriter(simulatedTransport(world, table.topic)))
-  const groupMembers = consumerGroup?.clients(world) ?? []
-  const clientHosts = [
-    'admin',
-    ...scenario.producers.map((_, i) => `producer${i}`),
-    ...Array.from({ length: scenario.consumerCount }, (_, i) => `consumer${i}`),
-    ...[...transactional, ...groupMembers].map(({ name }) => name),
+  const { world } = cluster
+  using stack = new DisposableStack()
+  const workloads: Workload[] = [
+    ...(options.transactions ? [transactionsWorkload(world)] : []),
+    ...(options.compaction ? [compactionWorkload(world)] : []),
+    ...(group ? [{ create: async () => ({ clients: group.clients(world) }), verify: async () => group.counts }] : []),
+    ...(options.queues ? [queueWorkload(world, stack)] : []),
+    ...(options.moreWorkloads?.(world, stack) ?? []),
+    // The last one, because it may move the clocks.
+    ...(options.schedules ? [schedulesWorkload(world)] : []),
   ]
-  const nemesis = new ClusterNemesis(world, operator, clientHosts)
-  const topics: SimulatedTopic[] = []
-  const committers: OffsetCommitter[] = []
-  const { aimedFault } = options
-  const made =
-    aimedFault === undefined ? nemesis.run() : nemesis.run().then(() => aim(aimedFault, world, topics, operator))
-  const faults = zookeeper === undefined ? made : Promise.all([made, zookeeper.disturb(world)])
-  const clients = runClients(world, zookeeper ? undefined : operator, topics, committers, transactional, unfinished)
-  const all = Promise.all([faults, clients, ...(consumerGroup ? [runAll(groupMembers, unfinished)] : [])])
+  try {
+    return await play(cluster, workloads, options.aimedFault)
+  } catch (error) {
+    if (error instanceof Error) error.message = [error.message, ...world.story].join('\n  ')
+    throw error
+  }
+}
+
+async function play(
+  { world, controllerNames, unfinished, phase, settle, zookeeper }: Awaited<ReturnType<typeof assembleCluster>>,
+  workloads: readonly Workload[],
+  aimedFault: AimedFault | undefined,
+) {
+  const { simulation, scenario, servers, history, watch } = world
+  const controllers = zookeeper ? [] : servers.filter(({ host }) => controllerNames.includes(host.name))
+  const operator = new Operator(world, controllers)
+  const records = new RecordsWorkload(world)
+  const clientHosts = ['admin']
+  const admin = new Client(world, 'admin')
+  const created = [records, ...workloads].map((workload) => workload.create(admin))
+  unfinished.add('setup')
+  const setup = Promise.all(created).finally(() => unfinished.delete('setup'))
+  const clients = created.map(async (creation) => {
+    const { clients } = await creation
+    clientHosts.push(...clients.map(({ name, host = name }) => host))
+    await runAll(clients, unfinished)
+  })
+  const moverWorld = { ...world, isDraining: !scenario.hasMoves }
+  const moves = setup.then((all) => {
+    const places = all.flatMap(({ places = [] }) => places)
+    return new Mover(moverWorld, 'mover', places).run()
+  })
+  const nemesis = new ClusterNemesis(world, operator, { hosts: clientHosts, topics: records.topics, setup })
+  const faults = Promise.all([nemesis.run(), zookeeper?.disturb(world)]).then(async () => {
+    moverWorld.isDraining = true
+    if (aimedFault === undefined) return
+    world.pace.wake()
+    await moves
+    while (records.topics.length > 0 && history.count('batch-acked') < 5) await sleep(world.timers, 50)
+    await untilWhole(world)
+    await aimedFault(world, records.topics[0]!, operator)
+  })
+  const all = Promise.all([faults, moves, ...clients, zookeeper ? undefined : operator.run()])
   all.catch(() => {}) // whoever fails first ends the run; the others must not be unhandled meanwhile
   await phase('under faults', faultsMs, Promise.race([faults, all]))
   simulation.network.healAll()
   world.isDraining = true
+  world.pace.wake()
   await phase('when the faults were over', drainMs, all)
   await phase('becoming whole', drainMs, untilWhole(world))
-  if (options.transactions) {
-    await phase('ending transactions', drainMs, verifyTransactions(world, transactionHistory, writerTimeoutMs))
-    await phase('replicating the last markers', drainMs, untilWhole(world))
+  // Damage that no read has met shows only when its broker serves.
+  if (watch.hasDamage) await phase('electing the damaged broker', drainMs, lead(world, nemesis.victim.host.name))
+  const counts: Record<string, number> = {}
+  for (const workload of workloads) {
+    const verified = workload.verify?.()
+    if (verified !== undefined) Object.assign(counts, await phase('checking a workload', drainMs, verified))
   }
+  await phase('replicating the last records', drainMs, untilWhole(world))
   if (zookeeper !== undefined) await phase('reading the znodes', drainMs, zookeeper.verify(world))
   settle()
-  await phase('at the end', drainMs, verify(world, topics, committers))
-  const { transactions } = transactionHistory
+  await phase('at the end', drainMs, verify(world, records))
   return {
     traceHash: simulation.traceHash(),
     traceLines: simulation.traceLines,
@@ -157,88 +159,19 @@ export async function runCluster(options: ClusterRunOptions): Promise<ClusterRun
     cancellations: history.count('move-cancelled'),
     deletions: history.count('records-deleted'),
     topicsDeleted: history.count('topic-deleted'),
-    transactionsCommitted: transactions.filter(({ outcome }) => outcome === 'committed').length,
-    transactionsAborted: transactions.filter(({ outcome }) => outcome === 'aborted').length,
-    zombies: transactions.filter(({ isZombie }) => isZombie).length,
-    ...consumerGroup?.counts,
-  }
+    ...counts,
+  } as Counts & { traceHash: string; traceLines: readonly string[] }
 }
 
-async function aim(
-  fault: AimedFault,
-  world: ClusterWorld,
-  topics: readonly SimulatedTopic[],
-  operator: Operator,
-): Promise<void> {
-  const hasRecords = () => world.history.count('batch-acked') >= 5
-  while (!hasRecords()) await sleep(world.timers, 50)
-  await untilWhole(world)
-  await fault(world, topics[0]!, operator)
-}
-
-/** Creates the topics, then lets everybody loose. Adds to `unfinished` who is still at work. */
-async function runClients(
-  world: ClusterWorld,
-  operator: Operator | undefined,
-  topics: SimulatedTopic[],
-  committers: OffsetCommitter[],
-  transactional: readonly NamedClient[],
-  unfinished: Set<string>,
-): Promise<void> {
-  unfinished.add('setup')
-  const { scenario } = world
-  const admin = new Client(world, 'admin')
-  for (const plan of scenario.topics) topics.push(await createTopic(admin, plan))
-  const hasTable = transactional.some((client) => client instanceof TableWriter)
-  const hasLedger = transactional.some((client) => !(client instanceof TableWriter))
-  if (hasLedger) await createLedger(admin, admin.chance(0.5))
-  if (hasTable) await createTable(admin)
-  unfinished.delete('setup')
-  const { producers, consumerCount, memberCount, committerCount, hasMoves, hasDeletions, hasChurn } = scenario
-  // Those that are there from the start; one more comes when the churn ends.
-  const lasting = [...topics]
-  const erasable = lasting.filter(({ isCompacted }) => !isCompacted)
-  const places = [
-    ...lasting.flatMap(({ name, partitionCount }) =>
-      Array.from({ length: partitionCount }, (_, partition) => ({ topic: name, partition })),
-    ),
-    { topic: '__consumer_offsets', partition: 0 },
-    ...[...(hasLedger ? [ledger.topic, '__transaction_state'] : []), ...(hasTable ? [table.topic] : [])].map(
-      (topic) => ({
-        topic,
-        partition: 0,
-      }),
-    ),
-  ]
-  const committing = numbered('committer', committerCount, (name) => {
-    const committer = new OffsetCommitter(world, name, topics[0]!, groupsPerCommitter)
-    committers.push(committer)
-    return committer
-  })
-  const clients = [
-    ...producers.map((plan, i) => named(`producer${i}`, (name) => new Producer(world, name, plan, lasting))),
-    ...numbered('consumer', consumerCount, (name) => new Consumer(world, name, lasting, false)),
-    ...numbered('member', memberCount, (name) => new GroupMember(world, name, lasting)),
-    ...committing,
-    named('ends', (name) => new EndWatcher(world, name, lasting)),
-    ...transactional,
-    ...(hasMoves ? [named('mover', (name) => new Mover(world, name, places))] : []),
-    ...(hasDeletions ? [named('deleter', (name) => new RecordsDeleter(world, name, erasable))] : []),
-    ...(hasChurn ? [named('churn', (name) => new TopicChurn(world, name, (topic) => topics.push(topic)))] : []),
-    ...(operator === undefined ? [] : [{ name: 'operator', run: () => operator.run() }]),
-  ]
-  await runAll(clients, unfinished)
-}
+/** Those of the run, and those of its workloads. */
+type Counts = Record<'acked' | 'events', number> &
+  Partial<Record<'transactionsCommitted' | 'handovers' | 'acceptances' | 'deliveries', number>>
 
 /**
  * All replicas are compared; then everything is read, at times after all nodes ended once more: by power loss, unless what was
  * acknowledged stands by its copies only, which that takes all at once.
  */
-async function verify(
-  world: ClusterWorld,
-  topics: readonly SimulatedTopic[],
-  committers: readonly OffsetCommitter[],
-): Promise<void> {
+async function verify(world: ClusterWorld, records: RecordsWorkload): Promise<void> {
   const { watch, servers, random, history, scenario } = world
   await watch.compareLogs()
   if (random.float() < 0.3) {
@@ -247,12 +180,9 @@ async function verify(
     await untilWhole(world)
     await watch.compareLogs()
   }
-  const reader = new Client(world, 'verifier')
-  for (const topic of topics) {
-    for (let partition = 0; partition < topic.partitionCount; partition++) await readAll(reader, topic, partition)
-  }
-  for (const committer of committers) await committer.verify()
+  await records.readBack()
   for (const server of servers) {
+    if (!server.isUp) continue
     await server.stop()
     if (server.host.isUp) history.fail(new PropertyViolation('a node stops when asked', `${server.host.name} did not`))
   }

@@ -1,5 +1,6 @@
 import type { Random } from '../../../src/platform/index.ts'
 import type { ProducerPlan, TopicPlan } from '../node/scenario.ts'
+import type { OwnFault } from './nemesis.ts'
 
 /** What a run of a cluster is made of. All of it follows from the seed. */
 export interface ClusterScenario {
@@ -29,10 +30,17 @@ export interface ClusterScenario {
   readonly syncUs: readonly [least: number, most: number]
   /** Faults that may come, each as often as it stands here. */
   readonly faults: readonly ClusterFault[]
+  /** Implements the names in `faults` that the nemesis does not know. */
+  readonly ownFaults?: Readonly<Record<string, OwnFault>>
+  /** Most faults are brief, and transactional clients pause longer. */
+  readonly isShort?: boolean
   readonly rounds: number
   /** Share of the rounds in which a second fault is made beside the first. */
   readonly overlap: number
 }
+
+/** For a run that only has other workloads. */
+export const withoutRecords: Partial<ClusterScenario> = { topics: [], hasMoves: true }
 
 export type ClusterFault =
   | 'kill'

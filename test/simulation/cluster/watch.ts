@@ -10,6 +10,7 @@ import type { NodeParts } from '../../../src/node/index.ts'
 import { BatchView, openRecordBytes, readMarker, readRecords } from '../../../src/protocol/index.ts'
 import type { Partition } from '../../../src/replication/index.ts'
 import { getOrMake, PropertyViolation } from '../checkers/checker.ts'
+import type { LogStarts } from './log-starts.ts'
 import { checkLists } from './push-checks.ts'
 import { nodeIdOf, nodeName, nodeNames } from './world.ts'
 
@@ -45,6 +46,7 @@ interface Known {
  * - the ISR that the controller knows is within the largest that the leader counts with.
  */
 export class ClusterWatch {
+  readonly starts: LogStarts
   readonly #watched = new Map<string, Watched>()
   readonly #leaderOfTerm = new Map<number, number>()
   readonly #images = new Map<number, string>()
@@ -54,11 +56,14 @@ export class ClusterWatch {
   readonly #deleted = new Map<string, number>()
   /** Nodes that began with an empty disk, with the broker epoch of the run before. */
   readonly #wiped = new Map<string, number | undefined>()
+  /** The node whose disk may have damage that nobody has found. */
+  #damaged: string | undefined
   #newest: MetadataImage | undefined
   #events = 0
 
   /** `isVolatile`: see `ClusterScenario`. */
-  constructor(isVolatile: boolean) {
+  constructor(isVolatile: boolean, starts: LogStarts) {
+    this.starts = starts
     this.#isVolatile = isVolatile
   }
 
@@ -109,6 +114,36 @@ export class ClusterWatch {
   /** Its disk is empty, and until it is registered again nobody but its machine knows. */
   onWiped(node: string): void {
     this.#wiped.set(node, this.#brokerEpochOf(node))
+  }
+
+  onDamaged(node: string): void {
+    this.#damaged = node
+  }
+
+  get hasDamage(): boolean {
+    return this.#damaged !== undefined
+  }
+
+  /** The running replicas that may lead a partition of the topic. `isCurrent`: the node has the newest metadata. */
+  candidatesOf(name: string) {
+    const topic = this.#newest?.topics.byName(name)
+    return (topic?.partitions ?? []).flatMap((partition) =>
+      [...this.#watched.values()].flatMap((watched) => {
+        const { node, nodeId, parts } = watched
+        const log = this.#candidateLog(watched, topic!, partition)
+        const isCurrent = parts.coordination.image.index === this.#newest!.index
+        return log === undefined ? [] : [{ node, log, isLeader: partition.leader === nodeId, isCurrent }]
+      }),
+    )
+  }
+
+  #candidateLog({ node, nodeId, parts }: Watched, topic: TopicImage, { partition, isr, elr }: PartitionImage) {
+    if (!isr.includes(nodeId) && !elr.includes(nodeId)) return undefined
+    const log = this.#logAt(node, topic.name, partition)
+    if (log?.topicId !== topic.topicId || !log.isOnline) return undefined
+    // A run that lost records is not in the ISR. That the run before it was, the controller knows at its registration.
+    const lacks = this.#isVolatile || this.#wiped.has(node) || this.#damaged === node
+    return lacks && this.#brokerEpochOf(node) !== parts.coordination.brokerEpoch ? undefined : log
   }
 
   /** Whether the cluster knows that the disk is another one. */
@@ -209,17 +244,18 @@ export class ClusterWatch {
     for (const { topic, partition: image, key } of this.#newest === undefined ? [] : placesOf(this.#newest)) {
       const name = `${topic.name}-${image.partition}`
       const { committed } = this.#knownOf(key)
-      const replicas = image.replicas.map((nodeId) => {
-        const node = nodeName(nodeId)
+      const sound = image.replicas.map(nodeName).filter((node) => node !== this.#damaged)
+      const replicas = sound.map((node) => {
         const log = this.#logAt(node, topic.name, image.partition)
         if (log === undefined) fail('replicas are equal', `${node} has no log of ${name}`)
         return { node, log }
       })
       const isCompacted = this.#newest?.configs.of('topic', topic.name).get('cleanup.policy') === 'compact'
-      const start = Math.max(...replicas.map(({ log }) => log.logStartOffset))
+      const start = Math.max(...replicas.map(({ log }) => log.localStartOffset))
       let first: { readonly node: string; readonly content: Buffer } | undefined
       for (const { node, log } of replicas) {
         const whole = await contentOf(log, start, committed)
+        if (log.localStartOffset > start) break // retention was faster
         const content = isCompacted ? lastOfEachKey(whole) : whole
         first ??= { node, content }
         if (content.equals(first.content)) continue
@@ -304,15 +340,11 @@ export class ClusterWatch {
     for (const { topic, partition, key } of placesOf(this.#newest)) {
       const { committed } = this.#knownOf(key)
       if (committed === 0) continue // which every log has
-      for (const { node, nodeId, parts } of this.#watched.values()) {
-        const isCandidate = partition.isr.includes(nodeId) || partition.elr.includes(nodeId)
-        if (!isCandidate) continue
-        const log = this.#logAt(node, topic.name, partition.partition)
-        if (log?.topicId !== topic.topicId || !log.isOnline) continue
-        // A run that lost what it did not sync is not in the ISR; that the run before it was, the controller knows at its registration.
-        const registered = this.#brokerEpochOf(node)
-        const lacks = this.#isVolatile || this.#wiped.has(node)
-        if (lacks && registered !== parts.coordination.brokerEpoch) continue
+      for (const watched of this.#watched.values()) {
+        const { node } = watched
+        const log = this.#candidateLog(watched, topic, partition)
+        if (log === undefined) continue
+        this.starts.check(node, log)
         const end = countedEnd(log)
         if (end >= committed) continue
         fail(
@@ -365,6 +397,7 @@ async function contentOf(log: PartitionLog, start: number, end: number): Promise
   const chunks: Buffer[] = []
   for (let offset = start; offset < end; ) {
     const read = await log.read({ fetchOffset: offset, endOffset: end, maxBytes: readBytes, minOneBatch: true })
+    if (log.localStartOffset > start && 'outOfRange' in read) break
     if ('outOfRange' in read) fail('replicas are equal', `offset ${offset} cannot be read`)
     const bytes = Buffer.concat(read.chunks)
     read.release()

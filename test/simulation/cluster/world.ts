@@ -11,6 +11,8 @@ export interface ClusterWorld extends ClientWorld {
   readonly servers: readonly Server[]
   readonly watch: ClusterWatch
   readonly quorumWatch: QuorumWatch
+  /** The faults so far, for the message of a failure. */
+  readonly story: string[]
   /** Of the one who makes the faults: they come from a machine of its own, which nothing happens to. */
   readonly random: Random
   readonly timers: Timers

@@ -58,13 +58,17 @@ export class Site {
     }
     this.servers = servers
     // The nemesis needs no more than this, and no operator, as long as it changes no voter.
-    const world = { simulation, history, scenario, servers, watch, random, timers, pace: new Pace() }
+    const world = { simulation, history, scenario, servers, watch, random, timers, story: [], pace: new Pace() }
     this.#world = world as unknown as ClusterWorld
   }
 
   /** Starts the nodes, and makes the faults of the seed. Returns their number. */
   async disturb(clientHosts: readonly string[]): Promise<number> {
-    const nemesis = new ClusterNemesis(this.#world, {} as Operator, clientHosts)
+    const nemesis = new ClusterNemesis(this.#world, {} as Operator, {
+      hosts: clientHosts,
+      topics: [],
+      setup: Promise.resolve(),
+    })
     await nemesis.run()
     return nemesis.faults
   }

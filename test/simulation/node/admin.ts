@@ -1,4 +1,4 @@
-import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { apis, ErrorCode, resourceTypes } from '../../../src/protocol/index.ts'
 import type { Client } from './client.ts'
 import type { ListedTopic, SimulatedTopic } from './history.ts'
 import type { TopicPlan } from './scenario.ts'
@@ -34,6 +34,22 @@ export async function createTopic(client: Client, plan: TopicPlan): Promise<Simu
       return { name, topicId, partitionCount, isDurable, hasRetention, isCompacted }
     }
     await client.think(50)
+  }
+}
+
+/** Sets the settings of a topic or a group, whatever it takes. */
+export async function configure(
+  client: Client,
+  type: 'group' | 'topic',
+  resourceName: string,
+  settings: Readonly<Record<string, string>>,
+): Promise<void> {
+  const configs = Object.entries(settings).map(([name, value]) => ({ name, configOperation: 0, value }))
+  const resources = [{ resourceType: resourceTypes[type], resourceName, configs }]
+  for (; ; await client.sleep(50)) {
+    const response = await client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
+    if (response?.responses[0]?.errorCode === ErrorCode.NONE) return
+    client.onRefused('anything')
   }
 }
 

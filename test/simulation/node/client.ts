@@ -49,7 +49,9 @@ export class Client {
   think(most: number): Promise<void> {
     const slowness = Math.min(this.world.pace.step(), this.world.isDraining ? mostSlowness : Infinity)
     const delayMs = (this.platform.random.int(Math.max(1, most * 1000)) / 1000) * slowness
-    return this.sleep(Math.min(delayMs, longestThinkMs))
+    // Only a pause that the pace has stretched may end early.
+    if (delayMs <= most) return this.sleep(delayMs)
+    return this.world.pace.pause(this.platform.timers, Math.min(delayMs, longestThinkMs))
   }
 
   chance(share: number): boolean {

@@ -11,6 +11,8 @@ export interface SimulatedTopic {
   readonly hasRetention: boolean
   /** Records have keys, and only the last of each key has to stay. */
   readonly isCompacted: boolean
+  /** It is a copy, and keeps the gaps between the offsets of its source. */
+  readonly hasGaps?: boolean
 }
 
 /** The key of a record of a compacted topic, which follows from its value: many records have one of a few. */
@@ -93,6 +95,13 @@ export type HistoryEvent =
       readonly partition: number
       readonly fetchOffset: number
       readonly logStartOffset: number
+    }
+  /** DeleteRecords was sent. `offset` is infinite for the high watermark. */
+  | {
+      readonly kind: 'deletion-sent'
+      readonly topic: SimulatedTopic
+      readonly partition: number
+      readonly offset: number
     }
   /** DeleteRecords was answered: below the offset nothing is left, anywhere that counts. */
   | {

@@ -140,15 +140,20 @@ export async function resetIfOutOfRange(client: Client, { position, errorCode }:
 
 /**
  * Reads a partition from start to end, and tells the history of it. Answers how many offsets have no record. Throws when it can't
- * be read.
+ * be read, unless `mayMeetDamage`: then it waits for the repair.
  */
-export async function readAll(reader: Client, topic: SimulatedTopic, partition: number): Promise<number> {
+export async function readAll(
+  reader: Client,
+  topic: SimulatedTopic,
+  partition: number,
+  mayMeetDamage = false,
+): Promise<number> {
   const position = { topic, partition, offset: 0 }
   const records: SeenRecord[] = []
   for (;;) {
     const [part] = (await fetchOnce(reader, [position], { maxWaitMs: 0, maxBytes: 200_000 })) ?? []
     if (part === undefined || (await resetIfOutOfRange(reader, part))) continue
-    if (wrongLeader.has(part.errorCode)) {
+    if (wrongLeader.has(part.errorCode) || (mayMeetDamage && part.errorCode !== ErrorCode.NONE)) {
       await reader.think(20)
       continue
     }

@@ -1,6 +1,8 @@
 /** Somebody who works until the run ends, or its work is done. */
 export interface NamedClient {
   readonly name: string
+  /** Its machine; `name` by default. */
+  readonly host?: string
   run(): Promise<void>
 }
 

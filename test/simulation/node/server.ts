@@ -1,9 +1,9 @@
-import { deferred } from '../../../src/base/index.ts'
+import { deferred, RookeryError } from '../../../src/base/index.ts'
 import { type ParsedConfig, parseConfig } from '../../../src/config/index.ts'
 import { CoordinationError } from '../../../src/control-plane/index.ts'
 import { type LogManager, type LogManagerOptions, openLogManager } from '../../../src/log/index.ts'
 import { type InlineParts, type NodeOptions, type RunningNode, startNode } from '../../../src/node/index.ts'
-import type { Files, Platform, Timers } from '../../../src/platform/index.ts'
+import type { Files, ObjectStore, Platform, Timers } from '../../../src/platform/index.ts'
 import type { Logger } from '../../../src/telemetry/index.ts'
 import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
 import { smallJournal } from '../../support/small-journal.ts'
@@ -45,6 +45,9 @@ export interface ServerOptions {
   readonly wrapPlatform?: (platform: Platform) => Platform
   /** Puts something between the node and its logs. */
   readonly openLogs?: (options: LogManagerOptions) => Promise<LogManager>
+  readonly logSettings?: LogManagerOptions['settings']
+  /** The store of tiered topics, as one process sees it. */
+  readonly storeOf?: ((platform: Platform) => ObjectStore) | undefined
   /** Gives each run of the node its data threads. Await `loadDataThreads` before the simulation runs. */
   readonly threads?: ThreadDraws | undefined
   readonly onThreadAssembled?: InlineParts['onAssembled']
@@ -61,6 +64,8 @@ export class Server {
   onFileCall: ((name: string) => void) | undefined
   /** A disk fault is armed, or was in this run of the node: it may end or fail to start. */
   isExcused = false
+  /** Set while its disk has damage. It is called when the node refuses to run, instead of a new start. */
+  replaceDisk: ((refusal: RookeryError) => void) | undefined
   /** A sync failed, or may have: what it should have covered is not to be believed, so the machine loses power with the node. */
   mustLosePower = false
   /** Frozen, and the same for each run of the node, unless settings are drawn. */
@@ -118,12 +123,12 @@ export class Server {
   /** The node ended by itself. Without a disk fault it must not. */
   #onFault(error: unknown): void {
     const world = this.#world()
-    if (!this.isExcused) {
+    if (this.isExcused) void this.#startAgain()
+    else if (this.replaceDisk !== undefined && error instanceof RookeryError) this.replaceDisk(error)
+    else {
       const detail = error instanceof Error ? (error.stack ?? error.message) : String(error)
       world.history.fail(new PropertyViolation('the node runs unless its disk fails', detail))
-      return
     }
-    void this.#startAgain()
   }
 
   /** In events of its own: what the node still does in the turn of its fault is done then. */
@@ -185,21 +190,24 @@ export class Server {
     const platform = this.#options.wrapPlatform?.(counted) ?? counted
     // A run writes too little to reach a checkpoint with the default limits.
     const journal = real.random.int(2) === 0 ? {} : { ...smallJournal, minFileBytes: 100_000, maxFileBytes: 200_000 }
-    const { drawSettings, threads, onThreadAssembled = () => undefined } = this.#options
+    const { drawSettings, threads, logSettings, storeOf, onThreadAssembled = () => undefined } = this.#options
     const openLogs = (options: LogManagerOptions) =>
-      (this.#options.openLogs ?? openLogManager)({ ...options, settings: { journal } })
+      (this.#options.openLogs ?? openLogManager)({ ...options, settings: { journal, ...logSettings } })
+    const openTieredStore = storeOf && (async () => storeOf(platform))
     return {
       config: drawSettings === undefined ? this.#config : this.#configWith(drawSettings()),
       platform,
       logger: this.#options.logger,
       openLogs,
-      dataThreads: threads?.next(platform, { openLogs, onAssembled: onThreadAssembled }),
+      openTieredStore,
+      dataThreads: threads?.next(platform, { openLogs, openTieredStore, onAssembled: onThreadAssembled }),
       openRaftStorage: openSimulatedRaftStorage,
       ...this.#options.moreOptions?.(platform),
     }
   }
 
   #check(look: () => void): void {
+    if (this.replaceDisk !== undefined) return
     try {
       look()
     } catch (error) {

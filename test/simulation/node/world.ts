@@ -56,11 +56,31 @@ const stepsAtFullSpeed = 8
  * pause) costs virtual time and not the time of who waits for the tests.
  */
 export class Pace {
+  readonly #sleepers = new Set<() => void>()
   #steps = 0
 
   /** A fault was made or undone: what follows is worth looking at. */
   refresh(): void {
     this.#steps = 0
+  }
+
+  /** Like `refresh`, and it ends the pauses that have begun. */
+  wake(): void {
+    this.refresh()
+    for (const wake of [...this.#sleepers]) wake()
+  }
+
+  /** A pause that `wake` may end early. */
+  pause(timers: Timers, delayMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = () => {
+        this.#sleepers.delete(wake)
+        timer.cancel()
+        resolve()
+      }
+      const timer = timers.set(delayMs, wake)
+      this.#sleepers.add(wake)
+    })
   }
 
   /** One more step of some client; answers by how much its pause is longer. */

@@ -143,6 +143,13 @@ export class SimulatedDisk {
     file.flipBit(position, bit)
   }
 
+  /** A file loses its end, durably. The host is down. */
+  cutFile(path: string, sizeBytes: number): void {
+    const file = this.file('cut', path, false)
+    this.#resize(file, () => file.truncate(sizeBytes))
+    file.completeSync(file.syncMark())
+  }
+
   /** A file or a whole directory is gone, durably. The host is down. */
   loseFile(path: string): void {
     const { directory, name } = this.#parent('lose', path)
@@ -157,12 +164,18 @@ export class SimulatedDisk {
     return { root: copyOf(this.#root) }
   }
 
-  /** The disk holds what it held at `snapshot`, durably. The host is down. */
-  rollBack(snapshot: DiskSnapshot): void {
+  /** The disk holds what it held at `snapshot`, durably, except in the directory `kept`. The host is down. */
+  rollBack(snapshot: DiskSnapshot, kept?: string): void {
+    const present = kept === undefined ? undefined : this.find(kept)
     this.wipe()
     for (const [name, node] of copyOf(snapshot.root).entries) {
       this.#root.entries.set(name, node)
       this.#root.durable.set(name, node)
+    }
+    if (present?.kind === 'directory') {
+      const { directory, name } = this.#parent('roll back', kept!)
+      this.#change([{ directory, name, node: copyOf(present) }])
+      this.#commit(directory, directory.pending.length)
     }
     this.#usedBytes = sizeOf(this.#root)
   }

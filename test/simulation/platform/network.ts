@@ -24,6 +24,8 @@ export class SimulatedNetwork {
   latencyUs: readonly [least: number, most: number] = [50, 500]
   /** The same within one host. */
   localLatencyUs: readonly [least: number, most: number] = [5, 30]
+  /** May change data on its way. `ports` are those of both ends. */
+  tamper: ((from: string, to: string, ports: readonly number[], data: Buffer) => void) | undefined
   readonly #scheduler: Scheduler
   readonly #random: Prng
   readonly #hosts = new Map<string, NetworkHost>()
@@ -33,6 +35,8 @@ export class SimulatedNetwork {
   readonly #stalled = new Set<SimulatedSocket>()
   readonly #cutLinks = new Set<string>()
   readonly #delaysUs = new Map<string, number>()
+  /** By caller and name. */
+  readonly #wrongNames = new Map<string, string>()
   #nextPort = firstEphemeralPort
 
   constructor(scheduler: Scheduler, random: Prng) {
@@ -68,6 +72,15 @@ export class SimulatedNetwork {
   /** Adds `delayMs` to a link; 0 takes it away. */
   delay(from: string, to: string, delayMs: number): void {
     this.#delaysUs.set(linkName(from, to), Math.round(delayMs * 1000))
+  }
+
+  /** For `caller`, the host name `name` leads to `target`, and its connections there are reset. The result mends the name. */
+  misdirect(caller: string, name: string, target: string): () => void {
+    this.#wrongNames.set(linkName(caller, name), target)
+    for (const socket of [...this.#sockets]) {
+      if (socket.host === caller && socket.peerHost === name && socket.localPort >= firstEphemeralPort) socket.reset()
+    }
+    return () => this.#wrongNames.delete(linkName(caller, name))
   }
 
   /** No cut and no delay is left. */
@@ -205,7 +218,7 @@ export class SimulatedNetwork {
 
   #resolve(from: NetworkHost, name: string): NetworkHost | undefined {
     if (isLoopback(name)) return from
-    const host = this.#hosts.get(name)
+    const host = this.#hosts.get(this.#wrongNames.get(linkName(from.name, name)) ?? name)
     if (host !== undefined) return host
     for (const other of this.#hosts.values()) if (other.address === name) return other
     return undefined

@@ -196,6 +196,12 @@ export class SimulatedSocket implements Socket {
     this.#context.network.forget(this)
   }
 
+  /** Both ends see the connection reset. */
+  reset(): void {
+    this.#send('reset')
+    this.#close(new NetworkError('transfer', this.remoteAddress, this.remotePort, 'ECONNRESET'))
+  }
+
   /** The link is whole again: what it lost is sent once more. */
   resend(): void {
     for (; this.#stalledCount > 0; this.#stalledCount--) this.#planArrival()
@@ -246,7 +252,8 @@ export class SimulatedSocket implements Socket {
 
   #sendData(data: Buffer): void {
     this.#windowUsed += data.length
-    const { random } = this.#context
+    const { random, network } = this.#context
+    if (data.length > 0) network.tamper?.(this.host, this.peerHost, [this.localPort, this.remotePort], data)
     let from = 0
     if (random.chance(splitShare)) {
       for (let pieces = random.between(1, 3); pieces > 0 && data.length - from > 1; pieces--) {

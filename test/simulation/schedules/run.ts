@@ -1,63 +1,17 @@
 import type { TopicPartition } from '../../../src/base/index.ts'
-import { loadSchedules } from '../../../src/node/schedule-host.ts'
 import { apis } from '../../../src/protocol/index.ts'
-import { assembleCluster, type ClusterOptions, untilWhole } from '../cluster/assembly.ts'
-import { Mover } from '../cluster/mover.ts'
-import { ClusterNemesis } from '../cluster/nemesis.ts'
-import { Operator } from '../cluster/operator.ts'
+import { type ClusterOptions, untilWhole } from '../cluster/assembly.ts'
+import { runCluster } from '../cluster/run.ts'
+import { withoutRecords } from '../cluster/scenario.ts'
 import { type ClusterWorld, nodeIdOf, nodeNames } from '../cluster/world.ts'
 import { Client } from '../node/client.ts'
-import { runAll } from '../node/run-clients.ts'
 import { sleep } from '../node/world.ts'
-import { ScheduleWorkload, schedulePartition, schedulePartitions, scheduleSettings } from './workload.ts'
+import { schedulePartition, schedulePartitions } from './workload.ts'
 
-const faultsMs = 600_000
-const drainMs = 120_000
-/** More than all clock jumps of a run together. */
-const clockLeapMs = 6 * 3_600_000
-const writers = ['writer0', 'writer1']
-
-/** Runs a schedule topic on a simulated cluster, under the faults of a seed. Throws what was violated. */
-export async function runSchedules(options: ClusterOptions) {
-  await loadSchedules()
-  const settings = [...scheduleSettings, ...(options.settings ?? [])]
-  const { world, controllerNames, unfinished, phase, zookeeper } = await assembleCluster({ ...options, settings })
-  const { simulation, servers, history } = world
-  const workload = new ScheduleWorkload(world)
-  const controllers = servers.filter(({ host }) => controllerNames.includes(host.name))
-  const nemesis = new ClusterNemesis(world, new Operator(world, controllers), ['admin', 'transactions', ...writers])
-  const clients = [
-    ...writers.map((name) => ({ name, run: () => workload.write(name) })),
-    { name: 'transactions', run: () => workload.writeInTransactions('transactions') },
-  ]
-  const created = workload.create()
-  const moverWorld = { ...world }
-  const moves = created.then(() => new Mover(moverWorld, 'mover', schedulePartitions).run())
-  const faults = Promise.all([nemesis.run(), zookeeper?.disturb(world), created]).then(async () => {
-    moverWorld.isDraining = true
-    await moves
-    await loseTail(world)
-  })
-  const all = Promise.all([faults, created.then(() => runAll(clients, unfinished))])
-  all.catch(() => undefined) // the first failure ends the run
-  await phase('under faults', faultsMs, Promise.race([faults, all]))
-  simulation.network.healAll()
-  world.isDraining = true
-  await phase('when the faults were over', drainMs, all)
-  await phase('becoming whole', drainMs, untilWhole(world))
-  if (world.scenario.faults.includes('clock-jump')) for (const { host } of servers) host.jumpClock(clockLeapMs)
-  const verified = workload.verify()
-  await phase('delivering the last records', drainMs, verified)
-  if (history.violation !== undefined) throw history.violation
-  return {
-    traceHash: simulation.traceHash(),
-    traceLines: simulation.traceLines,
-    events: simulation.eventCount,
-    virtualMs: simulation.nowMs,
-    faults: nemesis.faults,
-    moves: history.count('partition-moved'),
-    ...(await verified),
-  }
+/** Runs a cluster whose only clients use a schedule topic. Throws what was violated. */
+export function runSchedules(options: ClusterOptions) {
+  const scenario = { ...withoutRecords, ...options.scenario }
+  return runCluster({ ...options, schedules: true, scenario, aimedFault: loseTail })
 }
 
 /**

@@ -7,8 +7,8 @@ import { Client } from '../node/client.ts'
 import type { ClientWorld } from '../node/world.ts'
 import { Replay } from './judge.ts'
 
-export const schedulePartition = { topic: 'jobs.scheduled', partition: 0 }
-const targets = [0, 1].map((partition) => ({ topic: 'jobs', partition }))
+export const schedulePartition = { topic: 'due.scheduled', partition: 0 }
+const targets = [0, 1].map((partition) => ({ topic: 'due', partition }))
 /** The partitions whose leaders take part in a delivery. */
 export const schedulePartitions = [schedulePartition, ...targets, { topic: transactionsTopic, partition: 0 }]
 export const scheduleSettings = ['transaction.state.log.num.partitions=1', 'transaction.state.log.segment.bytes=4000']
@@ -31,9 +31,9 @@ export class ScheduleWorkload {
 
   async create(): Promise<void> {
     const plan = { isDurable: true, hasRetention: false, isCompacted: false }
-    await createTopic(this.#admin, { ...plan, name: 'jobs', partitionCount: targets.length, configs: {} })
+    await createTopic(this.#admin, { ...plan, name: 'due', partitionCount: targets.length, configs: {} })
     // The judge needs the whole history, so nothing is old enough for compaction.
-    const configs = { 'schedule.target': 'jobs', 'min.compaction.lag.ms': '86400000', 'internal.segment.bytes': '8000' }
+    const configs = { 'schedule.target': 'due', 'min.compaction.lag.ms': '86400000', 'internal.segment.bytes': '8000' }
     await createTopic(this.#admin, { ...plan, name: schedulePartition.topic, partitionCount: 1, configs })
   }
 

@@ -6,6 +6,7 @@ import { getOrMake, PropertyViolation } from '../checkers/checker.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { ClientWorld } from '../node/world.ts'
 
+export const groupId = 'workers'
 export const lockMs = 1500
 export const deliveryLimit = 3
 
@@ -69,6 +70,7 @@ export class Ledger {
     const restores = [
       replacing(PartitionLeader, 'take', {
         call: (take, [taker, { chunks, acquired }], leader) => {
+          if (leader.key.groupId !== groupId) return take(taker, { chunks, acquired })
           const push = (records: AcquiredRecords) => {
             this.#onDelivery(leader, taker.memberId, records)
             return acquired.push(records)
@@ -82,7 +84,8 @@ export class Ledger {
       replacing(PartitionLeader, 'acknowledge', {
         call: (acknowledge, [memberId, acknowledgements], leader) => {
           const result = acknowledge(memberId, acknowledgements)
-          if (result instanceof Promise || result.ok) this.#onAcknowledged(leader, memberId, acknowledgements, result)
+          if (leader.key.groupId === groupId && (result instanceof Promise || result.ok))
+            this.#onAcknowledged(leader, memberId, acknowledgements, result)
           return result
         },
       }),

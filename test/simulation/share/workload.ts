@@ -2,22 +2,14 @@ import type { Uuid } from '../../../src/base/index.ts'
 import { shareStateTopic } from '../../../src/config/index.ts'
 import { partitionFor } from '../../../src/coordinator-runtime/index.ts'
 import { type KafkaClient, KafkaClientError } from '../../../src/network/index.ts'
-import {
-  apis,
-  buildBatch,
-  coordinatorKeyTypes,
-  openRecordBytes,
-  readRecords,
-  resourceTypes,
-} from '../../../src/protocol/index.ts'
+import { apis, buildBatch, coordinatorKeyTypes, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
 import { batchesOf } from '../../../src/share/record-selection.ts'
 import { type Delivered, ShareMember, type Verdict } from '../../support/share-member.ts'
-import { createTopic } from '../node/admin.ts'
+import { configure, createTopic } from '../node/admin.ts'
 import { Client } from '../node/client.ts'
 import type { ClientWorld } from '../node/world.ts'
-import { deliveryLimit, type Ledger, lockMs } from './ledger.ts'
+import { deliveryLimit, groupId, type Ledger, lockMs } from './ledger.ts'
 
-const groupId = 'workers'
 const jobs = 'jobs'
 const deadLetters = 'dlq.jobs'
 const partitions = [0, 1]
@@ -64,8 +56,10 @@ export class Queue {
     const configs = { 'cleanup.policy': 'compact', 'internal.segment.bytes': '1500' }
     this.#topicId = (await createTopic(admin, { ...plan, name: jobs, configs })).topicId as Uuid
     await createTopic(admin, { ...plan, name: deadLetters, partitionCount: 1, isCompacted: false, configs: {} })
-    await this.#configure('group', groupId, 'errors.deadletterqueue.copy.record.enable', 'true')
-    await this.#configure('group', groupId, 'errors.deadletterqueue.topic.name', deadLetters)
+    await configure(admin, 'group', groupId, {
+      'errors.deadletterqueue.copy.record.enable': 'true',
+      'errors.deadletterqueue.topic.name': deadLetters,
+    })
     for (const partition of partitions) {
       const coordinatorKeys = [this.#keyOf(partition)]
       await this.#retry(async () => {
@@ -82,7 +76,7 @@ export class Queue {
   /** Dead letters are refused at first, so some wait across the change of a leader. */
   async enableDeadLetters(): Promise<void> {
     await this.#admin.sleep(1000 + this.#admin.platform.random.int(3000))
-    await this.#configure('topic', deadLetters, 'errors.deadletterqueue.group.enable', 'true')
+    await configure(this.#admin, 'topic', deadLetters, { 'errors.deadletterqueue.group.enable': 'true' })
   }
 
   /** Produces until the faults are over, and then waits until all records have ended. */
@@ -229,16 +223,6 @@ export class Queue {
       )
       const result = answer?.responses[0]?.partitions[0]
       return result?.errorCode === 0 ? result : this.#admin.onRefused({ topic, partition })
-    })
-  }
-
-  #configure(type: 'group' | 'topic', resourceName: string, name: string, value: string) {
-    const resources = [
-      { resourceType: resourceTypes[type], resourceName, configs: [{ name, configOperation: 0, value }] },
-    ]
-    return this.#retry(async () => {
-      const answer = await this.#admin.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
-      return answer?.responses[0]?.errorCode === 0 || this.#admin.onRefused('anything')
     })
   }
 

@@ -37,13 +37,13 @@ export async function createTable(admin: Client): Promise<void> {
   await createTopic(admin, { ...plan, name: table.topic, configs: table.configs })
 }
 
-/** Connects a transactional client on the host `name`. */
-export function simulatedTransport(world: ClientWorld, name: string): Transport {
+/** Connects a transactional client on the host `name`. `slowness` multiplies its pauses. */
+export function simulatedTransport(world: ClientWorld, name: string, slowness = 1): Transport {
   const client = new Client(world, name)
   return {
     request: (...request) => client.request(...request),
     onRefused: (target) => client.onRefused(target),
-    sleep: (delayMs) => client.sleep(delayMs),
+    sleep: (delayMs) => client.sleep(delayMs * slowness),
     nowMs: () => client.platform.clock.now(),
     random: () => client.platform.random.float(),
     isDraining: () => world.isDraining,

@@ -1,0 +1,119 @@
+import { Prng } from '../platform/prng.ts'
+
+/** Each name with the share of the seeds that have it. */
+const features = {
+  transactions: 0.3,
+  compaction: 0.2,
+  retention: 0.25,
+  'delete-records': 0.2,
+  tiering: 0.35,
+  queues: 0.12,
+  schedules: 0.12,
+  groups: 0.25,
+  'consumer-groups': 0.08,
+  mirror: 0.25,
+  moves: 0.25,
+  'topic-churn': 0.1,
+  upgrade: 0.1,
+  threads: 0.25,
+  'separate-roles': 0.12,
+  zookeeper: 0.1,
+} as const
+
+const faults = {
+  kill: 0.3,
+  'kill-two': 0.1,
+  'slow-death': 0.2,
+  stop: 0.15,
+  pause: 0.1,
+  'power-loss': 0.15,
+  'power-loss-of-all': 0.1,
+  'cut-one-way': 0.1,
+  'cut-both-ways': 0.1,
+  isolate: 0.1,
+  'cut-client': 0.05,
+  delay: 0.1,
+  'slow-disk': 0.05,
+  'write-error': 0.05,
+  'sync-error': 0.05,
+  'disk-full': 0.03,
+  'clock-jump': 0.05,
+  revote: 0.05,
+  wipe: 0.15,
+  'revote-wipe': 0.03,
+  election: 0.15,
+  'wrong-clock': 0.15,
+  'wrong-name': 0.1,
+  'no-descriptors': 0.08,
+  'replication-bit': 0.1,
+  'quorum-bit': 0.1,
+  'file-bit': 0.2,
+  'metadata-bit': 0.05,
+  'short-file': 0.08,
+  'lost-file': 0.05,
+  rollback: 0.12,
+  'store-faulty': 0.3,
+  'store-away': 0.25,
+  'store-wrong': 0.25,
+  'store-forgetful': 0.15,
+  'tiering-switch': 0.4,
+  'lasting-node': 0.08,
+  'lasting-link': 0.08,
+  'lasting-belief': 0.08,
+} as const
+
+export type Feature = keyof typeof features
+type Fault = keyof typeof faults
+type Name = Feature | Fault
+
+/** The sources still fail with these now and then. Only `with` and `only` draw them. */
+export const withheld: readonly Name[] = []
+
+/** A name of the second list is dropped from a seed that has one of the first. */
+const conflicts: readonly (readonly [RegExp, RegExp])[] = [
+  // ZooKeeper mode has no quorum of its own, no eligible leader replicas, and slower fences.
+  [
+    /^zookeeper$/,
+    /^(separate-roles|tiering|mirror|upgrade|revote.*|wipe|quorum-bit|.*file.*|metadata-bit|rollback|lasting.*)$/,
+  ],
+  // A lasting fault needs a third replica of everything.
+  [/^lasting/, /^(moves|revote.*|clock-jump)$/],
+  // A damaged controller may need a new disk at any time, so the other two must keep their votes.
+  [/^(.*file.*|metadata-bit|rollback)$/, /^revote/],
+  // One wrong clock needs two right ones.
+  [/^wrong-clock$/, /^clock-jump$/],
+]
+
+export interface Choice {
+  /** Names that every seed has. */
+  readonly with?: readonly string[]
+  /** Names that no seed has. */
+  readonly without?: readonly string[]
+  /** If given, a seed draws no other names. */
+  readonly only?: readonly string[]
+}
+
+export const names = { features: Object.keys(features) as Feature[], faults: Object.keys(faults) as Fault[] }
+
+/** Each name has its own random numbers, so leaving one out changes no other. */
+export function drawNames(seed: number, { with: forced = [], without = [], only }: Choice) {
+  const shares: Record<Name, number> = { ...features, ...faults }
+  const isForced = (name: Name) => forced.includes(name) || only?.includes(name) === true
+  const isAllowed = (name: Name) => !without.includes(name) && (isForced(name) || !(only || withheld.includes(name)))
+  for (let attempt = 0; ; attempt++) {
+    const isDrawn = (name: Name) => new Prng(seed, `${name}/${name in faults ? attempt : 0}`).chance(shares[name])
+    const needsTiering = (name: string) => /^(store-|tiering-switch)/.test(name)
+    let drawn = (Object.keys(shares) as Name[]).filter((name) => isAllowed(name) && (isForced(name) || isDrawn(name)))
+    if (drawn.some((name) => isForced(name) && needsTiering(name)) && !drawn.includes('tiering')) drawn.push('tiering')
+    for (const [first, second] of conflicts) {
+      const loser = drawn.some((name) => isForced(name) && second.test(name)) ? first : second
+      if (drawn.some((name) => first.test(name))) drawn = drawn.filter((name) => !loser.test(name))
+    }
+    drawn = drawn.filter((name) => drawn.includes('tiering') || !needsTiering(name))
+    const result = {
+      features: names.features.filter((name) => drawn.includes(name)),
+      faults: names.faults.filter((name) => drawn.includes(name)),
+    }
+    if (result.faults.length > 0 || attempt === 10) return result
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * The swarm: each seed draws a subset of the features and a subset of the faults, and runs one short cluster with them.
+ * Few things at once reach deeper than everything at once, and any two meet within some dozen seeds.
+ */
+import { loadTiering } from '../../../src/node/tiering-loading.ts'
+import type { ClusterOptions } from '../cluster/assembly.ts'
+import { runCluster } from '../cluster/run.ts'
+import type { ClusterFault, ClusterScenario } from '../cluster/scenario.ts'
+import type { ProducerPlan, TopicPlan } from '../node/scenario.ts'
+import { Prng } from '../platform/prng.ts'
+import { damageFaults } from './damage.ts'
+import { type Choice, drawNames } from './draw.ts'
+import { nodeFaults } from './faults.ts'
+import { Liveness } from './liveness.ts'
+import { Tiering } from './tiering.ts'
+import { mirrorWorkload, upgradeWorkload } from './workloads.ts'
+
+export type SwarmOptions = Pick<ClusterOptions, 'seed' | 'recordTrace' | 'createLogger'> & Choice
+
+export async function runSwarm(options: SwarmOptions) {
+  const { seed } = options
+  const { features, faults } = drawNames(seed, options)
+  const has = (feature: (typeof features)[number]) => features.includes(feature)
+  const random = new Prng(seed, 'swarm')
+  const pick = <T>(values: readonly T[]): T => values[random.between(0, values.length - 1)]!
+  const tiering = has('tiering') ? new Tiering() : undefined
+  if (tiering) await loadTiering()
+  const liveness = new Liveness(has)
+  const isLasting = faults.some((fault) => fault.startsWith('lasting'))
+  const isDamaging = faults.some((fault) => fault in damageFaults)
+
+  const topicOf = (name: string, configs: Record<string, string>): TopicPlan => ({
+    name,
+    partitionCount: name === 'orders' ? random.between(1, 2) : 1,
+    isDurable: true,
+    hasRetention: name !== 'keyed',
+    isCompacted: name === 'keyed',
+    replicationFactor: pick([2, 3, 3, 3]),
+    configs: { 'max.message.bytes': '16384', 'internal.segment.bytes': pick(['1500', '4000']), ...configs },
+  })
+  const producerOf = (isIdempotent: boolean): ProducerPlan => ({
+    isIdempotent,
+    acks: isIdempotent ? -1 : pick([-1, -1, 1] as const),
+    codec: pick(['none', 'none', 'lz4'] as const),
+    window: random.between(1, 3),
+    thinkMs: pick([40, 100]),
+    maxRecords: pick([1, 4]),
+    maxRecordBytes: 200,
+    patienceMs: pick([300, 1000, 4000]),
+    mischief: pick([0, 0.1]),
+  })
+  const retention = pick([{ 'retention.ms': '2000' }, { 'retention.bytes': '6000' }])
+  const scenario: Partial<ClusterScenario> = {
+    topics: [
+      topicOf('orders', tiering?.topicConfigs(pick) ?? {}),
+      ...(has('retention') ? [topicOf('expiring', retention)] : []),
+      ...(has('compaction') ? [topicOf('keyed', { 'cleanup.policy': 'compact' })] : []),
+    ],
+    producers: pick([[true], [true], [false], [true, false]]).map(producerOf),
+    consumerCount: 1,
+    memberCount: has('groups') ? random.between(0, 2) : 0,
+    committerCount: Number(has('groups')),
+    hasMoves: has('moves'),
+    hasDeletions: has('delete-records'),
+    hasChurn: has('topic-churn'),
+    hasSeparateRoles: has('separate-roles'),
+    // A controller gets a new disk only if its vote can move.
+    isDynamic:
+      !has('zookeeper') && (isDamaging || faults.some((each) => /wipe|revote/.test(each)) || random.chance(0.3)),
+    isVolatile: false,
+    isShort: true,
+    rounds: random.between(2, 3),
+    ownFaults: { ...nodeFaults, ...damageFaults, ...tiering?.faults, ...liveness.faults },
+  }
+  return await runCluster({
+    ...options,
+    scenario,
+    faults: faults as ClusterFault[],
+    threads: has('threads'),
+    zookeeper: has('zookeeper'),
+    transactions: has('transactions'),
+    compaction: has('compaction') && random.chance(0.5),
+    consumerGroups: has('consumer-groups'),
+    queues: has('queues'),
+    schedules: has('schedules'),
+    settings: [
+      // Frequent checkpoints and compactions would be most of a run's events.
+      `replica.high.watermark.checkpoint.interval.ms=${pick([500, 5000])}`,
+      `log.flush.offset.checkpoint.interval.ms=${pick([1000, 60_000])}`,
+      `log.flush.start.offset.checkpoint.interval.ms=${pick([1000, 60_000])}`,
+      `log.cleaner.backoff.ms=${has('compaction') ? 700 : 3000}`,
+      'replica.fetch.wait.max.ms=500',
+      'group.initial.rebalance.delay.ms=200',
+      ...(tiering?.settings(pick) ?? []),
+      ...(isDamaging ? [`log.scrub.interval.ms=${pick([0, 0, 1500])}`] : []),
+      ...(isLasting ? Liveness.settings : []),
+    ],
+    // Without the cache, every read meets the files.
+    ...(random.chance(0.5) && { logSettings: { tailCacheBytes: 0 } }),
+    ...(tiering && { storeOf: (node, platform) => tiering.storeOf(node, platform) }),
+    moreWorkloads: (world, stack) => {
+      world.story.push(`features: ${features.join(',')}; faults: ${faults.join(',')}`)
+      return [
+        ...(has('mirror') ? [mirrorWorkload(world)] : []),
+        ...(has('upgrade') ? [upgradeWorkload(world, stack)] : []),
+        ...(tiering ? [tiering.workload(world)] : []),
+        ...(isLasting ? [liveness.workload(world)] : []),
+      ]
+    },
+  })
+}
