@@ -13,6 +13,7 @@ export { Deque } from './deque.ts'
 export { parseDuration } from './duration.ts'
 export { errorOf, messageOf, RookeryError, UsageError } from './errors.ts'
 export { parseExactJson, plainJsonValue } from './exact-json.ts'
+export { failureLimits } from './failure-limits.ts'
 export { freeBuffer } from './free-buffer.ts'
 export {
   type Brand,

@@ -1,4 +1,4 @@
-import type { BrokerId } from '../base/index.ts'
+import { type BrokerId, failureLimits } from '../base/index.ts'
 import type { BrokerImage, MetadataImage, MetadataRecord } from '../metadata/index.ts'
 import type { Clock, Random } from '../platform/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
@@ -70,8 +70,6 @@ export interface PeerContact {
 const maxQueuedRequests = 10_000
 /** A few MB: well below what the Raft log takes before it refuses. */
 const maxUnstoredRecords = 50_000
-/** Sessions that a broker gets while another one recovers, if its node responds. */
-const sessionsDuringRecovery = 3
 
 type MetadataRequests = RequestTypes<typeof metadataRequests>
 
@@ -133,13 +131,14 @@ export class ActiveController {
     return this.loop.submit(decide as Decide<MetadataRequests[Kind]['response']>)
   }
 
-  /**
-   * Fences the brokers that were silent for the session timeout, and returns their ids. `stallMs` is the time for which
-   * this controller has just stood still.
-   */
-  fenceSilentBrokers(stallMs = 0): readonly BrokerId[] {
+  /** This controller has just stood still for `pauseMs`. */
+  excuse(pauseMs: number): void {
+    this.#sessions.excuse(pauseMs, this.#options.platform.clock.monotonic())
+  }
+
+  /** Fences the brokers that were silent for the session timeout, and returns their ids. */
+  fenceSilentBrokers(): readonly BrokerId[] {
     const nowMs = this.#options.platform.clock.monotonic()
-    this.#sessions.excuse(stallMs, nowMs)
     return this.#fenceEach(this.#liveness.expired(this.#fenceable, nowMs), (run) => !this.#getsMoreTime(run, nowMs))
   }
 
@@ -214,7 +213,7 @@ export class ActiveController {
     const { witnesses, sessionTimeoutMs } = this.#options
     const { head } = this.loop
     if (head === undefined || witnesses?.responds(run.brokerId) !== true) return false
-    if (this.#sessions.silentMs(run, nowMs) >= sessionsDuringRecovery * sessionTimeoutMs) return false
+    if (this.#sessions.silentMs(run, nowMs) >= failureLimits.sessionDuringRecovery(sessionTimeoutMs)) return false
     return isAnotherOutOfSync(head, run.brokerId)
   }
 

@@ -1,4 +1,4 @@
-import type { BrokerEpoch, BrokerId } from '../base/index.ts'
+import { type BrokerEpoch, type BrokerId, failureLimits } from '../base/index.ts'
 import type { BrokerRun } from './requests.ts'
 
 /**
@@ -109,7 +109,7 @@ export class BrokerSessions {
     if (session?.brokerEpoch !== run.brokerEpoch || session.isGone) return 'dead'
     const silentMs = nowMs - session.lastHeardMs
     if (silentMs >= this.#sessionTimeoutMs) return 'dead'
-    return session.isDisconnected || silentMs >= this.#sessionTimeoutMs / 2 ? 'suspected' : 'alive'
+    return session.isDisconnected || silentMs >= failureLimits.suspected(this.#sessionTimeoutMs) ? 'suspected' : 'alive'
   }
 
   /** True once this controller has had a heartbeat of the run. Until then its session is only assumed. */

@@ -1,6 +1,6 @@
-import type { BrokerId } from '../base/index.ts'
+import { type BrokerId, failureLimits } from '../base/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
-import type { Clock, Timer, Timers } from '../platform/index.ts'
+import { type Clock, LoopClock, type Timer, type Timers } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import type { ActiveController, PeerContact } from './active-controller.ts'
 
@@ -12,8 +12,6 @@ interface ControllerActivationOptions {
   readonly leaderBalanceIntervalMs?: number | undefined
 }
 
-/** A hung broker is fenced at most one check after its session ends. */
-const checksPerSession = 16
 /** As in KRaft, every partition returns to its preferred replica. */
 const maxImbalancePercentage = 0
 
@@ -24,6 +22,7 @@ const maxImbalancePercentage = 0
 export class ControllerActivation {
   readonly #controller: ActiveController
   readonly #options: ControllerActivationOptions
+  readonly #loop: LoopClock
   /** Kept between activations, so that a new controller fences these nodes at once. */
   readonly #crashed = new Set<BrokerId>()
   #controllerEpoch: number | undefined
@@ -33,6 +32,7 @@ export class ControllerActivation {
   constructor(controller: ActiveController, options: ControllerActivationOptions) {
     this.#controller = controller
     this.#options = options
+    this.#loop = new LoopClock(options.platform, (pauseMs) => controller.excuse(pauseMs))
   }
 
   /** Undefined while this node is not the controller. */
@@ -83,12 +83,9 @@ export class ControllerActivation {
   }
 
   #watchSessions(): void {
-    const { platform, logger, sessionTimeoutMs } = this.#options
-    const intervalMs = sessionTimeoutMs / checksPerSession
-    const dueMs = platform.clock.monotonic() + intervalMs
-    this.#sessionTimer = platform.timers.set(intervalMs, () => {
-      const stallMs = Math.max(0, platform.clock.monotonic() - dueMs)
-      for (const brokerId of this.#controller.fenceSilentBrokers(stallMs)) {
+    const { logger, sessionTimeoutMs } = this.#options
+    this.#sessionTimer = this.#loop.set(failureLimits.sessionCheck(sessionTimeoutMs), () => {
+      for (const brokerId of this.#controller.fenceSilentBrokers()) {
         logger.warn({ brokerId, sessionTimeoutMs }, 'broker silent, fencing it')
       }
       this.#controller.growInternalTopics()

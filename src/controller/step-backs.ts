@@ -1,4 +1,4 @@
-import type { BrokerEpoch, BrokerId } from '../base/index.ts'
+import { type BrokerEpoch, type BrokerId, failureLimits } from '../base/index.ts'
 import { type BrokerImage, type MetadataImage, type MetadataRecord, noLeader } from '../metadata/index.ts'
 import { changesWithout, fenceBroker, registeredRun } from './brokers.ts'
 import type { ControllerSettings, Decision } from './decision.ts'
@@ -73,7 +73,8 @@ export class StepBacks {
     const { trouble, nearTrouble = trouble, wantFence, wantShutdown, offlineLogDirs = [] } = heartbeat
     const health = this.#healthOf(broker)
     const hasPaused =
-      Number.isFinite(health.heardAtMs) && nowMs - health.heardAtMs >= this.#options.sessionTimeoutMs / 2
+      Number.isFinite(health.heardAtMs) &&
+      nowMs - health.heardAtMs >= failureLimits.suspected(this.#options.sessionTimeoutMs)
     if (hasPaused) health.unsteadyUntilMs = nowMs + unsteadyMs
     health.heardAtMs = nowMs
     health.nearTrouble = nearTrouble

@@ -1,4 +1,4 @@
-import type { BrokerEpoch, BrokerId, Uuid } from '../base/index.ts'
+import { type BrokerEpoch, type BrokerId, failureLimits, type Uuid } from '../base/index.ts'
 import { type DynamicConfig, type ParsedConfig, rackAwareSelector, resolveTopicConfig } from '../config/index.ts'
 import type { LogManager, StorageError } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
@@ -85,7 +85,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     owns: thread && ((topic, partition) => thread.owns(topic, partition)),
     hasFollowerReads: values.replicaSelectorClass === rackAwareSelector,
     maxLagMs: values.replicaLagTimeMaxMs,
-    maxFollowerDelayMs: Math.max(1000, values.brokerSessionTimeoutMs / 3),
+    maxFollowerDelayMs: failureLimits.slowFollower(values.brokerSessionTimeoutMs),
     fetching: {
       metrics,
       listenerName: config.interBrokerListenerName,

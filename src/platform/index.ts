@@ -12,6 +12,7 @@
  *   replace-file.ts a small file as a whole, over the port
  *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
  *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
+ *   loop-clock.ts   time without this event loop's pauses, for failure detectors
  *   trusted-time.ts the time that every expiry goes by
  *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`
@@ -40,6 +41,7 @@ export {
   UnsupportedSystemError,
 } from './errors.ts'
 export { inlineThreads } from './inline-threads.ts'
+export { LoopClock } from './loop-clock.ts'
 export { createMemoryFiles } from './memory/memory-files.ts'
 export { type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'
 export type {

@@ -1,6 +1,6 @@
 import { assert, type BrokerEpoch, errorOf, type Uuid } from '../../base/index.ts'
 import type { BrokerHeartbeatResult, BrokerRegistration, BrokerRun, Trouble } from '../../controller/index.ts'
-import { type Clock, pause, type Timer, type Timers } from '../../platform/index.ts'
+import { type Clock, LoopClock, pause, type Timer, type Timers } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { ControllerRequestKind, ControllerRequests } from '../controller-channel.ts'
 import type { AskOptions } from '../controller-client.ts'
@@ -243,24 +243,16 @@ export class BrokerLifecycle {
 
   /** No heartbeat is due while one is in flight, so a stall in that time needs a timer of its own to show. */
   #measureLateness(): () => void {
-    const { clock, timers } = this.#options.platform
-    let dueMs = 0
-    const note = () => {
-      this.#lateInFlightMs = Math.max(this.#lateInFlightMs, clock.monotonic() - dueMs)
-    }
-    const schedule = (): Timer => {
-      dueMs = clock.monotonic() + latenessProbeMs
-      return timers.set(latenessProbeMs, () => {
-        note()
+    const loop = new LoopClock(this.#options.platform, (pauseMs) => {
+      this.#lateInFlightMs = Math.max(this.#lateInFlightMs, pauseMs)
+    })
+    const schedule = (): Timer =>
+      loop.set(latenessProbeMs, () => {
         timer = schedule()
       })
-    }
     this.#lateInFlightMs = 0
     let timer = schedule()
-    return () => {
-      note()
-      timer.cancel()
-    }
+    return () => timer.cancel()
   }
 
   #noteReport(report: TroubleReport): void {

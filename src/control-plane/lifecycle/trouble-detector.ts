@@ -1,3 +1,4 @@
+import { failureLimits } from '../../base/index.ts'
 import type { BrokerHeartbeat, Trouble } from '../../controller/index.ts'
 import { RecentMaximum } from '../recent-maximum.ts'
 
@@ -14,8 +15,6 @@ export type TroubleReport = Pick<BrokerHeartbeat, 'trouble' | 'nearTrouble'>
 
 /** By precedence. */
 const troubles = ['disk', 'unreachable'] as const
-const minSyncLimitMs = 2000
-const minFetchLimitMs = 1500
 /** A sync or a fetch takes several turns of the event loop, and each of them may be as late as the worst. */
 const turnsPerOperation = 8
 const latenessMemoryMs = 10_000
@@ -26,10 +25,7 @@ const nearMemoryMs = 3500
 /** Clocks that all jump at once seem wrong until each has been heard. */
 const wrongClockMs = 2000
 
-/**
- * Compares vitals with their limits. A late event loop raises the limits, so that a busy broker doesn't seem sick. So
- * does a longer session timeout, since it says how much patience the operator wants.
- */
+/** Compares vitals with their limits. A late event loop raises the limits, so that a busy broker doesn't seem sick. */
 export class TroubleDetector {
   readonly #vitals: Vitals
   readonly #syncLimitMs: number
@@ -41,8 +37,8 @@ export class TroubleDetector {
 
   constructor(vitals: Vitals, sessionTimeoutMs: number) {
     this.#vitals = vitals
-    this.#syncLimitMs = Math.max(minSyncLimitMs, (sessionTimeoutMs * 2) / 3)
-    this.#fetchLimitMs = Math.max(minFetchLimitMs, sessionTimeoutMs / 2)
+    this.#syncLimitMs = failureLimits.sync(sessionTimeoutMs)
+    this.#fetchLimitMs = failureLimits.fetch(sessionTimeoutMs)
   }
 
   /** `lateMs` is the delay with which this call runs. */

@@ -1,5 +1,5 @@
 import { Deque } from '../../base/index.ts'
-import type { Clock, Random, Timer, Timers } from '../../platform/index.ts'
+import { type Clock, LoopClock, type Random, type Timer, type Timers } from '../../platform/index.ts'
 import {
   type RpcChannel,
   RpcError,
@@ -74,7 +74,8 @@ export class PeerLink {
   #channel: RpcChannel | undefined
   #attempts = 0
   readonly #helloTimeout = new GrowingTimeout()
-  #lastHeardMs: number | undefined
+  readonly #loop: LoopClock
+  #heardAtMs: number | undefined
   #refusedAtMs: number | undefined
   #hasCrashed = false
   readonly #queue = new Deque<Uint8Array>()
@@ -83,6 +84,7 @@ export class PeerLink {
 
   constructor(options: PeerLinkOptions) {
     this.#options = options
+    this.#loop = new LoopClock(options.platform)
   }
 
   get isOpen(): boolean {
@@ -91,7 +93,8 @@ export class PeerLink {
 
   /** Monotonic time of the last message, moved forward by any stall of this process. Undefined if there was none. */
   get lastHeardMs(): number | undefined {
-    return this.#lastHeardMs
+    if (this.#heardAtMs === undefined) return undefined
+    return this.#options.platform.clock.monotonic() - (this.#loop.now() - this.#heardAtMs)
   }
 
   start(): void {
@@ -148,7 +151,7 @@ export class PeerLink {
   }
 
   #onMessage(message: Buffer): void {
-    this.#lastHeardMs = this.#options.platform.clock.monotonic()
+    this.#heardAtMs = this.#loop.now()
     if (this.#state.is === 'open') {
       this.#options.listener.onMessage(message)
     } else if (this.#state.is === 'greeting') {
@@ -164,19 +167,14 @@ export class PeerLink {
 
   /** Schedules the next idle check. A stall of this process does not count as silence. */
   #watch(): Timer {
-    const { platform, ping } = this.#options
-    const dueMs = platform.clock.monotonic() + pingAfterMs
-    return platform.timers.set(pingAfterMs, () => {
+    return this.#loop.set(pingAfterMs, () => {
       if (this.#state.is !== 'open') return
-      const nowMs = platform.clock.monotonic()
-      const lastHeardMs = (this.#lastHeardMs ?? nowMs) + nowMs - dueMs
-      this.#lastHeardMs = lastHeardMs
-      const silentMs = nowMs - lastHeardMs
+      const silentMs = this.#loop.now() - this.#heardAtMs!
       if (silentMs >= silenceMs) {
         this.#fail(new RpcError('unavailable', `No message from the peer for ${Math.round(silentMs)} ms`))
         return
       }
-      if (silentMs >= pingAfterMs) this.#state.stream.send(ping())
+      if (silentMs >= pingAfterMs) this.#state.stream.send(this.#options.ping())
       this.#state.timer = this.#watch()
     })
   }

@@ -1,4 +1,5 @@
-import type { Clock, Timer, Timers } from '../../platform/index.ts'
+import { failureLimits } from '../../base/index.ts'
+import { type Clock, LoopClock, type Timer, type Timers } from '../../platform/index.ts'
 import type { Hello, Probe } from '../../rpc/index.ts'
 import { RecentMaximum } from '../recent-maximum.ts'
 
@@ -26,7 +27,7 @@ interface SilenceListener {
 /** 'link': on a stream that this node opened. 'accepted': on one that the peer opened. */
 type HeardOn = 'link' | 'accepted'
 
-/** Times are monotonic. Those of silence are moved forward by stalls of this process. */
+/** Times are of the `LoopClock`. */
 interface Peer {
   readonly incarnationId: string
   readonly knownSinceMs: number
@@ -46,15 +47,11 @@ interface Peer {
 
 /** Interval of the checks, and the quiet time before a ping. */
 const tickMs = 100
-/** TCP resends a lost packet after 200 ms, and again after 600 ms. */
-const minLimitMs = 600
 /** The limit is at least this many times the longest recent delay. */
 const delayFactor = 4
 /** Time for which a peer is only observed. A starved machine shows its delays within it. */
 const observeMs = 2000
 const maxMemoryMs = 600_000
-/** A peer is forgotten after this many sessions of silence. */
-const forgetSessions = 20
 
 /**
  * Notices a silent peer well before its session ends. It runs beside Raft's loop and away from the broker's, so neither
@@ -64,27 +61,25 @@ const forgetSessions = 20
  * that the controller can ask for a second witness.
  *
  * The limit adapts to the longest recent delay of the peer and stall of this node, up to the session timeout. It takes
- * the maximum, because pauses are far from normally distributed. This node's own stalls never count as silence
- * (Lifeguard, Dadgar et al. 2018).
+ * the maximum, because pauses are far from normally distributed.
  */
 export class SilenceWatch {
   readonly #options: SilenceWatchOptions
   readonly #peers = new Map<number, Peer>()
   readonly #stalls = new RecentMaximum()
+  readonly #loop: LoopClock
   readonly #startedMs: number
-  /** Longer timeouts in the settings ask for more patience here too. */
   readonly #floorMs: number
   #listener: SilenceListener | undefined
   #timer: Timer | undefined
-  /** Time at which the next check is due. */
-  #dueMs = Number.POSITIVE_INFINITY
   /** The missed peers have changed since the others were told. */
   #hasNews = false
 
   constructor(options: SilenceWatchOptions) {
     this.#options = options
     this.#startedMs = options.platform.clock.monotonic()
-    this.#floorMs = Math.max(minLimitMs, options.sessionTimeoutMs / 5, 0.6 * options.electionTimeoutMs)
+    this.#loop = new LoopClock(options.platform, (pauseMs) => this.#remember(this.#stalls, pauseMs))
+    this.#floorMs = failureLimits.missed(options.sessionTimeoutMs, options.electionTimeoutMs)
   }
 
   /** The content of this node's pings and pongs. */
@@ -105,9 +100,9 @@ export class SilenceWatch {
 
   /** Call for every message of a peer. `probe` is given for a ping or a pong. */
   onHeard({ nodeId, incarnationId }: Hello, on: HeardOn, probe?: Probe): void {
-    const nowMs = this.#excuseStall()
+    const nowMs = this.#loop.now()
     const peer = this.#peerOf(nodeId, incarnationId, nowMs)
-    if (peer.isWatched && peer.pingedAtMs !== undefined) this.#remember(peer.delays, nowMs - peer.pingedAtMs, nowMs)
+    if (peer.isWatched && peer.pingedAtMs !== undefined) this.#remember(peer.delays, nowMs - peer.pingedAtMs)
     this.#hasNews ||= peer.isMissed
     peer.isMissed = false
     peer.isWatched ||= on === 'link' || probe?.isWatching === true
@@ -130,13 +125,15 @@ export class SilenceWatch {
   /** True if the peer was heard within half a session. */
   responds(nodeId: number): boolean {
     const peer = this.#peers.get(nodeId)
-    return peer !== undefined && this.#excuseStall() - peer.heardAtMs < this.#options.sessionTimeoutMs / 2
+    return (
+      peer !== undefined && this.#loop.now() - peer.heardAtMs < failureLimits.suspected(this.#options.sessionTimeoutMs)
+    )
   }
 
   /** True if the peer responds on this node's link, while its own has been silent for half a session. */
   isOneWay(nodeId: number): boolean {
     const peer = this.#peers.get(nodeId)
-    const limitMs = Math.max(this.#options.sessionTimeoutMs / 2, 2.5 * this.#floorMs)
+    const limitMs = failureLimits.oneWay(this.#options.sessionTimeoutMs, this.#floorMs)
     return peer !== undefined && !peer.isMissed && peer.heardAtMs - peer.acceptedAtMs >= limitMs
   }
 
@@ -161,19 +158,17 @@ export class SilenceWatch {
   }
 
   #schedule(): void {
-    const { clock, timers } = this.#options.platform
-    this.#dueMs = clock.monotonic() + tickMs
-    this.#timer = timers.set(tickMs, () => this.#check())
+    this.#timer = this.#loop.set(tickMs, () => this.#check())
   }
 
   #check(): void {
-    const nowMs = this.#excuseStall()
+    const nowMs = this.#loop.now()
     this.#schedule()
     const missed: number[] = []
     for (const [nodeId, peer] of this.#peers) {
       const silentMs = nowMs - peer.heardAtMs
-      if (silentMs >= forgetSessions * this.#options.sessionTimeoutMs) this.#peers.delete(nodeId)
-      if (!peer.isWatched || peer.isMissed || silentMs < this.#limitMs(peer, nowMs)) continue
+      if (silentMs >= failureLimits.forgotten(this.#options.sessionTimeoutMs)) this.#peers.delete(nodeId)
+      if (!peer.isWatched || peer.isMissed || silentMs < this.#limitMs(peer)) continue
       peer.isMissed = true
       missed.push(nodeId)
     }
@@ -188,31 +183,18 @@ export class SilenceWatch {
     for (const nodeId of missed) this.#listener?.onMissed(nodeId)
   }
 
-  #limitMs({ knownSinceMs, heardAtMs, delays, sharesEventLoop }: Peer, nowMs: number): number {
+  #limitMs({ knownSinceMs, heardAtMs, delays, sharesEventLoop }: Peer): number {
     const maxMs = Math.max(this.#floorMs, this.#options.sessionTimeoutMs)
     if (sharesEventLoop || heardAtMs - knownSinceMs < observeMs) return maxMs
+    const nowMs = this.#options.platform.clock.monotonic()
     const delayMs = Math.max(delays.at(nowMs), this.#stalls.at(nowMs))
     return Math.min(maxMs, Math.max(this.#floorMs, delayFactor * delayMs))
   }
 
-  /** Takes the time by which the next check is overdue off every silence. Returns the current time. */
-  #excuseStall(): number {
-    const nowMs = this.#options.platform.clock.monotonic()
-    const lateMs = nowMs - this.#dueMs
-    if (lateMs <= 0) return nowMs
-    this.#dueMs = nowMs
-    this.#remember(this.#stalls, lateMs, nowMs)
-    for (const peer of this.#peers.values()) {
-      peer.heardAtMs += lateMs
-      peer.acceptedAtMs += lateMs
-      if (peer.pingedAtMs !== undefined) peer.pingedAtMs += lateMs
-    }
-    return nowMs
-  }
-
   /** A delay is kept for as long as this node had run before it. So the delays of a start are soon forgotten. */
-  #remember(delays: RecentMaximum, delayMs: number, nowMs: number): void {
+  #remember(delays: RecentMaximum, delayMs: number): void {
     if (delayFactor * delayMs <= this.#floorMs) return
+    const nowMs = this.#options.platform.clock.monotonic()
     delays.add(delayMs, nowMs + Math.min(maxMemoryMs, Math.max(observeMs, nowMs - this.#startedMs)))
   }
 }

@@ -1,7 +1,7 @@
 import type { ClientAccess } from '../../api/index.ts'
-import type { BrokerId } from '../../base/index.ts'
+import { type BrokerId, failureLimits } from '../../base/index.ts'
 import { type Coordination, RecentMaximum } from '../../control-plane/index.ts'
-import type { Clock, Timer, Timers } from '../../platform/index.ts'
+import { type Clock, LoopClock, type Timer, type Timers } from '../../platform/index.ts'
 import type { FollowerWatch } from '../../replication/index.ts'
 
 interface CutOffOptions {
@@ -20,7 +20,6 @@ interface CutOffOptions {
 }
 
 const tickMs = 250
-const minUnconfirmedMs = 1500
 /** A follower has stopped when its next fetch is this late. */
 const fetchDelayMs = 1000
 const closedMs = 10_000
@@ -44,6 +43,7 @@ const waitMemoryMs = 60_000
 export class CutOff {
   readonly #options: CutOffOptions
   readonly #lateness = new RecentMaximum()
+  readonly #loop: LoopClock
   readonly #waits = new RecentMaximum()
   #access: ClientAccess = 'open'
   #confirmedAtMs: number | undefined
@@ -54,6 +54,7 @@ export class CutOff {
 
   constructor(options: CutOffOptions) {
     this.#options = options
+    this.#loop = new LoopClock(options, (ms) => this.#lateness.add(ms, options.clock.monotonic() + latenessMemoryMs))
   }
 
   get isCutOff(): boolean {
@@ -72,10 +73,7 @@ export class CutOff {
 
   #scheduleTick(): void {
     if (this.#isStopped) return
-    const { clock, timers } = this.#options
-    const dueMs = clock.monotonic() + tickMs
-    this.#timer = timers.set(tickMs, () => {
-      this.#lateness.add(clock.monotonic() - dueMs, clock.monotonic() + latenessMemoryMs)
+    this.#timer = this.#loop.set(tickMs, () => {
       this.#scheduleTick()
       this.#tick()
     })
@@ -106,14 +104,14 @@ export class CutOff {
 
   get #minLimitMs(): number {
     const { heartbeatIntervalMs, sessionTimeoutMs } = this.#options
-    return Math.max(minUnconfirmedMs, 3 * heartbeatIntervalMs, sessionTimeoutMs / 2)
+    return failureLimits.minUnconfirmed(sessionTimeoutMs, heartbeatIntervalMs)
   }
 
   get #limitMs(): number {
     const { clock, sessionTimeoutMs } = this.#options
     const nowMs = clock.monotonic()
     const busyMs = Math.max(turnsPerHeartbeat * this.#lateness.at(nowMs), waitFactor * this.#waits.at(nowMs))
-    return Math.max(this.#minLimitMs, Math.min(busyMs, 2 * sessionTimeoutMs))
+    return Math.max(this.#minLimitMs, Math.min(busyMs, failureLimits.maxUnconfirmed(sessionTimeoutMs)))
   }
 
   get #silentCount(): number {
