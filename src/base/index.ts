@@ -54,6 +54,7 @@ export {
 export { hasKeyMaterial, splitSetting, withoutKeyMaterial } from './secrets.ts'
 export { isObject, type Shape, shapes } from './shapes.ts'
 export { SharedArena } from './shared-arena.ts'
+export { Slots } from './slots.ts'
 export { dashed, isBase64, listText } from './text.ts'
 export { byteOrderMarkOf, decodeTextFile } from './text-file.ts'
 export { isLegalTopicName, metadataTopic, topicNameError } from './topic-name.ts'

@@ -28,7 +28,6 @@
  * All of it runs on the event loop. A machine's assertion that fails is a bug and is not caught here.
  */
 
-export { Pacer } from './pacer.ts'
 export { partitionFor } from './partition-for.ts'
 export type { PartitionStore, ProducerRefusal, StoreAppendResult, StoreBounds, StoreFailure } from './ports.ts'
 export { CoordinatorRuntime } from './runtime.ts'

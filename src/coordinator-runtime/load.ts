@@ -1,5 +1,5 @@
-import type { Offset, ProducerId } from '../base/index.ts'
-import { type Clock, type Offload, pause, type Timers } from '../platform/index.ts'
+import { type Offset, type ProducerId, Slots } from '../base/index.ts'
+import { type Offload, Pacer, pause, type Time, type Timers } from '../platform/index.ts'
 import {
   BatchView,
   codecById,
@@ -8,7 +8,6 @@ import {
   readMarker,
   readRecords,
 } from '../protocol/index.ts'
-import type { Pacer } from './pacer.ts'
 import type { PartitionStore, StoreBounds } from './ports.ts'
 import type { Shard } from './shard.ts'
 import type { RecordCodec, StateMachine } from './state-machine.ts'
@@ -23,9 +22,19 @@ const recordsPerLook = 64
 interface LoadTools<R> {
   readonly store: PartitionStore
   readonly codec: RecordCodec<R>
-  readonly clock: Clock
   readonly timers: Timers
   readonly offload: Offload
+}
+
+/** Shared by all loads. They run in arrival order, so that some partitions become available early. */
+export interface LoadTurns {
+  readonly slots: Slots
+  readonly pacer: Pacer
+}
+
+/** Four loads are enough that one reads while another replays, and each keeps a chunk of its log in memory. */
+export function loadTurns(time: Time): LoadTurns {
+  return { slots: new Slots(4), pacer: new Pacer(time) }
 }
 
 /**
@@ -35,17 +44,17 @@ interface LoadTools<R> {
 export async function loadShard<M extends StateMachine<R, E, K>, R, E, K>(
   shard: Shard<M, R, E, K>,
   tools: LoadTools<R>,
-  pacer: Pacer,
+  turns: LoadTurns,
 ): Promise<'not-leader' | Loaded> {
   const { store } = tools
   const bounds = store.bounds(shard.partition, shard.leaderEpoch)
   if (bounds === undefined) return 'not-leader'
   if (bounds.startOffset === bounds.logEndOffset) return { records: 0, bytes: 0 }
-  await pacer.enter()
+  await turns.slots.enter()
   try {
-    return await replayUpTo(bounds, shard, tools, pacer)
+    return await replayUpTo(bounds, shard, tools, turns)
   } finally {
-    pacer.leave()
+    turns.slots.leave()
   }
 }
 
@@ -58,7 +67,7 @@ async function replayUpTo<M extends StateMachine<R, E, K>, R, E, K>(
   bounds: StoreBounds,
   shard: Shard<M, R, E, K>,
   tools: LoadTools<R>,
-  pacer: Pacer,
+  turns: LoadTurns,
 ): Promise<'not-leader' | Loaded> {
   const { partition, leaderEpoch } = shard
   const { store, timers } = tools
@@ -71,7 +80,7 @@ async function replayUpTo<M extends StateMachine<R, E, K>, R, E, K>(
     const chunks = await store.read(partition, leaderEpoch, position, readBytes)
     if (chunks === 'not-leader') return 'not-leader'
     for (const chunk of chunks) {
-      const read = await replayChunk(shard, chunk, tools, pacer)
+      const read = await replayChunk(shard, chunk, tools, turns.pacer)
       loaded.records += read.records
       loaded.bytes += chunk.length
       position = read.nextOffset
@@ -79,9 +88,9 @@ async function replayUpTo<M extends StateMachine<R, E, K>, R, E, K>(
     if (chunks.length > 0) continue
     if (store.bounds(partition, leaderEpoch) === undefined) return 'not-leader'
     if (committed.highWatermark >= bounds.logEndOffset) break
-    pacer.leave()
+    turns.slots.leave()
     await pause(timers, commitPollMs)
-    await pacer.enter()
+    await turns.slots.enter()
   }
   return loaded
 }
@@ -90,11 +99,11 @@ async function replayUpTo<M extends StateMachine<R, E, K>, R, E, K>(
 async function replayChunk<M extends StateMachine<R, E, K>, R, E, K>(
   shard: Shard<M, R, E, K>,
   chunk: Buffer,
-  { codec, clock, offload }: LoadTools<R>,
+  { codec, offload }: LoadTools<R>,
   pacer: Pacer,
 ): Promise<{ readonly records: number; readonly nextOffset: Offset }> {
   let records = 0
-  let until = await pacer.turn()
+  await pacer.nextTurn()
   const batch = new BatchView(chunk)
   for (let position = 0; position < chunk.length; position += batch.sizeBytes) {
     batch.moveTo(chunk, position)
@@ -107,14 +116,14 @@ async function replayChunk<M extends StateMachine<R, E, K>, R, E, K>(
     let { recordBytes } = batch
     if (codecById(batch.codecId) !== 'none') {
       recordBytes = await openRecordBytesOff(batch, maxUnpackedBytes, offload)
-      until = await pacer.turn()
+      await pacer.nextTurn()
     }
     for (const { key, value } of readRecords(batch, recordBytes)) {
       if (shard.phase !== 'loading') break
       const record = key === null ? undefined : codec.decode(key, value)
       if (record !== undefined) shard.replay(record, producerId)
       records++
-      if (records % recordsPerLook === 0 && clock.monotonic() >= until) until = await pacer.turn()
+      if (records % recordsPerLook === 0 && pacer.isSpent) await pacer.nextTurn()
     }
   }
   return { records, nextOffset: batch.lastOffset + 1 }

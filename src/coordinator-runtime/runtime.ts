@@ -2,8 +2,7 @@ import { assert, type LeaderEpoch, messageOf, unreachable } from '../base/index.
 import { type Clock, type Offload, type Time, type Timer, type Timers, trustedNow } from '../platform/index.ts'
 import { buildBatch, buildMarkerBatch, type RecordInput, type TransactionMarker } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
-import { loadShard } from './load.ts'
-import { Pacer } from './pacer.ts'
+import { type LoadTurns, loadShard, loadTurns } from './load.ts'
 import type { PartitionStore, ProducerRefusal, StoreFailure } from './ports.ts'
 import {
   type Leadership,
@@ -63,7 +62,7 @@ const maxRecordFramingBytes = 24
 export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never> {
   readonly #options: CoordinatorRuntimeOptions<M, R, E, K>
   readonly #ruleTime: Time
-  readonly #pacer: Pacer
+  readonly #turns: LoadTurns
   readonly #shards = new Map<number, Shard<M, R, E, K>>()
   /** Highest leader epoch handled, by partition. Notifications up to this epoch are stale. */
   readonly #epochs = new Map<number, LeaderEpoch>()
@@ -73,7 +72,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
   constructor(options: CoordinatorRuntimeOptions<M, R, E, K>) {
     this.#options = options
     this.#ruleTime = options.ruleTime ?? options
-    this.#pacer = new Pacer(options.clock, options.timers)
+    this.#turns = loadTurns(options)
   }
 
   /**
@@ -358,7 +357,7 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     this.#shards.set(partition, shard)
     const logger = this.#options.logger.child({ partition, leaderEpoch })
     const startedMs = clock.monotonic()
-    loadShard(shard, this.#options, this.#pacer).then(
+    loadShard(shard, this.#options, this.#turns).then(
       (loaded) => {
         if (shard.phase === 'closed') return
         if (loaded === 'not-leader') {

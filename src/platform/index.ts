@@ -13,6 +13,7 @@
  *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
  *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
  *   loop-clock.ts   time without this event loop's pauses, for failure detectors
+ *   pacer.ts        long work in turns of the event loop
  *   trusted-time.ts the time that every expiry goes by
  *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`
@@ -44,6 +45,7 @@ export { inlineThreads } from './inline-threads.ts'
 export { LoopClock } from './loop-clock.ts'
 export { createMemoryFiles } from './memory/memory-files.ts'
 export { type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'
+export { Pacer } from './pacer.ts'
 export type {
   Clock,
   DirectoryEntry,

@@ -1,5 +1,5 @@
 import { Deque } from '../base/index.ts'
-import type { Clock, Timers } from '../platform/index.ts'
+import { type Clock, Pacer, type Timers } from '../platform/index.ts'
 
 /** How long jobs may hold the event loop before others get a turn. */
 const stretchMs = 3
@@ -11,23 +11,19 @@ const maxUnderWay = 64
  * partitions, which would block the event loop. The first slice runs at once.
  */
 export class BackgroundWork {
-  readonly #clock: Clock
-  readonly #timers: Timers
+  readonly #pacer: Pacer
   readonly #waiting = new Deque<() => void>()
   #underWay = 0
-  /** End of the time slice in which jobs begin at once. */
-  #stretchEndMs = 0
   #isScheduled: boolean = false
 
   constructor(clock: Clock, timers: Timers) {
-    this.#clock = clock
-    this.#timers = timers
+    this.#pacer = new Pacer({ clock, timers }, stretchMs)
   }
 
   /** `job` begins after all that were added before it. Settles as it does. */
   add(job: () => Promise<void>): Promise<void> {
     const isIdle = this.#underWay === 0 && this.#waiting.length === 0
-    if (isIdle) this.#stretchEndMs = this.#clock.monotonic() + stretchMs
+    if (isIdle) this.#pacer.beginStretch()
     return new Promise((resolve, reject) => {
       this.#waiting.pushBack(() => {
         this.#underWay++
@@ -47,7 +43,7 @@ export class BackgroundWork {
   /** Begins the jobs that fit into this time slice, and plans the next slice for a later turn of the event loop. */
   #begin(): void {
     while (this.#waiting.length > 0 && this.#underWay < maxUnderWay) {
-      if (this.#clock.monotonic() >= this.#stretchEndMs) {
+      if (this.#pacer.isSpent) {
         this.#schedule()
         return
       }
@@ -57,9 +53,8 @@ export class BackgroundWork {
 
   #schedule(): void {
     this.#isScheduled = true
-    this.#timers.defer(() => {
+    this.#pacer.inNextTurn(() => {
       this.#isScheduled = false
-      this.#stretchEndMs = this.#clock.monotonic() + stretchMs
       this.#begin()
     })
   }

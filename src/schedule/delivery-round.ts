@@ -1,12 +1,12 @@
 import { allFinished } from '../base/index.ts'
 import type { ProducerRef } from '../coordinator-runtime/index.ts'
+import type { Pacer } from '../platform/index.ts'
 import { buildBatch, CorruptBatchError } from '../protocol/index.ts'
 import type { Partition } from '../replication/index.ts'
 import { inBatches, sizeOf } from './batches.ts'
 import { type Delivery, type DeliveryContext, deliveryOf } from './delivery.ts'
 import { DeliveryError } from './delivery-error.ts'
 import type { DeliveryProducer } from './delivery-producer.ts'
-import type { Pace } from './pace.ts'
 import type { DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
 import type { Contents, ScheduleLog } from './schedule-log.ts'
@@ -16,7 +16,7 @@ interface RoundParts extends DeliveryContext, Pick<ScheduleOptions, 'logs'> {
   readonly log: ScheduleLog
   readonly pending: PendingRecords
   readonly producer: DeliveryProducer
-  readonly pace: Pace
+  readonly pace: Pacer
   /** False once the topic is paused, or has another target. */
   readonly isWanted: () => boolean
   readonly onRefused: (due: DueRecord, reason: string) => void

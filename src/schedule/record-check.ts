@@ -1,8 +1,8 @@
 import type { Refused } from '../log/index.ts'
+import type { Pacer } from '../platform/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import { dueTimeOf } from './due-time.ts'
 import { idOf } from './id-table.ts'
-import type { Pace } from './pace.ts'
 import type { Repeats } from './repeats.ts'
 
 /** The pending ids of a partition, for its `schedule.max.pending`. */
@@ -18,7 +18,7 @@ const maxRecordErrors = 100
 /** Checks a client's batch for a schedule topic. A cancellation or a replacement needs no room. */
 export async function refusalOfRecords(
   records: Iterable<KafkaRecord>,
-  { repeats, pace, capacity }: { readonly repeats: Repeats; readonly pace: Pace; readonly capacity: Capacity },
+  { repeats, pace, capacity }: { readonly repeats: Repeats; readonly pace: Pacer; readonly capacity: Capacity },
 ): Promise<Refused | undefined> {
   const recordErrors: { batchIndex: number; message: string }[] = []
   const keys: Buffer[] = []

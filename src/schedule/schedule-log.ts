@@ -1,7 +1,7 @@
 import type { LeaderEpoch, Offset } from '../base/index.ts'
 import type { ProducerRef } from '../coordinator-runtime/index.ts'
 import { AbortedRanges, type ReadOptions } from '../log/index.ts'
-import type { Offload } from '../platform/index.ts'
+import type { Offload, Pacer } from '../platform/index.ts'
 import {
   BatchView,
   buildBatch,
@@ -18,7 +18,6 @@ import {
 import type { Partition } from '../replication/index.ts'
 import { DeliveryError } from './delivery-error.ts'
 import { idOf, type RecordId } from './id-table.ts'
-import type { Pace } from './pace.ts'
 
 /** Records by offset. One in a damaged batch has the error instead. */
 export type Contents = Map<Offset, RecordContent | CorruptBatchError>
@@ -38,13 +37,13 @@ export class ScheduleLog {
   readonly #replica: Partition
   readonly #leaderEpoch: LeaderEpoch
   readonly #offload: Offload
-  readonly #pace: Pace
+  readonly #pace: Pacer
   #settledOffset: Offset = 0
   #scannedOffset: Offset = 0
   /** The last offset of each id between the cursors, ascending. */
   readonly #unsettled = new Map<RecordId, Offset>()
 
-  constructor(replica: Partition, offload: Offload, pace: Pace) {
+  constructor(replica: Partition, offload: Offload, pace: Pacer) {
     this.#replica = replica
     this.#leaderEpoch = replica.leaderEpoch
     this.#offload = offload

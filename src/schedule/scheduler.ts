@@ -1,6 +1,6 @@
 import { maxTimerMs, messageOf, RepeatedLines, RookeryError } from '../base/index.ts'
 import { scheduleTransactionalId, type TopicConfig } from '../config/index.ts'
-import { pause, type Timer, trustedNow } from '../platform/index.ts'
+import { type Pacer, pause, type Timer, trustedNow } from '../platform/index.ts'
 import type { JobSurvey, KafkaRecord } from '../protocol/index.ts'
 import type { Partition } from '../replication/index.ts'
 import type { Logger } from '../telemetry/index.ts'
@@ -8,7 +8,6 @@ import { sizeOf } from './batches.ts'
 import { DeliveryProducer } from './delivery-producer.ts'
 import { DeliveryRound } from './delivery-round.ts'
 import { dueTimeOf, isDeclaredJob } from './due-time.ts'
-import type { Pace } from './pace.ts'
 import { type AsideReason, type DueRecord, PendingRecords } from './pending-records.ts'
 import type { ScheduleOptions } from './ports.ts'
 import { probeScheduler, type SchedulerStatus } from './probe.ts'
@@ -20,7 +19,7 @@ import { type Target, targetOf } from './target.ts'
 
 interface SchedulerOptions extends ScheduleOptions {
   readonly repeats: Repeats
-  readonly pace: Pace
+  readonly pace: Pacer
 }
 
 /** The limits of one transaction. Its tombstones are appended in one turn. */

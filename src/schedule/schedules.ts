@@ -1,9 +1,8 @@
 import { partitionName } from '../base/index.ts'
-import { Pacer } from '../coordinator-runtime/index.ts'
 import type { Refused } from '../log/index.ts'
+import { Pacer } from '../platform/index.ts'
 import type { JobSurvey, KafkaRecord } from '../protocol/index.ts'
 import type { Partition, ReplicaManager } from '../replication/index.ts'
-import { Pace } from './pace.ts'
 import type { ScheduleOptions } from './ports.ts'
 import { type Capacity, refusalOfRecords } from './record-check.ts'
 import { Repeats } from './repeats.ts'
@@ -24,7 +23,7 @@ export class Schedules {
   constructor(options: ScheduleOptions, replicas: Pick<ReplicaManager, 'hosted'>) {
     this.#options = options
     this.#replicas = replicas
-    this.#pacer = new Pacer(options.platform.clock, options.platform.timers)
+    this.#pacer = new Pacer(options.platform)
   }
 
   /** Starts or stops the scheduler of a partition, as its role and its settings demand now. */
@@ -36,7 +35,7 @@ export class Schedules {
     running?.stop()
     this.#schedulers.delete(name)
     if (replica === undefined) return
-    this.#schedulers.set(name, new Scheduler(replica, { ...this.#options, repeats: this.#repeats, pace: this.#pace() }))
+    this.#schedulers.set(name, new Scheduler(replica, { ...this.#options, repeats: this.#repeats, pace: this.#pacer }))
   }
 
   /** Call after each change of the metadata. */
@@ -50,7 +49,8 @@ export class Schedules {
   /** See `ScheduleCheck`. */
   check(topic: string, partition: number, records: Iterable<KafkaRecord>): Promise<Refused | undefined> {
     const capacity = this.#schedulers.get(partitionName(topic, partition))?.capacity ?? unlimited
-    return refusalOfRecords(records, { repeats: this.#repeats, pace: this.#pace(), capacity })
+    this.#pacer.beginStretch()
+    return refusalOfRecords(records, { repeats: this.#repeats, pace: this.#pacer, capacity })
   }
 
   async survey(topic: string, partition: number, maxListed: number): Promise<JobSurvey | undefined> {
@@ -68,9 +68,5 @@ export class Schedules {
     const hosted = this.#replicas.hosted(topic, partition)
     if (this.#isStopped || hosted?.config.schedule === undefined || hosted.config.mirror !== undefined) return undefined
     return hosted.partition?.isLeader ? hosted.partition : undefined
-  }
-
-  #pace(): Pace {
-    return new Pace(this.#pacer, this.#options.platform.clock)
   }
 }

@@ -1,9 +1,8 @@
 import type { BrokerId } from '../../base/index.ts'
 import { noLeader, type TopicImage } from '../../metadata/index.ts'
 import { BrokerLinks, type NodeView } from '../../node/index.ts'
-import { type Platform, pause } from '../../platform/index.ts'
+import { type Pacer, type Platform, pause } from '../../platform/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
-import type { Pacer } from './pacer.ts'
 import type { TimeLimit } from './time-limit.ts'
 
 /** High watermarks by topic and partition; undefined while unknown. */
@@ -48,7 +47,7 @@ export class EndOffsets {
     const byLeader = new Map<BrokerId, Wanted[]>()
     for (const [{ name: topic, partitions }, ends] of all) {
       for (const partition of ends.keys()) {
-        if (pacer.isDue()) await pacer.pause()
+        if (pacer.isSpent) await pacer.nextTurn()
         const { leader, leaderEpoch } = partitions[partition]!
         const wanted = { topic, partition, leaderEpoch, ends }
         const isKnown = this.#readLocal(wanted)

@@ -3,8 +3,8 @@ import { zeroUuid } from '../../base/index.ts'
 import type { GroupState, GroupType } from '../../group/index.ts'
 import type { MetadataImage } from '../../metadata/index.ts'
 import type { NodeView } from '../../node/index.ts'
+import type { Pacer } from '../../platform/index.ts'
 import type { Ends } from './end-offsets.ts'
-import type { Pacer } from './pacer.ts'
 import { maxNamedRows } from './partition-census.ts'
 import { labelPair, partitionLabelText, type Row } from './text-format.ts'
 
@@ -57,7 +57,7 @@ export class GroupCensus {
   /** Copies the offsets. The ends are read afterwards, so that no offset is newer than its end. */
   async take(node: NodeView, image: MetadataImage, speaksForCluster: boolean, pacer: Pacer): Promise<void> {
     for (const { groupId, type, state, members, offsets } of node.instruments.groups?.groups() ?? []) {
-      if (pacer.isDue()) await pacer.pause()
+      if (pacer.isSpent) await pacer.nextTurn()
       this.groupCount++
       this.states[state]++
       this.#counts[type][state] = this.countOf(type, state) + 1
@@ -82,7 +82,7 @@ export class GroupCensus {
         this.ends.set(topic, ends)
         const commits: Commits = { pairs: `${pair},${labelPair('topic', name)}`, ends, partitions: [], offsets: [] }
         for (const [partition, { offset, topicId }] of committed) {
-          if (pacer.isDue()) await pacer.pause()
+          if (pacer.isSpent) await pacer.nextTurn()
           const isOfTopic = (topicId === zeroUuid || topicId === topic.topicId) && partition in topic.partitions
           if (offset < 0 || !isOfTopic) continue
           ends.set(partition, undefined)
@@ -99,7 +99,7 @@ export class GroupCensus {
       let offsetSum = 0
       let lagSum: number | undefined
       for (const [index, partition] of partitions.entries()) {
-        if (pacer.isDue()) await pacer.pause()
+        if (pacer.isSpent) await pacer.nextTurn()
         const offset = offsets[index]!
         const end = ends.get(partition)
         const lag = end === undefined ? undefined : Math.max(0, end - offset)

@@ -1,8 +1,8 @@
 import { isUnderReplicated } from '../../base/index.ts'
 import { type MetadataImage, noLeader, type PartitionImage } from '../../metadata/index.ts'
 import type { NodeView } from '../../node/index.ts'
+import type { Pacer } from '../../platform/index.ts'
 import { copyCount, effectiveMinIsr, type TrafficCounts } from '../../replication/index.ts'
-import type { Pacer } from './pacer.ts'
 import { labelPair, partitionLabelText, type Row } from './text-format.ts'
 
 /** A partition that this node holds a replica of, or reports for the cluster. */
@@ -53,7 +53,7 @@ export class PartitionCensus {
       const pair = labelPair('topic', name)
       let sizeBytes: number | undefined
       for (const partition of partitions) {
-        if (pacer.isDue()) await pacer.pause()
+        if (pacer.isSpent) await pacer.nextTurn()
         this.#countInCluster(partition)
         const hosted = partition.replicas.includes(nodeId) ? replicas?.hosted(name, partition.partition) : undefined
         const replica = hosted?.partition

@@ -1,7 +1,7 @@
 import type { MetadataImage } from '../../metadata/index.ts'
 import type { NodeView } from '../../node/index.ts'
+import type { Pacer } from '../../platform/index.ts'
 import { shortened } from './group-census.ts'
-import type { Pacer } from './pacer.ts'
 import { maxNamedRows } from './partition-census.ts'
 import { labelText, type Row } from './text-format.ts'
 
@@ -35,7 +35,7 @@ export async function queueLags(node: NodeView, image: MetadataImage, ids: reado
 export async function recordsInFlight(node: NodeView, pacer: Pacer): Promise<QueueRow[]> {
   const sums = new Sums()
   for (const { groupId, topic, acquired } of node.instruments.share?.counts() ?? []) {
-    if (pacer.isDue()) await pacer.pause()
+    if (pacer.isSpent) await pacer.nextTurn()
     sums.add(groupId, topic, acquired)
   }
   return sums.rows()
@@ -45,7 +45,7 @@ export async function recordsInFlight(node: NodeView, pacer: Pacer): Promise<Que
 export async function jobEnds(node: NodeView, pacer: Pacer) {
   const sums = { done: new Sums(), failed: new Sums(), cancelled: new Sums(), skipped: new Sums() }
   for (const totals of [...(node.instruments.share?.totals() ?? [])]) {
-    if (pacer.isDue()) await pacer.pause()
+    if (pacer.isSpent) await pacer.nextTurn()
     for (const end of Object.keys(sums) as (keyof typeof sums)[])
       sums[end].add(totals.groupId, totals.topic, totals[end])
   }

@@ -1,9 +1,8 @@
 import { emptyImage, type MetadataImage } from '../../metadata/index.ts'
 import type { NodeView } from '../../node/index.ts'
-import type { Platform } from '../../platform/index.ts'
+import { Pacer, type Platform } from '../../platform/index.ts'
 import { EndOffsets } from './end-offsets.ts'
 import { GroupCensus } from './group-census.ts'
-import { Pacer } from './pacer.ts'
 import { PartitionCensus } from './partition-census.ts'
 import { ProcessWatch } from './process-watch.ts'
 import { jobEnds, type QueueRow, queueLags, recordsInFlight } from './queue-census.ts'
@@ -69,8 +68,8 @@ export class Scraper {
 
   async #censuses(): Promise<Pick<Scrape, 'image' | 'isController' | 'partitions' | 'groups' | 'queues'>> {
     const node = this.#node
-    const pacer = new Pacer(this.#platform)
-    await pacer.pause()
+    const pacer = new Pacer(this.#platform, 2)
+    await pacer.nextTurn()
     const { quorum, coordination } = node.instruments
     const image = quorum?.image ?? emptyImage
     const isController = quorum?.state.isActive === true

@@ -3,7 +3,7 @@ import { type Cluster, describeLogDirs, earliest, latest, probeOffsets } from '.
 import { isTieredTopic } from '../../../config/index.ts'
 import { noLeader, type TopicImage } from '../../../metadata/index.ts'
 import type { NodeView } from '../../../node/index.ts'
-import { Pacer } from '../../metrics/pacer.ts'
+import { Pacer } from '../../../platform/index.ts'
 import type { CallContext } from './call.ts'
 import { imageOf, isUp } from './image.ts'
 
@@ -26,12 +26,12 @@ export async function measureOffsets(
   const sums = new Map<string, Offsets>()
   const asked: TopicPartition[] = []
   await node.instruments.replicas?.refresh?.()
-  const pacer = new Pacer(platform)
+  const pacer = new Pacer(platform, 2)
   for (const { name: topic, partitions } of topics) {
     const sum = { partitionCount: 0, messages: 0, written: 0 }
     sums.set(topic, sum)
     for (const { partition, leader } of partitions) {
-      if (pacer.isDue()) await pacer.pause()
+      if (pacer.isSpent) await pacer.nextTurn()
       const replica = leader === node.config.nodeId ? localReplica(node, topic, partition) : undefined
       if (replica?.isEndKnown) addRange(sum, replica.log.logStartOffset, replica.highWatermark)
       else if (leader !== noLeader) asked.push({ topic, partition })
@@ -70,12 +70,12 @@ export class TopicSizes {
     const image = imageOf(node)
     const asked = new Map<number, TopicPartition[]>()
     await node.instruments.replicas?.refresh?.()
-    const pacer = new Pacer(platform)
+    const pacer = new Pacer(platform, 2)
     for (const { name: topic, partitions } of topics) {
       // Only a response has the size in the store.
       const isTiered = isTieredTopic(image.configs.of('topic', topic))
       for (const { partition, replicas } of partitions) {
-        if (pacer.isDue()) await pacer.pause()
+        if (pacer.isSpent) await pacer.nextTurn()
         for (const id of replicas) {
           const replica = id === node.config.nodeId && !isTiered ? localReplica(node, topic, partition) : undefined
           if (replica !== undefined) sizes.#set(topic, partition, id, replica.log.sizeBytes)
