@@ -13,7 +13,7 @@
  *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
  *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
  *   loop-clock.ts   time without this event loop's pauses, for failure detectors
- *   pacer.ts        long work in turns of the event loop
+ *   pacer.ts        long work in turns of the event loop; byte-limiter.ts limits its bytes per second
  *   trusted-time.ts the time that every expiry goes by
  *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`
@@ -29,6 +29,7 @@
  * - All writes to a socket in one turn of the loop leave in one system call.
  * - Timers and idle workers don't keep the process alive; sockets, listeners, calls and tasks under way do.
  */
+export { ByteLimiter } from './byte-limiter.ts'
 export { hasRoomFor } from './disk-room.ts'
 export {
   DirectoryLockedError,

@@ -1,7 +1,7 @@
-import type { Platform } from '../platform/index.ts'
+import type { Slots } from '../base/index.ts'
+import type { ByteLimiter, Platform } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import type { DownloadCache } from './download-cache.ts'
-import type { Slots, Throttle } from './limits.ts'
 import type { TieredProbe, TieredSettings } from './service.ts'
 import type { SliceTable } from './slice-file.ts'
 import type { StoreMarker } from './store-marker.ts'
@@ -34,6 +34,6 @@ export interface TieredEnvironment {
   readonly tableDownloads: Slots
   /** Listings and deletions that nobody waits for. */
   readonly chores: Slots
-  readonly copyThrottle: Throttle
-  readonly fetchThrottle: Throttle
+  readonly copyThrottle: ByteLimiter
+  readonly fetchThrottle: ByteLimiter
 }

@@ -1,12 +1,11 @@
-import { forEachBounded, isUuid } from '../base/index.ts'
-import type { ObjectStore } from '../platform/index.ts'
+import { forEachBounded, isUuid, Slots } from '../base/index.ts'
+import { ByteLimiter, type ObjectStore } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { DeletionMarks } from './deletion-marks.ts'
 import { DownloadCache } from './download-cache.ts'
 import type { TieredEnvironment } from './environment.ts'
 import { storeError } from './errors.ts'
 import { rootOf } from './keys.ts'
-import { Slots, Throttle } from './limits.ts'
 import type { TieredPartition, TieredProbe, TieredSettings, TieredStorage } from './service.ts'
 import { maxSliceBytes } from './slices/index.ts'
 import { StoreMarker } from './store-marker.ts'
@@ -42,8 +41,8 @@ export function createTieredStorage(options: TieredStorageOptions): TieredStorag
     uploads: new Slots(2),
     tableDownloads: new Slots(16),
     chores: new Slots(8),
-    copyThrottle: new Throttle(platform, () => settings.copyMaxBytesPerSecond),
-    fetchThrottle: new Throttle(platform, () => settings.fetchMaxBytesPerSecond),
+    copyThrottle: new ByteLimiter(platform, () => settings.copyMaxBytesPerSecond),
+    fetchThrottle: new ByteLimiter(platform, () => settings.fetchMaxBytesPerSecond),
   }
   const closing = new AbortController()
   const marks = new DeletionMarks(environment, closing.signal)

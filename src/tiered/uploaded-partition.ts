@@ -1,4 +1,4 @@
-import { messageOf, type Offset } from '../base/index.ts'
+import { messageOf, type Offset, Slots } from '../base/index.ts'
 import {
   type LogStartState,
   type PendingRead,
@@ -17,7 +17,6 @@ import { storeError } from './errors.ts'
 import { Expiry } from './expiry.ts'
 import { HistoryCheck } from './history-check.ts'
 import { PartitionKeys, writtenMsOf } from './keys.ts'
-import { Slots } from './limits.ts'
 import type { TieredPartition, TieredReplica, TieringStatus, UploadedHistory } from './service.ts'
 import { SliceReader } from './slice-reader.ts'
 import { findMaxTimestamp, findTimestamp, type SearchedSlices } from './time-search.ts'

@@ -1,23 +1,18 @@
-import { type Clock, nextTurn, pauseUnlessAborted, type Timers } from '../../platform/index.ts'
+import { ByteLimiter, type Clock, nextTurn, type Timers } from '../../platform/index.ts'
 
 /** Units of work until others get the event loop: about half a millisecond of it. */
 const turnUnits = 64 * 1024
-/** Shorter waits are left out, and made up for by the next. */
-const minWaitMs = 5
-const maxWaitMs = 1000
 
 /**
  * Keeps compaction from holding up other work: it yields to the event loop after every piece, and limits I/O bytes per
  * second. Work is counted in bytes, plus a fixed amount for each record.
  */
 export class CleanerPace {
-  readonly #clock: Clock
+  maxBytesPerSecond: number
+  readonly #limiter: ByteLimiter
   readonly #timers: Timers
   readonly #onIo: ((bytes: number) => void) | undefined
   #unitsLeft = turnUnits
-  #maxBytesPerSecond: number
-  /** Moment, on the monotonic clock, from which on more I/O is allowed. */
-  #paidUntilMs = 0
 
   constructor(options: {
     readonly clock: Clock
@@ -27,13 +22,9 @@ export class CleanerPace {
     readonly onIo?: (bytes: number) => void
   }) {
     this.#onIo = options.onIo
-    this.#clock = options.clock
+    this.#limiter = new ByteLimiter(options, () => this.maxBytesPerSecond)
     this.#timers = options.timers
-    this.#maxBytesPerSecond = options.maxBytesPerSecond
-  }
-
-  set maxBytesPerSecond(bytes: number) {
-    this.#maxBytesPerSecond = bytes
+    this.maxBytesPerSecond = options.maxBytesPerSecond
   }
 
   /** Counts work that is about to be done. The caller awaits a returned promise first. */
@@ -46,21 +37,13 @@ export class CleanerPace {
 
   /** Counts I/O against the limit without waiting. */
   count(bytes: number): void {
-    const nowMs = this.#clock.monotonic()
-    this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs) + (bytes * 1000) / Math.max(1, this.#maxBytesPerSecond)
+    this.#limiter.count(bytes)
   }
 
   /** After a read or write of `bytes`: waits as long as the limit asks for, or until `signal` is aborted. */
   async io(bytes: number, signal: AbortSignal): Promise<void> {
     this.count(bytes)
     this.#onIo?.(bytes)
-    // Later I/O of other threads must not prolong this wait, or it might never end.
-    const untilMs = this.#paidUntilMs
-    for (;;) {
-      signal.throwIfAborted()
-      const waitMs = untilMs - this.#clock.monotonic()
-      if (waitMs < minWaitMs) return
-      await pauseUnlessAborted(this.#timers, Math.min(waitMs, maxWaitMs), signal)
-    }
+    await this.#limiter.whenPaid(signal)
   }
 }
