@@ -23,7 +23,7 @@ export function pauseUnlessAborted(timers: Timers, delayMs: number, signal: Abor
 }
 
 /** Settles as `work` does, or resolves with 'overdue' after `timeoutMs`. The work goes on. */
-export function within<T>(timers: Timers, timeoutMs: number, work: Promise<T>): Promise<T | 'overdue'> {
+export function within<T>(timers: Pick<Timers, 'set'>, timeoutMs: number, work: Promise<T>): Promise<T | 'overdue'> {
   return new Promise((resolve, reject) => {
     const timer = timers.set(Math.min(timeoutMs, maxTimerMs), () => resolve('overdue'))
     work.finally(() => timer.cancel()).then(resolve, reject)

@@ -1,5 +1,5 @@
-import { messageOf } from '../base/index.ts'
-import type { ObjectStore, StoredObject, Timers } from '../platform/index.ts'
+import { messageOf, unlessAborted } from '../base/index.ts'
+import { type ObjectStore, type StoredObject, type Timers, within } from '../platform/index.ts'
 import { storeError } from './errors.ts'
 
 const baseTimeoutMs = 20_000
@@ -11,8 +11,7 @@ const pageSize = 1000
 export class TimedStore {
   readonly #store: ObjectStore
   readonly #timers: Timers
-  /** Each function ends one call that is under way. */
-  readonly #running = new Set<(reason: string) => void>()
+  readonly #running = new Set<AbortController>()
   #isClosed = false
 
   constructor(store: ObjectStore, timers: Timers) {
@@ -64,33 +63,23 @@ export class TimedStore {
 
   close(): void {
     this.#isClosed = true
-    for (const end of this.#running) end('The broker is stopping')
+    for (const aborter of this.#running) aborter.abort()
     this.#store.close()
   }
 
-  #call<T>(verb: string, sizeBytes: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    const { promise, resolve, reject } = Promise.withResolvers<T>()
+  async #call<T>(verb: string, sizeBytes: number, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const failure = (reason: string) => storeError(`Cannot ${verb} ${this.url}: ${reason}`)
+    if (this.#isClosed) throw failure('The broker is stopping')
     const aborter = new AbortController()
     const timeoutMs = baseTimeoutMs + sizeBytes / minBytesPerMs
-    const timer = this.#timers.set(timeoutMs, () =>
-      end(`There was no response within ${Math.round(timeoutMs / 1000)} s`),
-    )
-    const forget = () => {
-      timer.cancel()
-      this.#running.delete(end)
-    }
-    const end = (reason: string) => {
-      forget()
-      reject(storeError(`Cannot ${verb} ${this.url}: ${reason}`))
-      aborter.abort()
-    }
-    this.#running.add(end)
-    if (this.#isClosed) end('The broker is stopping')
-    else {
-      work(aborter.signal)
-        .finally(forget)
-        .then(resolve, (error) => reject(storeError(messageOf(error))))
-    }
-    return promise
+    this.#running.add(aborter)
+    const result = await within(this.#timers, timeoutMs, unlessAborted(work(aborter.signal), aborter.signal))
+      .catch((error: unknown) => {
+        throw aborter.signal.aborted ? failure('The broker is stopping') : storeError(messageOf(error))
+      })
+      .finally(() => this.#running.delete(aborter))
+    if (result !== 'overdue') return result
+    aborter.abort()
+    throw failure(`There was no response within ${Math.round(timeoutMs / 1000)} s`)
   }
 }

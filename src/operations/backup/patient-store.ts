@@ -1,4 +1,4 @@
-import { type ObjectStore, ObjectStoreError, pause, type Timers } from '../../platform/index.ts'
+import { type ObjectStore, ObjectStoreError, pause, type Timers, within } from '../../platform/index.ts'
 
 const retryDelaysMs = [100, 400, 1500, 4000]
 /** Above the S3 store's own limit. A directory has none, and a network file system can hang. */
@@ -15,19 +15,15 @@ export interface PatientStore extends ObjectStore {
 export function patientStore(store: ObjectStore, timers: Pick<Timers, 'set'>): PatientStore {
   let isClosed = false
   const abandoned = new Set<object>()
-  const once = <T>(call: () => Promise<T>, limitMs: number): Promise<T> =>
-    new Promise((resolve, reject) => {
-      const timer = timers.set(limitMs, () => {
-        abandoned.add(timer)
-        reject(new ObjectStoreError(`${store.url} did not respond within ${limitMs / 1000} s`, { retriable: true }))
-      })
-      call()
-        .then(resolve, reject)
-        .finally(() => {
-          timer.cancel()
-          abandoned.delete(timer)
-        })
-    })
+  const once = async <T>(call: () => Promise<T>, limitMs: number): Promise<T> => {
+    const work = call()
+    const result = await within(timers, limitMs, work)
+    if (result !== 'overdue') return result
+    const forget = () => abandoned.delete(work)
+    abandoned.add(work)
+    work.then(forget, forget)
+    throw new ObjectStoreError(`${store.url} did not respond within ${limitMs / 1000} s`, { retriable: true })
+  }
   const retried = async <T>(call: () => Promise<T>, limitMs = timeoutMs): Promise<T> => {
     for (const delayMs of retryDelaysMs) {
       try {
