@@ -64,3 +64,9 @@ function restIsWithinEdits(left: string, leftStart: number, right: string, right
     (isSwap && restIsWithinEdits(left, l + 2, right, r + 2, edits - 1))
   )
 }
+
+/** The end of a message about an unknown name: the likely typo, or else all names. */
+export function helpFor(name: string, allowed: Iterable<string>): string {
+  const nearest = nearestOf(name, allowed)
+  return nearest === undefined ? `expected ${[...allowed].join(', ')}` : `did you mean ${nearest}?`
+}

@@ -1,8 +1,8 @@
-import { ConfigError } from '../config/index.ts'
 import { type Admin, untilOutcomeKnown } from '../control-plane/index.ts'
 import { credentialOf } from '../node/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { scramMechanisms } from '../protocol/index.ts'
+import { optionError } from './option-checks.ts'
 import type { SecurityPlan } from './security-plan.ts'
 
 const limit = { timeoutMs: 60_000 }
@@ -25,5 +25,5 @@ export async function createDeclaredSecurity(
     acls.length === 0 ? [] : untilOutcomeKnown(() => admin.createAcls(acls, limit)),
   ])
   const refused = results.flat().find((result) => !result.ok)
-  if (refused !== undefined) throw new ConfigError([{ key: undefined, message: `security: ${refused.message}` }])
+  if (refused !== undefined) throw optionError(`security: ${refused.message}`)
 }

@@ -1,9 +1,9 @@
 import { isObject, nodeTooOldMessage } from '../base/index.ts'
-import { ConfigError, type ConfigProblem, nearestOf, type ParsedConfig } from '../config/index.ts'
+import { ConfigError, type ConfigProblem, helpFor, type ParsedConfig } from '../config/index.ts'
 import type { BrokerOptions } from './broker-types.ts'
 import type { ClusterOptions } from './cluster-types.ts'
 import { schemaRegistryProblems } from './schema-registry.ts'
-import { securityProblems } from './security-options.ts'
+import { securityFaults } from './security-options.ts'
 import type { SecurityPlan } from './security-plan.ts'
 import { tieredStorageProblems } from './tiered-storage.ts'
 
@@ -45,39 +45,47 @@ const clusterOptionNames: ReadonlySet<string> = new Set([
   'tieredStorage',
 ])
 
+/** The findings of a check. A plain message concerns an option, and no setting. */
+type Problems = Generator<string | ConfigProblem>
+
+export function optionError(...problems: (string | ConfigProblem)[]): ConfigError {
+  return new ConfigError(problems.map((each) => (typeof each === 'string' ? { key: undefined, message: each } : each)))
+}
+
+function refuse([...problems]: Problems): void {
+  if (problems.length > 0) throw optionError(...problems)
+}
+
 export function checkClusterOptions(options: ClusterOptions): void {
-  const problems = namingProblems('startCluster', options, clusterOptionNames)
+  refuse(clusterProblems(options))
+}
+
+function* clusterProblems(options: ClusterOptions): Problems {
+  if (!(yield* namingProblems('startCluster', options, clusterOptionNames))) return
   const { nodes, brokers, controllers, config = {}, storage } = options
   for (const key of ownKeys) {
-    if (key in config) problems.push({ key, message: `${key}: use the option storage to set the data directory` })
+    if (key in config) yield { key, message: `${key}: use the option storage to set the data directory` }
   }
   for (const key of clusterOwnKeys) {
-    if (key in config) problems.push({ key, message: `${key}: startCluster sets this key for each node` })
+    if (key in config) yield { key, message: `${key}: startCluster sets this key for each node` }
   }
   if (nodes !== undefined && !(Number.isInteger(nodes) && nodes >= 2 && nodes <= maxClusterNodes)) {
-    problems.push({ key: undefined, message: `nodes: ${shown(nodes)}: expected 2 to ${maxClusterNodes}` })
+    yield `nodes: ${shown(nodes)}: expected 2 to ${maxClusterNodes}`
   }
   if (nodes !== undefined && (brokers !== undefined || controllers !== undefined)) {
-    problems.push({
-      key: undefined,
-      message: 'nodes: each node is both broker and controller; set either nodes, or brokers and controllers',
-    })
+    yield 'nodes: each node is both broker and controller; set either nodes, or brokers and controllers'
   } else if ((brokers === undefined) !== (controllers === undefined)) {
     const [given, missing] = brokers === undefined ? ['controllers', 'brokers'] : ['brokers', 'controllers']
-    problems.push({
-      key: undefined,
-      message: `${given} requires ${missing}: a cluster needs at least one node of each role`,
-    })
+    yield `${given} requires ${missing}: a cluster needs at least one node of each role`
   }
   for (const [name, count] of Object.entries({ brokers, controllers })) {
     if (count === undefined || (Number.isInteger(count) && count >= 1 && count <= maxClusterNodes)) continue
-    problems.push({ key: undefined, message: `${name}: ${shown(count)}: expected 1 to ${maxClusterNodes}` })
+    yield `${name}: ${shown(count)}: expected 1 to ${maxClusterNodes}`
   }
   if (storage !== undefined && storage !== 'memory' && storage !== 'temporary') {
-    problems.push({ key: undefined, message: `storage: ${storage}: expected memory or temporary` })
+    yield `storage: ${storage}: expected memory or temporary`
   }
-  problems.push(...restoreProblems(options))
-  if (problems.length > 0) throw new ConfigError(problems)
+  yield* restoreProblems(options)
 }
 
 /** Settings that the option `storage` controls. */
@@ -97,32 +105,30 @@ const optionNames: ReadonlySet<string> = new Set([
   'tieredStorage',
 ])
 
-/** Reports unknown options. Throws `ConfigError` if `options` is not an object. */
-function namingProblems(
+/** Reports unknown options. Returns false if `options` or its `config` is no object. */
+function* namingProblems(
   called: string,
   options: BrokerOptions | ClusterOptions,
   names: ReadonlySet<string>,
-): ConfigProblem[] {
-  const problems: ConfigProblem[] = []
-  const report = (message: string) => problems.push({ key: undefined, message })
+): Generator<string | ConfigProblem, boolean> {
   if (!isObject(options as unknown)) {
-    throw new ConfigError([{ key: undefined, message: `${called}: expected an object with ${[...names].join(', ')}` }])
+    yield `${called}: expected an object with ${[...names].join(', ')}`
+    return false
   }
-  for (const name of Object.keys(options)) {
-    if (names.has(name)) continue
-    const nearest = nearestOf(name, names)
-    const help = nearest === undefined ? `expected ${[...names].join(', ')}` : `did you mean ${nearest}?`
-    const isSetting = name.includes('.')
-    report(`${name} is not an option of ${called}: ${isSetting ? 'Kafka settings go in the option config' : help}`)
+  for (const name of Object.keys(options).filter((each) => !names.has(each))) {
+    const help = name.includes('.') ? 'Kafka settings go in the option config' : helpFor(name, names)
+    yield `${name} is not an option of ${called}: ${help}`
   }
-  const { config = {}, topics = [] } = options
-  if (!Array.isArray(topics)) report('topics: expected a list of names, or of { name, partitions, configs }')
+  const { config = {}, topics = [], security } = options
+  if (!Array.isArray(topics)) yield 'topics: expected a list of names, or of { name, partitions, configs }'
   if (!isObject(config)) {
-    report("config: expected an object with settings under Kafka's keys")
-    throw new ConfigError(problems)
+    yield "config: expected an object with settings under Kafka's keys"
+    return false
   }
-  const ofRegistry = schemaRegistryProblems(options.schemaRegistry, config, called === 'startCluster')
-  return [...problems, ...securityProblems(options.security), ...ofRegistry, ...tieredStorageProblems(options)]
+  if (security !== undefined) yield* securityFaults(security)
+  yield* schemaRegistryProblems(options.schemaRegistry, config, called === 'startCluster')
+  yield* tieredStorageProblems(options)
+  return true
 }
 
 /** A warning, not an error, so that a test can use the settings of production. */
@@ -142,44 +148,42 @@ export function checkProtocol({ listeners: [first] }: ParsedConfig, security: Se
 }
 
 export function checkOptions(options: BrokerOptions): void {
-  const problems = namingProblems('startBroker', options, optionNames)
+  refuse(brokerProblems(options))
+}
+
+function* brokerProblems(options: BrokerOptions): Problems {
+  if (!(yield* namingProblems('startBroker', options, optionNames))) return
   const { config = {}, storage, port, clock } = options
   for (const key of ownKeys) {
-    if (key in config) problems.push({ key, message: `${key}: use the option storage to set the data directory` })
+    if (key in config) yield { key, message: `${key}: use the option storage to set the data directory` }
   }
   // The folder becomes the value of log.dirs, which is a list.
   const isFolder = typeof storage === 'string' && storage !== '' && !storage.includes(',')
-  if (storage !== undefined && !isFolder) {
-    problems.push({ key: undefined, message: 'storage: expected memory, temporary or a path without commas' })
-  }
+  if (storage !== undefined && !isFolder) yield 'storage: expected memory, temporary or a path without commas'
   if (port !== undefined && !(/^\d+$/.test(String(port)) && Number(port) <= 65_535)) {
-    problems.push({ key: undefined, message: `port: ${shown(port)}: expected 0 to 65535` })
+    yield `port: ${shown(port)}: expected 0 to 65535`
   }
   if (port !== undefined && 'listeners' in config) {
-    problems.push({ key: 'listeners', message: 'listeners cannot be used with the option port: set one of the two' })
+    yield { key: 'listeners', message: 'listeners cannot be used with the option port: set one of the two' }
   }
-  problems.push(...restoreProblems(options))
+  yield* restoreProblems(options)
   if (clock !== undefined && clock !== 'manual') {
     const startMs = Number((clock as { readonly startAt: Date | number } | null)?.startAt)
     if (!(startMs >= 0 && startMs <= latestMs)) {
-      problems.push({ key: undefined, message: 'clock: expected manual or { startAt }, with a time from 1970 on' })
+      yield 'clock: expected manual or { startAt }, with a time from 1970 on'
     }
   }
-  if (problems.length > 0) throw new ConfigError(problems)
 }
 
 /** The last moment that a Date can be. */
 const latestMs = 8.64e15
 
-function restoreProblems(options: BrokerOptions | ClusterOptions): ConfigProblem[] {
-  const problems: ConfigProblem[] = []
+function* restoreProblems(options: BrokerOptions | ClusterOptions): Problems {
   const { restore } = options
   if (restore !== undefined && typeof restore !== 'string' && !(restore instanceof URL)) {
-    problems.push({ key: undefined, message: `restore: ${shown(restore)}: expected a directory or s3://bucket/prefix` })
+    yield `restore: ${shown(restore)}: expected a directory or s3://bucket/prefix`
   }
   if (restore !== undefined && options.security !== undefined) {
-    const message = 'restore cannot be used with the option security: run `rookery restore` with a login instead'
-    problems.push({ key: undefined, message })
+    yield 'restore cannot be used with the option security: run `rookery restore` with a login instead'
   }
-  return problems
 }

@@ -1,6 +1,6 @@
 /** The option `security` of `startBroker` and `startCluster`, and its validation. */
 import { isObject } from '../base/index.ts'
-import { type ConfigProblem, nearestOf } from '../config/index.ts'
+import { helpFor } from '../config/index.ts'
 import { aclOperations } from '../metadata/index.ts'
 
 export interface SecurityOptions {
@@ -55,11 +55,7 @@ export type AllowedOperation =
 export const ruleResources = ['topic', 'group', 'transactionalId', 'cluster'] as const
 
 /** Messages never quote a password or a key. */
-export function securityProblems(security: SecurityOptions | undefined): ConfigProblem[] {
-  return security === undefined ? [] : Array.from(faultsOf(security), (message) => ({ key: undefined, message }))
-}
-
-function* faultsOf(security: SecurityOptions): Generator<string> {
+export function* securityFaults(security: SecurityOptions): Generator<string> {
   if (!(yield* checkNames('security', security, ['tls', 'users', 'allow']))) return
   const { tls, users, allow = [] } = security
   if (tls !== undefined && tls !== 'self-signed') yield* tlsFaults(tls)
@@ -136,11 +132,6 @@ function* checkNames(place: string, value: object, names: readonly string[]): Ge
   const unknown = Object.keys(value).filter((name) => !names.includes(name))
   for (const name of unknown) yield `${name} is not an option of ${place}: ${helpFor(name, names)}`
   return unknown.length === 0
-}
-
-function helpFor(name: string, allowed: readonly string[]): string {
-  const nearest = nearestOf(name, allowed)
-  return nearest === undefined ? `expected ${allowed.join(', ')}` : `did you mean ${nearest}?`
 }
 
 function isText(value: unknown): boolean {

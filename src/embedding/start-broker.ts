@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { ConfigError, parseConfig } from '../config/index.ts'
+import { parseConfig } from '../config/index.ts'
 import { memoryRaftStorage, type NodeTime, raftStorageOnDisk, startNode, topicRequests } from '../node/index.ts'
 import { createMemoryFiles, createRealPlatform, isDateFaked, type Platform } from '../platform/index.ts'
 import type { Broker, BrokerClock, BrokerOptions, BrokerWithClock, ManualClockOption } from './broker-types.ts'
@@ -16,7 +16,7 @@ import { ObservedBroker } from './helpers/observed-broker.ts'
 import { type HelperBackend, testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
 import { createManualPlatform } from './manual-platform.ts'
-import { checkNode, checkOptions, checkProtocol, shown, warnOfDataThreads } from './option-checks.ts'
+import { checkNode, checkOptions, checkProtocol, shown, warnOfDataThreads, optionError } from './option-checks.ts'
 import { Resets, startStateOf } from './reset.ts'
 import {
   openSchemaRegistry,
@@ -185,7 +185,7 @@ function timeOf(
     now: () => still.clock.now(),
     advance: async (ms) => {
       if (Number.isFinite(ms) && ms >= 0) return await advance(ms)
-      throw new ConfigError([{ key: undefined, message: `advance: ${shown(ms)} ms: expected 0 or more` }])
+      throw optionError(`advance: ${shown(ms)} ms: expected 0 or more`)
     },
   }
   return { platform, time: { rules: still, waits: running, onWork: waitFor }, clock }

@@ -1,4 +1,3 @@
-import { ConfigError } from '../config/index.ts'
 import { noLeader } from '../metadata/index.ts'
 import { topicRequests } from '../node/index.ts'
 import { areTimersFaked, createRealPlatform } from '../platform/index.ts'
@@ -10,7 +9,14 @@ import { localBackend } from './helpers/local-backend.ts'
 import { waitForInSync, waitForLeader } from './helpers/replica-waits.ts'
 import { testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
-import { checkClusterOptions, checkNode, checkProtocol, shown, warnOfDataThreads } from './option-checks.ts'
+import {
+  checkClusterOptions,
+  checkNode,
+  checkProtocol,
+  optionError,
+  shown,
+  warnOfDataThreads,
+} from './option-checks.ts'
 import type { WithSchemaRegistry } from './schema-registry.ts'
 import { planSecurity } from './security-plan.ts'
 import { planTiering } from './tiered-storage.ts'
@@ -48,7 +54,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const node = (id: number): ClusterNode => {
     const found = cluster.nodes.find((each) => each.id === id)
     if (found !== undefined) return found
-    throw new ConfigError([{ key: undefined, message: `node: ${shown(id)}: expected 1 to ${cluster.nodes.length}` }])
+    throw optionError(`node: ${shown(id)}: expected 1 to ${cluster.nodes.length}`)
   }
   const others = (id: number) => cluster.nodes.filter((each) => each.id !== node(id).id)
   const { clusterId, config: parsed } = cluster.newestNode()

@@ -1,4 +1,4 @@
-import { ConfigError, type ConfigProblem, nearestOf, shortened, validateTopicOverrides } from '../config/index.ts'
+import { ConfigError, type ConfigProblem, helpFor, shortened, validateTopicOverrides } from '../config/index.ts'
 import {
   type Admin,
   type CreateTopicRequest,
@@ -186,9 +186,7 @@ function isDeclaration(value: unknown, place: string, problems: ConfigProblem[])
   const title = typeof name === 'string' ? `topic ${name}` : shortened(JSON.stringify(value))
   for (const field of Object.keys(value)) {
     if (fieldNames.has(field)) continue
-    const nearest = nearestOf(field, fieldNames)
-    const help = nearest === undefined ? `expected ${allowed}` : `did you mean ${nearest}?`
-    report(`${title}: ${shortened(field)} is not a topic field: ${help}`)
+    report(`${title}: ${shortened(field)} is not a topic field: ${helpFor(field, fieldNames)}`)
   }
   const hasConfigs =
     configs === undefined || (typeof configs === 'object' && configs !== null && !Array.isArray(configs))

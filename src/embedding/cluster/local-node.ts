@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Interceptor } from '../../api/index.ts'
-import { ConfigError, type ParsedConfig } from '../../config/index.ts'
+import { type ParsedConfig } from '../../config/index.ts'
 import { type RaftStorageRequest, raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type NodeOptions, type RunningNode, startNode } from '../../node/index.ts'
 import { type Clock, isDateFaked, type Platform } from '../../platform/index.ts'
@@ -9,7 +9,7 @@ import type { NodeMessages, RpcNetwork } from '../../rpc/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import { createHaltingPlatform, type HaltingPlatform } from '../halting-platform.ts'
 import { ObservedBroker } from '../helpers/observed-broker.ts'
-import { shown } from '../option-checks.ts'
+import { shown, optionError } from '../option-checks.ts'
 import { openSchemaRegistry } from '../schema-registry.ts'
 import { testThreadCount, testThreads } from '../test-threads.ts'
 import { haltingInterceptor } from './client-requests.ts'
@@ -174,7 +174,7 @@ export class LocalNode {
 
   slowDisk(syncMs: number): void {
     if (!(Number.isFinite(syncMs) && syncMs > 0)) {
-      throw new ConfigError([{ key: undefined, message: `slowDisk: ${shown(syncMs)} ms: expected more than 0` }])
+      throw optionError(`slowDisk: ${shown(syncMs)} ms: expected more than 0`)
     }
     this.#disk.slowDown(syncMs)
   }
@@ -185,9 +185,7 @@ export class LocalNode {
 
   setClockOffset(offsetMs: number): void {
     if (!Number.isSafeInteger(offsetMs)) {
-      throw new ConfigError([
-        { key: undefined, message: `setClockOffset: ${shown(offsetMs)} ms: expected a whole number` },
-      ])
+      throw optionError(`setClockOffset: ${shown(offsetMs)} ms: expected a whole number`)
     }
     this.#clockOffsetMs = offsetMs
   }
