@@ -16,7 +16,7 @@ import { ObservedBroker } from './helpers/observed-broker.ts'
 import { type HelperBackend, testHelpers } from './helpers/test-helpers.ts'
 import { loggerOf } from './logger.ts'
 import { createManualPlatform } from './manual-platform.ts'
-import { checkNode, checkOptions, checkProtocol, shown, warnOfDataThreads, optionError } from './option-checks.ts'
+import { checkNode, checkOptions, checkProtocol, optionError, shown, warnOfDataThreads } from './option-checks.ts'
 import { Resets, startStateOf } from './reset.ts'
 import {
   openSchemaRegistry,
@@ -25,7 +25,7 @@ import {
   withSchemaRegistry,
 } from './schema-registry.ts'
 import { planSecurity } from './security-plan.ts'
-import { testThreadCount, testThreads } from './test-threads.ts'
+import { threadHook } from './thread-hook.ts'
 import { planTiering } from './tiered-storage.ts'
 
 /**
@@ -90,7 +90,7 @@ export async function openBroker(
     const observation = new Observation({ brokers: () => brokers, platform })
     const fetches = new ConsumerFetches(faults, observation.onChange)
     let resets!: Resets
-    const { dataThreads, managers } = testThreads(testThreadCount(), platform, {
+    const { dataThreads, managers } = threadHook()(platform, {
       time,
       interceptor: fetches,
       openTieredStore,

@@ -15,7 +15,6 @@
  *   loop-clock.ts   time without this event loop's pauses, for failure detectors
  *   pacer.ts        long work in turns of the event loop; byte-limiter.ts limits its bytes per second
  *   trusted-time.ts the time that every expiry goes by
- *   inline-threads.ts a group of threads on the caller's event loop
  *   real/           Node: `createRealPlatform`, `createRealThreads`
  *   memory/         files that live as long as the process: `createMemoryFiles`
  *
@@ -42,7 +41,6 @@ export {
   TlsError,
   UnsupportedSystemError,
 } from './errors.ts'
-export { inlineThreads } from './inline-threads.ts'
 export { LoopClock } from './loop-clock.ts'
 export { createMemoryFiles } from './memory/memory-files.ts'
 export { type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'

@@ -1,5 +1,5 @@
 import { type NodeOptions, type RunningNode, startNode as startRealNode } from '../../src/node/index.ts'
-import { inlineThreads } from '../../src/platform/index.ts'
+import { inlineThreads } from './inline-threads.ts'
 import { testThreadCount } from './test-threads.ts'
 
 /** `startNode` with the data threads of `ROOKERY_TEST_THREADS`. They are inline, because they must use the test's platform. */

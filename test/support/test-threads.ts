@@ -3,8 +3,19 @@
  * `startBroker`, `startCluster` and start-node.ts run theirs on the test's event loop.
  */
 
-const countKey = Symbol.for('rookery.test.dataThreads')
-const globals = globalThis as { [countKey]?: number }
+import type { ThreadHook } from '../../src/embedding/thread-hook.ts'
+import type { InlineParts } from '../../src/node/index.ts'
+import type { ReplicaManager } from '../../src/replication/index.ts'
+import { inlineThreads } from './inline-threads.ts'
+
+function giveEmbeddedBrokers(count: number): void {
+  const hook: ThreadHook = (platform, parts) => {
+    const managers = new Map<number, ReplicaManager>()
+    const shared: InlineParts = { ...parts, onAssembled: ({ index, replicas }) => void managers.set(index, replicas) }
+    return { dataThreads: { count, threads: inlineThreads(platform, { shared }) }, managers }
+  }
+  Reflect.set(globalThis, Symbol.for('rookery.test.dataThreads'), count === 1 ? undefined : hook)
+}
 
 /** The number of data threads that `ROOKERY_TEST_THREADS` gives every node. */
 export const testThreadCount = Number(process.env.ROOKERY_TEST_THREADS || 1)
@@ -19,14 +30,14 @@ export const threadVariables =
     : { ROOKERY_TEST_THREADS: String(testThreadCount), ROOKERY_DATA_THREADS: String(testThreadCount) }
 
 // vitest.config.ts makes this file a setup file when the variable is set.
-globals[countKey] = testThreadCount
+giveEmbeddedBrokers(testThreadCount)
 
 /** The brokers that `start` starts have `count` data threads, also after a restart. */
 export async function withThreads<T>(count: number, start: () => Promise<T>): Promise<T> {
-  globals[countKey] = count
+  giveEmbeddedBrokers(count)
   try {
     return await start()
   } finally {
-    globals[countKey] = testThreadCount
+    giveEmbeddedBrokers(testThreadCount)
   }
 }

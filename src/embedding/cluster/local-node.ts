@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { Interceptor } from '../../api/index.ts'
-import { type ParsedConfig } from '../../config/index.ts'
+import type { ParsedConfig } from '../../config/index.ts'
 import { type RaftStorageRequest, raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type NodeOptions, type RunningNode, startNode } from '../../node/index.ts'
 import { type Clock, isDateFaked, type Platform } from '../../platform/index.ts'
@@ -9,9 +9,9 @@ import type { NodeMessages, RpcNetwork } from '../../rpc/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import { createHaltingPlatform, type HaltingPlatform } from '../halting-platform.ts'
 import { ObservedBroker } from '../helpers/observed-broker.ts'
-import { shown, optionError } from '../option-checks.ts'
+import { optionError, shown } from '../option-checks.ts'
 import { openSchemaRegistry } from '../schema-registry.ts'
-import { testThreadCount, testThreads } from '../test-threads.ts'
+import { threadHook } from '../thread-hook.ts'
 import { haltingInterceptor } from './client-requests.ts'
 import { LinkedNetwork, type Links } from './links.ts'
 import { SlowDisk } from './slow-disk.ts'
@@ -67,7 +67,7 @@ export class LocalNode {
   /** Replaces Level when the storage is in memory. */
   readonly #store = new MemoryStore()
   readonly #disk: SlowDisk
-  readonly #threadCount = testThreadCount()
+  readonly #threads = threadHook()
   #run: Run | undefined
   #running: RunningNode | undefined
   #isPaused = false
@@ -212,7 +212,7 @@ export class LocalNode {
     const openTieredStore: NodeOptions['openTieredStore'] =
       openShared && (async (open) => halting.wrap(await openShared(open)))
     const shared = { interceptor: haltingInterceptor(interceptor, turnstile), openTieredStore }
-    const { dataThreads, managers } = testThreads(this.#threadCount, linked, shared)
+    const { dataThreads, managers } = this.#threads(linked, shared)
     const node = startNode({
       config: config(this.#port, Number(this.#schemaRegistryUrl?.split(':').at(-1) ?? 0)),
       platform: linked,

@@ -8,10 +8,10 @@ import {
   createRealPlatform,
   FileError,
   type GroupThread,
-  inlineThreads,
   type ThreadGroups,
 } from '../../../src/platform/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
+import { inlineThreads } from '../../support/inline-threads.ts'
 
 const listeners = 'PLAINTEXT://127.0.0.1:0'
 const diskFull = () => new FileError('write', '/b/file', 'ENOSPC')

@@ -1,5 +1,12 @@
-import { Deque } from '../base/index.ts'
-import type { GroupMember, GroupProgram, GroupThread, Platform, ThreadGroups, ThreadPort } from './ports.ts'
+import { Deque } from '../../src/base/index.ts'
+import type {
+  GroupMember,
+  GroupProgram,
+  GroupThread,
+  Platform,
+  ThreadGroups,
+  ThreadPort,
+} from '../../src/platform/index.ts'
 
 export interface InlineThreadsOptions {
   /** Time that the next message takes. Messages between two members keep their order. 0 by default. */
