@@ -45,7 +45,7 @@ export type EpochReason =
   | 'rebalance-timed-out' // a member did not release its partitions in time
   | 'group-converted' // it was a classic group
 
-/** Group events for logs and metrics. */
+/** Group events for the log. */
 export type GroupNews = News &
   (
     | { readonly message: 'share group changed' }

@@ -127,17 +127,13 @@ export class GroupCoordinator {
       offload: platform.offload,
       logger,
       codec: groupRecordCodec,
-      createMachine: () => new GroupMachine(config, options.context),
+      createMachine: () => new GroupMachine(config, options.context, probe),
       writeTimeoutMs,
       onChange,
       onLoaded: (partition) => {
         if (hasTopic !== undefined) void this.#deleteTopics(partition, new MissedDeletions(hasTopic))
       },
-      onNews: ({ message, fields }, partition) => {
-        logger.info({ partition, ...fields }, message)
-        if (message === 'group rebalance began') probe.begunRebalances.value++
-        else if (message === 'group rebalance ended') probe.completedRebalances.value++
-      },
+      onNews: ({ message, fields }, partition) => logger.info({ partition, ...fields }, message),
     })
   }
 

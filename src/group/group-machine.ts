@@ -12,6 +12,7 @@ import { Effects, type GroupTimer } from './effects.ts'
 import type { Group } from './group.ts'
 import { GroupTable } from './group-table.ts'
 import { OffsetRules } from './offset-rules.ts'
+import type { GroupProbe } from './probe.ts'
 import type { GroupMetadataRecord, GroupRecord, OffsetRecord } from './records.ts'
 import { ShareGroup } from './share/share-group.ts'
 import { ShareMembers } from './share/share-members.ts'
@@ -42,8 +43,8 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer> {
   /** Loaded groups whose sessions have not begun yet. */
   #unarmed: Iterator<Group> | undefined
 
-  constructor(config: GroupConfig, context: GroupContext = classicOnly) {
-    this.members = new ClassicGroups(config, this.#groups)
+  constructor(config: GroupConfig, context: GroupContext = classicOnly, probe?: GroupProbe) {
+    this.members = new ClassicGroups(config, this.#groups, probe)
     this.shareMembers = new ShareMembers(this.#groups, context)
     this.shareState = new StateChanges(this.#groups, context)
     const consumer = config.consumer ?? consumerProtocolOff

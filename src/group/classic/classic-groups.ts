@@ -3,6 +3,7 @@ import type { Now, Ticket } from '../../coordinator-runtime/index.ts'
 import type { GroupConfig } from '../config.ts'
 import { Effects, joinKey, type RebalanceReason, sessionKey, shown, syncKey } from '../effects.ts'
 import type { GroupTable } from '../group-table.ts'
+import type { GroupProbe } from '../probe.ts'
 import type {
   HeartbeatRequest,
   HeartbeatResponse,
@@ -41,8 +42,10 @@ interface RebalanceCause {
 export class ClassicGroups {
   readonly #config: GroupConfig
   readonly #groups: GroupTable
+  readonly #probe: GroupProbe | undefined
 
-  constructor(config: GroupConfig, groups: GroupTable) {
+  constructor(config: GroupConfig, groups: GroupTable, probe?: GroupProbe) {
+    this.#probe = probe
     this.#config = config
     this.#groups = groups
   }
@@ -235,6 +238,7 @@ export class ClassicGroups {
 
   #prepareRebalance(group: ClassicGroup, cause: RebalanceCause, effects: Effects): void {
     const { groupId, generation } = group
+    if (this.#probe) this.#probe.begunRebalances.value++
     effects.news.push({
       message: 'group rebalance began',
       fields: {
@@ -312,6 +316,7 @@ export class ClassicGroups {
 
   #tellEnded({ groupId, members, protocolName, leaderId }: ClassicGroup, generation: number, effects: Effects): void {
     const isEmpty = members.size === 0
+    if (this.#probe) this.#probe.completedRebalances.value++
     effects.news.push({
       message: 'group rebalance ended',
       fields: {
