@@ -132,7 +132,15 @@ export interface ApiServicesOptions {
   readonly surveySchedule?: (topic: string, partition: number, maxListed: number) => Promise<JobSurvey | undefined>
   readonly share: Pick<
     ShareService,
-    'state' | 'fetch' | 'acknowledge' | 'coordinate' | 'topicsInSession' | 'countsOf' | 'nowMs' | 'survey'
+    | 'state'
+    | 'fetch'
+    | 'acknowledge'
+    | 'coordinate'
+    | 'topicsInSession'
+    | 'countsOf'
+    | 'nowMs'
+    | 'survey'
+    | 'shardStarts'
   >
   readonly producerIds: ProducerIds
   /** Sends a request over this broker's own link. Without it, nothing is relayed. */

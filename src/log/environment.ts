@@ -14,7 +14,7 @@ import type { HandlePool } from './segments/handle-pool.ts'
 import type { IndexCache } from './segments/index-cache.ts'
 import type { ReadBuffers } from './segments/read-buffers.ts'
 import type { TailCache } from './tail-cache.ts'
-import type { Refused } from './types.ts'
+import type { Refused, RetentionHolds } from './types.ts'
 
 /** Resources shared by all logs of a thread. */
 export interface LogEnvironment {
@@ -42,6 +42,8 @@ export interface LogEnvironment {
   readonly checkSchemas?: SchemaCheckCall | undefined
   /** See `LogManager.setScheduleCheck`. */
   checkScheduled?: ScheduleCheck
+  /** See `LogManager.setRetentionHolds`. */
+  retentionHolds?: RetentionHolds
 }
 
 /** Checks a client's records for a partition of a schedule topic. Resolves with undefined if they may be appended. */

@@ -133,5 +133,6 @@ export type {
   ReadOptions,
   ReadResult,
   Refused,
+  RetentionHolds,
   TimestampAndOffset,
 } from './types.ts'

@@ -31,7 +31,7 @@ import { SegmentStore } from './segments/segment-store.ts'
 import type { LogTail } from './tail-cache.ts'
 import { LogTiering } from './tiering/log-tiering.ts'
 import type { LoadedTiering } from './tiering/tiering-marker.ts'
-import type { ActiveProducer, AppendOptions, AppendResult, LogListener, PartitionLog } from './types.ts'
+import type { ActiveProducer, AppendOptions, AppendResult, LogListener, PartitionLog, RetentionHolds } from './types.ts'
 
 interface LocalLogOptions {
   readonly environment: LogEnvironment
@@ -431,6 +431,7 @@ export class LocalLog implements PartitionLog {
     if (!this.hasFiles || !this.isReadable || this.#cleaning.isTaken) return
     if (this.#config.remoteStorageEnable || this.usedTiering?.hasHistory)
       return await this.tiering.enforceLocalRetention(nowMs)
+    const config = this.#config
     const steps = {
       files: this.#environment.platform.files,
       stableOffset: () => Math.min(this.#highWatermark, this.flushedOffset),
@@ -438,7 +439,22 @@ export class LocalLog implements PartitionLog {
       remove: (offset: Offset) => this.#remover.removeExpired(offset, this.#config.fileDeleteDelayMs),
       onMovingStart,
     }
-    await this.#cleaning.without(() => this.#exclusive(() => removeExpired(this, steps, nowMs), !this.isOnline))
+    const asking = this.retentionHold()
+    const hold = asking && (await asking)
+    // The log may have changed during the wait.
+    if (!this.hasFiles || !this.isReadable || this.#cleaning.isTaken || this.#config !== config) return
+    const remove = async () => {
+      if (hold === undefined) return await removeExpired(this, steps, nowMs)
+      await removeExpired(this, { ...steps, stableOffset: () => Math.min(steps.stableOffset(), hold.offset) }, nowMs)
+      await removeExpired(this, steps, nowMs - hold.extensionMs)
+    }
+    await this.#cleaning.without(() => this.#exclusive(remove, !this.isOnline))
+  }
+
+  retentionHold(): ReturnType<RetentionHolds> {
+    const { cleanupPolicy, retentionMs } = this.#config
+    if (!this.isOnline || !cleanupPolicy.delete || !Number.isFinite(retentionMs)) return undefined
+    return this.#environment.retentionHolds?.(this.topicId, this.partition)
   }
 
   /** Begins a new segment, durably. Only under the mutex. */

@@ -30,7 +30,7 @@ import type {
 } from './manager-types.ts'
 import { parsePartitionName } from './own-files.ts'
 import { freeUploaded } from './tiering/free-space.ts'
-import type { PartitionLog } from './types.ts'
+import type { PartitionLog, RetentionHolds } from './types.ts'
 
 /** The `LogManager`: opens the directories, runs the periodic tasks, and orders the changes of each partition. */
 export class DirectoryLogManager implements LogManager {
@@ -194,6 +194,10 @@ export class DirectoryLogManager implements LogManager {
 
   setListener(listener: LogManagerListener | undefined): void {
     this.#listener = listener
+  }
+
+  setRetentionHolds(holds: RetentionHolds): void {
+    this.#environment.retentionHolds = holds
   }
 
   setScheduleCheck(check: ScheduleCheck): void {

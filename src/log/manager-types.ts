@@ -4,7 +4,7 @@ import type { PartitionCopy } from './directory/moving/log-moves.ts'
 import type { ScheduleCheck } from './environment.ts'
 import type { StorageError } from './errors.ts'
 import type { PacedIo } from './log-share.ts'
-import type { PartitionLog, Refused } from './types.ts'
+import type { PartitionLog, Refused, RetentionHolds } from './types.ts'
 
 /** Events of whole directories. The logs notify their own listeners first. */
 export interface LogManagerListener {
@@ -104,6 +104,8 @@ export interface LogManager {
   setListener(listener: LogManagerListener | undefined): void
   /** Call it before a schedule topic takes appends. */
   setScheduleCheck(check: ScheduleCheck): void
+  /** Call it before a log gets its topic's settings. */
+  setRetentionHolds(holds: RetentionHolds): void
   /** Validates the schema ids of a valid batch, as an append to `topic` would. */
   checkSchemas(batch: Buffer, topic: string, rules: AppendRules): Promise<Refused | undefined>
   /** Undefined when there is none or its folder is damaged. May be offline. */

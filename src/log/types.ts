@@ -197,9 +197,20 @@ export interface PartitionLog {
    * `CorruptBatchError`.
    */
   startWithin(records: Buffer): Promise<void>
+  /** Undefined on a full disk too, which retention must be able to free. */
+  retentionHold(): ReturnType<RetentionHolds>
   /** Retention doesn't delete segments at or above the high watermark, and the checkpoint remembers it. */
   setHighWatermark(offset: Offset): void
 
   activeProducers(): readonly ActiveProducer[]
   hasOpenTransaction(producerId: ProducerId, producerEpoch: ProducerEpoch): boolean
 }
+
+/** The records from `offset` on outlive `retention.ms` by `extensionMs`. */
+interface RetentionHold {
+  readonly offset: Offset
+  readonly extensionMs: number
+}
+
+/** Gives the hold of a partition, if it has one. Never rejects. */
+export type RetentionHolds = (topicId: Uuid, partition: number) => Promise<RetentionHold | undefined> | undefined

@@ -62,6 +62,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     reportReplicas: (reports) => coordination.reportReplicas(reports),
     membership: { confirm: (request) => coordinators.membership.confirm(request) },
     onFollowerFetch: (...input) => followers.onFetch(...input),
+    shareStarts: async () => await coordinators.share.allStarts(),
     scheduleCall: (request) => coordinators.scheduleCall(request),
     onSlowFollower: (replica, isSlow) => {
       if (!followers.onSlow(replica, isSlow)) return

@@ -13,6 +13,7 @@ import {
   type TransactionMembership,
 } from '../replication/index.ts'
 import type { ScheduleCall } from '../schedule/index.ts'
+import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { TieredStorage } from '../tiered/index.ts'
 import { interBrokerSecurity, type ListenerCertificates } from './listener-certificates.ts'
@@ -29,9 +30,10 @@ export interface ReplicaPorts {
   /** A slow follower was removed from ISRs of this thread, or may return to them. */
   readonly onSlowFollower: (replica: BrokerId, isSlow: boolean) => void
   readonly scheduleCall: ScheduleCall
+  readonly shareStarts: ShareService['allStarts']
 }
 
-export interface ReplicasOptions extends Omit<ReplicaPorts, 'scheduleCall'> {
+export interface ReplicasOptions extends Omit<ReplicaPorts, 'scheduleCall' | 'shareStarts'> {
   readonly config: ParsedConfig
   readonly dynamicConfig: DynamicConfig
   readonly certificates: ListenerCertificates

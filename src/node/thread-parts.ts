@@ -3,6 +3,7 @@ import { readUrl } from '../platform/index.ts'
 import { openAuthenticators } from '../security/index.ts'
 import { type NodeTime, waitPlatformOf } from './node-time.ts'
 import { createReplicas, type ReplicaPorts, type Replicas, type ReplicasOptions } from './replicas.ts'
+import { retentionHoldsOf } from './retention-holds.ts'
 import { ScheduleHost } from './schedule-host.ts'
 import type { ThreadTiering } from './tiering/thread-tiering.ts'
 
@@ -25,6 +26,8 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
   const { config, platform, time, logger, metrics, image, tiering } = options
   const replicas = createReplicas({ ...options, platform: waitPlatformOf(platform, time) })
   const schedules = new ScheduleHost({ ...options, replicas: replicas.manager, call: options.scheduleCall })
+  const extensionMs = config.values.logRetentionShareExtensionMs
+  options.logs.setRetentionHolds(retentionHoldsOf({ ...options, clock: (time?.rules ?? platform).clock, extensionMs }))
   const keyRefreshes = new AbortController()
   const logins = { platform, logger, metrics, readUrl, signal: keyRefreshes.signal, image }
   return {

@@ -35,6 +35,19 @@ export interface ShareStateAdmin {
   summaries(partitions: readonly SharePartitionKey[]): Promise<readonly ShareStateResult<ShareStateSummary>[]>
 }
 
+/** A group has finished the records of a partition below this offset. */
+export interface PartitionStart {
+  readonly topicId: Uuid
+  readonly partition: number
+  readonly startOffset: Offset
+}
+
+/** The start offsets that one partition of `__share_group_state` stores. */
+export interface ShardStarts {
+  readonly shard: number
+  readonly starts: readonly PartitionStart[]
+}
+
 /** The records of a share partition by state, as its leader sees them. */
 export interface SharePartitionCounts extends SharePartitionKey, Readonly<JobTotals> {
   readonly topic: string

@@ -3,7 +3,7 @@ import { shareStateTopic } from '../config/index.ts'
 import { answer, CoordinatorRuntime, partitionFor, type RuntimeFailure } from '../coordinator-runtime/index.ts'
 import type { ErrorName } from '../protocol/index.ts'
 import type { ShareOptions } from './options.ts'
-import type { SharePartitionKey } from './ports.ts'
+import type { PartitionStart, ShardStarts, SharePartitionKey } from './ports.ts'
 import { coordinatorKeyOf, type ShareRecord, shareRecordCodec } from './records.ts'
 import { refused, type StateCall, type StateInput, type StateResult } from './state-calls.ts'
 import { ShareStateMachine } from './state-machine.ts'
@@ -60,6 +60,17 @@ export class ShareCoordinator {
       },
     )
     return ran.ok ? ran.value : refused(errorsOfFailures[ran.reason])
+  }
+
+  /** Leaves out the partitions that are loading. */
+  async shardStarts(): Promise<ShardStarts[]> {
+    const reading = [...this.#runtime.partitions].map(async (shard) => {
+      const read = await this.#runtime.run<PartitionStart[]>(shard, null, (machine, _now, ticket) => ({
+        answers: [answer(ticket, machine.starts())],
+      }))
+      return read.ok ? [{ shard, starts: read.value }] : []
+    })
+    return (await Promise.all(reading)).flat()
   }
 
   becomeLeader(partition: number, leaderEpoch: LeaderEpoch): void {

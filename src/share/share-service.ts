@@ -1,9 +1,18 @@
-import type { LeaderEpoch, Uuid } from '../base/index.ts'
+import { type BrokerId, type LeaderEpoch, RepeatedLines, type Uuid } from '../base/index.ts'
 import { shareStateTopic } from '../config/index.ts'
-import type { JobSurvey } from '../protocol/index.ts'
+import { noLeader } from '../metadata/index.ts'
+import { apis, type JobSurvey } from '../protocol/index.ts'
 import type { SurveyBudget } from './job-survey.ts'
 import type { ShareOptions } from './options.ts'
-import type { QueueTotals, ShareObserver, SharePartitionCounts, SharePartitionKey, ShareStateAdmin } from './ports.ts'
+import type {
+  PartitionStart,
+  QueueTotals,
+  ShardStarts,
+  ShareObserver,
+  SharePartitionCounts,
+  SharePartitionKey,
+  ShareStateAdmin,
+} from './ports.ts'
 import type { AcknowledgeRequest, FetchRequest, ShareAnswer } from './requests.ts'
 import type { ShareParts } from './share-parts.ts'
 import type { StateCall, StateInput, StateResult } from './state-calls.ts'
@@ -40,6 +49,7 @@ export class ShareService implements ShareObserver {
   }
   readonly #options: ShareOptions
   readonly #listeners = new Set<() => void>()
+  readonly #notes: RepeatedLines
   #parts: ShareParts | undefined
   #isStopped = false
 
@@ -49,6 +59,7 @@ export class ShareService implements ShareObserver {
       for (const listener of this.#listeners) listener()
     }
     this.#options = { ...options, onChange }
+    this.#notes = new RepeatedLines(options.platform.clock)
   }
 
   fetch(request: FetchRequest): Promise<ShareAnswer> {
@@ -66,6 +77,28 @@ export class ShareService implements ShareObserver {
     input: StateInput<Call>,
   ): Promise<StateResult<Call>> {
     return this.#with(({ coordinator }) => coordinator.call(call, key, input))
+  }
+
+  /** The start offsets that this broker's share coordinator stores. */
+  async shardStarts(): Promise<readonly ShardStarts[]> {
+    return (await this.#parts?.coordinator.shardStarts()) ?? []
+  }
+
+  /** The start offsets of all groups in the cluster. Undefined unless every share coordinator has answered. Never rejects. */
+  async allStarts(): Promise<readonly PartitionStart[] | undefined> {
+    const { brokers, logger } = this.#options
+    const partitions = brokers.image().topics.byName(shareStateTopic)?.partitions ?? []
+    const ask = async (leader: BrokerId) => {
+      if (leader === brokers.localId) return await this.shardStarts()
+      const request = { groupId: '', topics: [], asksShards: true }
+      return (await brokers.ask(leader, apis.ReadShareGroupStateSummary, 1, request)).shards
+    }
+    const leaders = [...new Set(partitions.map(({ leader }) => leader))].filter((leader) => leader !== noLeader)
+    const shards = (await Promise.all(leaders.map((leader) => ask(leader).catch(() => [])))).flat()
+    const missing = partitions.length - new Set(shards.map(({ shard }) => shard)).size
+    if (missing === 0) return shards.flatMap(({ starts }) => starts)
+    if (this.#notes.admits('retention')) logger.info({ missing }, 'retention by time waits for share coordinators')
+    return undefined
   }
 
   /** The topic of each partition in a member's session. */

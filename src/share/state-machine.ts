@@ -1,6 +1,6 @@
 import type { Uuid } from '../base/index.ts'
 import type { Now, Outcome, StateMachine } from '../coordinator-runtime/index.ts'
-import type { SharePartitionKey } from './ports.ts'
+import type { PartitionStart, SharePartitionKey } from './ports.ts'
 import { coordinatorKeyOf, type ShareRecord, type ShareSnapshot } from './records.ts'
 import { deliveryStates, mergeBatches, type StateBatch } from './state-batches.ts'
 import { refused, type StateCall, type StateInput, type StateResult } from './state-calls.ts'
@@ -49,6 +49,12 @@ export class ShareStateMachine implements StateMachine<ShareRecord, never> {
   ): { readonly result: StateResult<Call>; readonly records: readonly ShareRecord[] } {
     const { result, snapshot } = rules[call](this.#states.get(coordinatorKeyOf(key))?.value, input, now)
     return { result, records: snapshot === undefined ? [] : [{ key, value: snapshot }] }
+  }
+
+  starts(): PartitionStart[] {
+    return [...this.#states.values()]
+      .filter(({ value }) => value.startOffset >= 0)
+      .map(({ key: { topicId, partition }, value: { startOffset } }) => ({ topicId, partition, startOffset }))
   }
 
   /** Tombstones for the state of deleted topics: as many as fit one batch. */

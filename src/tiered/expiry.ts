@@ -42,12 +42,19 @@ export class Expiry {
         await replica.expireBefore(offset)
     }
     const nowMs = trustedNow(this.#environment.platform.clock)
+    const asking = log.retentionHold()
+    const hold = asking && (await asking)
+    const unlessHeld = async (expiredOffsetAt: (nowMs: number) => Promise<Offset>) => {
+      const offset = await expiredOffsetAt(nowMs)
+      if (hold === undefined || offset <= hold.offset) return offset
+      return Math.max(hold.offset, await expiredOffsetAt(nowMs - hold.extensionMs))
+    }
     if (this.#catalog.isListed)
-      await expireBefore(Math.max(this.#deletedEndOffset(), await this.#expiredEndOffset(nowMs)))
+      await expireBefore(Math.max(this.#deletedEndOffset(), await unlessHeld((atMs) => this.#expiredEndOffset(atMs))))
     // Records that were never uploaded expire too, when no older ones are left. Without a listing the log knows that by itself.
     const isDueOnDisk = () => log.logStartOffset === log.localStartOffset || !this.#catalog.isListed
     if (!isDueOnDisk()) return
-    const expiredOffset = await log.tiering.expiredOffset(nowMs)
+    const expiredOffset = await unlessHeld((atMs) => log.tiering.expiredOffset(atMs))
     // Local retention may have removed uploaded segments meanwhile.
     if (isDueOnDisk()) await expireBefore(expiredOffset)
   }

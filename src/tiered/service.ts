@@ -32,7 +32,10 @@ export interface TieredProbe {
 
 /** The part of a `PartitionLog` that is used here. */
 export interface TieredLog
-  extends Pick<PartitionLog, 'topic' | 'topicId' | 'partition' | 'isReadable' | 'read' | 'epochForOffset'>,
+  extends Pick<
+      PartitionLog,
+      'topic' | 'topicId' | 'partition' | 'isReadable' | 'read' | 'epochForOffset' | 'retentionHold'
+    >,
     Pick<PartitionLog, 'logStartOffset' | 'localStartOffset' | 'lastStableOffset' | 'highWatermark' | 'logEndOffset'> {
   readonly tiering: Pick<
     PartitionLog['tiering'],

@@ -3,6 +3,7 @@ import {
   alterConfigs,
   createTopics,
   describeGroup,
+  earliest,
   groupSettingsOf,
   latest,
   listOffsets,
@@ -22,9 +23,9 @@ import { createSimulation } from './platform/index.ts'
 await Promise.all([loadShareParts(), loadSchedules(), import('../../src/config/index.ts')])
 
 /** A cluster with the topic `jobs`, which holds `jobCount` numbers. */
-async function setUp(jobCount: number, { nodes = 1 as 1 | 3, partitions = 1 } = {}) {
+async function setUp(jobCount: number, { nodes = 1 as 1 | 3, partitions = 1, settings = [] as string[] } = {}) {
   const simulation = createSimulation({ seed: 1, tracing: 'none' })
-  const site = new Site(simulation, new History([]), 's', nodes)
+  const site = new Site(simulation, new History([]), 's', nodes, settings)
   for (const server of site.servers) server.start()
   await simulation.runUntil(() => site.servers.every(({ isUp }) => isUp))
   const { platform } = simulation.host('app')
@@ -137,6 +138,26 @@ test('the first worker of a group says how many jobs it skips, and how to run th
   expect(calls).toEqual([])
   const message = expect.stringMatching(/skips the 5 records .*reset-offsets workers --topic jobs --to beginning/)
   expect(errors).toMatchObject([{ code: 'JOBS_SKIPPED', message }])
+})
+
+test('retention asks the share coordinator on another broker before it deletes jobs', async () => {
+  const { simulation, cluster, queue, calls, start } = await setUp(0, {
+    nodes: 3,
+    partitions: 3,
+    settings: ['log.retention.check.interval.ms=500', 'log.initial.task.delay.ms=0'],
+  })
+  await simulation.run((await start(() => undefined, { from: 'latest' })).stop())
+  await simulation.run(queue.addMany([1, 2, 3].map((value) => ({ value }))))
+  const change = { operation: 'set', key: 'retention.ms', value: '1' } as const
+  await simulation.run(alterConfigs(cluster, { kind: 'topic', name: 'jobs' }, [change], false))
+  const partitions = [0, 1, 2].map((partition) => ({ topic: 'jobs', partition }))
+  const startOffsets = async () => [...(await simulation.run(listOffsets(cluster, partitions, earliest))).values()]
+  await simulation.runFor(3000)
+  expect(await startOffsets()).toEqual([0, 0, 0])
+  await start(() => undefined)
+  await simulation.runUntil(() => calls.length === 3)
+  await simulation.runFor(4000)
+  expect(await startOffsets()).toEqual([1, 1, 1])
 })
 
 test('a worker with one slot does not wait for a sync after each job', async () => {

@@ -6,6 +6,7 @@ import type { AppendResult, LogListener, LogRemoval, PartitionLog, ReadResult } 
  * checked, stamped or stored on a disk.
  */
 export class FakeLog implements PartitionLog {
+  readonly retentionHold = () => undefined
   readonly topic: string
   readonly topicId = 'AAAAAAAAAAAAAAAAAAAAAQ' as Uuid
   readonly partition = 0

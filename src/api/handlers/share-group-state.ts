@@ -21,6 +21,7 @@ export const shareGroupStateApis: readonly ServedApi[] = Object.entries(stateApi
 
 interface StateRequest {
   readonly groupId: string
+  readonly asksShards?: boolean
   readonly topics: readonly { readonly topicId: Uuid; readonly partitions: readonly { readonly partition: number }[] }[]
 }
 
@@ -36,7 +37,7 @@ function stateApi(call: StateCall, api: Api): ServedApi {
     // A leader sends the writes of all its share partitions on one connection.
     overlaps: true,
     async handle(request, context) {
-      const { groupId, topics } = request as unknown as StateRequest
+      const { groupId, topics, asksShards } = request as unknown as StateRequest
       const { share, platform } = context.services
       const message = shareFeatureFault(context)
       const isEmpty = groupId === '' || topics.some(({ partitions }) => partitions.length === 0)
@@ -51,7 +52,8 @@ function stateApi(call: StateCall, api: Api): ServedApi {
           return { ...noState, ...result, partition, ...resultFieldsOf(result) }
         }),
       }))
-      return { body: { results } }
+      const shards = asksShards === true ? await share.shardStarts() : []
+      return { body: { results, shards } }
     },
     errorResponse: (request, errorCode) => refused(request as unknown as StateRequest, errorCode),
   })

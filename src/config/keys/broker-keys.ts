@@ -262,6 +262,11 @@ export const brokerKeys = declareKeys({
     min: 1,
     doc: 'The interval between checks for segments to delete',
   }),
+  logRetentionShareExtensionMs: long('log.retention.share.extension.ms', {
+    default: 30 * 24 * 3_600_000,
+    min: 0,
+    doc: 'Records that a share group has not finished outlive retention.ms by up to this time',
+  }),
   logInitialTaskDelayMs: long('log.initial.task.delay.ms', {
     default: 30_000,
     min: 0,

@@ -258,6 +258,7 @@ class DataThread {
       onPlaced: (...input) => first.tell('onPlaced', ...input),
       onFollowerFetch: (...input) => this.#reportFetch(...input),
       onSlowFollower: (...input) => first.tell('onSlowFollower', ...input),
+      shareStarts: () => first.call('shareStarts'),
       scheduleCall: (request) => first.call('scheduleCall', request),
       thread: loop,
     })

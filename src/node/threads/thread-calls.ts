@@ -61,7 +61,10 @@ export interface LoopCalls {
 
 /** Served by the first thread. */
 export interface FirstThreadCalls
-  extends Pick<ReplicaPorts, 'reportReplicas' | 'onPlaced' | 'onFollowerFetch' | 'onSlowFollower' | 'scheduleCall'>,
+  extends Pick<
+      ReplicaPorts,
+      'reportReplicas' | 'onPlaced' | 'onFollowerFetch' | 'onSlowFollower' | 'scheduleCall' | 'shareStarts'
+    >,
     LeaderEvents {
   log(line: SentLogLine): void
   interBrokerToken(): Promise<string>

@@ -1,5 +1,5 @@
 import { data, recordKey, request, response } from '../message.ts'
-import { array, type Fields, int8, int16, int32, int64, string, struct, uuid } from '../schema.ts'
+import { array, boolean, type Fields, int8, int16, int32, int64, string, struct, uuid } from '../schema.ts'
 
 /** The five APIs of the share coordinator, and the records of its topic. */
 
@@ -64,17 +64,22 @@ export const DeleteShareGroupStateResponse = response({ ...remove, fields: resul
 const summary = { apiKey: 87, name: 'ReadShareGroupStateSummary', versions: '0-1', flexible: '0+' }
 export const ReadShareGroupStateSummaryRequest = request({
   ...summary,
-  fields: partitionsOfGroup({ partition: int32(), leaderEpoch: int32() }),
+  fields: {
+    ...partitionsOfGroup({ partition: int32(), leaderEpoch: int32() }),
+    /** Only Rookery has it. Asks for `shards`. */
+    asksShards: boolean({ default: false, tag: 10_000 }),
+  },
 })
 export const ReadShareGroupStateSummaryResponse = response({
   ...summary,
-  fields: results({
-    ...outcome,
-    stateEpoch: int32(),
-    leaderEpoch: int32(),
-    startOffset: int64(),
-    deliveryCompleteCount,
-  }),
+  fields: {
+    ...results({ ...outcome, stateEpoch: int32(), leaderEpoch: int32(), startOffset: int64(), deliveryCompleteCount }),
+    /** Only Rookery has it. The loaded partitions of `__share_group_state`, with the start offsets of all their groups. */
+    shards: array(
+      { shard: int32(), starts: array({ topicId: uuid(), partition: int32(), startOffset: int64() }) },
+      { tag: 10_000 },
+    ),
+  },
 })
 
 export const ShareSnapshotKey = recordKey({

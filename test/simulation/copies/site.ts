@@ -19,7 +19,13 @@ export class Site {
   readonly servers: readonly Server[]
   readonly #world: ClusterWorld
 
-  constructor(simulation: Simulation, history: History, letter: string, nodeCount: 1 | 3) {
+  constructor(
+    simulation: Simulation,
+    history: History,
+    letter: string,
+    nodeCount: 1 | 3,
+    moreSettings: readonly string[] = [],
+  ) {
     const { random, timers } = simulation.host(`nemesis-${letter}`).platform
     const scenario = drawClusterScenario(random, allFaults)
     const names = Array.from({ length: nodeCount }, (_, index) => `${letter}${index + 1}`)
@@ -37,6 +43,7 @@ export class Site {
       'share.coordinator.state.topic.num.partitions=1',
       'auto.create.topics.enable=false',
       'log.flush.interval.messages=1',
+      ...moreSettings,
       `default.replication.factor=${nodeCount}`,
       `min.insync.replicas=${Math.min(2, nodeCount)}`,
     ]

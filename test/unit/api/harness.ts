@@ -655,5 +655,6 @@ function shareOf(coordination: Pick<Coordination, 'image'>): Parameters<typeof c
     countsOf: async () => undefined,
     survey: async () => undefined,
     nowMs: 0,
+    shardStarts: async () => [],
   }
 }

@@ -67,6 +67,7 @@ describe('the declared keys', () => {
       [
         'client.steering.enable',
         'log.local.min.free.percent',
+        'log.retention.share.extension.ms',
         'remote.log.copy.interval.ms',
         ...['endpoint', 'new.topics', 'region', 'url'].map((name) => `remote.log.storage.${name}`),
         'cluster.id',

@@ -1,0 +1,42 @@
+import { type Offset, partitionName } from '../base/index.ts'
+import { shareStateTopic } from '../config/index.ts'
+import type { RetentionHolds } from '../log/index.ts'
+import type { MetadataImage } from '../metadata/index.ts'
+import type { Clock } from '../platform/index.ts'
+import type { ShareService } from '../share/index.ts'
+
+interface HoldOptions {
+  readonly image: () => MetadataImage
+  readonly clock: Clock
+  readonly shareStarts: ShareService['allStarts']
+  /** `log.retention.share.extension.ms`. */
+  readonly extensionMs: number
+}
+
+/** The logs of one pass share an answer. */
+const maxAgeMs = 1000
+
+/** Holds the records that a share group has not finished. While a coordinator does not answer, it holds all records. */
+export function retentionHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOptions): RetentionHolds {
+  let known: { readonly offsets: Promise<Map<string, Offset> | undefined>; validUntilMs: number } | undefined
+  const read = async () => {
+    const starts = await shareStarts().catch(() => undefined)
+    known!.validUntilMs = clock.monotonic() + maxAgeMs
+    const offsets = new Map<string, Offset>()
+    for (const { topicId, partition, startOffset } of starts ?? []) {
+      const name = partitionName(topicId, partition)
+      offsets.set(name, Math.min(startOffset, offsets.get(name) ?? startOffset))
+    }
+    return starts && offsets
+  }
+  return (topicId, partition) => {
+    if (extensionMs === 0 || image().topics.byName(shareStateTopic) === undefined) return undefined
+    if (known === undefined || clock.monotonic() > known.validUntilMs) {
+      known = { offsets: read(), validUntilMs: Number.POSITIVE_INFINITY }
+    }
+    return known.offsets.then((offsets) => {
+      const offset = offsets === undefined ? 0 : offsets.get(partitionName(topicId, partition))
+      return offset === undefined ? undefined : { offset, extensionMs }
+    })
+  }
+}
