@@ -3,10 +3,11 @@ import { once } from 'node:events'
 import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { openQueue, work } from '../src/queue.ts'
+import { pathToFileURL } from 'node:url'
 import { freePorts } from '../test/support/free-ports.ts'
+import { oldBuildOf } from './against.ts'
 import { UsageError } from './options.ts'
-import { createTopic, killedAtExit, ownCheckout, startRookery, withBroker } from './processes.ts'
+import { createTopic, killedAtExit, ownCheckout, startRookery } from './processes.ts'
 import type { Results } from './results.ts'
 import { inTurn, Samples } from './side-by-side.ts'
 
@@ -16,38 +17,48 @@ import { inTurn, Samples } from './side-by-side.ts'
  * Workload: one process adds jobs of 100 B and runs them at the same time, with a handler that does nothing. A
  * concurrency of N means N callers that each await one `add` after the other, and a worker with that concurrency. A run
  * ends when the worker has run every added job. Rookery is one node with one partition and its defaults, so it syncs
- * each job and each acceptance before it answers. Redis runs with `appendfsync always`, and with its defaults, which
- * keep no log. BullMQ removes completed jobs.
+ * each added job before it answers, and the end of a job within 20 ms. Redis runs with `appendfsync always`, and with its defaults, which
+ * keep no log. BullMQ removes completed jobs. `--against` adds the broker and the client of another build.
  *
  * It needs redis-server on the PATH, and installs BullMQ into node_modules/.cache at its first run.
  * To compare: ratios within one run only. The client shares the machine's cores with the servers.
  */
-export async function jobs({ directory, seconds, runs, results }: JobsOptions): Promise<void> {
+export async function jobs({ against, directory, seconds, runs, results }: JobsOptions): Promise<void> {
   const bullmq = loadBullmq()
   await using plain = await startRedis(directory, [])
   await using synced = await startRedis(directory, ['--appendonly', 'yes', '--appendfsync', 'always'])
   results.note(`BullMQ ${bullmqVersion}, Redis ${synced.version}; runs of ${seconds} s after a warm-up, sides in turn`)
-  await withBroker(startRookery(), directory, async ({ port }) => {
-    const sides: readonly Side[] = [
-      { name: 'Rookery', open: (...args) => openRookery(port, ...args) },
-      { name: 'BullMQ, defaults', open: (...args) => openBullmq(bullmq, plain.port, ...args) },
-      { name: 'BullMQ, always', open: (...args) => openBullmq(bullmq, synced.port, ...args) },
-    ]
-    const samples = new Samples(['jobs/s'])
-    for (const side of sides) await measure(side, 'warm-up', 100, 2 * seconds)
-    for (let run = 0; run < runs; run++) {
-      for (const concurrency of [100, 1]) {
-        for (const side of inTurn(sides, run)) {
-          const rate = await measure(side, `jobs-${run}-${concurrency}`, concurrency, seconds)
-          samples.add(`concurrency ${concurrency}`, side.name, { 'jobs/s': rate })
-        }
+  const builds = new Map([['Rookery', ownCheckout]])
+  if (against !== undefined) builds.set('Rookery, before', oldBuildOf({ against, directory }).checkout)
+  await using brokers = new AsyncDisposableStack()
+  const sides: Side[] = []
+  for (const [name, checkout] of builds) {
+    const broker = await startRookery(undefined, checkout)(mkdtempSync(join(directory, 'broker-')))
+    brokers.defer(() => broker.stop())
+    const client: Client = await import(pathToFileURL(join(checkout, 'src/queue.ts')).href)
+    sides.push({ name, open: (...args) => openRookery(client, broker.port, ...args) })
+  }
+  sides.push(
+    { name: 'BullMQ, defaults', open: (...args) => openBullmq(bullmq, plain.port, ...args) },
+    { name: 'BullMQ, always', open: (...args) => openBullmq(bullmq, synced.port, ...args) },
+  )
+  const samples = new Samples(['jobs/s'])
+  for (const side of sides) await measure(side, 'warm-up', 100, 2 * seconds)
+  for (let run = 0; run < runs; run++) {
+    for (const concurrency of [100, 1]) {
+      for (const side of inTurn(sides, run)) {
+        const rate = await measure(side, `jobs-${run}-${concurrency}`, concurrency, seconds)
+        samples.add(`concurrency ${concurrency}`, side.name, { 'jobs/s': rate })
       }
     }
-    samples.report(results)
-  })
+  }
+  samples.report(results)
 }
 
+type Client = typeof import('../src/queue.ts')
+
 interface JobsOptions {
+  readonly against: string | undefined
   readonly directory: string
   readonly seconds: number
   readonly runs: number
@@ -106,7 +117,11 @@ async function measure(side: Side, name: string, concurrency: number, seconds: n
   return rate
 }
 
-async function openRookery(port: number, ...[name, concurrency, handle]: Parameters<Side['open']>) {
+async function openRookery(
+  { openQueue, work }: Client,
+  port: number,
+  ...[name, concurrency, handle]: Parameters<Side['open']>
+) {
   await createTopic(port, name, 1, {})
   const target = { bootstrapServers: `127.0.0.1:${port}`, topic: name }
   const queue = await openQueue(target)

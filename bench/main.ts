@@ -79,7 +79,7 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
       const { applications } = await import('./applications.ts')
       return await applications(options, directory, file, storedArguments())
     }
-    if (against !== undefined) {
+    if (against !== undefined && name !== 'jobs') {
       // Hundreds of processes start from TypeScript sources. They inherit this cache.
       process.env.NODE_COMPILE_CACHE = join(directory, 'compile-cache')
       const { failoverContender } = await import('./failover.ts')
@@ -104,7 +104,7 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
       }
       case 'jobs': {
         const { jobs } = await import('./jobs.ts')
-        return await jobs({ directory, seconds: seconds(1), runs, results })
+        return await jobs({ against, directory, seconds: seconds(1), runs, results })
       }
       case 'groups': {
         const { groups } = await import('./groups.ts')

@@ -42,7 +42,7 @@ npm run bench -- scrubber [options]        producers' p99 with and without the s
                      and a machine that nothing else uses
   --resume           skip the cells that the file of --save has already (applications, throughput)
   --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (throughput, failover);
-                     measure that build too (applications)
+                     measure that build too (applications, jobs)
   --peer-runs N      of each event with peers, whose runs take longer (failover); 3 when left out, 5 with --save
   --gigabytes N      the data to copy (copy), or the history (tiered); 1 when left out
   --seconds N        measured seconds for each row
@@ -96,7 +96,7 @@ const optionsOf = {
   cores: ['threads', 'load-processes', 'rows', 'runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   transactions: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   queues: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
-  jobs: ['runs', 'save', 'seconds'],
+  jobs: ['runs', 'save', 'seconds', 'against'],
   groups: ['runs', 'save', 'rows', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   tls: ['runs', 'save', 'threads', 'columns', 'resume', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   start: ['runs', 'save', 'rows', 'full', 'seconds', 'profile'],
