@@ -51,10 +51,13 @@ export class ShareStateMachine implements StateMachine<ShareRecord, never> {
     return { result, records: snapshot === undefined ? [] : [{ key, value: snapshot }] }
   }
 
+  /** A group that has not chosen its start offset yet may need every record. */
   starts(): PartitionStart[] {
-    return [...this.#states.values()]
-      .filter(({ value }) => value.startOffset >= 0)
-      .map(({ key: { topicId, partition }, value: { startOffset } }) => ({ topicId, partition, startOffset }))
+    return [...this.#states.values()].map(({ key: { topicId, partition }, value }) => ({
+      topicId,
+      partition,
+      startOffset: Math.max(0, value.startOffset),
+    }))
   }
 
   /** Tombstones for the state of deleted topics: as many as fit one batch. */

@@ -7,7 +7,7 @@ const dayMs = 86_400_000
 const patiently = { timeoutMs: 60_000 }
 
 /** Three jobs wait in `jobs` for a group whose worker has stopped. No group reads `other`. */
-async function setUp(isTiered: boolean) {
+async function setUp(isTiered: boolean, hasRead = true) {
   const configs = { 'retention.ms': dayMs, 'remote.storage.enable': isTiered }
   const broker = await startBroker({
     topics: ['jobs', 'other'].map((name) => ({ name, configs })),
@@ -23,7 +23,8 @@ async function setUp(isTiered: boolean) {
     await broker.waitForQueue('workers', 'jobs', patiently)
     return values
   }
-  await runAll()
+  // A worker that stops at once has not chosen a start offset.
+  await (hasRead ? runAll() : (await work({ ...target, group: 'workers' }, () => undefined)).stop())
   await using queue = await openQueue(target)
   await queue.addMany([1, 2, 3].map((value) => ({ value })))
   await broker.produce('other', { value: 'x' })
@@ -37,7 +38,7 @@ async function setUp(isTiered: boolean) {
 }
 
 test.for([false, true])('jobs outlive retention.ms until they are finished (tiered: %s)', async (isTiered) => {
-  await using site = await setUp(isTiered)
+  await using site = await setUp(isTiered, isTiered)
   await site.broker.clock.advance(2 * dayMs)
   await site.untilExpired('other')
   await site.broker.clock.advance(dayMs / 2)

@@ -1,6 +1,7 @@
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type Broker, startBroker, startCluster } from '../../../src/index.ts'
+import { openQueue, work } from '../../../src/queue.ts'
 import { callConsole, commit, write } from '../../support/console.ts'
 
 const patiently = { timeout: 60_000 }
@@ -167,4 +168,19 @@ test('the console measures replicas on other brokers, and leaves out what it can
   ])
   await expect(callConsole(address, 'emptyTopic', { topic: 'single' })).rejects.toThrow('Nothing was deleted')
   expect((await callConsole(address, 'messages', { topic: 'single' })).records).toHaveLength(2)
+})
+
+test('a queue shows its scheduled jobs after 5,100 later ones have passed', async () => {
+  await using broker = await startBroker({ topics: ['jobs'], clock: 'manual' })
+  const target = { bootstrapServers: broker.brokers, topic: 'jobs' }
+  await (await work({ ...target, group: 'workers', from: 'latest' }, () => undefined)).stop()
+  await using queue = await openQueue(target)
+  await queue.addMany(
+    Array.from({ length: 5113 }, (_, value) => ({ value, delay: value < 13 ? `${20 - value}d` : '1m' })),
+  )
+  await broker.clock.advance(60_000)
+  const { topics, scheduledJobs, problems } = await callConsole(await broker.console(), 'queue', { group: 'workers' })
+  expect(topics).toMatchObject([{ waiting: 5100, isWaitingExact: true, scheduled: 13, partial: [] }])
+  expect(scheduledJobs.map(({ preview }) => preview).join()).toBe('12,11,10,9,8,7,6,5,4,3,2,1,0')
+  expect(problems).toEqual(['Group workers has no worker, and 5100 jobs wait in jobs'])
 })
