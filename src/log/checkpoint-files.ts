@@ -13,9 +13,10 @@ export const leaderEpochFile = 'leader-epoch-checkpoint'
 export const partitionMetadataFile = 'partition.metadata'
 
 /**
- * A wrong log start would delete records, so that checkpoint ends with a checksum. It has the form of a partition that
- * can't exist, which Kafka's format allows and older releases drop.
+ * A wrong offset would delete records or serve uncommitted ones, so these checkpoints end with a checksum. It has the form
+ * of a partition that can't exist, which Kafka's format allows and older releases drop.
  */
+const offsetFiles: readonly string[] = [recoveryPointFile, highWatermarkFile, logStartFile, cleanerFile]
 const checksumEntry = 'crc32c 9999999999 '
 
 const maxCheckpointBytes = 256 * 1024 * 1024
@@ -58,7 +59,7 @@ export function writeLines(
   lines: readonly string[],
   version = 0,
 ): Promise<void> {
-  const entries = name === logStartFile && lines.length > 0 ? [...lines, checksumEntryOf(lines)] : lines
+  const entries = offsetFiles.includes(name) && lines.length > 0 ? [...lines, checksumEntryOf(lines)] : lines
   const all = [version, entries.length, ...entries, ...(version === 0 ? [] : [checksumOf(lines)])]
   return replaceFile(files, directory, name, Buffer.from(`${all.join('\n')}\n`))
 }

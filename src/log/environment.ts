@@ -69,8 +69,8 @@ export interface RecordValidator {
 export interface LogHost {
   readonly path: string
   readonly syncNotes: SyncNotes
-  /** A read or the scrubber found damage. */
-  onDamage(log: TopicPartition, error: DamagedSegmentError): void
+  /** A read or the scrubber found damage. Returns true if it is being mended. */
+  onDamage(log: TopicPartition, error: DamagedSegmentError): boolean
   /** A write or sync failed: every log of the directory goes offline, in this turn. */
   fail(error: StorageError): void
   /** Removes files that are out of use, after a while and in the background. */

@@ -12,6 +12,7 @@
  * - `tiering/` has the local half of tiered storage: a local start above the log start, local retention, and a start at an
  *   uploaded state. `remote-log.ts` is its contract with the store's half.
  * - `directory/` has the replicas of a log directory: `replicas.ts` lists their states, and `LogDirectory` changes them.
+ *   `damage.ts` has the steps that follow when records are found damaged.
  * - `LogManager` has the directories of the node. `DirectoryClaims` locks them.
  * - All logs of a thread share `FlushScheduler`, `HandlePool` and `TailCache`.
  * - With several threads, each has a `LogManager` for its `LogShare`. `SharedDirectory` writes the files that they have in common.
@@ -25,6 +26,7 @@
  * | `<base offset>.index`       | int32 relative last offset, int32 position; one for each `index.interval.bytes` |
  * | `<base offset>.timeindex`   | int64 largest timestamp so far, int32 relative last offset of its batch     |
  * | `<base offset>.txnindex`    | aborted transactions whose markers are in the segment; no file without any  |
+ * | `<base offset>.txnsum`      | checksum of the `.txnindex`                                                 |
  * | `<offset>.snapshot`         | producers and open transactions at that offset                              |
  * | `leader-epoch-checkpoint`   | start offset of each leader epoch                                           |
  * | `tiering-checkpoint`        | local start and earlier epochs of a tiered log; only once it lacks records  |
@@ -86,6 +88,7 @@ export { ClusterIdMismatchError, DamagedSegmentError, RemoteStorageError, Storag
 export { FlushScheduler } from './flush-scheduler.ts'
 export { setMetadataLogAside } from './integrity/cut-records.ts'
 export { executeRepair, type PartitionRepair, planRepair, type RepairPlan } from './integrity/offline-repair.ts'
+export type { BatchSource } from './integrity/patch.ts'
 export { readJournal } from './journal/replay.ts'
 export type { DirectoryFiles, LogShare, PacedIo } from './log-share.ts'
 export type {
@@ -112,9 +115,9 @@ export type { Divergence, LogRemoval, Restore, StartOver } from './removal/remov
 export { AbortedIndex, abortedEntryBytes } from './segments/aborted-index.ts'
 export { type Scan, scanBatches } from './segments/batch-scan.ts'
 export { HandlePool, type PooledFile } from './segments/handle-pool.ts'
-export { offsetEntryBytes, timeEntryBytes } from './segments/indexes.ts'
+export { largestTimestampOf, offsetEntryBytes, timeEntryBytes } from './segments/indexes.ts'
 export { ReadBuffers } from './segments/read-buffers.ts'
-export { largestTimestampOf, segmentFileName } from './segments/segment.ts'
+export { segmentFileName } from './segments/segment.ts'
 export { SharedDirectory } from './shared-directory.ts'
 export { findInBatch } from './timestamp-search.ts'
 export type {

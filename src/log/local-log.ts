@@ -166,7 +166,7 @@ export class LocalLog implements PartitionLog {
       state: this.#logState,
       reader: this.#reader,
       loaded,
-      exclusive: (work) => this.#exclusive(work, true),
+      exclusive: (work) => this.exclusive(work, true),
       roll: () => this.rollDurably(),
       rewrite: (work) => this.#rewrite(work),
       remover: this.#remover,
@@ -382,7 +382,7 @@ export class LocalLog implements PartitionLog {
     // Retention and the leader's log start free a full disk.
     const evenIfFull = removal.cause !== 'delete-records'
     if (!evenIfFull) this.#health.requireOnline()
-    return await this.#exclusive(() => remover.moveLogStart(removal), evenIfFull)
+    return await this.exclusive(() => remover.moveLogStart(removal), evenIfFull)
   }
 
   /** Runs `work` after the appends that wait, while nothing else uses the files. */
@@ -448,7 +448,7 @@ export class LocalLog implements PartitionLog {
       await removeExpired(this, { ...steps, stableOffset: () => Math.min(steps.stableOffset(), hold.offset) }, nowMs)
       await removeExpired(this, steps, nowMs - hold.extensionMs)
     }
-    await this.#cleaning.without(() => this.#exclusive(remove, !this.isOnline))
+    await this.#cleaning.without(() => this.exclusive(remove, !this.isOnline))
   }
 
   retentionHold(): ReturnType<RetentionHolds> {
@@ -498,7 +498,7 @@ export class LocalLog implements PartitionLog {
       },
       deletionsKeptFrom: () => this.#listener?.leadership?.deletionWatch.keptFrom() ?? Number.POSITIVE_INFINITY,
       replaceSegments: async (old, cleaned, deletionsEnd) => {
-        await this.#exclusive(async () => {
+        await this.exclusive(async () => {
           if (signal.aborted) return
           // The cleaned segment takes the file name of an old one.
           await this.#journaled.fenced(async () => {
@@ -557,14 +557,14 @@ export class LocalLog implements PartitionLog {
     this.#store.useFolder(host, directory, logFiles)
   }
 
-  /** `#exclusive`, for work on segments that a cleaning may be reading: it is aborted first. */
+  /** `exclusive`, for work on segments that a cleaning may be reading: it is aborted first. */
   async #exclusiveWithoutCleaning<T>(work: () => Promise<T>): Promise<T> {
-    return await this.#cleaning.without(() => this.#exclusive(work))
+    return await this.#cleaning.without(() => this.exclusive(work))
   }
 
   /** Syncs, and stores indexes and producer state, so that a start after a crash needn't read the active segment. */
   storeIdleState(): Promise<void> {
-    return this.#exclusive(async () => {
+    return this.exclusive(async () => {
       await this.#flusher.syncNow()
       if (this.#flusher.syncedOffset < this.logEndOffset) return
       await this.#store.storeIdleState(this.logEndOffset, this.#logState.snapshot())
@@ -622,11 +622,12 @@ export class LocalLog implements PartitionLog {
     if (state === 'closed') this.#store.discardFiles()
   }
 
-  async #exclusive<T>(work: () => Promise<T>, evenIfFull = false): Promise<T> {
+  /** As `withFiles`, but a failure of `work` takes the directory offline. */
+  async exclusive<T>(work: (store: SegmentStore) => Promise<T>, evenIfFull = false): Promise<T> {
     return await this.#mutex.run(async () => {
       if (!evenIfFull || !this.isReadable) this.#health.requireOnline()
       try {
-        return await work()
+        return await work(this.#store)
       } catch (error) {
         throw this.#health.fail(error)
       }

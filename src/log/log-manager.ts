@@ -5,6 +5,7 @@ import { schemaRefusalOf } from './append-rules.ts'
 import { CleanerPace } from './cleaning/cleaner-pace.ts'
 import { LogCleaner } from './cleaning/log-cleaner.ts'
 import { enforceRetention, enforceRetentionOfAll } from './cleaning/retention.ts'
+import { DamageResponse } from './directory/damage.ts'
 import { LogDirectory } from './directory/log-directory.ts'
 import { LogMoves } from './directory/moving/log-moves.ts'
 import { settleLogs } from './directory/moving/move-settlement.ts'
@@ -12,7 +13,7 @@ import { Placement } from './directory/placement.ts'
 import { ReplicaIntegrity } from './directory/replica-integrity.ts'
 import type { Claims, NewIdentity } from './directory-claims.ts'
 import type { LogEnvironment, ScheduleCheck } from './environment.ts'
-import { type DamagedSegmentError, type StorageError, storageErrorOf } from './errors.ts'
+import { type StorageError, storageErrorOf } from './errors.ts'
 import { freeDirectories } from './foreign-entries.ts'
 import { IdleLogs } from './integrity/idle-logs.ts'
 import { Scrubber, scrubCheckMs } from './integrity/scrubber.ts'
@@ -48,6 +49,7 @@ export class DirectoryLogManager implements LogManager {
   readonly #moves: LogMoves
   readonly #movePace: CleanerPace
   readonly #placement: Placement
+  readonly #damage: DamageResponse
   #cleanerBackoffMs: number
   #minFreePercent: number
   /** Creation and deletion of one partition come one after the other. Keys are in lower case: see `LetterCase`. */
@@ -88,6 +90,14 @@ export class DirectoryLogManager implements LogManager {
     const onPlaced = (log: LocalLog, directoryId: Uuid) => this.#listener?.onPlaced(log, directoryId)
     this.#moves = new LogMoves({ environment, directories, pace: this.#movePace, onMoved: onPlaced })
     this.#placement = new Placement({ environment, claims, directories, integrity, moves: this.#moves, onPlaced })
+    this.#damage = new DamageResponse({
+      environment,
+      directories,
+      integrity,
+      moves: this.#moves,
+      listener: () => (this.#isClosed ? undefined : this.#listener),
+      inTurn: (name, work) => this.#inTurn(name, work),
+    })
   }
 
   get clusterId(): string {
@@ -176,7 +186,7 @@ export class DirectoryLogManager implements LogManager {
         this.#countOffline()
         this.#listener?.onDirectoryOffline(path, error)
       },
-      onDamage: (log, error) => this.#onDamage(directory, log, error),
+      onDamage: (log, error) => this.#damage.onDamage(directory, log, error),
       path,
       directoryId,
       defaultConfig: this.#config.topicDefaults,
@@ -275,22 +285,7 @@ export class DirectoryLogManager implements LogManager {
 
   repair(topic: string, partition: number, isEligible: boolean): Promise<void> {
     const name = partitionName(topic, partition)
-    return this.#inTurn(name, () => this.#integrity.repair(name, isEligible))
-  }
-
-  #onDamage(directory: LogDirectory, log: TopicPartition, error: DamagedSegmentError): void {
-    const name = partitionName(log.topic, log.partition)
-    this.#integrity.noteDamage(directory, name, log, error)
-    if (this.#isClosed || this.#listener?.hasOtherReplicas?.(log.topic, log.partition) !== true) return
-    const quarantine = async () => {
-      if (directory.replicas.log(name) !== log || !directory.isOnline) return
-      await this.#moves.forget(name)
-      if (directory.replicas.log(name) !== log) return // it has moved, and the next read reports the damage again
-      await directory.quarantine(name, 'damaged', error)
-      const damage = this.#integrity.damageOf(name)
-      if (damage !== undefined) this.#listener?.onDamaged?.(damage)
-    }
-    this.#inTurn(name, quarantine).catch((cause: unknown) => directory.fail(storageErrorOf(cause, directory.path)))
+    return this.#inTurn(name, () => this.#damage.repair({ topic, partition }, isEligible))
   }
 
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>, partitions: readonly TopicPartition[]): void {

@@ -1,12 +1,13 @@
 import type { Offset } from '../base/index.ts'
 import { BatchView } from '../protocol/index.ts'
 import type { LogEnvironment } from './environment.ts'
-import { DamagedSegmentError } from './errors.ts'
+import { DamagedSegmentError, StorageError } from './errors.ts'
 import { epochFault, hasWrongEpoch } from './integrity/segment-check.ts'
 import { type SegmentReader, type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
 import type { LogHealth } from './log-health.ts'
-import type { Segment, SegmentRead } from './segments/segment.ts'
+import type { Segment } from './segments/segment.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
+import type { SegmentRead } from './segments/select-batches.ts'
 import type { LogTail } from './tail-cache.ts'
 import { findMaxTimestamp, findTimestamp, type SearchedLog } from './timestamp-search.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './types.ts'
@@ -36,7 +37,7 @@ interface ReadLog {
 export class LogReader {
   readonly #log: ReadLog
   readonly #health: LogHealth
-  readonly #onDamage: (error: DamagedSegmentError) => void
+  readonly #onDamage: (error: DamagedSegmentError) => boolean
   readonly #store: SegmentStore
   readonly #tail: LogTail
   readonly #environment: LogEnvironment
@@ -46,7 +47,7 @@ export class LogReader {
   constructor(options: {
     readonly log: ReadLog
     readonly health: LogHealth
-    readonly onDamage: (error: DamagedSegmentError) => void
+    readonly onDamage: (error: DamagedSegmentError) => boolean
     readonly store: SegmentStore
     readonly tail: LogTail
     readonly environment: LogEnvironment
@@ -139,7 +140,9 @@ export class LogReader {
       const { path: file, position, message } = error
       this.#environment.logger.error({ file, position, error: message }, 'segment is damaged')
     }
-    if (error instanceof DamagedSegmentError) this.#onDamage(error)
+    // Clients retry a storage error, but give up after a corrupt message.
+    if (error instanceof DamagedSegmentError && this.#onDamage(error))
+      return new StorageError(error.message, error.path)
     return this.#health.failRead(error)
   }
 

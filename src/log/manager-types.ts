@@ -3,6 +3,7 @@ import type { AppendRules, ParsedConfig, TopicConfig } from '../config/index.ts'
 import type { PartitionCopy } from './directory/moving/log-moves.ts'
 import type { ScheduleCheck } from './environment.ts'
 import type { StorageError } from './errors.ts'
+import type { BatchSource } from './integrity/patch.ts'
 import type { PacedIo } from './log-share.ts'
 import type { PartitionLog, Refused, RetentionHolds } from './types.ts'
 
@@ -15,8 +16,10 @@ export interface LogManagerListener {
   onPlaced(log: PartitionLog, directoryId: Uuid): void
   /** Called every few seconds while a disk is full. */
   onStillFull?(): void
-  /** True if damage that a read or the scrubber finds takes the log offline. Otherwise only reads of that batch fail. */
-  hasOtherReplicas?(topic: string, partition: number): boolean
+  /** The places that may have a sound copy of a damaged range, the best first. See `directory/damage.ts`. */
+  sourcesOf?(topic: string, partition: number): readonly BatchSource[]
+  /** True if damage that can't be mended may take the log offline. Otherwise only reads of that range fail. */
+  canSpare?(topic: string, partition: number): boolean
   /** Such a log is offline now, and waits for `repair`. Damage that loading finds is not announced. */
   onDamaged?(damage: LogDamage): void
 }
@@ -153,8 +156,8 @@ export interface LogManager {
   /** Undefined unless the partition is offline because its files are damaged. */
   damageOf(topic: string, partition: number): LogDamage | undefined
   /**
-   * Cuts a damaged log after its last sound batch, and keeps the rest in `cut-records/`. `getOrCreate` then returns a new
-   * log, which is in doubt. It is refused if `isEligible`: the replica is in the ISR or the ELR. Throws `StorageError`.
+   * Mends a damaged log, or cuts it after its last sound batch and keeps the rest in `cut-records/`. `getOrCreate` then
+   * returns a new log, which is in doubt. A cut is refused if `isEligible`: the replica is in the ISR or the ELR. Throws `StorageError`.
    */
   repair(topic: string, partition: number, isEligible: boolean): Promise<void>
   /** Applies new configs by topic name to the logs of `partitions`. Other logs keep theirs, and are not visited. */

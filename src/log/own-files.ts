@@ -15,7 +15,7 @@ export interface Remover {
 }
 
 const partitionFileName =
-  /^(?:partition\.metadata|(?:leader-epoch|tiering)-checkpoint(?:\.tmp)?|\d{20}\.(?:log\.(?:cleaned|swap)|(?:txnindex|snapshot)\.tmp|(?:log|index|timeindex|txnindex|snapshot)(?:\.deleted)?))$/
+  /^(?:partition\.metadata|(?:leader-epoch|tiering)-checkpoint(?:\.tmp)?|\d{20}\.(?:log\.(?:cleaned|swap)|(?:txnindex|txnsum|snapshot)\.tmp|(?:log|index|timeindex|txnindex|txnsum|snapshot)(?:\.deleted)?))$/
 const logDirectoryFileName =
   /^(?:(?:meta\.properties|\.kafka_cleanshutdown|(?:recovery-point|log-start|replication|cleaner)-offset-checkpoint|(?:log-move|replica-marks)-checkpoint|\.rookery-(?:integrity|runs)|controller-login\.required|forming\.id)(?:\.tmp)?|journal-[1-9]\d{0,9}-[0-9a-f]{8}\.wal|sync-notes-\d+\.\d+|\.lock|\.rookery-(?:lock|probe|reserve))$/
 /** See `integrity/cut-records.ts`. */

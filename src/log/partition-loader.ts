@@ -14,8 +14,8 @@ import type { LoadOptions } from './load-options.ts'
 import { isLeftoverFile, removeOwnFile } from './own-files.ts'
 import { replayProducers, snapshotName, snapshotsIn } from './producer-replay.ts'
 import { ProducerState } from './producer-state.ts'
-import type { TimeIndexEntry } from './segments/indexes.ts'
-import { largestTimestampOf, Segment, segmentFileName } from './segments/segment.ts'
+import { largestTimestampOf, type TimeIndexEntry } from './segments/indexes.ts'
+import { Segment, segmentFileName } from './segments/segment.ts'
 import { finishReplacements } from './segments/segment-replacement.ts'
 import {
   type LoadedTiering,
@@ -166,7 +166,8 @@ async function loadAbortedIndexes(
   let intactOffset = Number.POSITIVE_INFINITY
   for (const segment of segments) {
     const file = segmentFileName(segment.baseOffset, 'txnindex')
-    if (!present.has(file) || (await segment.loadAborted())) continue
+    const isStored = present.has(file) || present.has(segmentFileName(segment.baseOffset, 'txnsum'))
+    if (!isStored || (await segment.loadAborted())) continue
     environment.logger.warn({ directory, file }, 'rebuilding a damaged transaction index')
     intactOffset = Math.min(intactOffset, segment.baseOffset)
   }
@@ -218,7 +219,9 @@ async function findSegments(
   // In a cluster a segment has an index file before its records are acknowledged.
   const lostNewest = orphans.map((name) => Number.parseInt(name, 10)).filter((base) => base > (bases.at(-1) ?? -1))
   if (lostNewest.length > 0) await options.doubt('files-missing', Math.min(...lostNewest))
-  for (const name of orphans) await removeOwnFile(environment, join(directory, name))
+  // An older release leaves a checksum behind, so one without a segment shows no loss.
+  const checksums = names.filter((name) => /^\d{20}\.txnsum$/.test(name) && !bases.includes(Number.parseInt(name, 10)))
+  for (const name of [...orphans, ...checksums]) await removeOwnFile(environment, join(directory, name))
   const segments: Segment[] = []
   for (const [index, baseOffset] of bases.entries()) {
     const endOffset = bases[index + 1] ?? Number.POSITIVE_INFINITY

@@ -18,7 +18,7 @@ export class LogProbe {
   readonly offlineDirectories: Gauge
   /** Logs with known damage, offline or not. */
   readonly damagedLogs: Gauge
-  /** Damaged logs that were cut, to be copied again. */
+  /** Damaged ranges that were mended, and damaged logs that were cut. */
   readonly repairs: Counter
   /** Truncations that removed committed records and kept them in files. */
   readonly keptTruncations: Counter

@@ -8,8 +8,8 @@ import {
   openRecordBytesOff,
   readRecords,
 } from '../protocol/index.ts'
-import type { TimeIndexEntry } from './segments/indexes.ts'
-import { largestTimestampOf, type Segment } from './segments/segment.ts'
+import { largestTimestampOf, type TimeIndexEntry } from './segments/indexes.ts'
+import type { Segment } from './segments/segment.ts'
 import type { TimestampAndOffset } from './types.ts'
 
 /** The part of a log to search. */
@@ -27,9 +27,8 @@ export async function findTimestamp(log: SearchedLog, timestamp: number): Promis
     if (segment.baseOffset >= log.endOffset) return undefined
     if (segment.endOffset <= log.logStartOffset) continue
     if ((await segment.largestTimestamp()).timestamp < timestamp) continue
-    const { offsets, times } = await segment.loadIndexes()
-    const before = times.lastBefore(timestamp)
-    let position = before === undefined ? 0 : offsets.lookup(before.offset)
+    const before = (await segment.loadIndexes()).times.lastBefore(timestamp)
+    let position = before && (await segment.confirms(before)) ? await segment.positionBefore(before.offset) : 0
     while (position < segment.sizeBytes) {
       const candidate = await nextBatch(segment, position, (view) => {
         return view.maxTimestamp >= timestamp && view.lastOffset >= log.logStartOffset
@@ -69,19 +68,22 @@ export async function findMaxTimestamp(searched: SearchedLog): Promise<Timestamp
 /** The largest timestamp among the batches of `segment` that end below the searched part's end. */
 async function largestOfPart(log: SearchedLog, segment: Segment): Promise<TimeIndexEntry> {
   let largest: TimeIndexEntry = { timestamp: -1, offset: segment.baseOffset }
-  const { offsets, times } = await segment.loadIndexes()
   let position = 0
-  const indexed = times.lastBelow(log.endOffset)
-  if (indexed !== undefined) {
+  const indexed = (await segment.loadIndexes()).times.lastBelow(log.endOffset)
+  if (indexed !== undefined && (await segment.confirms(indexed))) {
     largest = indexed
-    position = offsets.lookup(indexed.offset)
+    position = await segment.positionBefore(indexed.offset)
   }
-  await segment.scan(position, (view) => {
-    if (view.lastOffset >= log.endOffset) return false
-    const timestamp = largestTimestampOf(view)
-    if (timestamp > largest.timestamp) largest = { timestamp, offset: view.lastOffset }
-    return true
-  })
+  await segment.scan(
+    position,
+    (view) => {
+      if (view.lastOffset >= log.endOffset) return false
+      const timestamp = largestTimestampOf(view)
+      if (timestamp > largest.timestamp) largest = { timestamp, offset: view.lastOffset }
+      return true
+    },
+    { verifyCrc: true },
+  )
   return largest
 }
 
@@ -96,11 +98,15 @@ async function nextBatch(
   isWanted: (view: BatchView) => boolean,
 ): Promise<BatchPlace | undefined> {
   let found: BatchPlace | undefined
-  await segment.scan(position, (view, at) => {
-    if (!isWanted(view)) return true
-    found = { position: at, sizeBytes: view.sizeBytes }
-    return false
-  })
+  await segment.scan(
+    position,
+    (view, at) => {
+      if (!isWanted(view)) return true
+      found = { position: at, sizeBytes: view.sizeBytes }
+      return false
+    },
+    { verifyCrc: true },
+  )
   return found
 }
 

@@ -169,8 +169,8 @@ export interface PartitionLog {
   /** Below the local start it waits for the download, and fails with `RemoteStorageError` after a few seconds. */
   read(options: ReadOptions): ReadResult | OffsetOutOfRange | Promise<ReadResult | OffsetOutOfRange>
   /**
-   * Checks every batch of the segment that holds `offset`. Damage has the same effects as if a read had found it. Reads
-   * check the CRC only of batches from an earlier run, so call this when a follower keeps rejecting one.
+   * Checks every batch of the segment that holds `offset`. Damage has the same effects as if a read had found it. Call this
+   * when a follower keeps rejecting a batch.
    */
   verify(offset: Offset): Promise<void>
   /** First record whose timestamp is at least `timestamp`, below `endOffset`; undefined when there is none. */

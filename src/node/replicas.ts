@@ -5,6 +5,7 @@ import type { MetadataImage } from '../metadata/index.ts'
 import type { Platform } from '../platform/index.ts'
 import {
   type AskForIsrs,
+  BatchSources,
   FullFollowers,
   ReplicaManager,
   ReplicaRepairs,
@@ -122,8 +123,20 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     image: options.image,
     report: options.reportReplicas,
   })
+  const sources = new BatchSources({
+    platform,
+    logger,
+    localId: nodeId,
+    image: options.image,
+    listenerName: config.interBrokerListenerName,
+    security: interBrokerSecurity(config, certificates),
+  })
   logs.setListener({
-    hasOtherReplicas: (topic, partition) => repairs.hasOtherReplicas(topic, partition),
+    sourcesOf: (topic, partition) => {
+      const replica = manager.hosted(topic, partition)
+      return replica === undefined ? [] : sources.of(replica)
+    },
+    canSpare: (topic, partition) => repairs.canSpare(topic, partition),
     onDamaged: (damage) => repairs.onDamaged(damage),
     onStillFull: () => fullFollowers.followLogStarts(),
     onDirectoryOffline: (path, error) => {

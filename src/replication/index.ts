@@ -53,6 +53,7 @@
  * Sources: KIP-101, KIP-207, KIP-227, KIP-320, KIP-966.
  */
 
+export { anyReplicaReader, BatchSources } from './batch-sources.ts'
 export { type AskedPartition, byPlace, FetchSession, type FetchSessionId } from './fetch-session.ts'
 export { type FetchSessionRefusal, FetchSessions } from './fetch-sessions.ts'
 export { FollowerWatch } from './follower-watch.ts'

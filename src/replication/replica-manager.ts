@@ -485,7 +485,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   }
 
   /** Takes a replica with a damaged log out of its role until `reopen`. It serves nothing, and fetches nothing. */
-  hold(topic: string, index: number, error: Error): void {
+  takeOffline(topic: string, index: number, error: Error): void {
     const hosted = this.#hostedByTopic.get(topic, index)
     const partition = hosted?.partition
     if (hosted === undefined || partition === undefined) return

@@ -19,7 +19,7 @@ export interface ReplicaRepairsOptions {
   readonly timers: Timers
   readonly logger: Logger
   readonly logs: Pick<LogManager, 'isInDoubt' | 'clearDoubt' | 'damageOf' | 'repair'>
-  readonly replicas: Pick<ReplicaManager, 'hosted' | 'hold' | 'reopen'>
+  readonly replicas: Pick<ReplicaManager, 'hosted' | 'takeOffline' | 'reopen'>
   readonly image: () => MetadataImage
   readonly report: ReportReplicas
 }
@@ -44,7 +44,7 @@ const maxReportsPerRequest = 2000
 /**
  * Looks after the replicas that cannot simply lead or follow:
  *
- *   damaged                  reported until it is out of ISR and ELR and another replica leads; then cut and reopened
+ *   damaged                  reported until it is out of ISR and ELR and another replica leads; then mended or cut
  *   in doubt                 its mark is removed once it is in sync
  *   ahead of its leader      reported, so that it replaces the leader
  *   incomplete               reported as damaged, so that it leaves ISR and ELR before it copies the log again
@@ -70,12 +70,25 @@ export class ReplicaRepairs {
     this.#options = options
   }
 
-  /** True if another replica is in sync or may be elected, and the controller can be told of damage. */
-  hasOtherReplicas(topic: string, partition: number): boolean {
-    const { replicas, localId, image } = this.#options
-    const state = replicas.hosted(topic, partition)?.image
-    const others = state?.leader === noLeader && electsByLength(image()) ? state.replicas : (state?.isr ?? [])
-    return others.some((member) => member !== localId) && takesReplicaReports(image())
+  /**
+   * True if a replica with damage that can't be mended may go offline for a repair. Another replica must be able to lead,
+   * and the ISR must not fall below its minimum. Only a leader whose damage may keep an active broker from catching up
+   * doesn't wait for that.
+   */
+  canSpare(topic: string, partition: number): boolean {
+    const { replicas, localId } = this.#options
+    const image = this.#options.image()
+    const replica = replicas.hosted(topic, partition)
+    if (replica === undefined || !takesReplicaReports(image)) return false
+    const { leader, isr, elr, replicas: all } = replica.image
+    const isOther = (id: BrokerId) => id !== localId
+    const isActive = (id: BrokerId) => image.cluster.broker(id)?.fenced === false
+    if (leader === noLeader && electsByLength(image)) return all.some(isOther)
+    if (!isr.some(isOther)) return elr.some((id) => isOther(id) && isActive(id))
+    const missing = all.filter((id) => !isr.includes(id))
+    // With every replica in sync, no later moment is better.
+    if (!isr.includes(localId) || isr.length !== replica.config.minInSyncReplicas || missing.length === 0) return true
+    return leader === localId && missing.some(isActive)
   }
 
   onDamaged({ topic, partition, error }: LogDamage): void {
@@ -83,7 +96,7 @@ export class ReplicaRepairs {
     const replica = replicas.hosted(topic, partition)
     if (replica?.partition === undefined) return
     this.#watch(topic, partition).fetchedEpoch = replica.image.leaderEpoch
-    replicas.hold(topic, partition, error)
+    replicas.takeOffline(topic, partition, error)
     this.#runSoon()
   }
 
@@ -161,7 +174,7 @@ export class ReplicaRepairs {
       }
       return this.#start(watched, 'damaged log cannot be cut', async () => {
         const fields = { partition: partitionName(topic, index), offset: damage.endOffset, leaderId: image.leader }
-        this.#options.logger.warn(fields, 'repairing a damaged replica: cutting its log to copy it from the leader')
+        this.#options.logger.warn(fields, 'repairing a damaged replica from the other replicas')
         await logs.repair(topic, index, isEligible)
         watched.fetchedEpoch = -1
         if (!this.#isStopped) replicas.reopen(topic, index)

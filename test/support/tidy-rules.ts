@@ -218,7 +218,7 @@ const guardedCalls: readonly (readonly [advice: string, pattern: RegExp, allowed
   ],
   [
     "removes a partition's directory; that belongs in log/removal/",
-    /(?<!function )\bremoveOwnDirectory\s*\(|\.\s*remove(?:Folder|Renamed|Unsynced)\s*\(/,
+    /(?<!function )\bremoveOwnDirectory\s*\(|\.\s*remove(?:Folder|Unsynced)\s*\(/,
     // The others remove copies: those of a move, and saved records that the log has again.
     /^src\/log\/(?:removal\/|directory\/(?:log-directory|loader|moving\/)|integrity\/cut-records)/,
   ],

@@ -2,6 +2,7 @@ import { type BrokerEpoch, type BrokerId, type LeaderEpoch, type Uuid, zeroUuid 
 import { apis, ErrorCode, type FetchRequest, type FetchResponse, type MessageInput } from '../../protocol/index.ts'
 import {
   type AskedPartition,
+  anyReplicaReader,
   byPlace,
   type FetchAnswer,
   type FetchChanges,
@@ -233,6 +234,9 @@ const never = () => false
 function readPermission(request: FetchRequest, { permissions, apiVersion }: DataContext): (topic: string) => boolean {
   if (permissions === unrestricted) return always
   if (replicaOf(request, apiVersion) >= 0) return permissions.authorize('clusterAction', 'cluster') ? always : never
+  // A broker that mends its log reads as a consumer does.
+  if (replicaOf(request, apiVersion) === anyReplicaReader && permissions.authorize('clusterAction', 'cluster'))
+    return always
   // A session may have thousands of partitions of a few topics.
   const decided = new Map<string, boolean>()
   let last: { readonly topic: string; readonly mayRead: boolean } | undefined

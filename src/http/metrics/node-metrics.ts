@@ -56,7 +56,7 @@ export const nodeMetrics: Sections = {
       probed('remainingSegmentsToRecover'),
     ),
     gauge('rookery_log_damaged', 'Logs with known damage that are not repaired yet.', probed('DamagedLogCount')),
-    counter('rookery_log_repairs_total', 'Damaged logs that were cut and copied again.', probed('LogRepairs')),
+    counter('rookery_log_repairs_total', 'Repairs of damaged logs from a sound copy.', probed('LogRepairs')),
     counter(
       'rookery_log_kept_truncations_total',
       'Truncations that removed committed records and kept them in files.',

@@ -95,15 +95,23 @@ export class Checkpoints {
 
   /** Saves only after a change, so that an idle node writes nothing. */
   async saveChangedHighWatermarks(): Promise<void> {
-    const { replicas, marks } = this.#options
     const sum = this.#sum((log) => log.highWatermark)
     if (sum === this.#savedWatermarkSum) return
-    for (const [name, { log, topicId }] of replicas.allOpened()) {
-      if (log.hasFiles && marks.get(name).topicId === undefined) marks.set(name, { topicId })
-    }
-    await marks.save()
+    await this.saveMarks()
     await this.highWatermarks.run()
     this.#savedWatermarkSum = sum
+  }
+
+  /** Brings the marks up to date with the open logs, and stores them. */
+  async saveMarks(): Promise<void> {
+    const { replicas, marks } = this.#options
+    for (const [name, { log, topicId, isConfigured }] of replicas.allOpened()) {
+      if (log.hasFiles && marks.get(name).topicId === undefined) marks.set(name, { topicId })
+      if (!isConfigured || (log.usedTiering === undefined && marks.get(name).uploadedOffset === undefined)) continue
+      const uploadedOffset = log.usedTiering?.uploadedEndOffset ?? -1
+      marks.set(name, { uploadedOffset: uploadedOffset > 0 ? uploadedOffset : undefined })
+    }
+    await marks.save()
   }
 
   /** The sum changes whenever an offset rises. Lowering an offset saves a checkpoint anyway. */

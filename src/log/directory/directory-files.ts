@@ -82,7 +82,7 @@ export function directoryFiles(
         await doubt(`${marksFile.name} is ${marks}`)
         await remove(join(directory, marksFile.name))
       }
-      for (const name of toleratesDamage ? await damagedCheckpoints(files, directory) : []) {
+      for (const name of await damagedCheckpoints(files, directory, toleratesDamage)) {
         await doubt(`${name} is damaged`)
         await remove(join(directory, name))
       }
@@ -113,11 +113,14 @@ export function directoryFiles(
   }
 }
 
-/** Names of the checkpoints of offsets that can't be read. Logs can be loaded without them. */
-export async function damagedCheckpoints(files: Files, directory: string): Promise<string[]> {
+/**
+ * Names of the checkpoints of offsets that can't be read. Logs can be loaded without them. Unless `mayRepair`, only the two
+ * are checked whose loss can't cut or bring back a record.
+ */
+export async function damagedCheckpoints(files: Files, directory: string, mayRepair = true): Promise<string[]> {
   const damaged: string[] = []
-  for (const name of [recoveryPointFile, logStartFile, highWatermarkFile, cleanerFile]) {
-    if (await isDamaged(readOffsets(files, directory, name), true)) damaged.push(name)
+  for (const name of [...(mayRepair ? [recoveryPointFile, logStartFile] : []), highWatermarkFile, cleanerFile]) {
+    if (await isDamaged(readOffsets(files, directory, name), mayRepair)) damaged.push(name)
   }
   return damaged
 }

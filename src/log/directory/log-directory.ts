@@ -1,5 +1,5 @@
 import { basename, join, sep } from 'node:path'
-import { type BrokerEpoch, forEachBounded, type TopicPartition, type Uuid } from '../../base/index.ts'
+import { type BrokerEpoch, forEachBounded, type Uuid } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import { FileError, isOutOfFiles } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
@@ -27,7 +27,7 @@ interface LogDirectoryOptions {
   /** Config for the partitions found on disk. */
   readonly defaultConfig: TopicConfig
   onOffline(error: StorageError): void
-  onDamage(log: TopicPartition, error: DamagedSegmentError): void
+  readonly onDamage: LogHost['onDamage']
 }
 
 /**
@@ -236,7 +236,7 @@ export class LogDirectory implements LogHost {
     const wasOnDisk = log?.hasFiles ?? true
     this.#replicas.remove(name)
     const hadMarks = this.marks.set(name, { damagedSegment: undefined, awaitsRepair: undefined, gapOffset: undefined })
-    this.marks.set(name, { topicId: undefined })
+    this.marks.set(name, { topicId: undefined, uploadedOffset: undefined })
     const { journal } = this
     const fence = log?.leaveJournal()
     await log?.abandon()
@@ -367,7 +367,7 @@ export class LogDirectory implements LogHost {
       await this.#journal.close()
       if (this.#error === undefined) {
         await this.checkpoints.saveBounds()
-        await this.marks.save()
+        await this.checkpoints.saveMarks()
         const marker = JSON.stringify({ version: 0, brokerEpoch: brokerEpoch ?? -1 })
         if (isSound && (hasServed || this.#cleanMarker !== undefined)) await this.files.markClean(marker)
       }

@@ -1,8 +1,8 @@
 import { basename } from 'node:path'
-import { type LeaderEpoch, partitionName, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
+import { type LeaderEpoch, partitionName, type Uuid, zeroUuid } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import type { LogEnvironment } from '../environment.ts'
-import { type DamagedSegmentError, soundEndOf } from '../errors.ts'
+import { soundEndOf } from '../errors.ts'
 import { releaseDamaged } from '../integrity/cut-records.ts'
 import type { DamagedPartition, DirectoryIntegrity, LogDamage, LogSpec } from '../manager-types.ts'
 import { parsePartitionName } from '../own-files.ts'
@@ -170,13 +170,6 @@ export class ReplicaIntegrity {
     return { ...parsePartitionName(name)!, topicId, error, leaderEpoch, endOffset, highWatermark }
   }
 
-  noteDamage({ replicas }: LogDirectory, name: string, log: TopicPartition, error: DamagedSegmentError): void {
-    const replica = replicas.opened(name)
-    if (replica?.log !== log || replica.damage !== undefined) return
-    replica.damage = error
-    this.countDamaged()
-  }
-
   /** The scrubber has checked an open replica in a pass that began at `scrubbedMs`. `saveMarks` stores that. */
   noteScrubbed({ marks }: LogDirectory, name: string, replica: OpenReplica, scrubbedMs: number): void {
     replica.scrubbedMs = scrubbedMs
@@ -203,14 +196,6 @@ export class ReplicaIntegrity {
 
   countDamaged(): void {
     this.#environment.probe.damagedLogs.value = this.#directories.flatMap((each) => this.damagedIn(each)).length
-  }
-
-  /** Cuts a damaged log and loads the rest. Throws `StorageError`. */
-  async repair(name: string, isEligible: boolean): Promise<void> {
-    const directory = this.#faultyIn(name, 'damaged')
-    if (directory === undefined) return
-    await directory.guard(() => directory.repair(name, isEligible))
-    this.countDamaged()
   }
 }
 

@@ -10,7 +10,7 @@ export const marksFile = { name: 'replica-marks-checkpoint', version: 1, isRemov
 /** Why a replica may have lost records that it acknowledged. */
 export type DoubtReason = 'directory' | 'unsynced' | 'cut' | 'files-missing' | 'damaged'
 
-interface Marks {
+export interface Marks {
   /** The id in `partition.metadata`, to detect a change of that file. */
   readonly topicId?: Uuid | undefined
   readonly doubt?: DoubtReason | undefined
@@ -22,6 +22,8 @@ interface Marks {
   readonly awaitsRepair?: true | undefined
   /** See `CheckedSegment`. It stays until the topic's settings say whether a gap is possible. */
   readonly gapOffset?: Offset | undefined
+  /** The store has the records below this offset, as far as this replica last knew. Only `log repair` uses it. */
+  readonly uploadedOffset?: Offset | undefined
   /** When the scrubber began its last pass that found nothing, in milliseconds since 1970. */
   readonly scrubbedMs?: number | undefined
 }
@@ -50,11 +52,7 @@ export class ReplicaMarks {
   }
 
   async read(files: Files, directory: string, isOwn: (name: string) => boolean): Promise<void> {
-    for (const line of await readLines(files, join(directory, marksFile.name), marksFile.version)) {
-      const [topic, partition, ...fields] = line.split(' ')
-      const name = `${topic}-${partition}`
-      if (isOwn(name)) this.#marks.set(name, marksOf(fields))
-    }
+    for (const [name, marks] of await readMarks(files, directory)) if (isOwn(name)) this.#marks.set(name, marks)
   }
 
   names(): string[] {
@@ -91,25 +89,35 @@ export class ReplicaMarks {
   }
 }
 
-/** Names of the partitions that wait for a repair after a damaged journal. */
-export async function readHeld(files: Files, directory: string): Promise<string[]> {
-  const lines = await readLines(files, join(directory, marksFile.name), marksFile.version)
-  return lines.flatMap((line) => {
+/** The stored marks, by partition name. */
+export async function readMarks(files: Files, directory: string): Promise<Map<string, Marks>> {
+  const marks = new Map<string, Marks>()
+  for (const line of await readLines(files, join(directory, marksFile.name), marksFile.version)) {
     const [topic, partition, ...fields] = line.split(' ')
-    return marksOf(fields).awaitsRepair ? `${topic}-${partition}` : []
-  })
+    marks.set(`${topic}-${partition}`, marksOf(fields))
+  }
+  return marks
 }
 
 function textOf(marks: Marks): string {
   const { topicId: id, doubt, isUnsynced: unsynced, damagedSegment: damaged, awaitsRepair: held } = marks
-  return Object.entries({ id, doubt, unsynced, damaged, held, gap: marks.gapOffset, scrubbed: marks.scrubbedMs })
+  return Object.entries({
+    id,
+    doubt,
+    unsynced,
+    damaged,
+    held,
+    gap: marks.gapOffset,
+    scrubbed: marks.scrubbedMs,
+    uploaded: marks.uploadedOffset,
+  })
     .filter(([, value]) => value !== undefined)
     .map(([key, value]) => `${key}=${value}`)
     .join(' ')
 }
 
 function marksOf(fields: readonly string[]): Marks {
-  const { id, doubt, unsynced, damaged, held, gap, scrubbed } = Object.fromEntries(
+  const { id, doubt, unsynced, damaged, held, gap, scrubbed, uploaded } = Object.fromEntries(
     fields.map((field) => field.split('=')),
   )
   return {
@@ -119,6 +127,7 @@ function marksOf(fields: readonly string[]): Marks {
     damagedSegment: damaged === undefined ? undefined : Number(damaged),
     awaitsRepair: held === undefined ? undefined : true,
     gapOffset: gap === undefined ? undefined : Number(gap),
+    uploadedOffset: uploaded === undefined ? undefined : Number(uploaded),
     scrubbedMs: scrubbed === undefined ? undefined : Number(scrubbed),
   }
 }

@@ -20,7 +20,7 @@
  *   beginReopen  open -> reopening                    the result undoes it, if the disk fails again
  *   remove       any -> none                          deleted, cut to nothing, or its move failed
  *
- * A log without other replicas stays open if a read finds damage. Doubt is no state, but a mark that
+ * `damage.ts` says when a damaged log stays open. Doubt is no state, but a mark that
  * outlasts the process: see `ReplicaMarks`.
  */
 import { assert, type Uuid } from '../../base/index.ts'
@@ -43,6 +43,12 @@ export interface OpenReplica {
   wantedConfig: TopicConfig | undefined
   /** The first damage that a read or the scrubber found. */
   damage: DamagedSegmentError | undefined
+  /** The last try to mend damage. `retryMs` is monotonic, and `damage` is the message of the error. */
+  mend:
+    | { readonly state: 'running' }
+    | { readonly state: 'failed'; readonly retryMs: number }
+    | { readonly state: 'done'; readonly damage: string }
+    | undefined
   /** Start of the scrubber's last pass, in milliseconds since 1970. The marks get it only if the pass found nothing. */
   scrubbedMs: number | undefined
 }
@@ -125,7 +131,13 @@ export class Replicas {
   }
 
   open(name: string, log: LocalLog): OpenReplica {
-    const unset = { isConfigured: false, wantedConfig: undefined, damage: undefined, scrubbedMs: undefined }
+    const unset = {
+      isConfigured: false,
+      wantedConfig: undefined,
+      damage: undefined,
+      mend: undefined,
+      scrubbedMs: undefined,
+    }
     return this.#become(name, loadable, { state: 'open', log, topicId: log.topicId, ...unset })
   }
 

@@ -16,7 +16,7 @@ import {
   writeLines,
 } from '../checkpoint-files.ts'
 import { damagedCheckpoints, directoryFiles } from '../directory/directory-files.ts'
-import { ReplicaMarks, readHeld } from '../directory/replica-marks.ts'
+import { type Marks, ReplicaMarks, readMarks } from '../directory/replica-marks.ts'
 import { EpochCache } from '../epoch-cache.ts'
 import { FlippedVersionError, isDamage } from '../errors.ts'
 import { FlushScheduler } from '../flush-scheduler.ts'
@@ -60,6 +60,8 @@ export type PartitionRepair = { readonly partition: string; readonly cause: stri
   | { readonly action: 'remove'; readonly files: readonly string[] }
   /** The leader epoch of one batch is corrected. No record goes. */
   | ({ readonly action: 'correct' } & WrongEpoch)
+  /** The segment stays, because the running node mends it from tiered storage. */
+  | { readonly action: 'leave' }
   | { readonly action: 'none' }
 )
 
@@ -70,14 +72,19 @@ export async function planRepair(files: Files, directory: string, names: readonl
   const points = checkpoints.includes(recoveryPointFile) ? none : await readRecoveryPoints(files, directory)
   const starts = checkpoints.includes(logStartFile) ? none : await readOffsets(files, directory, logStartFile)
   const { damage, partitions: journaled } = await readJournal(files, directory)
-  const held = new Set(await readHeld(files, directory).catch(ifDamaged([])))
+  const marks = await readSoundMarks(files, directory)
   const partitions: PartitionRepair[] = []
   for (const name of names) {
     const offsets = { recoveryPoint: points.get(name) ?? 0, logStartOffset: starts.get(name) ?? 0 }
-    partitions.push(...(await planPartition(files, directory, name, offsets, held.has(name))))
+    partitions.push(...(await planPartition(files, directory, name, offsets, marks.get(name) ?? {})))
   }
   const journal = damage && { file: damage.path, lostBytes: await bytesAfterHoles(files, directory, journaled) }
-  return { checkpoints, journal: journal ?? null, partitions, held: names.filter((name) => held.has(name)) }
+  return {
+    checkpoints,
+    journal: journal ?? null,
+    partitions,
+    held: names.filter((name) => marks.get(name)?.awaitsRepair),
+  }
 }
 
 /** Plans again, since a replay of the journal may mend a segment, and repairs. Throws `DirectoryLockedError`. */
@@ -91,15 +98,15 @@ export async function executeRepair(
   const lock = await files.lockDirectory(directory)
   try {
     const shared = directoryFiles(environment, directory)
-    const wasHeld = new Set(await readHeld(files, directory).catch(ifDamaged([])))
+    const before = await readSoundMarks(files, directory)
     await shared.open(true)
     // The next start recovers every log, and tells its cluster that records may be missing.
     await shared.markInUse()
     await shared.markIntact(false)
-    // The operator has seen what a damaged journal loses, so its replay holds no partition.
+    // The operator has seen what a damaged journal loses, so no partition has to wait after this replay.
     const marks = new ReplicaMarks(shared, platform.timers, (write) => write())
     await marks.read(files, directory, () => true)
-    for (const name of marks.names()) if (!wasHeld.has(name)) marks.set(name, { awaitsRepair: undefined })
+    for (const name of marks.names()) if (!before.get(name)?.awaitsRepair) marks.set(name, { awaitsRepair: undefined })
     await marks.save()
     const done: PartitionRepair[] = []
     for (const repair of (await planRepair(files, directory, names)).partitions) {
@@ -128,6 +135,10 @@ export async function executeRepair(
   }
 }
 
+function readSoundMarks(files: Files, directory: string): Promise<Map<string, Marks>> {
+  return readMarks(files, directory).catch(ifDamaged(new Map()))
+}
+
 async function lower(files: Files, directory: string, file: string, name: string, offset: Offset): Promise<void> {
   const offsets = await readOffsets(files, directory, file)
   if ((offsets.get(name) ?? 0) > offset)
@@ -139,10 +150,10 @@ async function planPartition(
   logDirectory: string,
   partition: string,
   { recoveryPoint, logStartOffset }: { readonly recoveryPoint: Offset; readonly logStartOffset: Offset },
-  isHeld: boolean,
+  { awaitsRepair, uploadedOffset = -1 }: Marks,
 ): Promise<PartitionRepair[]> {
   const directory = join(logDirectory, partition)
-  if (recoveryPoint <= 0 && !isHeld) return []
+  if (recoveryPoint <= 0 && !awaitsRepair) return []
   if ((await readPartitionMetadata(files, directory).catch(ifDamaged(undefined))) === undefined) {
     return [{ partition, action: 'none', cause: 'its partition.metadata is missing or damaged' }]
   }
@@ -189,13 +200,18 @@ async function planPartition(
         found = await checkSegment({ ...check, epochs })
       }
       // A start cuts a torn tail by itself. After a damaged journal, that tail had been acknowledged.
-      if (found.endOffset >= recoveryPoint && !isHeld) return repairs
+      if (found.endOffset >= recoveryPoint && !awaitsRepair) return repairs
       const isWhole = nextOffset <= recoveryPoint || nextOffset === found.endOffset
       if (found.fault === undefined && isWhole) continue
       if (found.fault === undefined && found.endOffset >= recoveryPoint && index === bases.length - 1) return repairs
       const { segment, position, endOffset, leaderEpoch, fault } = found
       const cutBytes = sizes.slice(index).reduce((sum, size) => sum + size, -position)
       const cause = fault === undefined ? `${name} ends too early` : `${name} is damaged at byte ${position} (${fault})`
+      // A start doesn't read a closed segment below the recovery point, so the log opens with it.
+      if (fault !== undefined && fault !== 'truncated' && nextOffset <= Math.min(uploadedOffset, recoveryPoint)) {
+        repairs.push({ partition, action: 'leave', cause })
+        continue
+      }
       const end = { segment, position, endOffset, leaderEpoch }
       return [...repairs, { partition, action: 'cut', cause, end, syncedOffset: recoveryPoint, cutBytes }]
     } finally {

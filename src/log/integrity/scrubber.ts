@@ -1,4 +1,3 @@
-import type { FileHandle } from '../../platform/index.ts'
 import { CleanerPace } from '../cleaning/cleaner-pace.ts'
 import type { LogDirectory } from '../directory/log-directory.ts'
 import type { ReplicaIntegrity } from '../directory/replica-integrity.ts'
@@ -59,7 +58,7 @@ export class Scrubber {
     const { directories, environment, integrity, intervalMs } = this.#options
     const { clock } = environment.platform
     integrity.countDamaged()
-    // A log that had no other replica when its damage was found may have one now.
+    // Another replica may have become available since the damage was found.
     for (const directory of directories) {
       for (const [, { log, damage }] of directory.replicas.allOpened()) {
         if (damage !== undefined) directory.onDamage(log, damage)
@@ -77,8 +76,11 @@ export class Scrubber {
       .sort((a, b) => a.lastMs - b.lastMs)
     for (const { directory, name, replica, log } of due) {
       const scrubbedMs = clock.now()
+      const { mend } = replica
       for (const { baseOffset } of [...log.segments]) await this.#scrub(log, baseOffset)
-      if (log.isOnline && directory.replicas.log(name) === log)
+      // A log that was mended meanwhile stays due, because the rest of that segment was not checked.
+      const isChecked = replica.mend === mend || replica.mend?.state === 'failed'
+      if (isChecked && log.isOnline && directory.replicas.log(name) === log)
         integrity.noteScrubbed(directory, name, replica, scrubbedMs)
     }
     integrity.countDamaged()
@@ -86,8 +88,7 @@ export class Scrubber {
   }
 
   async #scrub(log: LocalLog, baseOffset: number): Promise<void> {
-    const { platform, probe } = this.#options.environment
-    let direct: FileHandle | undefined
+    const { probe } = this.#options.environment
     const readerOf = (segment: Segment) => {
       const isActive = segment === log.segments.at(-1)
       const read = async (target: Uint8Array, position: number) => {
@@ -95,23 +96,21 @@ export class Scrubber {
         probe.scrubbedBytes.value += target.length
         // Its last bytes may be in memory only.
         if (isActive) return await segment.log.read(target, position)
-        direct ??= await platform.files.open(segment.log.path, 'direct')
-        return await this.#readBlocks(direct, target, position)
+        return await this.#readBlocks(segment.log.path, target, position)
       }
       return { read }
     }
-    try {
-      await log.verify(baseOffset, readerOf)
-    } finally {
-      await direct?.close()
-    }
+    await log.verify(baseOffset, readerOf)
   }
 
-  async #readBlocks(file: FileHandle, target: Uint8Array, position: number): Promise<number> {
-    this.#aligned ??= this.#options.environment.platform.files.allocateAligned(verifyChunkBytes + blockBytes)
+  /** The file is not kept open between paced reads, because that would keep Windows from renaming its directory. */
+  async #readBlocks(path: string, target: Uint8Array, position: number): Promise<number> {
+    const { files } = this.#options.environment.platform
+    this.#aligned ??= files.allocateAligned(verifyChunkBytes + blockBytes)
     const skipped = position % blockBytes
     const blocks = this.#aligned.subarray(0, Math.ceil((skipped + target.length) / blockBytes) * blockBytes)
-    const count = await file.read(blocks, position - skipped)
+    const file = await files.open(path, 'direct')
+    const count = await file.read(blocks, position - skipped).finally(() => file.close())
     return count <= skipped ? 0 : blocks.copy(target, 0, skipped, count)
   }
 }

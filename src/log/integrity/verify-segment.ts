@@ -2,6 +2,7 @@ import type { Offset } from '../../base/index.ts'
 import { FileError, type FileHandle, isOutOfFiles } from '../../platform/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { DamagedSegmentError } from '../errors.ts'
+import { IndexCheck } from '../segments/index-check.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 import { checkSegment } from './segment-check.ts'
@@ -18,16 +19,19 @@ export type SegmentReader = (segment: Segment) => Pick<FileHandle, 'read'>
 export interface VerifiedLog {
   readonly isOnline: boolean
   epochForOffset(offset: Offset): number
+  /** Runs `work` while no other code changes the log's files. A failure takes the directory offline. */
+  exclusive(work: () => Promise<void>): Promise<void>
 }
 
 /**
  * Checks a segment of a log that is in use, as far as it was written when this is called. Returns its damage, unless the
- * log was truncated or compacted meanwhile. A block that the disk can't read is damage too.
+ * log was truncated or compacted meanwhile. A block that the disk can't read is damage too. The wrong indexes of a sound
+ * segment are written again.
  */
 export async function verifySegment(
   environment: LogEnvironment,
   log: VerifiedLog,
-  store: Pick<SegmentStore, 'segments' | 'rewrites'>,
+  store: SegmentStore,
   segment: Segment,
   file: Pick<FileHandle, 'read'> = segment.log,
 ): Promise<DamagedSegmentError | undefined> {
@@ -36,6 +40,8 @@ export async function verifySegment(
   const isUnchanged = () => log.isOnline && store.rewrites === rewrites && store.segments.includes(segment)
   let position = 0
   try {
+    const indexes = store.closed.includes(segment) ? new IndexCheck(await segment.loadIndexes()) : undefined
+    store.touchIndexes(segment)
     const found = await checkSegment({
       file,
       buffers: environment.buffers,
@@ -47,10 +53,21 @@ export async function verifySegment(
       epochs: environment.isInCluster ? { epochAt: (offset) => log.epochForOffset(offset) } : undefined,
       visit: (view, at) => {
         position = at + view.sizeBytes
+        indexes?.visit(view, at)
       },
     })
-    if (found.fault === undefined || !isUnchanged()) return undefined
-    return new DamagedSegmentError(segment.log.path, found.position, found.fault)
+    if (!isUnchanged()) return undefined
+    if (found.fault !== undefined) return new DamagedSegmentError(segment.log.path, found.position, found.fault)
+    const hasWrongIndex = indexes?.isSound === false
+    if (!hasWrongIndex && segment.aborted.count === 0) return undefined
+    await log.exclusive(async () => {
+      if (!isUnchanged()) return
+      if (hasWrongIndex) await segment.rebuildIndexes()
+      if (!(await segment.restoreAborted()) && !hasWrongIndex) return
+      store.noteRewritten(segment)
+      environment.logger.warn({ file: segment.log.path }, 'damaged index of a segment rebuilt')
+    })
+    return undefined
   } catch (error) {
     if (!isUnchanged() || isOutOfFiles(error)) return undefined
     if (!(error instanceof FileError)) throw error

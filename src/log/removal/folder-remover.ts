@@ -42,21 +42,9 @@ export class FolderRemover {
     })
   }
 
-  /** A new path for a partition's folder that is to be removed. */
-  deletedPath(name: string): string {
-    const suffix = `.${this.#environment.platform.random.uuid()}-delete`
-    return join(this.#directory.path, `${name.slice(0, 255 - suffix.length)}${suffix}`)
-  }
-
   /** Renames the folder at `path`, durably, and removes it after `delayMs`. */
   async removeFolder(path: string, name: string, delayMs: number): Promise<void> {
-    const renamed = this.deletedPath(name)
-    await renameOwn(this.#environment.platform.files, path, renamed)
-    await this.removeRenamed(renamed, delayMs)
-  }
-
-  /** As `removeFolder`, for a folder that has its `deletedPath` already. */
-  async removeRenamed(renamed: string, delayMs: number): Promise<void> {
+    const renamed = await this.#renameToDeleted(path, name)
     try {
       await this.#deletions.run()
       this.#later(delayMs, () => this.finishDeletion(renamed))
@@ -69,6 +57,15 @@ export class FolderRemover {
     }
   }
 
+  async #renameToDeleted(path: string, name: string): Promise<string> {
+    const { platform, handles } = this.#environment
+    const suffix = `.${platform.random.uuid()}-delete`
+    const renamed = join(this.#directory.path, `${name.slice(0, 255 - suffix.length)}${suffix}`)
+    await handles.whenClosedIn(path)
+    await renameOwn(platform.files, path, renamed)
+    return renamed
+  }
+
   finishDeletion(renamed: string): Promise<void> {
     return removeOwnDirectory(this.#environment, renamed)
   }
@@ -78,8 +75,7 @@ export class FolderRemover {
     const { files } = this.#environment.platform
     const { path } = this.#directory
     if ((await files.kindOf(join(path, name))) !== 'directory') return
-    const renamed = this.deletedPath(name)
-    await renameOwn(files, join(path, name), renamed)
+    const renamed = await this.#renameToDeleted(join(path, name), name)
     await files.syncDirectory(path)
     await this.finishDeletion(renamed)
   }
@@ -88,6 +84,7 @@ export class FolderRemover {
   async cutDamaged(name: string, error: StorageError): Promise<void> {
     const path = join(this.#directory.path, name)
     const end = soundEndOf(error)
+    await this.#environment.handles.whenClosedIn(path)
     const keptIn = await cutPartition(this.#environment, path, end, 'damaged')
     // The load rebuilds the file from the batches.
     if (error instanceof EpochMismatchError) await removeOwnFile(this.#environment, join(path, leaderEpochFile))

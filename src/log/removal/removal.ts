@@ -18,7 +18,7 @@
  * | superseded       | a move between directories      | the older of two copies on this node                                  |
  *
  * A start only finishes removals that were admitted before a crash, and cuts a torn tail, which was never synced.
- * `rookery log repair` works on a stopped node, and saves all that it cuts.
+ * A move removes its source once the log is in the copy. `rookery log repair` works on a stopped node, and saves its cuts.
  */
 import type { Offset, TopicPartition } from '../../base/index.ts'
 import type { Logger } from '../../telemetry/index.ts'

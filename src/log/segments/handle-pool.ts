@@ -1,4 +1,5 @@
-import { assert, Deque } from '../../base/index.ts'
+import { sep } from 'node:path'
+import { assert, type Deferred, Deque, deferred } from '../../base/index.ts'
 import { FileError, type FileHandle, type Files, isOutOfFiles } from '../../platform/index.ts'
 
 /** Most files that one append opens at once. The first append to a partition needs them all. */
@@ -22,6 +23,8 @@ export class HandlePool {
   /** Written to, and not yet asked to be synced, the longest so first. */
   readonly #unsynced = new Set<PooledFile>()
   readonly #closing = new Set<Promise<void>>()
+  /** Discarded files that are still open, because of a call in flight or a close. */
+  readonly #discarded = new Map<PooledFile, Deferred<void>>()
   readonly #waiting = new Deque<() => void>()
   #openCount = 0
   #isUsingRoom: boolean = false
@@ -176,8 +179,23 @@ export class HandlePool {
       .catch(() => {})
       .then(() => {
         this.#closing.delete(closing)
+        this.#discarded.get(file)?.resolve()
+        this.#discarded.delete(file)
       })
     this.#closing.add(closing)
+  }
+
+  /** @internal The file is open, and is closed after its last call. */
+  onDiscarded(file: PooledFile): void {
+    if (!this.#discarded.has(file)) this.#discarded.set(file, deferred())
+  }
+
+  /** Resolves when the discarded files in `directory` are closed. Windows can't rename a directory with open files. */
+  async whenClosedIn(directory: string): Promise<void> {
+    const prefix = `${directory}${sep}`
+    await Promise.all(
+      [...this.#discarded].flatMap(([{ path }, { promise }]) => (path.startsWith(prefix) ? promise : [])),
+    )
   }
 
   /** Resolves when no handle is being closed any more. */
@@ -296,6 +314,7 @@ export class PooledFile {
   /** Gives up a file that is renamed or removed. Its bytes no longer matter, and its handle closes after the last call. */
   discard(): void {
     this.#discarded = true
+    if (this.isOpen) this.#pool.onDiscarded(this)
     this.#syncedWrites = this.#writes
     this.#settle()
   }

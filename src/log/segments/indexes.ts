@@ -1,4 +1,5 @@
 import { assert, type Offset } from '../../base/index.ts'
+import type { BatchView } from '../../protocol/index.ts'
 
 /** Bytes of an offset index entry: relative offset int32, position int32. */
 export const offsetEntryBytes = 8
@@ -7,6 +8,16 @@ export const timeEntryBytes = 12
 /** Shared by all empty indexes, of which a node may have a hundred thousand. */
 const noEntries = Buffer.alloc(0)
 const noEntriesView = viewOf(noEntries)
+
+export interface SegmentIndexes {
+  readonly offsets: OffsetIndex
+  readonly times: TimeIndex
+}
+
+/** Largest timestamp of a batch's records. It is -1 for a batch that compaction emptied, despite its header. */
+export function largestTimestampOf(view: BatchView): number {
+  return view.recordCount === 0 ? -1 : view.maxTimestamp
+}
 
 /**
  * Entries of one size in one buffer that doubles as it fills. In memory they look as in the file, so that loading and
@@ -50,6 +61,10 @@ class EntryList {
     }
     this.count++
     return at
+  }
+
+  removeAt(index: number): void {
+    this.#bytes.copyWithin(index * this.#entryBytes, (index + 1) * this.#entryBytes, this.count-- * this.#entryBytes)
   }
 
   /** Index of the last entry for which `isAtMost` holds, given that it holds for a prefix; -1 when it holds for none. */
@@ -107,12 +122,34 @@ export class OffsetIndex extends SegmentIndex {
     this.entries.view.setInt32(at + 4, position)
   }
 
-  /** A position at or before the batch that holds `offset`, the nearest that is known; 0 when there is none. */
+  /** The last entry at or below `offset`. It may be wrong: see `index-check.ts`. */
+  floor(offset: Offset): { readonly offset: Offset; readonly position: number } | undefined {
+    const { view } = this.entries
+    const at = this.#indexOf(offset) * offsetEntryBytes
+    return at < 0 ? undefined : { offset: this.baseOffset + view.getInt32(at), position: view.getInt32(at + 4) }
+  }
+
+  /** The position of `floor`, for estimates; 0 if there is no such entry. */
   lookup(offset: Offset): number {
+    return this.floor(offset)?.position ?? 0
+  }
+
+  /** The offset of the last entry that lies before `position`; below the base offset if there is none. */
+  offsetBefore(position: number): Offset {
+    const { view } = this.entries
+    const found = this.entries.floor((at) => view.getInt32(at + 4) < position)
+    return this.baseOffset + (found < 0 ? -1 : view.getInt32(found * offsetEntryBytes))
+  }
+
+  /** Removes the entry of `offset`, if there is one. */
+  remove(offset: Offset): void {
+    if (this.floor(offset)?.offset === offset) this.entries.removeAt(this.#indexOf(offset))
+  }
+
+  #indexOf(offset: Offset): number {
     const { view } = this.entries
     const relative = offset - this.baseOffset
-    const found = this.entries.floor((at) => view.getInt32(at) <= relative)
-    return found < 0 ? 0 : view.getInt32(found * offsetEntryBytes + 4)
+    return this.entries.floor((at) => view.getInt32(at) <= relative)
   }
 
   /** Position of the last entry; 0 when there is none. */

@@ -310,6 +310,24 @@ export class SegmentStore {
     return snapshots.filter((each) => each <= offset)
   }
 
+  /** Replaces damaged batches with `bytes`, their sound copy. Durable when it resolves. */
+  async overwrite(segment: Segment, bytes: Buffer, position: number): Promise<void> {
+    await segment.log.write([bytes], position)
+    await segment.log.sync()
+    // Indexes that were rebuilt from the damaged segment end at the damage, and were not stored.
+    if (this.closed.includes(segment)) {
+      this.#environment.indexCache.forget(segment)
+      segment.forgetBatches()
+    }
+    this.noteRewritten(segment)
+  }
+
+  /** Files of `segment` were corrected in place. Reads in flight are repeated, and a move compares its copy again. */
+  noteRewritten(segment: Segment): void {
+    this.#rewrites++
+    this.touchIndexes(segment)
+  }
+
   // Removing
 
   /** Begins a truncation: reads that are under way are done again. */

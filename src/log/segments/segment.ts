@@ -1,27 +1,35 @@
 import { join } from 'node:path'
 import { assert, type Offset } from '../../base/index.ts'
-import { type Clock, replaceFile } from '../../platform/index.ts'
-import { BatchView, batchHeaderBytes, checkBatchShape } from '../../protocol/index.ts'
+import type { Clock } from '../../platform/index.ts'
+import { BatchView, batchHeaderBytes } from '../../protocol/index.ts'
 import { DamagedSegmentError } from '../errors.ts'
 import { type Remover, removeOwnFile, renameOwn } from '../own-files.ts'
+import { readAborted, writeAborted } from './aborted-file.ts'
 import { AbortedIndex } from './aborted-index.ts'
 import { scanBatches } from './batch-scan.ts'
 import { BufferedFile } from './buffered-file.ts'
 import type { HandlePool } from './handle-pool.ts'
-import { OffsetIndex, offsetEntryBytes, TimeIndex, type TimeIndexEntry, timeEntryBytes } from './indexes.ts'
-import type { BorrowedBuffer, ReadBuffers } from './read-buffers.ts'
+import { beginsWithBatch, checkedIndexes, checkedPosition, hasTimestamp } from './index-check.ts'
+import {
+  largestTimestampOf,
+  OffsetIndex,
+  offsetEntryBytes,
+  type SegmentIndexes,
+  TimeIndex,
+  type TimeIndexEntry,
+  timeEntryBytes,
+} from './indexes.ts'
+import type { ReadBuffers } from './read-buffers.ts'
+import { firstReadBytes, type SegmentRead, selectBatches } from './select-batches.ts'
 
 /** Offsets in an index are int32, relative to the segment's base offset. */
 export const maxRelativeOffset = 2 ** 31 - 1
-/** Extra bytes to read, because the wanted batch usually begins within this distance of its index entry. */
-const lookAheadBytes = 8 * 1024
 const maxIndexFileBytes = 64 * 1024 * 1024
-const maxAbortedFileBytes = 1024 * 1024 * 1024
 
 /** Extensions of the files that come and go with a segment. */
-export const segmentExtensions = ['log', 'index', 'timeindex', 'txnindex', 'snapshot'] as const
+export const segmentExtensions = ['log', 'index', 'timeindex', 'txnindex', 'txnsum', 'snapshot'] as const
 /** Files that stay when a compacted segment replaces one with the same base offset. */
-export const inheritedExtensions: readonly string[] = ['txnindex', 'snapshot']
+export const inheritedExtensions: readonly string[] = ['txnindex', 'txnsum', 'snapshot']
 
 /** The file name that all files of a segment share: the base offset in 20 digits. */
 export function segmentFileName(baseOffset: Offset, extension: string): string {
@@ -31,11 +39,6 @@ export function segmentFileName(baseOffset: Offset, extension: string): string {
 export interface SegmentLimits {
   readonly segmentIndexBytes: number
   readonly indexIntervalBytes: number
-}
-
-export interface SegmentIndexes {
-  readonly offsets: OffsetIndex
-  readonly times: TimeIndex
 }
 
 /** Resources shared by all segments. */
@@ -49,14 +52,6 @@ export interface SegmentEnd {
   readonly position: number
   /** Exclusive. */
   readonly endOffset: Offset
-}
-
-/** Whole batches out of a file; `bytes` is a view of a buffer on loan. */
-export interface SegmentRead {
-  readonly bytes: Buffer
-  /** Of the first byte in the file. */
-  readonly position: number
-  release(): void
 }
 
 /**
@@ -73,8 +68,8 @@ export class Segment {
   log: BufferedFile
   /** Always in memory. It can't be rebuilt from this segment alone, because a transaction may begin in an earlier one. */
   aborted = new AbortedIndex()
-  /** Contents of the `.txnindex` file; empty if there is no file. */
-  #storedAborted = this.aborted.bytes
+  /** Contents of the `.txnindex` file; empty if there is no file, and undefined if it must be written again. */
+  #storedAborted: Buffer | undefined = this.aborted.bytes
   #directory: string
   readonly #files: SegmentFiles
   /** The segment was replaced or removed, and must not write under its file names. */
@@ -83,9 +78,6 @@ export class Segment {
   /** The index files match the indexes in memory. */
   #areIndexesStored: boolean = false
   #bytesSinceEntry = 0
-  /** Bytes from an earlier run that no read has checked: from the first position to the second, exclusive. */
-  #uncheckedFrom = 0
-  readonly #uncheckedTo: number
   /** Largest timestamp, with the last offset of its batch; undefined when it isn't known yet. */
   #largest: TimeIndexEntry | undefined
   /** `#largest` may come from the time index, which has no checksum. */
@@ -109,7 +101,6 @@ export class Segment {
     this.baseOffset = options.baseOffset
     this.endOffset = options.endOffset
     this.sizeBytes = options.sizeBytes
-    this.#uncheckedTo = options.sizeBytes
     this.createdMs = options.createdMs
     this.#indexes = options.indexes
     this.log = new BufferedFile(options.files.handles, this.#path('log'))
@@ -210,26 +201,30 @@ export class Segment {
 
   /** Loads the `.txnindex` file. Returns false if it is damaged. */
   async loadAborted(): Promise<boolean> {
-    const bytes = await this.#files.handles.files.readFile(this.#path('txnindex'), maxAbortedFileBytes)
-    if (bytes === undefined) return true
-    this.#storedAborted = bytes
+    const { bytes, state } = await readAborted(this.#files.handles.files, this.#stem)
     const loaded = new AbortedIndex(bytes)
-    if (loaded.findDamage(this.baseOffset) !== undefined) return false
+    this.#storedAborted = state === 'sound' ? bytes : undefined
+    if (state === 'damaged' || loaded.findDamage(this.baseOffset) !== undefined) return false
     this.aborted = loaded
     return true
   }
 
-  /** Makes the `.txnindex` file match `aborted`, atomically and durably. `previous` owned the file until now. */
+  /** Makes the `.txnindex` file match `aborted`, durably. `previous` owned the file until now. */
   async storeAborted(previous: Segment = this): Promise<void> {
-    const { files } = this.#files.handles
     const { bytes } = this.aborted
-    const isStored = bytes.equals(previous.#storedAborted)
+    const isStored = previous.#storedAborted?.equals(bytes)
     this.#storedAborted = bytes
-    if (isStored) return
-    if (bytes.length > 0)
-      return await replaceFile(files, this.directory, segmentFileName(this.baseOffset, 'txnindex'), bytes)
-    await removeOwnFile(this.#files, this.#path('txnindex'))
-    await files.syncDirectory(this.directory)
+    if (!isStored) await writeAborted(this.#files, this.#stem, bytes)
+  }
+
+  /** Writes the `.txnindex` file again if it has changed since it was stored. Returns true if it had. */
+  async restoreAborted(): Promise<boolean> {
+    const stored = this.#storedAborted
+    if (!stored?.length) return false
+    const found = await readAborted(this.#files.handles.files, this.#stem).catch(() => undefined)
+    if (found?.state === 'sound') return false
+    await writeAborted(this.#files, this.#stem, stored)
+    return true
   }
 
   /** How far before the end of the segment a read at `offset` begins; infinity when the indexes are not in memory. */
@@ -241,7 +236,7 @@ export class Segment {
 
   /**
    * Whole batches, as `PartitionLog.read` says, maybe none; undefined when the segment's last batch lies before
-   * `fetchOffset`. `null`: the indexes must be loaded first.
+   * `fetchOffset`. `null`: only `read` can tell, because it must load the indexes, or check an entry or a gap.
    */
   readSync(
     fetchOffset: Offset,
@@ -250,19 +245,24 @@ export class Segment {
     minOneBatch: boolean,
   ): SegmentRead | undefined | null {
     if (this.#indexes === undefined) return null
-    let position = this.#indexes.offsets.lookup(fetchOffset)
+    const entry = this.#indexes.offsets.floor(fetchOffset)
+    const start = entry?.position ?? 0
+    let position = start
     let wanted = firstReadBytes(maxBytes)
     while (position < this.sizeBytes) {
       const buffer = this.#files.buffers.borrow(Math.min(wanted, this.sizeBytes - position))
       const count = this.log.readSync(buffer.bytes, position)
-      const cut = this.#cut(buffer, count, position, fetchOffset, endOffset, maxBytes, minOneBatch)
-      if (cut.kind === 'found') return cut.read
+      const isMisled = position === entry?.position && !beginsWithBatch(buffer.bytes.subarray(0, count), entry.offset)
+      const selected = isMisled
+        ? undefined
+        : selectBatches(this, buffer, count, position, fetchOffset, endOffset, maxBytes, minOneBatch)
+      if (selected?.kind === 'found' && !(selected.followsGap && selected.read.position > start)) return selected.read
       buffer.release()
-      if (cut.kind === 'none') return undefined
-      position = cut.position
-      wanted = cut.wantedBytes
+      if (selected?.kind !== 'more') return null
+      position = selected.position
+      wanted = selected.wantedBytes
     }
-    return undefined
+    return position > start ? null : undefined
   }
 
   /** As `readSync`, through the thread pool. */
@@ -272,27 +272,53 @@ export class Segment {
     maxBytes: number,
     minOneBatch: boolean,
   ): Promise<SegmentRead | undefined> {
-    const { offsets } = await this.loadIndexes()
-    let position = offsets.lookup(fetchOffset)
+    let entry = (await this.loadIndexes()).offsets.floor(fetchOffset)
+    let start = entry?.position ?? 0
+    let position = start
     let wanted = firstReadBytes(maxBytes)
-    while (position < this.sizeBytes) {
+    let found: SegmentRead | undefined
+    while (position < this.sizeBytes && found === undefined) {
       const buffer = this.#files.buffers.borrow(Math.min(wanted, this.sizeBytes - position))
       const count = await this.log.read(buffer.bytes, position)
-      const cut = this.#cut(buffer, count, position, fetchOffset, endOffset, maxBytes, minOneBatch)
-      if (cut.kind === 'found') return cut.read
-      buffer.release()
-      if (cut.kind === 'none') return undefined
-      position = cut.position
-      wanted = cut.wantedBytes
+      if (position === entry?.position && !beginsWithBatch(buffer.bytes.subarray(0, count), entry.offset)) {
+        buffer.release()
+        entry = undefined
+        position = start = await this.positionBefore(fetchOffset)
+        continue
+      }
+      const selected = selectBatches(this, buffer, count, position, fetchOffset, endOffset, maxBytes, minOneBatch)
+      if (selected.kind === 'found' && !selected.followsGap) return selected.read
+      if (selected.kind === 'found') found = selected.read
+      else buffer.release()
+      if (selected.kind !== 'more') break
+      position = selected.position
+      wanted = selected.wantedBytes
     }
-    return undefined
+    // The batch with `fetchOffset` may be among those that were skipped, if damage has lowered its last offset.
+    const to = found?.position ?? this.sizeBytes
+    try {
+      if (to > start) await this.scan(start, () => true, { to, verifyCrc: true })
+    } catch (error) {
+      found?.release()
+      throw error
+    }
+    return found
+  }
+
+  /** The position of a batch that ends at or below `offset`, the nearest that the index has; otherwise 0. */
+  async positionBefore(offset: Offset): Promise<number> {
+    return await checkedPosition(this, (await this.loadIndexes()).offsets, offset)
+  }
+
+  /** True unless the entry of the time index contradicts its batch. */
+  async confirms(entry: TimeIndexEntry): Promise<boolean> {
+    return await hasTimestamp(this, this.#files.buffers, (await this.loadIndexes()).offsets, entry)
   }
 
   /** Position of the batch that holds `offset` or is the first after it; `sizeBytes` when there is none. */
   async positionOf(offset: Offset): Promise<number> {
-    const { offsets } = await this.loadIndexes()
     let found = this.sizeBytes
-    await this.scan(offsets.lookup(offset), (view, position) => {
+    await this.scan(await this.positionBefore(offset), (view, position) => {
       if (view.lastOffset < offset) return true
       found = position
       return false
@@ -301,14 +327,18 @@ export class Segment {
   }
 
   /** Visits the headers of the batches from `position` on, until `visit` answers false. Damage is a `StorageError`. */
-  async scan(position: number, visit: (view: BatchView, position: number) => boolean): Promise<void> {
+  async scan(
+    position: number,
+    visit: (view: BatchView, position: number) => boolean,
+    { to = this.sizeBytes, verifyCrc = false } = {},
+  ): Promise<void> {
     let nextOffset = this.baseOffset
     const found = await scanBatches({
       file: this.log,
       buffers: this.#files.buffers,
       from: position,
-      to: this.sizeBytes,
-      verifyCrc: false,
+      to,
+      verifyCrc,
       visit: (view, at) => {
         // Indexes and producer state rely on rising offsets, and the CRC doesn't cover the base offset.
         if (view.baseOffset < nextOffset) throw this.#damage(at, 'offset goes back')
@@ -343,22 +373,22 @@ export class Segment {
     return this.#largest
   }
 
-  /** Compares a largest timestamp from the time index with its batch. Returns true if it was too low, and is raised. */
+  /** Compares a largest timestamp from the time index with the batches from there on. Returns true if it was raised. */
   async correctLargestTimestamp(): Promise<boolean> {
     if (!this.#isLargestUnconfirmed) return false
-    const { offset } = await this.largestTimestamp()
-    const { offsets } = await this.loadIndexes()
-    let timestamp = -1
-    await this.scan(offsets.lookup(offset), (view) => {
-      if (view.lastOffset === offset) timestamp = largestTimestampOf(view)
-      return view.lastOffset < offset
+    const before = await this.largestTimestamp()
+    let largest = before
+    await this.scan(await this.positionBefore(before.offset), (view) => {
+      const timestamp = largestTimestampOf(view)
+      if (timestamp > largest.timestamp) largest = { timestamp, offset: view.lastOffset }
+      return true
     }).catch((error: unknown) => {
       // A damaged segment must still expire.
       if (!(error instanceof DamagedSegmentError)) throw error
     })
     this.#isLargestUnconfirmed = false
-    if (timestamp <= (this.#largest?.timestamp ?? -1)) return false
-    this.#largest = { timestamp, offset }
+    if (largest.timestamp <= (this.#largest?.timestamp ?? -1)) return false
+    this.#largest = largest
     return true
   }
 
@@ -381,7 +411,7 @@ export class Segment {
       files.readFile(this.#path('timeindex'), maxIndexFileBytes),
     ])
     if (this.#indexes !== undefined) return this.#indexes
-    const checked = await this.#checkedIndexes(stored[0], stored[1])
+    const checked = await checkedIndexes(this, this.#files.buffers, stored[0], stored[1])
     const { loaded, mustStore } =
       checked === undefined ? await this.#rebuiltIndexes() : { loaded: checked, mustStore: false }
     if (this.#indexes !== undefined) return this.#indexes
@@ -392,9 +422,24 @@ export class Segment {
     return loaded
   }
 
+  /** Replaces the indexes of a closed segment with those of its batches. */
+  async rebuildIndexes(): Promise<void> {
+    const { loaded, mustStore } = await this.#rebuiltIndexes()
+    if (!mustStore) return
+    this.#indexes = loaded
+    this.#largest = undefined
+    this.#areIndexesStored = false
+    await this.storeIndexes()
+  }
+
   /** Gives their memory back; they are stored. */
   dropIndexes(): void {
     this.#indexes = undefined
+  }
+
+  /** Drops all that was read from the batches of a closed segment. */
+  forgetBatches(): void {
+    this.#indexes = this.#largest = this.#firstTimestamp = undefined
   }
 
   /** Memory of the indexes. */
@@ -432,9 +477,8 @@ export class Segment {
 
   /** The segment's end without the batch that holds `offset` and all later ones. */
   async endBefore(offset: Offset): Promise<SegmentEnd> {
-    const { offsets } = await this.loadIndexes()
     // Scan from a batch that stays, because the last one before the cut gives the new end offset.
-    let position = offsets.lookup(offset - 1)
+    let position = await this.positionBefore(offset - 1)
     let endOffset = this.baseOffset
     await this.scan(position, (view, at) => {
       if (view.lastOffset >= offset) return false
@@ -456,7 +500,7 @@ export class Segment {
     offsets.truncateTo(endOffset)
     times.truncateTo(endOffset)
     let largest = times.last ?? { timestamp: -1, offset: this.baseOffset }
-    await this.scan(offsets.lastPosition, (view) => {
+    await this.scan(await checkedPosition(this, offsets, endOffset), (view) => {
       const timestamp = largestTimestampOf(view)
       if (timestamp > largest.timestamp) largest = { timestamp, offset: view.lastOffset }
       return true
@@ -498,6 +542,10 @@ export class Segment {
     return renamed
   }
 
+  get #stem(): string {
+    return this.#path('').slice(0, -1)
+  }
+
   #path(extension: string): string {
     return join(this.directory, segmentFileName(this.baseOffset, extension))
   }
@@ -520,28 +568,6 @@ export class Segment {
     } finally {
       file.discard()
     }
-  }
-
-  /** The indexes of two files; undefined when one is missing or contradicts the log. */
-  async #checkedIndexes(offsetBytes?: Buffer, timeBytes?: Buffer): Promise<SegmentIndexes | undefined> {
-    if (offsetBytes === undefined || timeBytes === undefined) return undefined
-    if (offsetBytes.length % offsetEntryBytes !== 0 || timeBytes.length % timeEntryBytes !== 0) return undefined
-    const offsets = new OffsetIndex(this.baseOffset, offsetBytes)
-    const times = new TimeIndex(this.baseOffset, timeBytes)
-    if (!offsets.isSane(this.sizeBytes) || !times.isSane()) return undefined
-    if (times.last !== undefined && times.last.offset >= this.endOffset) return undefined
-    // Each entry of the time index but the last was made together with one of the offset index.
-    if (times.count - 1 > offsets.count) return undefined
-    if (this.sizeBytes === 0) return { offsets, times }
-    const header = Buffer.alloc(batchHeaderBytes)
-    const view = new BatchView(header)
-    if (times.count === 0) {
-      await this.log.read(header, 0)
-      if (largestTimestampOf(view) >= 0) return undefined
-    }
-    if (offsets.count === 0) return { offsets, times }
-    await this.log.read(header, offsets.lastPosition)
-    return view.magic === 2 && view.lastOffset === offsets.lastOffset ? { offsets, times } : undefined
   }
 
   /** Indexes of a damaged segment end at the damage. They are not stored, since the segment may be restored. */
@@ -573,95 +599,4 @@ export class Segment {
     }
     return this.#firstTimestamp
   }
-
-  /** Checks the CRC of a batch from an earlier run. Some clients check none. Batches of this run were checked on arrival. */
-  #isIntact(view: BatchView, position: number): boolean {
-    if (position >= this.#uncheckedTo || position < this.#uncheckedFrom) return true
-    if (view.computeCrc() !== view.crc) return false
-    if (position === this.#uncheckedFrom) this.#uncheckedFrom += view.sizeBytes
-    return true
-  }
-
-  /** Finds the batches to give in `buffer`, which holds `count` bytes of the file from `position` on. */
-  #cut(
-    buffer: BorrowedBuffer,
-    count: number,
-    position: number,
-    fetchOffset: Offset,
-    endOffset: Offset,
-    maxBytes: number,
-    minOneBatch: boolean,
-  ): Cut {
-    const { bytes } = buffer
-    const view = new BatchView(bytes)
-    let start = -1
-    let end = 0
-    let at = 0
-    let previousAt = 0
-    let nextOffset = this.baseOffset
-    const rest = this.sizeBytes - position
-    while (at < rest) {
-      const available = count - at
-      if (available < batchHeaderBytes) {
-        if (start >= 0) break
-        if (count < bytes.length || rest - at < batchHeaderBytes) throw this.#damage(position + at, 'truncated')
-        return { kind: 'more', position: position + at, wantedBytes: firstReadBytes(maxBytes) }
-      }
-      const shape = checkBatchShape(bytes, at, rest)
-      if (shape !== 'ok') {
-        if (start >= 0) break // the next read reports it
-        throw this.#damage(position + at, shape)
-      }
-      view.moveTo(bytes, at)
-      const { sizeBytes, lastOffset } = view
-      // The CRC doesn't cover the base offset. If offsets go back, either batch may be the wrong one.
-      const goesBack = view.baseOffset < nextOffset
-      if (goesBack || lastOffset >= this.endOffset) {
-        if (goesBack) end = previousAt
-        if (start >= 0 && end > start) break
-        throw this.#damage(position + at, goesBack ? 'offset goes back' : 'offset jumps')
-      }
-      previousAt = at
-      nextOffset = lastOffset + 1
-      if (lastOffset < fetchOffset) {
-        at += sizeBytes
-        if (at > count) return { kind: 'more', position: position + at, wantedBytes: firstReadBytes(maxBytes) }
-        continue
-      }
-      const isFirst = start < 0
-      if (isFirst) {
-        start = at
-        end = at
-      }
-      if (lastOffset >= endOffset) break
-      if (at + sizeBytes - start > maxBytes && !(isFirst && minOneBatch)) break
-      if (at + sizeBytes > count) {
-        if (!isFirst) break
-        return { kind: 'more', position: position + at, wantedBytes: Math.max(sizeBytes, maxBytes) }
-      }
-      if (!this.#isIntact(view, position + at)) {
-        if (!isFirst) break
-        throw this.#damage(position + at, 'crc')
-      }
-      at += sizeBytes
-      end = at
-    }
-    if (start < 0) return { kind: 'none' }
-    const read = { bytes: bytes.subarray(start, end), position: position + start, release: buffer.release }
-    return { kind: 'found', read }
-  }
-}
-
-/** Largest timestamp of a batch's records. It is -1 for a batch that compaction emptied, despite its header. */
-export function largestTimestampOf(view: BatchView): number {
-  return view.recordCount === 0 ? -1 : view.maxTimestamp
-}
-
-type Cut =
-  | { readonly kind: 'found'; readonly read: SegmentRead }
-  | { readonly kind: 'none' }
-  | { readonly kind: 'more'; readonly position: number; readonly wantedBytes: number }
-
-function firstReadBytes(maxBytes: number): number {
-  return Math.max(batchHeaderBytes, maxBytes) + lookAheadBytes
 }

@@ -4,7 +4,7 @@ import { ReplicaMarks } from '../../../src/log/directory/replica-marks.ts'
 import { SyncNotes } from '../../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'
 import { BufferedFile } from '../../../src/log/segments/buffered-file.ts'
-import { FullFollowers, Partition, ReplicaManager } from '../../../src/replication/index.ts'
+import { BatchSources, FullFollowers, Partition, ReplicaManager } from '../../../src/replication/index.ts'
 import { replacing } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 import type { BadDiskScenario } from './run.ts'
@@ -67,15 +67,21 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
   'a damaged replica is cut while it is in the ISR': {
     scenario: 'damageWhileRunning',
     property: /^(acknowledged records are kept|a leader has all committed records)/,
-    install: () =>
-      replacing(ReplicaManager, 'hosted', {
+    install: () => {
+      const restoreSources = replacing(BatchSources, 'of', { call: () => [] })
+      const restoreHosted = replacing(ReplicaManager, 'hosted', {
         call: (hosted, [topic, partition]) => {
           const replica = hosted(topic, partition)
           if (replica?.failure === undefined) return replica
           const { image } = replica
           return { ...replica, image: { ...image, isr: [], leaderEpoch: image.leaderEpoch + 1 } }
         },
-      }),
+      })
+      return () => {
+        restoreSources()
+        restoreHosted()
+      }
+    },
   },
 }
 

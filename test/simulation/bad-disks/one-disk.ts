@@ -178,7 +178,7 @@ class Run {
     await this.#start()
     // After a damaged journal, a log is loaded only when it is opened.
     if (path.endsWith('.wal')) for (const partition of partitions) await this.#open(partition)
-    this.#logs.setListener({ ...noListener, hasOtherReplicas: () => true })
+    this.#logs.setListener({ ...noListener, canSpare: () => true })
     await this.#run(this.#logs.scrub())
     await this.#simulation.runFor(1000)
     for (const partition of partitions) {

@@ -74,7 +74,7 @@ export class DirectoryWatch {
 
   /** Each as `topic partition`. */
   #partitionsIn(checkpoint: string): string[] {
-    return this.#text(checkpoint).match(/^\S+ \d+(?= )/gm) ?? []
+    return this.#text(checkpoint).match(/^(?!crc32c )\S+ \d+(?= )/gm) ?? []
   }
 
   #names(folder: string, pattern: RegExp): string[] {

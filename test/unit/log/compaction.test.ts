@@ -436,7 +436,7 @@ describe('when a log is due', () => {
     const checkpoint = await simulation.run(
       host.platform.files.readFile(`${directory}/cleaner-offset-checkpoint`, 1000),
     )
-    expect(checkpoint?.toString()).toBe('0\n1\norders 0 8\n')
+    expect(checkpoint?.toString()).toMatch(/^0\n2\norders 0 8\ncrc32c /)
     await put(['a=4'])
     await roll()
     await clean()

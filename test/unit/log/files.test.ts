@@ -22,6 +22,12 @@ async function text(path: string): Promise<string | undefined> {
 }
 
 // Apache Kafka 4.4's DumpLogSegments (deep iteration, index sanity check) finds no fault in such files.
+/** Kafka's format, with a checksum in place of a last partition. */
+function checkpointOf(...lines: string[]): string {
+  const entries = lines.join('\n')
+  return `0\n${lines.length + 1}\n${entries}\ncrc32c 9999999999 ${crc32c(Buffer.from(entries))}\n`
+}
+
 test('every file of a folder that was shut down cleanly has the bytes that Kafka would write', async () => {
   const log = await simulation.run(openLog(logs, { 'internal.segment.bytes': 250, 'index.interval.bytes': 0 }))
   for (let i = 0; i < 4; i++) {
@@ -59,8 +65,8 @@ test('every file of a folder that was shut down cleanly has the bytes that Kafka
     ",
     }
   `)
-  expect(await text('recovery-point-offset-checkpoint')).toBe('0\n1\norders 0 8\n')
-  expect(await text('replication-offset-checkpoint')).toBe('0\n1\norders 0 6\n')
+  expect(await text('recovery-point-offset-checkpoint')).toBe(checkpointOf('orders 0 8'))
+  expect(await text('replication-offset-checkpoint')).toBe(checkpointOf('orders 0 6'))
   expect(await text('log-start-offset-checkpoint')).toBe(
     `0\n2\norders 0 3\ncrc32c 9999999999 ${crc32c(Buffer.from('orders 0 3'))}\n`,
   )
@@ -85,10 +91,10 @@ test('recovery points and high watermarks are stored from time to time, while th
   await simulation.run(log.flush())
   log.setHighWatermark(2)
   await simulation.runFor(6_000)
-  expect(await text('replication-offset-checkpoint')).toBe('0\n1\norders 0 2\n')
+  expect(await text('replication-offset-checkpoint')).toBe(checkpointOf('orders 0 2'))
   expect(await text('recovery-point-offset-checkpoint')).toBeUndefined()
   await simulation.runFor(90_000)
-  expect(await text('recovery-point-offset-checkpoint')).toBe('0\n1\norders 0 3\n')
+  expect(await text('recovery-point-offset-checkpoint')).toBe(checkpointOf('orders 0 3'))
   const used = simulation.eventCount
   await simulation.runFor(600_000)
   // Timers and looks at the free space only: an idle node writes nothing.
@@ -101,7 +107,7 @@ test('topics with a dash and a digit in their names keep their own checkpoints',
   appended(log, batchOf(3, 'v'))
   appended(other, batchOf(5, 'v'))
   await simulation.run(logs.close())
-  expect(await text('recovery-point-offset-checkpoint')).toBe('0\n2\na-1 1 3\na 11 5\n')
+  expect(await text('recovery-point-offset-checkpoint')).toBe(checkpointOf('a-1 1 3', 'a 11 5'))
   logs = await simulation.run(openLogs(host.platform))
   expect([logs.get('a-1', 1)?.logEndOffset, logs.get('a', 11)?.logEndOffset]).toEqual([3, 5])
 })

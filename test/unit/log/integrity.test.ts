@@ -52,7 +52,7 @@ async function start(keys: Keys = inCluster, topicKeys: Keys = small): Promise<v
   logs = await simulation.run(openLogs(host.platform, { keys, metrics, settings: { tailCacheBytes: 0 } }))
   logs.setListener({
     ...{ onDirectoryOffline: () => {}, onDirectoryOnline: () => {}, onPlaced: () => {} },
-    hasOtherReplicas: () => keys === inCluster,
+    canSpare: () => keys === inCluster,
     onDamaged: (damage) => void quarantined.push(damage),
   })
   if (logs.faultOf('orders', 0) === undefined) log = await simulation.run(openLog(logs, topicKeys))

@@ -30,6 +30,7 @@ describe('a log that moved, or was about to', () => {
   const watched = (platform: Platform): Platform => ({
     ...platform,
     files: replaceFiles(platform.files, {
+      rename: (from, to) => platform.files.rename(from, to).then(() => onRenamed(to)),
       renameSync: (from, to) => {
         platform.files.renameSync(from, to)
         onRenamed(to)
@@ -74,6 +75,7 @@ describe('a log that moved, or was about to', () => {
     expect(await move(b)).toBe('moving')
     await simulation.runUntil(() => homes() === b)
     await simulation.runUntil(() => isOffline(a))
+    onRenamed = () => {}
     await write('second')
   }
   /** That, and power is lost: the folder is in `a` again. */

@@ -100,6 +100,23 @@ describe('a log that moves to another directory', () => {
     expect(offsetsOf(await simulation.run(readAll(again))).at(-1)).toEqual([207, 209])
   })
 
+  test('moves and is deleted during a read, where a directory with open files cannot be renamed', async () => {
+    await simulation.run(logs.close())
+    host.disk.protectsOpenFiles = true
+    await open()
+    const log = await logIn()
+    fill(log, 50)
+    await simulation.run(log.flush())
+    await move(b)
+    await untilIn(log, b)
+    await simulation.runFor(100)
+    expect([await names(a), await names(b)]).toEqual([[], ['orders-0']])
+    fill(log, 1)
+    await simulation.run(Promise.all([log.verify(0), logs.delete('orders', 0)]))
+    expect(logs.directories().map(({ error }) => error)).toEqual([undefined, undefined, undefined])
+    expect(await names(b)).not.toContain('orders-0')
+  })
+
   test('takes appends all the while, and loses none at the switch', async () => {
     const log = await logIn()
     fill(log, 100)

@@ -73,6 +73,46 @@ async function indexFiles(): Promise<string[]> {
   return entries.map(({ name }) => name).filter((name) => name.endsWith('.txnindex'))
 }
 
+describe('an aborted record stays hidden', () => {
+  const index = `${folder}/00000000000000000000.txnindex`
+  const checksum = index.replace('txnindex', 'txnsum')
+  const textOf = async (path: string) =>
+    (await simulation.run(host.platform.files.readFile(path, 100)))?.toString('latin1')
+
+  beforeEach(async () => {
+    await start()
+    await write(data(1, 'a=1'), marker(1, 'abort'), plain('b=1'))
+    await stop('close')
+  })
+
+  test.each([
+    ['a bit in its producer id flips', () => host.disk.flipBit(index, 9, 4)],
+    ['its .txnindex is lost', () => host.disk.loseFile(index)],
+    ['the checksum is damaged', () => host.disk.flipBit(checksum, 5)],
+    ['an older release has left no checksum', () => host.disk.loseFile(checksum)],
+  ])('if %s', async (_, damage) => {
+    damage()
+    await start()
+    expect(await committed()).toEqual(['b=1'])
+    expect(await textOf(checksum)).toMatch(/^1\n1\n\d+\ncrc32c \d+\n$/)
+  })
+
+  test('if its .txnindex is damaged while the node runs, and the scrubber restores the file', async () => {
+    await start()
+    const sound = await textOf(index)
+    host.disk.flipBit(index, 9, 4)
+    await simulation.run(logs.scrub())
+    expect([await committed(), await textOf(index)]).toEqual([['b=1'], sound])
+  })
+
+  test('if its checksum has a newer format: the partition is refused', async () => {
+    await simulation.run(
+      replaceFile(host.platform.files, folder, '00000000000000000000.txnsum', Buffer.from('2\nnew\n')),
+    )
+    await expect(start()).rejects.toThrow('.txnsum was made by a newer version of Rookery')
+  })
+})
+
 test('aborted transactions stay hidden after a move to another directory and a crash', async () => {
   const directories = { 'log.dirs': `${directory},/data/other` }
   await start(tiny, directories)

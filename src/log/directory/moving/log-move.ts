@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { CleanerPace } from '../../cleaning/cleaner-pace.ts'
 import type { LogEnvironment } from '../../environment.ts'
+import { storageErrorOf } from '../../errors.ts'
 import type { LocalLog } from '../../local-log.ts'
 import type { Mutex } from '../../mutex.ts'
 import { removeOwnDirectory, renameOwn, renameOwnDirectorySync } from '../../own-files.ts'
@@ -59,7 +60,7 @@ async function switchOver(move: LogMove): Promise<boolean> {
   const { files } = environment.platform
   const { hasFiles } = log
   const folder = join(target.path, name)
-  const retired = source.remover.deletedPath(name)
+  const sourceFolder = log.directory
   if (hasFiles) await copy.update(log.directory, 'all')
   else await removeOwnDirectory(environment, copy.path)
   const hasSwitched = await target.whileArriving(name, log, source, async () => {
@@ -68,16 +69,20 @@ async function switchOver(move: LogMove): Promise<boolean> {
     if (hasFiles) renameOwnDirectorySync(files, copy.path, folder)
     try {
       if (hasFiles) await files.syncDirectory(target.path)
-      handOver(move, folder, retired)
+      handOver(move, folder)
       return true
     } catch (error) {
+      await environment.handles.whenClosedIn(folder)
       if (hasFiles && !target.failIfAtFault(error)) await target.guard(() => renameOwn(files, folder, copy.path))
       throw error
     }
   })
   if (!hasSwitched) return false
   // The move is done. A directory that fails from here on reports that itself.
-  await source.guard(() => source.remover.removeRenamed(retired, 0)).catch(() => {})
+  if (hasFiles)
+    await source.remover
+      .removeFolder(sourceFolder, name, 0)
+      .catch((error: unknown) => source.fail(storageErrorOf(error, sourceFolder)))
   await Promise.allSettled([
     source.checkpoints.cleanedOffsets.run(),
     target.marks.save(),
@@ -88,12 +93,11 @@ async function switchOver(move: LogMove): Promise<boolean> {
 }
 
 /** Synchronous, so that no append comes between the last copied byte and the change of folders. */
-function handOver({ environment, name, log, source, target, copy }: LogMove, folder: string, retired: string): void {
+function handOver({ environment, name, log, source, target, copy }: LogMove, folder: string): void {
   if (!log.isOnline || !target.isOnline) throw new Error('A log directory went offline')
   const logFiles = log.segments.map((segment) => new BufferedFile(environment.handles, join(folder, segment.logName)))
   try {
     for (const [i, segment] of log.segments.entries()) copy.completeSync(segment, logFiles[i]!)
-    if (log.hasFiles) renameOwnDirectorySync(environment.platform.files, log.directory, retired)
   } catch (error) {
     for (const file of logFiles) file.discard()
     throw error
