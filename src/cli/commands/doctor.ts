@@ -74,7 +74,9 @@ export async function doctor(options: DoctorOptions): Promise<void> {
       if (missing.length === 0)
         await check('replication', async () => checkReplication(cluster, await cluster.allTopics()))
       if (hasQuorum) await check('schedules', () => checkSchedules(cluster))
-      if (hasQuorum) await check('queues', () => checkQueues(cluster))
+      // This asks every broker, so after a failure it would only wait and fail too.
+      if (hasQuorum && findings.every(({ status }) => status !== 'fail'))
+        await check('queues', () => checkQueues(cluster))
       if (mayDescribe) await check('disk', () => checkDisks(cluster))
       if (mayDescribe) await check('tiering', () => checkTiering(cluster))
       if (mayDescribe && folders === undefined) await check('files', () => checkLocal(cluster))

@@ -1,9 +1,19 @@
-import { type Cluster, listGroups, QueueSurvey } from '../../client/index.ts'
+import { RookeryError } from '../../base/index.ts'
+import { type Cluster, connectionFaultText, listGroups, QueueSurvey } from '../../client/index.ts'
+import { shareStateTopic } from '../../config/index.ts'
 import { counted } from '../output.ts'
 import { type DoctorFinding, warn } from './finding.ts'
 
 /** One finding for each topic in which jobs wait for a share group without workers. */
 export async function checkQueues(cluster: Cluster): Promise<readonly DoctorFinding[]> {
+  if (!(await cluster.allTopics()).some(({ name }) => name === shareStateTopic)) return []
+  return await findUnattended(cluster).catch((error: unknown) => {
+    if (!(error instanceof RookeryError)) throw error
+    return [warn('queues', `Unknown: ${connectionFaultText(error)}`, 'Run `rookery queues list` later')]
+  })
+}
+
+async function findUnattended(cluster: Cluster): Promise<readonly DoctorFinding[]> {
   // The counts that need a scan are of no use here.
   const survey = new QueueSurvey(cluster, async () => false)
   const findings: DoctorFinding[] = []
