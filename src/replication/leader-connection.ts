@@ -7,7 +7,7 @@ import type { ReplicationQuota } from './replication-quota.ts'
 
 type BrokerAddress = Pick<KafkaClientOptions, 'host' | 'port' | 'expects'>
 
-export interface FetcherSettings {
+interface FetcherSettings {
   /** `replica.fetch.wait.max.ms`. */
   readonly maxWaitMs: number
   /** `replica.fetch.min.bytes`. */
