@@ -27,9 +27,9 @@ for name in "$@"; do
   mkdir -p "$target"
   rm -f "$target/.complete"
   case "$name" in
-    franz-go | franz-go-groups) CGO_ENABLED=0 go build -buildvcs=false -o "$target/main" . ;;
+    franz-go | franz-go-groups | go-producers) CGO_ENABLED=0 go build -buildvcs=false -o "$target/main" . ;;
     librdkafka) cc -Wall -o "$target/main" main.c -lrdkafka ;;
-    registry-node)
+    registry-node | testcontainers)
       cp package.json main.cjs "$target"
       npm install --prefix "$target" --ignore-scripts --no-audit --no-fund --loglevel=error
       ;;
