@@ -239,5 +239,6 @@ export class ReplicaRepairs {
 }
 
 function isFailing({ failure, partition }: HostedReplica): boolean {
-  return failure !== undefined || partition?.hasFailed === true || partition?.leadership?.isFailing === true
+  if (failure !== undefined || partition?.hasFailed) return true
+  return partition?.leadership?.isFailing === true || partition?.tiered?.isLeaving === true
 }

@@ -5,7 +5,7 @@ import type { KafkaClient } from '../../src/network/index.ts'
 // A node imports this on demand, which virtual time would not wait for.
 import '../../src/node/tiering/thread-tiering.ts'
 import { type ObjectStore, ObjectStoreError, type Platform } from '../../src/platform/index.ts'
-import { apis, BatchView, buildBatch, ErrorCode } from '../../src/protocol/index.ts'
+import { apis, BatchView, buildBatch, ErrorCode, resourceTypes } from '../../src/protocol/index.ts'
 import { SessionConsumer, startQuietCluster } from './cluster/quiet-cluster.ts'
 import { faultyStore, type Objects } from './copies/faulty-store.ts'
 
@@ -284,6 +284,41 @@ describe.each([
     })
   })
 })
+
+test.each([
+  ['follows', 1],
+  ['leads', 2],
+])(
+  'switching tiering off keeps the records on the disks, also if a replica that began at a state %s',
+  async (_, leaderId) => {
+    await withCluster({ settings: ['remote.log.copy.interval.ms=1'] }, async (cluster) => {
+      const { objects, createTopic, write, until, untilInSync, segmentsOf, kill, on, sleep } = cluster
+      await createTopic('orders', 1, [1, 2], tiered)
+      await write(7)
+      await until(() => [...objects.keys()].some((key) => /0*6-\d+\.state$/.test(key)))
+      kill(2)
+      await untilInSync(1)
+      await cluster.startWithoutLog(2)
+      await untilInSync(2)
+      if (leaderId === 2) {
+        kill(1)
+        await untilInSync(1, 2)
+        await cluster.start(1)
+        await untilInSync(2, 2)
+      }
+      expect([(await cluster.metadata(2)).leaderId, segmentsOf(2)]).toEqual([leaderId, [6]])
+      const off = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
+      const configs = Object.entries(off).map(([name, value]) => ({ name, value, configOperation: 0 }))
+      const resources = [{ resourceType: resourceTypes.topic, resourceName: 'orders', configs }]
+      await on(3, (client) => client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false }))
+      await sleep(10_000)
+      await untilInSync(2)
+      kill(1)
+      await untilInSync(1, 2)
+      expect([segmentsOf(2)[0], await cluster.readAll(2)]).toEqual([0, upTo(7)])
+    })
+  },
+)
 
 test('a follower that starts at a state does not start over at a gap in the offsets', async () => {
   await withCluster({}, async (cluster) => {

@@ -29,7 +29,7 @@ export class StoreWatch {
   #isRunning = false
   #isStopped = false
   #pauseMs = firstPauseMs
-  /** The id that this broker has written to the store. Another broker's may reach the controller first. */
+  /** An id that this broker has written to the store, until the controller has answered. It takes only the first. */
   #ownId: string | undefined
 
   constructor(options: Options) {
@@ -79,8 +79,10 @@ export class StoreWatch {
     const replicas = await this.#options.replicas()
     // An earlier release has left no marker. Its uploads show whether this is the same store.
     if (!replicas.some(({ isLeader }) => isLeader) || replicas.some(({ missesUploads }) => missesUploads)) return
-    this.#ownId ??= platform.random.uuid()
-    await storage.markStore(this.#ownId)
-    await changeStoreNotes(coordination.admin, new Map([[storeIdKey, this.#ownId]]))
+    const id = this.#ownId ?? platform.random.uuid()
+    if (this.#ownId === undefined) await storage.markStore(id)
+    this.#ownId = id
+    await changeStoreNotes(coordination.admin, new Map([[storeIdKey, id]]))
+    this.#ownId = undefined
   }
 }

@@ -19,6 +19,8 @@ export interface PartitionTiering {
   readonly isRestoring: boolean
   /** `follower.fetch.last.tiered.offset.enable`. */
   readonly startsAtLastState: boolean
+  /** Tiering is off, and this replica lacks records that the others may have on disk. It asks to leave the ISR. */
+  readonly isLeaving: boolean
   status(): TieringStatus
   /** The role to take for `image`. A leader that must first look at the store is given none until it has. */
   roleOf(image: PartitionImage): PartitionImage
@@ -29,6 +31,11 @@ export interface PartitionTiering {
   startAtState(leader: StateLeader): Promise<boolean>
   /** A search of `startAtState` that is under way leaves the log as it is. */
   cancelStart(): void
+  /**
+   * Tiering was switched off. Calls `onEnded` when the log may start at its local start, which may be at once. Until then the
+   * replica keeps its log start, and uploads nothing. Later calls do nothing.
+   */
+  end(onEnded: () => void): void
   close(): void
   /** Resolves when the log is not being emptied. Never rejects. */
   whenIdle(): Promise<void>

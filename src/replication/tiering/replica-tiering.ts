@@ -2,7 +2,7 @@ import { type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../../b
 import type { TopicConfig } from '../../config/index.ts'
 import type { LogStartState, PartitionLog, Restore, StartOver } from '../../log/index.ts'
 import { noLeader, type PartitionImage } from '../../metadata/index.ts'
-import { pauseUnlessAborted, type Timers, within } from '../../platform/index.ts'
+import { type Clock, pauseUnlessAborted, type Timer, type Timers, within } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type {
   TieredPartition,
@@ -20,6 +20,7 @@ interface ReplicaTieringOptions {
   readonly storage: TieredStorage
   readonly localId: BrokerId
   readonly timers: Timers
+  readonly clock: Clock
   readonly logger: Logger
   /** The topic's settings now. */
   config(): TopicConfig
@@ -27,12 +28,15 @@ interface ReplicaTieringOptions {
   isAlive(replica: BrokerId): boolean
   /** See `LogManager.isInDoubt`. */
   isInDoubt(): boolean
-  /** The replica may lead now. Apply its metadata again. */
-  onRestored(): void
+  /** The replica may lead now, or `isLeaving`. Apply its metadata again. */
+  onChanged(): void
 }
 
 /** A leader that has probably lost nothing waits this long for the store. */
 const maxDoubtWaitMs = 3000
+/** After tiering is switched off, a replica waits this long for its leader's log start, and as long again to leave the ISR. */
+const maxEndWaitMs = 3000
+const endCheckMs = 50
 const firstRetryMs = 100
 const maxRetryMs = 5000
 
@@ -58,6 +62,9 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
   #starting: Promise<void> | undefined
   #takeover: AbortController | undefined
   #isTakeoverDone = false
+  #isEnding = false
+  #endTimer: Timer | undefined
+  isLeaving = false
 
   constructor(options: ReplicaTieringOptions) {
     this.#options = options
@@ -76,7 +83,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
 
   /** A leader with a full disk goes on uploading, because that frees space. */
   get isLeader(): boolean {
-    return this.#isAttached && this.#partition.checkLeader(-1) === undefined
+    return this.#isAttached && !this.#isEnding && this.#partition.checkLeader(-1) === undefined
   }
 
   get leaderEpoch(): LeaderEpoch {
@@ -113,6 +120,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
+    this.#endTimer?.cancel()
     this.cancelStart()
     this.#endTakeover()
     this.remote.close()
@@ -120,6 +128,42 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
 
   async whenIdle(): Promise<void> {
     await this.#starting
+  }
+
+  // Switching off
+
+  /**
+   * The leader's local start becomes the partition's log start, and followers wait for it. A replica that began at a state may
+   * lack records that the others have. It leaves the ISR first, or they would follow its start when it leads.
+   */
+  end(onEnded: () => void): void {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    this.cancelStart()
+    const { timers, onChanged } = this.#options
+    const check = (waitedMs: number): void => {
+      const { log } = this
+      const { isEligible, isLeader, inSync } = this.#partition
+      const hasHistory = log.localStartOffset > log.logStartOffset
+      const mayWait = hasHistory && isEligible && !this.isRestoring && waitedMs < 2 * maxEndWaitMs
+      const awaitsLeader = mayWait && !isLeader && waitedMs < maxEndWaitMs
+      const mustLeave = mayWait && !awaitsLeader && inSync?.committed.length !== 1 && this.#lacksLocallyRetained()
+      if (awaitsLeader || mustLeave) this.#endTimer = timers.set(endCheckMs, () => check(waitedMs + endCheckMs))
+      else onEnded()
+      if (!mustLeave || this.isLeaving) return
+      this.isLeaving = true
+      onChanged()
+    }
+    check(0)
+  }
+
+  /** True if local retention would still keep the segment before the local start. */
+  #lacksLocallyRetained(): boolean {
+    const { log, remote } = this
+    const { localRetentionMs, localRetentionBytes, segmentBytes } = this.#options.config()
+    const ageMs =
+      remote.uploadedEndOffset < 0 ? 0 : this.#options.clock.now() - remote.maxTimestampBelow(log.localStartOffset)
+    return ageMs <= localRetentionMs && log.sizeBytes + segmentBytes <= localRetentionBytes
   }
 
   // As a follower
@@ -135,7 +179,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
       !this.#partition.isTruncating &&
       log.logEndOffset === logEndOffset
     await this.#attached
-    if (!this.#isAttached || this.#isClosed) return false
+    if (!this.#isAttached || this.#isEnding || this.#isClosed) return false
     for await (const state of this.remote.states()) {
       if (!isWanted() || state.offset <= Math.max(logEndOffset, leader.logStartOffset)) break
       const lastEpoch = state.epochs.at(-1)?.epoch
@@ -225,7 +269,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     if (signal.aborted || !this.log.isOnline) return
     this.#takeover = undefined
     this.#isTakeoverDone = true
-    this.#options.onRestored()
+    this.#options.onChanged()
   }
 
   async #restore(history: UploadedHistory, signal: AbortSignal): Promise<void> {

@@ -33,24 +33,29 @@ export class TieredReplicas {
 
   /** `applyRole` applies the replica's metadata again. It is never called for a new partition before this returns. */
   configure(partition: Partition, hosted: { readonly config: TopicConfig }, applyRole: () => void): void {
+    const { remoteStorageEnable, tieringGeneration } = hosted.config
+    const { tiered } = partition
+    const replace = () => this.#replace(partition, hosted, applyRole)
+    if (tiered?.generation !== tieringGeneration) replace()
+    else if (remoteStorageEnable) tiered.remote.wake()
+    else tiered.end(replace)
+  }
+
+  #replace(partition: Partition, hosted: { readonly config: TopicConfig }, applyRole: () => void): void {
     const { tieredStorage: storage, platform, logger, localId, logs, brokerValues, image } = this.#options
     const { remoteStorageEnable, tieringGeneration } = hosted.config
     const { tiered: before, topic, log } = partition
-    if (remoteStorageEnable && before?.generation === tieringGeneration) {
-      before.remote.wake()
-      return
-    }
     before?.close()
     partition.tiered = undefined
     if (remoteStorageEnable && storage !== undefined) {
       partition.tiered = new ReplicaTiering({
-        ...{ partition, storage, localId, timers: platform.timers },
+        ...{ partition, storage, localId, timers: platform.timers, clock: platform.clock },
         logger: logger.child({ partition: partitionName(topic, partition.partition) }),
         config: () => hosted.config,
         startsAtLastState: () => brokerValues?.().followerFetchLastTieredOffsetEnable ?? true,
         isAlive: (replica) => image()?.cluster.broker(replica)?.fenced === false,
         isInDoubt: () => logs.isInDoubt?.(topic, partition.partition) ?? false,
-        onRestored: applyRole,
+        onChanged: applyRole,
       })
     } else if (!remoteStorageEnable && (before !== undefined || log.localStartOffset > log.logStartOffset)) {
       // A log that fails reports that itself.
