@@ -21,7 +21,7 @@ import { LogReader } from './log-reader.ts'
 import { LogState } from './log-state.ts'
 import { LogWriter } from './log-writer.ts'
 import { Mutex } from './mutex.ts'
-import type { LoadedLog } from './partition-loader.ts'
+import { type LoadedLog, shortBytes } from './partition-loader.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
 import { LogRemover } from './removal/log-remover.ts'
 import type { LogRemoval } from './removal/removal.ts'
@@ -573,15 +573,19 @@ export class LocalLog implements PartitionLog {
 
   // The end
 
-  /** Everything to disk, indexes and producer state included, so that the next start finds it without looking at records. */
-  async close(): Promise<void> {
+  /**
+   * Syncs the log, and stores indexes and producer state, so that the next start needn't read records. `isOneOfMany` saves
+   * those three files and their syncs for a short active segment, which a start reads anyway.
+   */
+  async close(isOneOfMany = false): Promise<void> {
     await this.#appendQueue.drained()
     if (!this.isOnline) return
     await this.#exclusiveWithoutCleaning(async () => {
       if (this.#store.hasFiles) {
-        await this.#environment.scheduler.run('log', () =>
-          this.#store.storeState(this.logEndOffset, () => this.#logState.snapshot()),
-        )
+        const { sizeBytes, aborted } = this.#store.active
+        const storeState = () => this.#store.storeState(this.logEndOffset, () => this.#logState.snapshot())
+        if (!isOneOfMany || sizeBytes > shortBytes || aborted.count > 0)
+          await this.#environment.scheduler.run('log', storeState)
         await this.#flusher.syncNow()
       }
       this.#release('closed')

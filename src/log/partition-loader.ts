@@ -327,7 +327,7 @@ async function resumeOrRecover(
 }
 
 /** A segment up to this size is scanned as fast as its indexes are read. */
-const shortBytes = 64 * 1024
+export const shortBytes = 64 * 1024
 
 /** After a clean shutdown: finds the end of the log behind the last index entry. */
 async function resumeActive(

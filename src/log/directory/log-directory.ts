@@ -20,6 +20,9 @@ import { MoveNotes } from './moving/move-notes.ts'
 import { ReplicaMarks } from './replica-marks.ts'
 import { type FaultyReplica, type OpenReplica, Replicas, type ReplicaView } from './replicas.ts'
 
+/** Above this many logs, the syncs of their small files would take most of a shutdown. */
+const manyLogs = 200
+
 interface LogDirectoryOptions {
   readonly environment: LogEnvironment
   readonly path: string
@@ -363,7 +366,7 @@ export class LogDirectory implements LogHost {
     // The next start must check a faulty replica, and a log that a bug stopped.
     const isSound = this.#replicas.faults().length === 0 && logs.every((log) => log.isOnline)
     try {
-      await forEachBounded(logs, maxConcurrentLogs, (log) => log.close())
+      await forEachBounded(logs, maxConcurrentLogs, (log) => log.close(logs.length > manyLogs))
       await this.#journal.close()
       if (this.#error === undefined) {
         await this.checkpoints.saveBounds()

@@ -5,7 +5,7 @@ import { decodeProducerSnapshot, encodeProducerSnapshot } from '../../../src/log
 import { crc32c } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
 import { deleteBefore } from '../../support/removals.ts'
-import { appended, batchOf, directory, idempotent, openLog, openLogs } from './support.ts'
+import { append, appended, batchOf, directory, idempotent, openLog, openLogs } from './support.ts'
 
 let simulation: Simulation
 let host: SimulatedHost
@@ -135,4 +135,17 @@ test('a snapshot that is not whole is none', () => {
   const claim = Buffer.from(bytes)
   claim.writeInt32BE(0x7fffffff, 6)
   expect(decodeProducerSnapshot(claim)).toBeUndefined()
+})
+
+test('a clean stop of many short logs writes no index or snapshot, and a start still knows their producers', async () => {
+  const batch = () => batchOf(1, 'v', idempotent(7, 0, 0))
+  const opened = await simulation.run(Promise.all(Array.from({ length: 201 }, (_, i) => openLog(logs, {}, i))))
+  for (const log of opened) await simulation.run(append(log, batch()))
+  await simulation.run(logs.close())
+  expect(host.disk.filesUnder(directory).filter((path) => /(index|snapshot)$/.test(path))).toEqual([])
+  host.crash()
+  host.restart()
+  logs = await simulation.run(openLogs(host.platform))
+  const log = await simulation.run(openLog(logs, {}, 200))
+  expect(await simulation.run(append(log, batch()))).toMatchObject({ duplicate: true, baseOffset: 0 })
 })
