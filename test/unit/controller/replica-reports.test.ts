@@ -246,3 +246,20 @@ describe('a follower with committed records that its leader lacks', () => {
     expect(new Cluster().restart(2).report(2, ahead).partition).toMatchObject({ leader: 1, isr: [1, 3] })
   })
 })
+
+describe('a replica that reports itself as offline', () => {
+  const offline = log(0, {}, { state: 'offline' })
+
+  test('leaves the ISR, and another one leads', () => {
+    expect(new Cluster().report(1, offline).partition).toMatchObject({ leader: 2, isr: [2, 3] })
+    expect(new Cluster().report(3, offline).partition).toMatchObject({ leader: 1, isr: [1, 2] })
+  })
+
+  test('stays eligible below min.insync.replicas', () => {
+    expect(new Cluster().fence(3).report(1, offline).partition).toMatchObject({ leader: 2, isr: [2], elr: [1] })
+  })
+
+  test('keeps a partition that no other replica can lead', () => {
+    expect(new Cluster().fence(2, 3).report(1, offline).partition).toMatchObject({ leader: 1, isr: [1] })
+  })
+})
