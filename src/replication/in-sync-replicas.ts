@@ -241,6 +241,12 @@ export class InSyncReplicas {
     return Math.min(localOffset, offsets.sort((a, b) => b - a)[count - 1]!)
   }
 
+  /** The offset that all followers in the ISR have stored; 0 if there are none. */
+  get lowestFollowerOffset(): Offset {
+    const followers = this.#committed.filter((replica) => replica !== this.#localId)
+    return followers.length === 0 ? 0 : Math.min(...followers.map((replica) => this.offsetOf(replica)))
+  }
+
   /** The followers in the ISR that have not reached `offset`. */
   below(offset: Offset): BrokerId[] {
     return this.#committed.filter((replica) => replica !== this.#localId && this.offsetOf(replica) < offset)

@@ -30,6 +30,8 @@ export interface LeadershipOptions {
   readonly mayJoinIsr: (replica: BrokerId, brokerEpoch: BrokerEpoch | undefined) => boolean
   /** The leader has stored records that are not committed. */
   readonly onUncommitted?: (() => void) | undefined
+  /** A follower has stored records that the leader has not. */
+  readonly onOvertaken?: (() => void) | undefined
   /** The log has failed, or `isFailing` has become true. */
   readonly onFailing?: ((error: Error) => void) | undefined
   /** True if the log's gaps come from a mirror, and not from compaction. */
@@ -104,6 +106,7 @@ export class Leadership {
     if (!isLeader) return
     inSync.onFetch(fetch, log.logEndOffset, nowMs)
     this.deletionWatch.onFetch(fetch, highWatermark)
+    if (fetch.fetchOffset > log.storedOffset) this.#options.onOvertaken?.()
     if (fetch.followsLogStart === true) this.#starts.note(fetch.replica, fetch.logStartOffset)
     if (inSync.expand(fetch.replica, highWatermark, this.#mayJoinIsr)) this.#leader.requestIsr(inSync)
     this.maybeCommit()
@@ -131,7 +134,7 @@ export class Leadership {
     return wouldMiss || isNext ? 'leave' : undefined
   }
 
-  /** True while requests keep failing although the log is online, for example for lack of file descriptors. */
+  /** True while requests keep failing or hanging although the log is online, for example for lack of file descriptors. */
   get isFailing(): boolean {
     if (this.#errors === undefined) return false
     const { firstMs, lastMs, count } = this.#errors

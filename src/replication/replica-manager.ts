@@ -322,6 +322,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       mayJoinIsr: (replica, brokerEpoch) =>
         this.#mayJoinIsr(replica, brokerEpoch) && this.#slowFollowers.admits(hosted.partition!, replica),
       onUncommitted: () => this.#slowFollowers.watch(hosted.partition!),
+      onOvertaken: () => this.#slowFollowers.watchLeader(hosted.partition!),
       onFailing: (error) => this.#onFailing(name, hosted, error),
       hasMirroredGaps: () => hosted.config.wasMirrored && !hosted.config.cleanupPolicy.compact,
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),

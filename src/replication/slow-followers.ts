@@ -9,6 +9,7 @@ export interface WatchedLeader {
   readonly highWatermark: Offset
   readonly log: { readonly storedOffset: Offset }
   readonly isThrottledAsLeader: boolean
+  readonly leadership?: { onStorageError(error: Error): void } | undefined
   minInSyncReplicas(): number
   /** Sends the ISR that `inSync` wants to the controller. */
   requestIsr(inSync: InSyncReplicas): void
@@ -32,6 +33,8 @@ interface Probation {
 const tickMs = 250
 /** An ISR shrinks to half of the replicas, such as one of two, only after this many times the delay. */
 const halfDelayFactor = 3
+/** A leader that is behind all its followers for this many times the delay has a storage error at each tick. */
+const leaderDelayFactor = 1.5
 const firstProbationMs = 5000
 const maxProbationMs = 300_000
 /** A removal is a repeat if it comes this soon after the last probation, or within twice that one's duration. */
@@ -43,6 +46,7 @@ const minRepeatWindowMs = 30_000
  *
  * Only partitions with uncommitted records are examined. Time is counted in timer ticks, so a pause of this event
  * loop counts as one tick. A record counts once the leader has stored it, so a slow leader expels nobody (KAFKA-8733).
+ * A leader that stays behind all its followers gives the partition up instead.
  *
  * Under light load a slow follower soon reaches the high watermark again. So it must keep up for a while before it returns,
  * and twice as long after each repeat. That is counted by broker.
@@ -53,6 +57,8 @@ export class SlowFollowers {
   readonly #onChange: (replica: BrokerId, isSlow: boolean) => void
   /** Undefined until the first tick. */
   readonly #waiting = new Map<WatchedLeader, (Mark & { readonly inSync: InSyncReplicas }) | undefined>()
+  /** Leaders that have stored less than a follower. Undefined until the first tick. */
+  readonly #behind = new Map<WatchedLeader, Mark | undefined>()
   readonly #probations = new Map<BrokerId, Probation>()
   readonly #lastProbations = new Map<BrokerId, { readonly durationMs: number; readonly endedMs: number }>()
   #timer: Timer | undefined
@@ -69,6 +75,13 @@ export class SlowFollowers {
   watch(partition: WatchedLeader): void {
     if (this.#waiting.has(partition)) return
     this.#waiting.set(partition, undefined)
+    if (this.#timer === undefined) this.#scheduleTick()
+  }
+
+  /** Call when a follower has stored more than the leader. That is usual for a moment, because both write at once. */
+  watchLeader(partition: WatchedLeader): void {
+    if (this.#behind.has(partition)) return
+    this.#behind.set(partition, undefined)
     if (this.#timer === undefined) this.#scheduleTick()
   }
 
@@ -95,8 +108,9 @@ export class SlowFollowers {
     this.#timer = this.#time.timers.set(tickMs, () => {
       for (const [replica, probation] of this.#probations) this.#checkProbation(replica, probation)
       for (const partition of this.#waiting.keys()) this.#checkWaiting(partition)
+      for (const [partition, mark] of this.#behind) this.#checkLeader(partition, mark)
       this.#timer = undefined
-      if (this.#waiting.size + this.#probations.size > 0) this.#scheduleTick()
+      if (this.#waiting.size + this.#behind.size + this.#probations.size > 0) this.#scheduleTick()
     })
   }
 
@@ -121,6 +135,21 @@ export class SlowFollowers {
     if (removed.length === 0) return
     for (const replica of removed) this.#beginProbation(replica, partition)
     partition.requestIsr(inSync)
+  }
+
+  /** A write may hang without an error while other syncs of the disk succeed, as for lack of file descriptors. */
+  #checkLeader(partition: WatchedLeader, mark: Mark | undefined): void {
+    const { inSync, log } = partition
+    const offset = inSync?.lowestFollowerOffset ?? 0
+    if (offset <= log.storedOffset) this.#behind.delete(partition)
+    else if (mark === undefined || mark.offset <= log.storedOffset) this.#behind.set(partition, { offset, ageMs: 0 })
+    else {
+      mark.ageMs += tickMs
+      if (mark.ageMs < leaderDelayFactor * this.#maxDelayMs) return
+      partition.leadership?.onStorageError(
+        new Error(`It has not stored records that its followers have had for ${mark.ageMs} ms`),
+      )
+    }
   }
 
   #beginProbation(replica: BrokerId, partition: WatchedLeader): void {

@@ -180,6 +180,16 @@ test('a leader whose appends keep failing gives the partition up', () =>
     expect(await cluster.produce('orders', 0, undefined, await cluster.connect(2))).toBe(0)
   }))
 
+test('a leader that stores nothing while its disk seems well gives the partition up', () =>
+  withCluster({}, async (cluster) => {
+    await cluster.createTopic('orders', 1, all)
+    Object.defineProperty(cluster.replicaOn(1).log, 'storedOffset', { value: 0 })
+    const refused = expect(cluster.produce('orders', 0)).rejects.toThrow(`${ErrorCode.NOT_LEADER_OR_FOLLOWER}`)
+    expect(await durationOf(cluster, refused)).toBeLessThan(3500)
+    await cluster.sleep(100)
+    expect(cluster.state().leader).toBe(2)
+  }))
+
 describe('a reassignment that adds a replica', () => {
   const reassign = async ({ client, sleep }: Cluster, replicas: number[]) => {
     const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, replicas }] }]
