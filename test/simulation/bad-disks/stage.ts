@@ -5,9 +5,8 @@ import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { ThreadDraws } from '../node/threads.ts'
-import { createSimulation, type Simulation, SimulationStuckError } from '../platform/index.ts'
-import { Prng } from '../platform/prng.ts'
 import { Machine } from './machine.ts'
+import { Script } from './script.ts'
 import { topic, Workload } from './workload.ts'
 
 export interface StageOptions {
@@ -20,16 +19,12 @@ export interface StageOptions {
 }
 
 /** Three brokers with one topic, their client, and the steps from which the scenarios are made. */
-export class Stage {
-  readonly simulation: Simulation
-  readonly random: Prng
+export class Stage extends Script {
   readonly minInSyncReplicas: number
   readonly brokers: readonly Machine[]
   /** The brokers, and the controller if it has its own machine. */
   readonly machines: readonly Machine[]
   readonly workload: Workload
-  /** The faults so far, for the message of a failure. */
-  readonly story: string[] = []
   /** Warnings and errors of all nodes. */
   readonly complaints: string[] = []
   #partitions: readonly PartitionImage[] = []
@@ -41,10 +36,9 @@ export class Stage {
   }
 
   private constructor(options: StageOptions, messages: Awaited<ReturnType<typeof loadNodeMessages>>) {
+    super(options, 'bad disks', 20_000)
     const { seed } = options
-    const simulation = createSimulation({ seed, tracing: options.recordTrace ? 'lines' : 'none' })
-    this.simulation = simulation
-    this.random = new Prng(seed, 'bad disks')
+    const { simulation } = this
     this.minInSyncReplicas = this.pick([1, 2, 2])
     const voterIds = this.pick(options.hasOwnController ? [[4]] : [[4], [4], [1, 2, 3]])
     const shared = [
@@ -110,28 +104,12 @@ export class Stage {
     await this.until('every replica returns to the ISR without an operator', () => this.isWhole)
   }
 
-  async until(property: string, condition: () => boolean, maxVirtualMs = 20_000): Promise<void> {
-    await this.#inTime(property, this.simulation.runUntil(condition, { maxVirtualMs }))
-  }
-
-  finish<T>(property: string, work: Promise<T>, maxVirtualMs = 20_000): Promise<T> {
-    return this.#inTime(property, this.simulation.run(work, { maxVirtualMs }))
-  }
-
-  async wait(minMs: number, maxMs: number): Promise<void> {
-    await this.simulation.runFor(this.random.between(minMs * 1000, maxMs * 1000) / 1000)
-  }
-
   /** Starts the machines in a random order, some of them much later than the others. */
   async startAll(machines: readonly Machine[]): Promise<void> {
     for (const machine of this.shuffled(machines)) {
       machine.start()
       await this.wait(0, this.pick([1, 50, 50, 2500]))
     }
-  }
-
-  tell(event: string | undefined): void {
-    if (event !== undefined) this.story.push(`${Math.round(this.simulation.nowMs)} ms: ${event}`)
   }
 
   violation(property: string, message: string): PropertyViolation {
@@ -144,22 +122,9 @@ export class Stage {
     return new PropertyViolation(property, lines.join('\n  '))
   }
 
-  pick<T>(values: readonly T[]): T {
-    return values[this.random.between(0, values.length - 1)]!
-  }
-
   shuffled<T>(values: readonly T[]): T[] {
     const keyed = values.map((value) => ({ value, key: this.random.between(0, 1 << 20) }))
     return keyed.sort((a, b) => a.key - b.key).map(({ value }) => value)
-  }
-
-  async #inTime<T>(property: string, run: Promise<T>): Promise<T> {
-    try {
-      return await run
-    } catch (error) {
-      if (error instanceof SimulationStuckError) throw this.violation(property, 'The time is up')
-      throw error instanceof PropertyViolation ? this.violation(error.property, error.message) : error
-    }
   }
 
   #overhearing(logger: Logger): Logger {

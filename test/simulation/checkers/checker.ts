@@ -10,10 +10,12 @@ export interface Checker {
 export class PropertyViolation extends Error {
   override readonly name = 'PropertyViolation'
   readonly property: string
+  readonly detail: string
 
   constructor(property: string, message: string) {
     super(`${property}: ${message}`)
     this.property = property
+    this.detail = message
   }
 }
 

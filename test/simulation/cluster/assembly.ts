@@ -5,12 +5,13 @@ import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import { createSocketRpc } from '../../support/socket-rpc.ts'
 import { clusterCheckers } from '../checkers/all.ts'
-import { type Checker, PropertyViolation } from '../checkers/checker.ts'
+import type { Checker } from '../checkers/checker.ts'
 import { History } from '../node/history.ts'
+import { phasesOf } from '../node/run-clients.ts'
 import { Server, serverPort } from '../node/server.ts'
 import { ThreadDraws } from '../node/threads.ts'
 import { type ClientWorld, Pace, sleep } from '../node/world.ts'
-import { createSimulation, SimulationStuckError } from '../platform/index.ts'
+import { createSimulation } from '../platform/index.ts'
 import { routersOf } from './cluster-router.ts'
 import { LogStarts } from './log-starts.ts'
 import { pushDraws } from './push-checks.ts'
@@ -145,16 +146,10 @@ export async function assembleCluster(options: ClusterOptions) {
   })
 
   const unfinished = new Set<string>()
-  const phase = async <T>(name: string, maxVirtualMs: number, work: Promise<T>): Promise<T> => {
-    try {
-      return await simulation.run(work, { maxVirtualMs })
-    } catch (error) {
-      if (!(error instanceof SimulationStuckError)) throw error
-      const cluster = watch.whyNotWhole() ?? 'it is whole'
-      const message = `Not done ${name} in ${maxVirtualMs} virtual ms; at work: ${[...unfinished].join(', ')}; the cluster: ${cluster}`
-      throw new PropertyViolation('everything goes on', message)
-    }
-  }
+  const phase = phasesOf(
+    simulation,
+    () => `at work: ${[...unfinished].join(', ')}; the cluster: ${watch.whyNotWhole() ?? 'it is whole'}`,
+  )
   /** Tells the checkers that no node is behind the others any more. */
   const settle = () => {
     isSettled = true

@@ -1,9 +1,8 @@
-import { readMetaProperties } from '../../../src/log/index.ts'
 import { apis, type DescribeQuorumResponse, ErrorCode } from '../../../src/protocol/index.ts'
 import { Client } from '../node/client.ts'
 import type { Server } from '../node/server.ts'
 import type { ClusterWorld } from './world.ts'
-import { controllerPort, dataFolder, nodeIdOf } from './world.ts'
+import { controllerPort, nodeIdOf } from './world.ts'
 
 type Quorum = DescribeQuorumResponse['topics'][number]['partitions'][number]
 
@@ -17,8 +16,9 @@ export class Operator {
   readonly #client: Client
   readonly #controllers: readonly Server[]
   readonly #voteless = new Set<Server>()
-  /** Who votes is as it should be, as far as the last look showed. */
-  #isSettled = false
+  readonly #quorumWatch: ClusterWorld['quorumWatch']
+  /** The value of `#news` at the last look that found the voters as they should be. */
+  #settledAt = -1
   /** Counts what it is told: a look that was under way meanwhile settles nothing. */
   #orders = 0
   /** Votes that were taken or given. */
@@ -27,6 +27,16 @@ export class Operator {
   constructor(world: ClusterWorld, controllers: readonly Server[]) {
     this.#client = new Client(world, 'operator')
     this.#controllers = controllers
+    this.#quorumWatch = world.quorumWatch
+  }
+
+  /** A node that sets a damaged metadata log aside gets a new directory id by itself. */
+  get #news(): number {
+    return this.#orders + this.#quorumWatch.directoryCount
+  }
+
+  get #isSettled(): boolean {
+    return this.#settledAt === this.#news
   }
 
   /** Everybody votes who should, `server` perhaps not. */
@@ -51,7 +61,6 @@ export class Operator {
   /** Some controller has another disk. */
   onWiped(): void {
     this.#orders++
-    this.#isSettled = false
   }
 
   async run(): Promise<void> {
@@ -66,14 +75,14 @@ export class Operator {
   }
 
   async #look(): Promise<void> {
-    const orders = this.#orders
+    const news = this.#news
     const quorum = await this.#describe()
     if (quorum === undefined) return
     let isSettled = true
     for (const controller of this.#controllers) {
       const id = nodeIdOf(controller.host.name)
       const voter = quorum.currentVoters.find(({ replicaId }) => replicaId === id)
-      const directoryId = await directoryOf(controller)
+      const directoryId = this.#quorumWatch.directoryOf(controller.host.name)
       const isWanted = !this.#voteless.has(controller)
       if (voter !== undefined && voter.replicaDirectoryId === directoryId && isWanted) continue
       if (voter === undefined && !isWanted) continue
@@ -85,7 +94,7 @@ export class Operator {
       }
       break // the next look sees what came of it
     }
-    if (isSettled && this.#orders === orders) this.#isSettled = true
+    if (isSettled) this.#settledAt = news
   }
 
   async #describe(): Promise<Quorum | undefined> {
@@ -123,10 +132,4 @@ export class Operator {
     if (errorCode === ErrorCode.NONE) this.changes++
     else this.#client.onRefused('anything')
   }
-}
-
-/** Of the folder of its metadata log; undefined while it is down or new. */
-async function directoryOf({ host }: Server): Promise<string | undefined> {
-  if (!host.isUp) return undefined
-  return (await readMetaProperties(host.platform.files, dataFolder))?.directoryId
 }

@@ -16,6 +16,7 @@ import { createSimulation } from '../platform/index.ts'
 const ids = [1, 2, 3]
 
 interface QuietClusterOptions {
+  readonly seed?: number
   /** The data threads of each node. */
   readonly threads?: readonly number[]
   /** The time that a message between two threads takes. */
@@ -34,7 +35,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [], storeOf } = options
   const messages = await loadNodeMessages()
   await loadDataThreads()
-  const simulation = createSimulation({ seed: 1 })
+  const simulation = createSimulation({ seed: options.seed ?? 1 })
   const start = (id: number): Promise<RunningNode> => {
     const host = simulation.host(`n${id}`)
     const platform = host.isUp ? host.platform : host.restart()

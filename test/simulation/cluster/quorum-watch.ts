@@ -23,16 +23,24 @@ interface Member {
 export class QuorumWatch {
   readonly #members = new Map<string, Member>()
   #committed = 0
+  /** Rises when a controller starts with a new directory id. */
+  directoryCount = 0
 
   /** The log of a node was opened. */
   onRaft(node: string, raft: Raft, directoryId: Uuid): void {
     const { lastIndex, membership } = raft.state
+    if (!this.#members.has(keyOf(nodeIdOf(node), directoryId))) this.directoryCount++
     this.#members.set(keyOf(nodeIdOf(node), directoryId), { node, directoryId, raft, lastIndex, membership })
   }
 
   /** Its process ended. */
   onEnded(node: string): void {
     for (const member of this.#members.values()) if (member.node === node) member.raft = undefined
+  }
+
+  /** Undefined while the node is down. */
+  directoryOf(node: string): Uuid | undefined {
+    return [...this.#members.values()].find((member) => member.node === node && member.raft !== undefined)?.directoryId
   }
 
   leads(node: string): boolean {

@@ -1,3 +1,6 @@
+import { PropertyViolation } from '../checkers/checker.ts'
+import { type Simulation, SimulationStuckError } from '../platform/index.ts'
+
 /** Somebody who works until the run ends, or its work is done. */
 export interface NamedClient {
   readonly name: string
@@ -27,4 +30,13 @@ export async function runAll(clients: readonly NamedClient[], unfinished: Set<st
       unfinished.delete(client.name)
     }),
   )
+}
+
+/** The result runs one phase of a simulation. `describe` says what hangs if the phase takes too long. */
+export function phasesOf(simulation: Simulation, describe: () => string) {
+  return <T>(name: string, maxVirtualMs: number, work: Promise<T>): Promise<T> =>
+    simulation.run(work, { maxVirtualMs }).catch((error: unknown) => {
+      if (!(error instanceof SimulationStuckError)) throw error
+      throw new PropertyViolation('everything goes on', `Not done ${name} in ${maxVirtualMs} virtual ms; ${describe()}`)
+    })
 }

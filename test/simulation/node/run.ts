@@ -4,7 +4,7 @@ import type { Clock, Platform } from '../../../src/platform/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import { allCheckers } from '../checkers/all.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
-import { createSimulation, SimulationStuckError } from '../platform/index.ts'
+import { createSimulation } from '../platform/index.ts'
 import { createTopic, listTopics } from './admin.ts'
 import { Client } from './client.ts'
 import { Consumer } from './consumer.ts'
@@ -14,7 +14,7 @@ import { Nemesis } from './nemesis.ts'
 import { OffsetCommitter } from './offset-committer.ts'
 import { Producer } from './producer.ts'
 import { readAll } from './reading.ts'
-import { named, numbered, runAll } from './run-clients.ts'
+import { named, numbered, phasesOf, runAll } from './run-clients.ts'
 import { drawScenario } from './scenario.ts'
 import { Server, serverName, serverPort } from './server.ts'
 import { ThreadDraws } from './threads.ts'
@@ -34,24 +34,6 @@ export interface RunOptions {
   readonly openLogs?: (options: LogManagerOptions) => Promise<LogManager>
 }
 
-export interface RunResult {
-  readonly traceHash: string
-  /** Empty without `recordTrace`. */
-  readonly traceLines: readonly string[]
-  readonly events: number
-  readonly virtualMs: number
-  readonly powerLosses: number
-  /** Starts of the node that came to serve. */
-  readonly resumes: number
-  readonly acked: number
-  readonly refused: number
-  readonly fetched: number
-  readonly commits: number
-  readonly topicsDeleted: number
-  /** Records of compacted topics that were gone at the end. */
-  readonly compactedAway: number
-}
-
 /** Virtual milliseconds that a phase may take, after which something hangs. */
 const faultsMs = 300_000
 const drainMs = 60_000
@@ -67,7 +49,7 @@ const onlyNode: Router = {
  * Runs one node, its clients and its faults from a seed. First everything at once, then no faults: the clients must finish, the
  * node goes down and comes back once more, and everything is read. Throws what was violated.
  */
-export async function runNode(options: RunOptions): Promise<RunResult> {
+export async function runNode(options: RunOptions) {
   const { seed } = options
   if (options.threads) await loadDataThreads()
   const simulation = createSimulation({ seed, tracing: options.recordTrace === true ? 'lines' : 'hash' })
@@ -125,24 +107,12 @@ export async function runNode(options: RunOptions): Promise<RunResult> {
   // Whoever fails first ends the run; the others must not be unhandled meanwhile.
   const all = Promise.all([faults, clients])
   all.catch(() => {})
-  const phase = async (name: string, maxVirtualMs: number, work: Promise<unknown>): Promise<void> => {
-    try {
-      await simulation.run(work, { maxVirtualMs })
-    } catch (error) {
-      if (!(error instanceof SimulationStuckError)) throw error
-      const message = `Not done ${name} in ${maxVirtualMs} virtual ms; at work: ${[...unfinished].join(', ')}`
-      throw new PropertyViolation('everything goes on', message)
-    }
-  }
+  const phase = phasesOf(simulation, () => `at work: ${[...unfinished].join(', ')}`)
   await phase('under faults', faultsMs, Promise.race([faults, all]))
   simulation.network.healAll()
   world.isDraining = true
   await phase('when the faults were over', drainMs, all)
-  let compactedAway = 0
-  const verified = verify(world, topics).then((count) => {
-    compactedAway = count
-  })
-  await phase('at the end', drainMs, verified)
+  const compactedAway = await phase('at the end', drainMs, verify(world, topics))
   return {
     traceHash: simulation.traceHash(),
     traceLines: simulation.traceLines,

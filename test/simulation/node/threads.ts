@@ -28,9 +28,8 @@ export class ThreadDraws {
   /** Draws the number of threads and the speed of their messages for one start. */
   next(platform: Platform, shared: InlineParts): NodeOptions['dataThreads'] {
     const random = this.#random
-    const pick = <T>(values: readonly T[]): T => values[random.between(0, values.length - 1)]!
-    const { share, maxUs } = pick(lateness)
+    const { share, maxUs } = random.pick(lateness)
     const delayMs = () => (random.chance(share) ? random.between(0, maxUs) / 1000 : 0)
-    return { count: pick(threadCounts), threads: inlineThreads(platform, { delayMs, shared }) }
+    return { count: random.pick(threadCounts), threads: inlineThreads(platform, { delayMs, shared }) }
   }
 }

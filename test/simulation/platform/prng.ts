@@ -34,6 +34,10 @@ export class Prng {
     return first + Math.floor((this.next() / 2 ** 32) * (last - first + 1))
   }
 
+  pick<T>(values: readonly T[]): T {
+    return values[this.between(0, values.length - 1)]!
+  }
+
   /** True with probability `share`. */
   chance(share: number): boolean {
     return this.next() < share * 2 ** 32

@@ -16,8 +16,8 @@ import {
   type SnapshotChunk,
   type Term,
 } from '../../../src/raft/index.ts'
+import { Scheduler } from '../platform/scheduler.ts'
 import { Checker, InvariantViolation } from './checker.ts'
-import { EventQueue } from './event-queue.ts'
 import { SeededRandom } from './random.ts'
 
 /** Places where a known bug can be put in, to show that the checker finds it. */
@@ -135,7 +135,8 @@ function emptyDisk(directoryId: Uuid, membership: Membership): SimulatedDisk {
 export class Simulator {
   readonly #seed: number
   readonly #random: SeededRandom
-  readonly #queue = new EventQueue()
+  /** Its microseconds stand for this simulator's units of time. */
+  readonly #queue = new Scheduler('none')
   readonly #nodes: SimulatedNode[]
   readonly #config: RaftConfig
   readonly #faults: Faults
@@ -212,7 +213,7 @@ export class Simulator {
     this.#scheduleNemesis()
     this.#scheduleProposal()
     if (this.#faults.changeEvery > 0) this.#scheduleChange()
-    while (this.#events < eventCount && this.#queue.runNext()) this.#events++
+    while (this.#events < eventCount && this.#queue.step(Infinity)) this.#events++
     this.#converge()
     return {
       seed: this.#seed,
@@ -298,7 +299,7 @@ export class Simulator {
   /** Runs `work` later, unless `node` starts anew before. */
   #later(node: SimulatedNode, delay: number, kind: number, work: () => void): void {
     const { life } = node
-    this.#queue.schedule(delay, () => {
+    this.#queue.schedule(delay, undefined, () => {
       if (node.life !== life) return
       this.#trace(kind, node.id)
       work()
@@ -306,10 +307,10 @@ export class Simulator {
   }
 
   #scheduleTick(node: SimulatedNode): void {
-    const delay = tickTime - ((this.#queue.now - node.tickPhase) % tickTime)
+    const delay = tickTime - ((this.#queue.nowUs - node.tickPhase) % tickTime)
     this.#later(node, delay <= 0 ? delay + tickTime : delay, 1, () => {
       this.#scheduleTick(node)
-      if (this.#queue.now < node.stalledUntil) return
+      if (this.#queue.nowUs < node.stalledUntil) return
       this.#drain(node)
       node.core.tick()
       this.#pump(node)
@@ -319,7 +320,7 @@ export class Simulator {
   #receive(node: SimulatedNode, message: Message): void {
     node.inbox.push(message)
     const isBusy = node.writing !== undefined && !this.#faults.stepsDuringWrite
-    if (isBusy || this.#queue.now < node.stalledUntil) return
+    if (isBusy || this.#queue.nowUs < node.stalledUntil) return
     this.#drain(node)
     this.#pump(node)
   }
@@ -444,7 +445,7 @@ export class Simulator {
     for (let copy = 0; copy < copies; copy++) {
       let delay = 1 + random.int(maxLatency)
       if (longDelay > 0 && random.chance(longDelay)) delay *= random.between(10, 100)
-      this.#queue.schedule(delay, () => {
+      this.#queue.schedule(delay, undefined, () => {
         if (!target.isUp) return
         this.#trace(3, message.from * 8 + message.to)
         this.#receive(target, message)
@@ -455,11 +456,11 @@ export class Simulator {
   // ---- workload and faults ----
 
   #scheduleProposal(): void {
-    this.#queue.schedule(1 + this.#random.int(2 * this.#faults.proposeEvery), () => {
+    this.#queue.schedule(1 + this.#random.int(2 * this.#faults.proposeEvery), undefined, () => {
       if (!this.#isWorkloadOn) return
       this.#scheduleProposal()
       const leaders = this.#nodes.filter((node) => node.isUp && node.core.role === 'leader')
-      if (leaders.length === 0 || (leaders.length === 1 && this.#queue.now < leaders[0]!.stalledUntil)) return
+      if (leaders.length === 0 || (leaders.length === 1 && this.#queue.nowUs < leaders[0]!.stalledUntil)) return
       const node = this.#random.pick(leaders)
       for (let i = this.#random.int(4); i >= 0; i--) this.#propose(node)
       this.#pump(node)
@@ -477,11 +478,11 @@ export class Simulator {
   #pickLeader(): SimulatedNode | undefined {
     const leaders = this.#nodes.filter((node) => node.isUp && node.core.role === 'leader')
     const leader = leaders.length === 0 ? undefined : this.#random.pick(leaders)
-    return leader === undefined || this.#queue.now < leader.stalledUntil ? undefined : leader
+    return leader === undefined || this.#queue.nowUs < leader.stalledUntil ? undefined : leader
   }
 
   #scheduleChange(): void {
-    this.#queue.schedule(1 + this.#random.int(2 * this.#faults.changeEvery), () => {
+    this.#queue.schedule(1 + this.#random.int(2 * this.#faults.changeEvery), undefined, () => {
       if (!this.#isWorkloadOn) return
       this.#scheduleChange()
       const leader = this.#pickLeader()
@@ -517,7 +518,7 @@ export class Simulator {
   }
 
   #scheduleNemesis(): void {
-    this.#queue.schedule(1 + this.#random.int(2 * this.#faults.nemesisEvery), () => {
+    this.#queue.schedule(1 + this.#random.int(2 * this.#faults.nemesisEvery), undefined, () => {
       if (!this.#areFaultsOn) return
       this.#scheduleNemesis()
       this.#strike(this.#random.pick(this.#faults.kinds))
@@ -547,7 +548,7 @@ export class Simulator {
         // Right or wrong: whoever is told believes that the leader crashed.
         if (leader === undefined) return
         for (const each of this.#nodes) {
-          if (!each.isUp || this.#queue.now < each.stalledUntil || random.chance(0.3)) continue
+          if (!each.isUp || this.#queue.nowUs < each.stalledUntil || random.chance(0.3)) continue
           each.core.forgetLeader(leader.id)
           this.#pump(each)
         }
@@ -582,15 +583,15 @@ export class Simulator {
 
   #restartAfter(node: SimulatedNode, time: number): void {
     const { life } = node
-    this.#queue.schedule(time, () => {
+    this.#queue.schedule(time, undefined, () => {
       if (node.life === life) this.#start(node)
     })
   }
 
   /** The event loop of `node` stands still; then what came in is read before time goes on. */
   #stall(node: SimulatedNode, time: number): void {
-    if (!node.isUp || this.#queue.now < node.stalledUntil) return
-    node.stalledUntil = this.#queue.now + time
+    if (!node.isUp || this.#queue.nowUs < node.stalledUntil) return
+    node.stalledUntil = this.#queue.nowUs + time
     this.#later(node, time, 6, () => {
       this.#drain(node)
       this.#pump(node)
@@ -619,14 +620,14 @@ export class Simulator {
       if (!node.isUp) this.#start(node)
     }
     const timeout = this.#config.electionTicks * tickTime
-    const deadline = this.#queue.now + livenessTimeouts * timeout
-    let progressDeadline = this.#queue.now + progressTimeouts * timeout
+    const deadline = this.#queue.nowUs + livenessTimeouts * timeout
+    let progressDeadline = this.#queue.nowUs + progressTimeouts * timeout
     let progress = 0
     let target: LogIndex | undefined
-    while (this.#queue.now < Math.min(deadline, progressDeadline)) {
+    while (this.#queue.nowUs < Math.min(deadline, progressDeadline)) {
       if (target !== undefined && alive.every((node) => node.appliedIndex >= target!)) return
       const leader = alive.find(
-        (node) => node.isUp && node.core.role === 'leader' && node.stalledUntil < this.#queue.now,
+        (node) => node.isUp && node.core.role === 'leader' && node.stalledUntil < this.#queue.nowUs,
       )
       // Proposed by a leader that was deposed before anyone had it.
       if (target !== undefined && leader !== undefined && leader.core.lastIndex < target) target = undefined
@@ -638,9 +639,9 @@ export class Simulator {
       for (const node of alive) reached += node.appliedIndex + (leader?.core.progressOf(node.id)?.matchIndex ?? 0)
       if (reached > progress) {
         progress = reached
-        progressDeadline = this.#queue.now + progressTimeouts * timeout
+        progressDeadline = this.#queue.nowUs + progressTimeouts * timeout
       }
-      if (!this.#queue.runNext()) break
+      if (!this.#queue.step(Infinity)) break
       this.#events++
     }
     const states = alive.map(({ id, core, appliedIndex }) => {
@@ -651,7 +652,7 @@ export class Simulator {
   }
 
   #trace(kind: number, detail: number): void {
-    this.#traceHash = (Math.imul(this.#traceHash, 31) + Math.imul(this.#queue.now, 131) + kind * 17 + detail) | 0
+    this.#traceHash = (Math.imul(this.#traceHash, 31) + Math.imul(this.#queue.nowUs, 131) + kind * 17 + detail) | 0
   }
 }
 

@@ -22,7 +22,6 @@ export async function runSwarm(options: SwarmOptions) {
   const { features, faults } = drawNames(seed, options)
   const has = (feature: (typeof features)[number]) => features.includes(feature)
   const random = new Prng(seed, 'swarm')
-  const pick = <T>(values: readonly T[]): T => values[random.between(0, values.length - 1)]!
   const tiering = has('tiering') ? new Tiering() : undefined
   if (tiering) await loadTiering()
   const liveness = new Liveness(has)
@@ -35,28 +34,28 @@ export async function runSwarm(options: SwarmOptions) {
     isDurable: true,
     hasRetention: name !== 'keyed',
     isCompacted: name === 'keyed',
-    replicationFactor: pick([2, 3, 3, 3]),
-    configs: { 'max.message.bytes': '16384', 'internal.segment.bytes': pick(['1500', '4000']), ...configs },
+    replicationFactor: random.pick([2, 3, 3, 3]),
+    configs: { 'max.message.bytes': '16384', 'internal.segment.bytes': random.pick(['1500', '4000']), ...configs },
   })
   const producerOf = (isIdempotent: boolean): ProducerPlan => ({
     isIdempotent,
-    acks: isIdempotent ? -1 : pick([-1, -1, 1] as const),
-    codec: pick(['none', 'none', 'lz4'] as const),
+    acks: isIdempotent ? -1 : random.pick([-1, -1, 1] as const),
+    codec: random.pick(['none', 'none', 'lz4'] as const),
     window: random.between(1, 3),
-    thinkMs: pick([40, 100]),
-    maxRecords: pick([1, 4]),
+    thinkMs: random.pick([40, 100]),
+    maxRecords: random.pick([1, 4]),
     maxRecordBytes: 200,
-    patienceMs: pick([300, 1000, 4000]),
-    mischief: pick([0, 0.1]),
+    patienceMs: random.pick([300, 1000, 4000]),
+    mischief: random.pick([0, 0.1]),
   })
-  const retention = pick([{ 'retention.ms': '2000' }, { 'retention.bytes': '6000' }])
+  const retention = random.pick([{ 'retention.ms': '2000' }, { 'retention.bytes': '6000' }])
   const scenario: Partial<ClusterScenario> = {
     topics: [
-      topicOf('orders', tiering?.topicConfigs(pick) ?? {}),
+      topicOf('orders', tiering?.topicConfigs(random) ?? {}),
       ...(has('retention') ? [topicOf('expiring', retention)] : []),
       ...(has('compaction') ? [topicOf('keyed', { 'cleanup.policy': 'compact' })] : []),
     ],
-    producers: pick([[true], [true], [false], [true, false]]).map(producerOf),
+    producers: random.pick([[true], [true], [false], [true, false]]).map(producerOf),
     consumerCount: 1,
     memberCount: has('groups') ? random.between(0, 2) : 0,
     committerCount: Number(has('groups')),
@@ -85,14 +84,14 @@ export async function runSwarm(options: SwarmOptions) {
     schedules: has('schedules'),
     settings: [
       // Frequent checkpoints and compactions would be most of a run's events.
-      `replica.high.watermark.checkpoint.interval.ms=${pick([500, 5000])}`,
-      `log.flush.offset.checkpoint.interval.ms=${pick([1000, 60_000])}`,
-      `log.flush.start.offset.checkpoint.interval.ms=${pick([1000, 60_000])}`,
+      `replica.high.watermark.checkpoint.interval.ms=${random.pick([500, 5000])}`,
+      `log.flush.offset.checkpoint.interval.ms=${random.pick([1000, 60_000])}`,
+      `log.flush.start.offset.checkpoint.interval.ms=${random.pick([1000, 60_000])}`,
       `log.cleaner.backoff.ms=${has('compaction') ? 700 : 3000}`,
       'replica.fetch.wait.max.ms=500',
       'group.initial.rebalance.delay.ms=200',
-      ...(tiering?.settings(pick) ?? []),
-      ...(isDamaging ? [`log.scrub.interval.ms=${pick([0, 0, 1500])}`] : []),
+      ...(tiering?.settings(random) ?? []),
+      ...(isDamaging ? [`log.scrub.interval.ms=${random.pick([0, 0, 1500])}`] : []),
       ...(isLasting ? Liveness.settings : []),
     ],
     // Without the cache, every read meets the files.

@@ -8,13 +8,12 @@ import type { Workload } from '../cluster/workloads.ts'
 import { type ClusterWorld, nodeIdOf } from '../cluster/world.ts'
 import { configure } from '../node/admin.ts'
 import { Client } from '../node/client.ts'
+import type { Prng } from '../platform/prng.ts'
 import { Bucket, sliceOf } from '../tiered/bucket.ts'
 import { passing } from './faults.ts'
 
 const topic = 'orders'
 const eventsPerLook = 16
-
-type Pick = <T>(values: readonly T[]) => T
 
 /** The store of a tiered topic, its faults, and the check that a segment leaves a disk only for the store. */
 export class Tiering {
@@ -39,20 +38,23 @@ export class Tiering {
     'tiering-switch': (nemesis) => this.#switchOffAndOn(nemesis),
   }
 
-  settings(pick: Pick): string[] {
+  settings(random: Prng): string[] {
     return [
       'log.local.min.free.percent=0',
       'log.retention.check.interval.ms=300',
       'remote.log.storage.system.enable=true',
       'remote.log.storage.url=/bucket',
       'remote.log.manager.task.interval.ms=300',
-      `remote.log.copy.interval.ms=${pick([1000, 3_600_000])}`,
-      `follower.fetch.last.tiered.offset.enable=${pick([true, true, false])}`,
+      `remote.log.copy.interval.ms=${random.pick([1000, 3_600_000])}`,
+      `follower.fetch.last.tiered.offset.enable=${random.pick([true, true, false])}`,
     ]
   }
 
-  topicConfigs(pick: Pick): Record<string, string> {
-    return { 'remote.storage.enable': 'true', 'local.retention.bytes': pick(['1', '3000', '1000000', '1000000']) }
+  topicConfigs(random: Prng): Record<string, string> {
+    return {
+      'remote.storage.enable': 'true',
+      'local.retention.bytes': random.pick(['1', '3000', '1000000', '1000000']),
+    }
   }
 
   storeOf(node: string, platform: Platform): ObjectStore {

@@ -8,11 +8,10 @@ import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { loadShareParts } from '../../../src/share/share-service.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
 import { Machine } from '../bad-disks/machine.ts'
+import { Script } from '../bad-disks/script.ts'
 import type { StageOptions } from '../bad-disks/stage.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { ThreadDraws } from '../node/threads.ts'
-import { createSimulation, type Simulation, SimulationStuckError } from '../platform/index.ts'
-import { Prng } from '../platform/prng.ts'
 import { Bucket } from './bucket.ts'
 import { TieredWatch } from './watch.ts'
 import { partitions, topic, Workload } from './workload.ts'
@@ -21,15 +20,12 @@ import { partitions, topic, Workload } from './workload.ts'
 const patienceMs = 60_000
 
 /** Three brokers with one tiered topic, a controller that never fails, and their store. */
-export class TieredStage {
-  readonly simulation: Simulation
-  readonly random: Prng
+export class TieredStage extends Script {
   readonly bucket = new Bucket()
   readonly watch = new TieredWatch(this, this.bucket)
   readonly brokers: readonly Machine[]
   readonly workload: Workload
   readonly #machines: readonly Machine[]
-  readonly #story: string[] = []
   #image: MetadataImage | undefined
 
   static async create(options: StageOptions): Promise<TieredStage> {
@@ -38,10 +34,9 @@ export class TieredStage {
   }
 
   private constructor(options: StageOptions, messages: Awaited<ReturnType<typeof loadNodeMessages>>) {
+    super(options, 'tiered', patienceMs)
     const { seed } = options
-    const simulation = createSimulation({ seed, tracing: options.recordTrace ? 'lines' : 'none' })
-    this.simulation = simulation
-    this.random = new Prng(seed, 'tiered')
+    const { simulation } = this
     const shared = [
       'controller.quorum.voters=4@n4:9093',
       'controller.listener.names=CONTROLLER',
@@ -79,7 +74,7 @@ export class TieredStage {
       this.watch.look(simulation.nowMs)
       for (const { id, failure } of this.#machines)
         if (failure) this.fail('no node ends by itself', `n${id}: ${failure}`)
-      if (this.watch.violation !== undefined) throw this.#explained(this.watch.violation)
+      if (this.watch.violation !== undefined) throw this.watch.violation
     })
   }
 
@@ -163,36 +158,12 @@ export class TieredStage {
     })
   }
 
-  async until(property: string, condition: () => boolean, maxVirtualMs = patienceMs): Promise<void> {
-    await this.#inTime(property, this.simulation.runUntil(condition, { maxVirtualMs }))
-  }
-
-  finish<T>(property: string, work: Promise<T>, maxVirtualMs = patienceMs): Promise<T> {
-    return this.#inTime(property, this.simulation.run(work, { maxVirtualMs }))
-  }
-
-  async wait(minMs: number, maxMs: number): Promise<void> {
-    await this.simulation.runFor(this.random.between(minMs * 1000, maxMs * 1000) / 1000)
-  }
-
-  pick<T>(values: readonly T[]): T {
-    return values[this.random.between(0, values.length - 1)]!
-  }
-
-  tell(event: string): void {
-    this.#story.push(`${Math.round(this.simulation.nowMs)} ms: ${event}`)
-  }
-
   /** Ends the run after this event. */
   fail(property: string, message: string): void {
     this.watch.fail(property, message)
   }
 
   violation(property: string, message: string): PropertyViolation {
-    return this.#explained(new PropertyViolation(property, message))
-  }
-
-  #explained(violation: PropertyViolation): PropertyViolation {
     const lines = this.partitions.flatMap(({ partition, leader, leaderEpoch, isr }) => [
       `partition ${partition}: leader ${leader} in epoch ${leaderEpoch}, ISR [${isr}], may start at ${this.workload.floors[partition]}`,
       ...this.brokers.map(({ id }) => {
@@ -214,15 +185,6 @@ export class TieredStage {
         .join(' ')}`,
     ])
     const at = `At ${Math.round(this.simulation.nowMs)} ms; the last error of a client: ${this.workload.lastError}`
-    violation.message = [violation.message, at, ...this.#story, ...lines].join('\n  ')
-    return violation
-  }
-
-  async #inTime<T>(property: string, run: Promise<T>): Promise<T> {
-    try {
-      return await run
-    } catch (error) {
-      throw error instanceof SimulationStuckError ? this.violation(property, 'The time is up') : error
-    }
+    return new PropertyViolation(property, [message, at, ...this.story, ...lines].join('\n  '))
   }
 }
