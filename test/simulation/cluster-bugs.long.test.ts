@@ -1,6 +1,8 @@
 import { describe, test } from 'vitest'
 import { FencedWriter } from '../../src/control-plane/zookeeper/fenced-writer.ts'
+import { NodeClock } from '../../src/node/node-clock.ts'
 import { clusterBugs } from './cluster/bugs.ts'
+import { together } from './cluster/push-bugs.ts'
 import { replacing } from './cluster/replacing.ts'
 import { runCluster } from './cluster/run.ts'
 import { ignoresHolders } from './consumer-groups/bugs.ts'
@@ -9,6 +11,7 @@ import { runSchedules } from './schedules/run.ts'
 import { expectCaught, timeout } from './series.ts'
 import { shareBugs } from './share/bugs.ts'
 import { runQueue } from './share/run.ts'
+import { runSwarm } from './swarm/run.ts'
 
 describe('the simulation of a cluster finds the bug when', { timeout }, () => {
   // Most seeds show each bug. One that needs more gets an aimed fault.
@@ -26,6 +29,16 @@ describe('the simulation of a cluster finds the bug when', { timeout }, () => {
 
   test('a partition is assigned while another member holds it', async () => {
     await expectCaught(ignoresHolders, 10, (seed) => runCluster({ seed, consumerGroups: true }))
+  })
+
+  test('a node believes its own clock', async () => {
+    const install = () =>
+      together(
+        replacing(NodeClock, 'compare', { call: () => undefined }),
+        replacing(NodeClock, 'trusted', { call: (_trusted, _args, clock) => clock.now() }),
+      )
+    const bug = { install, property: 'records go only by a rule' }
+    await expectCaught(bug, 30, (seed) => runSwarm({ seed, only: ['wrong-clock'] }))
   })
 
   test('writes to ZooKeeper are not fenced', async () => {

@@ -82,11 +82,7 @@ function help(): string {
 }
 
 async function runSeries(): Promise<void> {
-  const command = commandOf([
-    ...flags,
-    ...Object.entries(choice).map((words) => words.join(' ')),
-    ...(values.twice ? ['twice'] : []),
-  ])
+  const command = commandOf([...flags, ...(values.twice ? ['twice'] : [])], choice)
   const stateFile = values.state as string | undefined
   const progress = resumed(stateFile, command, first, count)
   const logging: Partial<SeedOptions> = {

@@ -47,6 +47,7 @@ const variantsOf: Readonly<Record<Simulation, readonly Variant[]>> = {
 
 /** The command lines that the long run explores. */
 export const presets: readonly string[] = [
+  '--swarm',
   '--node',
   '--node --threads --power-losses',
   '--cluster',
@@ -131,6 +132,7 @@ export async function runSeedTwice(flags: readonly Flag[], options: SeedOptions)
   throw new Error(`Two runs of seed ${options.seed} part at call ${at}:\n  ${lines[at]}\n  ${linesAgain[at]}`)
 }
 
-export function commandOf(flags: readonly string[]): string {
-  return ['npm run simulate --', ...flags.map((flag) => `--${flag}`)].join(' ')
+export function commandOf(flags: readonly string[], choice: Choice): string {
+  const options = [...flags, ...Object.entries(choice).map((words) => words.join(' '))]
+  return ['npm run simulate --', ...options.map((option) => `--${option}`)].join(' ')
 }

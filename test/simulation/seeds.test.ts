@@ -67,6 +67,11 @@ describe('a simulated cluster', { timeout }, () => {
   })
 })
 
+test('the swarm keeps records where tiering, a copy with gaps and a wrong clock meet', { timeout }, async () => {
+  const only = ['tiering', 'mirror', 'wrong-clock', 'store-away', 'kill']
+  await expectSeedsPass(['swarm'], { seeds: 3, only, least: { acked: 100, objects: 2, gaps: 1 } })
+})
+
 test('three brokers with failing disks keep acknowledged records', { timeout }, async () => {
   // The seed also chooses the scenario, by its last digit.
   await expectSeedsPass(['bad-disks'], { seeds: 20, least: { acked: 200, repairs: 1 }, threadsEvery: 3 })

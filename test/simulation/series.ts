@@ -2,11 +2,12 @@
 import { expect } from 'vitest'
 import { commandOf, type Flag, runSeed } from './presets.ts'
 import { addUp } from './progress.ts'
+import type { Choice } from './swarm/draw.ts'
 
 /** A simulation may run beside other work, at a low priority. */
 export const timeout = 3_600_000
 
-interface Series {
+interface Series extends Choice {
   /** The number of seeds, from 1 on. */
   readonly seeds: number
   /** Counts that the seeds must reach together: a run in which nothing happens shows nothing. */
@@ -18,13 +19,13 @@ interface Series {
 /** Any change of the sources changes what a seed does. So a series that misses a count may go on for so many seeds. */
 const spareSeeds = 12
 
-export async function expectSeedsPass(flags: readonly Flag[], { seeds, least, threadsEvery = 0 }: Series) {
+export async function expectSeedsPass(flags: readonly Flag[], { seeds, least, threadsEvery = 0, ...choice }: Series) {
   const totals: Record<string, number> = {}
   const missing = () => Object.keys(least).filter((name) => !(totals[name]! >= least[name]!))
   for (let seed = 1; seed <= seeds || (missing().length > 0 && seed <= seeds + spareSeeds); seed++) {
     const all: readonly Flag[] = seed % threadsEvery === 0 ? [...flags, 'threads'] : flags
-    const result = await runSeed(all, { seed }).catch((cause: Error) => {
-      const replay = `${commandOf(all)} --seeds 1 --from ${seed}`
+    const result = await runSeed(all, { seed, ...choice }).catch((cause: Error) => {
+      const replay = `${commandOf(all, choice)} --seeds 1 --from ${seed}`
       throw new Error(`Seed ${seed} failed: ${cause.message}\nReplay it alone: ${replay}`, { cause })
     })
     addUp(totals, result)

@@ -28,15 +28,16 @@ async function loseTail(world: ClusterWorld): Promise<void> {
     await assign(admin, world, each, [leader, each === schedulePartition ? follower : third])
   }
   await untilWhole(world)
-  pace.refresh()
+  pace.wake()
   await sleep(timers, 300)
   simulation.network.cut(leader, follower)
   simulation.network.cut(follower, leader)
   await sleep(timers, 500)
   const server = servers.find(({ host }) => host.name === leader)!
   server.end(false)
-  simulation.network.healAll()
   await sleep(timers, 4000)
+  // An earlier repair of the link would still deliver the records that were on their way.
+  simulation.network.healAll()
   if (!server.host.isUp) server.start()
 }
 

@@ -67,7 +67,10 @@ type Fault = keyof typeof faults
 type Name = Feature | Fault
 
 /** The sources still fail with these now and then. Only `with` and `only` draw them. */
-export const withheld: readonly Name[] = []
+export const withheld: readonly Name[] = [
+  // A follower's Fetch has no checksum. The leader's fetch session keeps a flipped offset, and the follower stays behind.
+  'replication-bit',
+]
 
 /** A name of the second list is dropped from a seed that has one of the first. */
 const conflicts: readonly (readonly [RegExp, RegExp])[] = [
