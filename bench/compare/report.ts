@@ -1,5 +1,6 @@
 import { type Cell, phaseNames, type Spread, type Summary } from './analysis.ts'
 import {
+  type ApplicationId,
   applicationCapMs,
   applicationIds,
   applications,
@@ -14,8 +15,9 @@ import {
 
 type Row = readonly string[]
 
-/** The systems in README's table, with their names there. */
-const headlineSystems: Readonly<Record<string, string>> = { 'rookery-raft': 'Rookery', 'kafka-kraft': 'Kafka 4.4' }
+/** The rows of README's table. */
+const headlineSystems = ['rookery-raft', 'rookery-zookeeper', 'kafka-kraft']
+const headlineApplications: readonly ApplicationId[] = ['kafkajs', 'librdkafka']
 
 /** The Markdown tables of a comparison, by name. A table without results is empty. */
 export function tablesOf(summary: Summary) {
@@ -47,17 +49,17 @@ export function tablesOf(summary: Summary) {
   return {
     machine: `Measured on ${summary.dates.join(' and ')} with ${summary.machines.join('; ')}.`,
     headline: table(
-      ['Producer', ...applied.map(({ name }) => name)],
-      applicationIds.flatMap((id, i) =>
-        shown
-          .filter((system) => system.id in headlineSystems)
+      ['Producer: brokers', ...applied.map(({ name }) => name)],
+      headlineApplications.flatMap((id) => {
+        const wait = (cell: Cell) =>
+          applicationSeconds(cell.applications?.[applicationIds.indexOf(id)]?.writeMs.median ?? null)
+        return shown
+          .filter((system) => headlineSystems.includes(system.id))
           .map((system) => [
-            `${applications[id]}, ${headlineSystems[system.id]}`,
-            ...applied.map((scenario) =>
-              text(system, scenario.id, (cell) => applicationSeconds(cell.applications?.[i]?.writeMs.median ?? null)),
-            ),
-          ]),
-      ),
+            `${applications[id]}: ${system.name}`,
+            ...applied.map((each) => text(system, each.id, wait)),
+          ])
+      }),
     ),
     producers: sections(bySetup, producing, (scenario) => [
       row(scenario.name, scenario, ({ waitMs }) => spread(waitMs, seconds)),

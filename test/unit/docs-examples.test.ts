@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../src/index.ts'
 import { connect, readPartition } from '../support/kafka-connection.ts'
 import { describeWithPeer } from '../support/peers.ts'
-import { runProgram } from '../support/programs.ts'
+import { runProgram, startProgram } from '../support/programs.ts'
 import { readmeExample, readmeExamples, root } from '../support/readme.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
@@ -55,6 +55,7 @@ test('every example that is marked is run here or from the package', () => {
   const tested = [
     'file=hello.mjs',
     'file=worker.mjs',
+    'file=remind.mjs',
     'file=first.test.ts',
     'kcat',
     'file=login.properties',
@@ -120,6 +121,18 @@ test("the manual's first example program produces its record", async () => {
   const batches = await readPartition(client, 'greetings', 0)
   client.close()
   expect(batches.length).toBe(1)
+})
+
+test("README's delayed job runs", async ({ onTestFinished }) => {
+  const path = join(folder.path, 'remind.mjs')
+  await writeFile(path, readmeExample('file=remind.mjs', broker.bootstrapServers))
+  const program = startProgram(process.execPath, [path])
+  onTestFinished(async () => {
+    program.kill('SIGKILL')
+    await program.ended()
+  })
+  await program.until(({ stdout }) => stdout !== '', 'the job runs')
+  expect(program.stdout).toBe('Reminding anna\n')
 })
 
 test('the options of startBroker are as they are shown', async () => {

@@ -60,8 +60,8 @@ describe('the manual stays short', () => {
     expect(total(manual)).toBeLessThanOrEqual(34_000)
   })
 
-  test('README has at most 700 words outside code and tables', () => {
-    expect(wordCount(page('README.md').replace(/^```[\s\S]*?^```$|^\|.*/gm, ''))).toBeLessThanOrEqual(700)
+  test('README has at most 600 words outside code and tables', () => {
+    expect(wordCount(page('README.md').replace(/^```[\s\S]*?^```$|^\|.*/gm, ''))).toBeLessThanOrEqual(600)
   })
 })
 

@@ -170,9 +170,8 @@ describe('the report', () => {
     }))
     const { headline } = tablesOf(summarize([{ ...attempt(1, 9000, { applications }), scenario: 'app-gone' }]))
     expect(headline.split('\n').slice(2)).toEqual([
-      '| Java, Kafka 4.4 | 1.5 |',
-      '| librdkafka, Kafka 4.4 | 61.0 |',
-      '| kafkajs, Kafka 4.4 | >65 |',
+      '| kafkajs: Kafka 4.4, KRaft | >65 |',
+      '| librdkafka: Kafka 4.4, KRaft | 61.0 |',
     ])
   })
 
