@@ -13,6 +13,7 @@ export async function unreachableBrokers(
   network: Pick<Network, 'connect'>,
   { nodeId, interBrokerListenerName }: ParsedConfig,
   { cluster }: MetadataImage,
+  hidesNames = false,
 ): Promise<string[]> {
   const brokers = [...cluster.brokers()].filter(({ fenced }) => !fenced)
   if (brokers.length < 2) return []
@@ -21,7 +22,8 @@ export async function unreachableBrokers(
     const endpoint = endpoints.find(({ name }) => name === interBrokerListenerName)
     if (endpoint === undefined || isEveryAddress(endpoint.host)) return []
     const address = addressText(endpoint)
-    if (owners.has(address)) return [`Brokers ${owners.get(address)} and ${brokerId} both advertise ${address}`]
+    const shown = hidesNames ? 'the advertised address' : address
+    if (owners.has(address)) return [`Brokers ${owners.get(address)} and ${brokerId} share ${shown}`]
     owners.set(address, brokerId)
     try {
       const socket = await network.connect({ host: endpoint.host, port: endpoint.port, timeoutMs: connectTimeoutMs })
@@ -32,9 +34,7 @@ export async function unreachableBrokers(
       if (!(error instanceof NetworkError)) throw error
       // Behind NAT, a machine's packets to its own public address are often dropped.
       if (brokerId === nodeId && error.systemCode === 'ETIMEDOUT') return []
-      return [
-        `Broker ${brokerId} cannot be reached at ${address} (${error.systemCode}): check its advertised.listeners`,
-      ]
+      return [`Broker ${brokerId} cannot be reached at ${shown} (${error.systemCode}): check its advertised.listeners`]
     }
   })
   return (await Promise.all(findings)).flat()

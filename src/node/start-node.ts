@@ -255,7 +255,8 @@ class Node implements RunningNode {
         .flatMap(({ path, error }) => (error?.isDiskFull ? path : [])),
       membership: this.#membership,
       conditions: this.instruments.conditions?.(),
-      unreachableBrokers: (image) => unreachableBrokers(this.#machine.network, this.#config, image),
+      unreachableBrokers: (image) =>
+        unreachableBrokers(this.#machine.network, this.#config, image, options?.hidesNames),
       minInSyncReplicas: (topic, image) => topicConfigAt(this.#dynamicConfig, topic, image).minInSyncReplicas,
     })
   }
