@@ -12,7 +12,7 @@
  * - `tiering/` has the local half of tiered storage: a local start above the log start, local retention, and a start at an
  *   uploaded state. `remote-log.ts` is its contract with the store's half.
  * - `directory/` has the replicas of a log directory: `replicas.ts` lists their states, and `LogDirectory` changes them.
- *   `damage.ts` has the steps that follow when records are found damaged.
+ *   `damage.ts` has the steps that follow when records are found damaged, also during a move.
  * - `LogManager` has the directories of the node. `DirectoryClaims` locks them.
  * - All logs of a thread share `FlushScheduler`, `HandlePool` and `TailCache`.
  * - With several threads, each has a `LogManager` for its `LogShare`. `SharedDirectory` writes the files that they have in common.

@@ -1,13 +1,20 @@
 /**
- * The response to damaged records. Each step follows only if the one before has failed:
+ * The response to damaged records. Steps 2 to 4 follow only if the mend fails, or has no source:
  *
  *   1. mend         The range is copied from another replica or from the store, and written in place. No record is
  *                   removed, and the replica keeps its role. Reads of the range get a retriable error meanwhile.
- *   2. wait         The replica stays open while its partition can't spare it. Only reads of the range fail.
- *   3. quarantine   A move of the replica is cancelled, and its copy removed. The replica goes offline, and leaves the ISR.
- *   4. repair       Once another replica leads, the log is cut before the damage, and copied again.
+ *   2. wait         The replica stays open while its partition can't spare it. Only reads of the range fail, and each
+ *                   such read begins at 1 again. The only replica of a partition stays in this step.
+ *   3. quarantine   The replica goes offline, and leaves the ISR.
+ *   4. repair       A mend is tried again. Otherwise the log is cut before the damage, once it is outside ISR and ELR,
+ *                   and copied from the leader.
  *
- * A replica that a load finds damaged begins at 3, and a mend is tried before its repair.
+ * A replica that a load finds damaged is offline at once, and waits for 4.
+ *
+ * A move between directories copies bytes without checking them, so it neither finds damage nor stops for it:
+ * - In 1 and 2 it goes on. After a mend it compares its copy again. If it ends first, the damage moves with the log.
+ * - In 3 it is cancelled and its copy removed. The replica is repaired where it is, and the move must be requested again.
+ * - After damage that a load has found, the copy stays. The move resumes after the repair, unless that leaves no log.
  */
 import { join } from 'node:path'
 import { messageOf, partitionName, type TopicPartition } from '../../base/index.ts'

@@ -1,6 +1,6 @@
 /**
  * Every way in which a record leaves a replica. A caller names its cause, and `admit` checks, counts and logs the removal.
- * `LogRemover` then changes an open log, and `FolderRemover` a partition's directory. No other code removes records.
+ * `LogRemover` then changes an open log, and `FolderRemover` a partition's directory. The exceptions are below the table.
  *
  * | cause            | asked by                        | may remove                                                            |
  * |------------------|---------------------------------|-----------------------------------------------------------------------|
@@ -15,10 +15,16 @@
  * | restore          | a new leader                    | everything, to copy a longer history from the store                   |
  * | repair           | `ReplicaRepairs`                | a damaged suffix, only outside ISR and ELR; saved in `cut-records/`   |
  * | deletion         | the metadata                    | the replica of a deleted topic, or one that is assigned elsewhere     |
- * | superseded       | a move between directories      | the older of two copies on this node                                  |
+ * | superseded       | a start, a reopened directory   | the older of two copies that a move left on this node                 |
  *
- * A start only finishes removals that were admitted before a crash, and cuts a torn tail, which was never synced.
- * A move removes its source once the log is in the copy. `rookery log repair` works on a stopped node, and saves its cuts.
+ * "Committed" means below this replica's own high watermark, which may lag behind the leader's. `admit` has no rule for
+ * restore, deletion and superseded: their callers decide alone.
+ *
+ * These remove records without `admit`:
+ * - A start finishes removals that were admitted before a crash, and cuts a torn tail, which was never synced.
+ * - A move removes its source once the log is in the copy.
+ * - `rookery log repair` works on a stopped node, and saves its cuts.
+ * - `tiered/expiry.ts` and `node/tiering/` delete uploaded records from the store. `tiered/index.ts` has their rules.
  */
 import type { Offset, TopicPartition } from '../../base/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
