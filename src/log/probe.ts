@@ -58,6 +58,8 @@ export class LogProbe {
     this.cleanerWrittenBytes = metrics.counter('LogCleanerWrittenBytes')
     this.uncleanablePartitions = metrics.gauge('uncleanable-partitions-count')
     this.maxDirtyPercent = metrics.gauge('max-dirty-percent')
+    // A metric without a series would be missing from a new node's scrape.
+    metrics.counter('LogRemovals,cause=retention')
   }
 
   countRemoval(cause: string): void {
