@@ -20,6 +20,7 @@ import { releasedCheckout } from '../support/released.ts'
 import { rookery } from '../support/rookery-process.ts'
 import { Scraped } from '../support/scraped.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { expectTieredUpgrade } from '../support/tiered-upgrade.ts'
 import { type Ensemble, startEnsemble } from '../support/zookeeper/real-ensemble.ts'
 import { plainMetadata, znodeMetadata } from '../support/zookeeper/znode-metadata.ts'
 import { patience, startBrokers } from './coordination/brokers.ts'
@@ -166,6 +167,12 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
       0,
     )
   })
+
+  test(
+    'a cluster of 2d1f5ea4 with a tiered topic is upgraded node by node under load',
+    { tags: 'long', timeout: 300_000 },
+    () => expectTieredUpgrade(modeAt('/tiered-upgrade')),
+  )
 
   describe('under load, no acknowledged record is lost', () => {
     const root = '/faults'

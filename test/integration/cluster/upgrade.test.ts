@@ -3,6 +3,7 @@ import { apis } from '../../../src/protocol/index.ts'
 import { ClusterProcesses } from '../../support/cluster-processes.ts'
 import { ClusterWorkload } from '../../support/cluster-workload.ts'
 import { releasedCheckout } from '../../support/released.ts'
+import { expectTieredUpgrade } from '../../support/tiered-upgrade.ts'
 
 const topic = 'orders'
 const partitionCount = 3
@@ -51,3 +52,7 @@ test('a cluster of 01d13cab is upgraded node by node under load, and gets over a
   await workload.stop()
   await workload.verify()
 }, 300_000)
+
+test('a cluster of 2d1f5ea4 with a tiered topic is upgraded node by node under load', { timeout: 300_000 }, () =>
+  expectTieredUpgrade({}),
+)
