@@ -11,6 +11,7 @@ import { divergenceOf, outOfRangeOf, removalOf, type Truncation } from './trunca
 const firstRefusedMs = 5
 /** That many take 2 s by default, which is longer than any move of a leadership. */
 const lastingRefusals = 13
+const restMs = 5000
 /** The wait after a start from tiered storage has failed; doubled, because each attempt lists the store. */
 const firstStoreRetryMs = 100
 const maxStoreRetryMs = 10_000
@@ -226,6 +227,11 @@ export class FollowedReplica {
     }
     const isDamage = error instanceof CorruptBatchError
     this.#logger.error({ error }, isDamage ? 'leader sent a damaged batch' : 'replica cannot follow its leader')
+  }
+
+  /** For a replica that has failed as the leader. It has all records, so it would rejoin the ISR at once and stall the next write. */
+  rest(): void {
+    this.delayedUntilMs = this.#options.platform.clock.monotonic() + restMs
   }
 
   /** Pauses the replica for at most `delayMs`. */

@@ -6,6 +6,7 @@ export interface Following {
   readonly conflict: 'ahead' | 'incomplete' | undefined
   readonly leaderHighWatermark: Offset
   readonly onLogStartMoved: (() => void) | undefined
+  rest(): void
 }
 
 /** Input of the high watermark rule. */

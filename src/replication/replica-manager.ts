@@ -357,8 +357,10 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const image = partition.tiered?.roleOf(latest) ?? latest
     const wasLeader = partition.isLeader
     const previousEpoch = partition.leaderEpoch
+    const wasFailing = partition.leadership?.isFailing === true
     partition.applyImage(image)
     if (!this.#isStopped) this.#fetchers.follow(partition, image)
+    if (wasFailing && image.isr.length >= partition.minInSyncReplicas()) partition.following?.rest()
     if (partition.isLeader && image.replicas.length > 1) this.#watchLag()
     if (wasLeader && previousEpoch !== partition.leaderEpoch) this.#tellResigned(partition, previousEpoch)
     if (partition.isLeader && (!wasLeader || previousEpoch !== partition.leaderEpoch)) {

@@ -176,8 +176,10 @@ test('a leader whose appends keep failing gives the partition up', () =>
       await expect(cluster.produce('orders', 0)).rejects.toThrow()
       await cluster.sleep(200)
     }
-    expect(cluster.state().leader).toBe(2)
+    expect(cluster.state()).toMatchObject({ leader: 2, isr: [2, 3] })
     expect(await cluster.produce('orders', 0, undefined, await cluster.connect(2))).toBe(0)
+    await cluster.sleep(6000)
+    expect(cluster.state().isr).toHaveLength(3)
   }))
 
 test('a leader that stores nothing while its disk seems well gives the partition up', () =>
