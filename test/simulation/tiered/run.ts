@@ -157,7 +157,17 @@ async function switchOffAndOn(stage: TieredStage): Promise<void> {
   })
   await stage.configure({ 'remote.storage.enable': 'true' })
   await stage.wait(0, 1000)
-  absent?.start()
+  if (absent === undefined) return
+  absent.start()
+  // Its local start may have risen just before it ended, unseen. The switch gives up those records too.
+  const { watch, workload } = stage
+  for (const partition of partitions) {
+    if (!stage.partitions[partition]!.replicas.some((id) => id === absent.id)) continue
+    await stage.until('its log is loaded', () => stage.logOf(absent.id, partition) !== undefined)
+    const { localStartOffset } = stage.logOf(absent.id, partition)!
+    watch.forgottenBelow[partition] = Math.max(watch.forgottenBelow[partition]!, localStartOffset)
+    workload.floors[partition] = Math.max(workload.floors[partition]!, localStartOffset)
+  }
 }
 
 /** While the store is down, a leader restarts, and clients write and read new records. */
