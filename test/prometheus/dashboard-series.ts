@@ -1,6 +1,9 @@
 /**
  * The metrics that five public dashboards read, with the labels that their panels and variables filter or group by.
- * docs/internals/dashboards.md names each dashboard's repository, path and commit. Label values are those of the test's cluster.
+ * docs/reference/dashboards.md names each dashboard's repository and path. Label values are those of the test's cluster.
+ *
+ * The commits that were read: strimzi-kafka.json 0fc7dae, strimzi-kraft.json 473d16d, kafka-cluster-kraft.json 6eba4b9,
+ * kafka-topics-kraft.json 0ff2223, kraft.json c9aa55d.
  */
 
 export const strimzi = 'namespace="dev",strimzi_io_cluster="rookery",kubernetes_pod_name=~"rookery-.+"'

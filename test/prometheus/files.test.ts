@@ -102,7 +102,7 @@ test('each alert has a test case and a row in the manual', () => {
   const { groups } = readShipped<{ groups: { rules: { alert: string }[] }[] }>('rules/alerts.yml')
   const names = groups.flatMap(({ rules }) => rules.map(({ alert }) => alert))
   expect(Object.keys(alertCases)).toEqual(names)
-  expect(readFileSync(join(root, 'docs/monitoring.md'), 'utf8').match(/(?<=^\| `)Rookery\w+/gm)).toEqual(names)
+  expect(readFileSync(join(root, 'docs/reference/alerts.md'), 'utf8').match(/(?<=^\| `)Rookery\w+/gm)).toEqual(names)
 })
 
 test('prometheus.yml scrapes the nodes of compose-three.yaml', () => {

@@ -17,7 +17,7 @@ import { type Labels, metricsOf, type Prometheus, readShipped, startPrometheus }
 /** A folder with the dashboards' own files, whose expressions then run too. */
 const dashboardFolder = process.env.ROOKERY_DASHBOARDS
 
-const manual = readFileSync(join(root, 'docs/internals/dashboards.md'), 'utf8')
+const manual = readFileSync(join(root, 'docs/reference/dashboards.md'), 'utf8')
 const emptyPanels = manual.split('\n## ').find((section) => section.startsWith('Empty panels'))!
 const absentMetrics: readonly string[] = emptyPanels.match(/(?<=`)[a-z]+(?:_[a-z]+)+(?=`)/g) ?? []
 

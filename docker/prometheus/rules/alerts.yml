@@ -1,4 +1,4 @@
-# docs/monitoring.md says what to do about each alert. They need the labels app and env, and no other rule file.
+# docs/reference/alerts.md says what to do about each alert. They need the labels app and env, and no other rule file.
 groups:
   - name: rookery-alerts
     rules:

@@ -8,7 +8,7 @@ export const threadKeys = {
     'data.threads',
     {
       default: '1',
-      doc: 'The number of event loops that serve connections and partitions; auto follows the cores and memory that the process may use, up to 8. Only Rookery has this key',
+      doc: 'The number of event loops that serve connections and partitions; auto follows the cores and memory that the process may use, up to 8. Not measured beyond two cores. Only Rookery has this key',
     },
     `a whole number from 1 to ${maxDataThreads}, or auto`,
     (text) => {
