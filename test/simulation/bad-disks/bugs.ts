@@ -55,7 +55,7 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
   'a copy from an earlier clean stop counts as intact': {
     scenario: 'restoredCopy',
     property: /^(acknowledged records are kept|a leader has all committed records)/,
-    install: () => registering({ previousBrokerEpoch: null }),
+    install: () => registering({ previousBrokerEpoch: null, earlierRuns: undefined }),
   },
 
   'a full follower does not ask for the log start of its leader': {
