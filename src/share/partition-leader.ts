@@ -273,6 +273,10 @@ export class PartitionLeader {
     if (renews && !shareRenewAcknowledgeEnable) {
       return refused('INVALID_RECORD_STATE', 'Locks cannot be renewed: share.renew.acknowledge.enable is false')
     }
+    const last = acknowledgements.findLast(({ job }) => job?.outcome === jobOutcomes.cancel.id)
+    if (last !== undefined && last.lastOffset >= this.#replica.highWatermark) {
+      return refused('INVALID_REQUEST', `Offset ${last.lastOffset} is beyond the end of the queue`)
+    }
     const deadlineMs = this.#nowMs + shareRecordLockDurationMs
     const refusal = this.#state.acknowledge(memberId, acknowledgements, this.#rules, deadlineMs, this.#delays.now)
     if (refusal !== undefined) return refused(refusal.error, refusal.message)
