@@ -422,7 +422,9 @@ export class LocalLog implements PartitionLog {
   }
 
   hasExpiredBelow(offset: Offset): Promise<boolean> {
-    return hasExpiredBelow(this, offset, trustedNow(this.#environment.platform.clock))
+    const { clock } = this.#environment.platform
+    // This check deletes nothing. Under an older controller no clock is confirmed for an hour, and followers would copy whole logs.
+    return hasExpiredBelow(this, offset, trustedNow(clock) || clock.now())
   }
 
   /** Drops segments at the start that are too old, too much, or below the log start. Also on a full disk. */

@@ -89,3 +89,11 @@ test.each(['delete', 'compact'])(
     expect(recordsOf(await simulation.run(readAll(log)))).toHaveLength(10)
   },
 )
+
+test("a leader whose clock is not confirmed yet sees that a follower's missing records have expired", async () => {
+  const { simulation, platform, manager, logs } = await filledLogs(1, {})
+  Object.assign(platform.clock, { trusted: () => 0 })
+  await simulation.run(manager.enforceRetention())
+  expect(logs[0]!.logStartOffset).toBe(0)
+  expect(await simulation.run(logs[0]!.hasExpiredBelow(4))).toBe(true)
+})
