@@ -91,7 +91,11 @@ export class ShareService implements ShareObserver {
     const ask = async (leader: BrokerId) => {
       if (leader === brokers.localId) return await this.shardStarts()
       const request = { groupId: '', topics: [], asksShards: true }
-      return (await brokers.ask(leader, apis.ReadShareGroupStateSummary, 1, request)).shards
+      const { shards } = await brokers.ask(leader, apis.ReadShareGroupStateSummary, 1, request)
+      // Release 0.4 holds no records, and waiting for it would stop the retention of all topics during an upgrade.
+      return (
+        shards ?? partitions.flatMap((each) => (each.leader === leader ? { shard: each.partition, starts: [] } : []))
+      )
     }
     const leaders = [...new Set(partitions.map(({ leader }) => leader))].filter((leader) => leader !== noLeader)
     const shards = (await Promise.all(leaders.map((leader) => ask(leader).catch(() => [])))).flat()

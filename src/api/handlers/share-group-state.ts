@@ -52,15 +52,16 @@ function stateApi(call: StateCall, api: Api): ServedApi {
           return { ...noState, ...result, partition, ...resultFieldsOf(result) }
         }),
       }))
-      const shards = asksShards === true ? await share.shardStarts() : []
+      const shards = asksShards === true ? await share.shardStarts() : null
       return { body: { results, shards } }
     },
     errorResponse: (request, errorCode) => refused(request as unknown as StateRequest, errorCode),
   })
 }
 
-function refused({ topics }: StateRequest, errorCode: ErrorCode) {
+function refused({ topics, asksShards }: StateRequest, errorCode: ErrorCode) {
   return {
+    shards: asksShards === true ? [] : null,
     results: topics.map(({ topicId, partitions }) => ({
       topicId,
       partitions: partitions.map(({ partition }) => ({ ...noState, partition, ...errorFieldsOf(errorCode) })),

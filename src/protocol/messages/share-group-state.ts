@@ -74,10 +74,13 @@ export const ReadShareGroupStateSummaryResponse = response({
   ...summary,
   fields: {
     ...results({ ...outcome, stateEpoch: int32(), leaderEpoch: int32(), startOffset: int64(), deliveryCompleteCount }),
-    /** Only Rookery has it. The loaded partitions of `__share_group_state`, with the start offsets of all their groups. */
+    /**
+     * Only Rookery has it. The loaded partitions of `__share_group_state`, with the start offsets of all their groups.
+     * Null without `asksShards`, and from release 0.4.
+     */
     shards: array(
       { shard: int32(), starts: array({ topicId: uuid(), partition: int32(), startOffset: int64() }) },
-      { tag: 10_000 },
+      { nullable: true, default: null, tag: 10_000 },
     ),
   },
 })

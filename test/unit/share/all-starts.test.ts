@@ -1,0 +1,37 @@
+import { expect, test } from 'vitest'
+import { shareGroupStateApis } from '../../../src/api/handlers/share-group-state.ts'
+import { zeroUuid } from '../../../src/base/index.ts'
+import { apis, decodeVersioned, ErrorCode, encodeVersioned } from '../../../src/protocol/index.ts'
+import { ShareService } from '../../../src/share/share-service.ts'
+import { silentLogger } from '../../../src/telemetry/index.ts'
+import { ManualTime } from '../../support/manual-time.ts'
+
+const { key, response } = apis.ReadShareGroupStateSummary
+const start = { topicId: zeroUuid, partition: 0, startOffset: 7 }
+
+/** Broker 2 has loaded the first partition of the state topic. Broker 3 leads the second, and responds with `body`. */
+function allStarts(body: object) {
+  const bodies = new Map([
+    [2, { results: [], shards: [{ shard: 0, starts: [start] }] }],
+    [3, body],
+  ])
+  const brokers = {
+    localId: 1,
+    image: () => ({
+      topics: { byName: () => ({ partitions: [2, 3].map((leader, partition) => ({ leader, partition })) }) },
+    }),
+    ask: async (id: number) => decodeVersioned(response, encodeVersioned(response, 1, bodies.get(id) as never)),
+  }
+  return new ShareService({ brokers, platform: { clock: new ManualTime() }, logger: silentLogger } as never).allStarts()
+}
+
+test('retention waits for a share coordinator that is loading, or that refuses the request', async () => {
+  const served = shareGroupStateApis.find(({ api }) => api.key === key)!
+  const request = { groupId: '', topics: [], asksShards: true }
+  expect(await allStarts({ results: [], shards: [] })).toBeUndefined()
+  expect(await allStarts(served.errorResponse(request as never, ErrorCode.UNKNOWN_SERVER_ERROR, 1))).toBeUndefined()
+})
+
+test('retention does not wait for a share coordinator of release 0.4', async () => {
+  expect(await allStarts({ results: [] })).toEqual([start])
+})
