@@ -2,7 +2,7 @@ name: Long run
 
 on:
   schedule:
-    - cron: '17 2 * * *'
+    - cron: "17 2 * * *"
   workflow_dispatch:
     inputs:
       minutes:
