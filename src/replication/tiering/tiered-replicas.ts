@@ -36,7 +36,7 @@ export class TieredReplicas {
     const { remoteStorageEnable, tieringGeneration } = hosted.config
     const { tiered } = partition
     const replace = () => this.#replace(partition, hosted, applyRole)
-    if (tiered?.generation !== tieringGeneration) replace()
+    if (tiered === undefined || tiered.generation !== tieringGeneration) replace()
     else if (remoteStorageEnable) tiered.remote.wake()
     else tiered.end(replace)
   }
