@@ -213,6 +213,8 @@ export class ReplicaFetcher {
         const followed = this.#followed.get(topic, answer.partitionIndex)
         const offset = followed && this.#fetchOffsets.get(followed)
         if (offset === undefined || followed?.topicId !== topicId) continue
+        const isRefused = answer.errorCode !== ErrorCode.NONE || answer.divergingEpoch.epoch >= 0
+        if (isRefused) this.#session.resend(topicId, answer.partitionIndex)
         const work = this.#onAnswer(followed, answer, offset)
         if (work !== undefined) slow.push(work.catch((error: unknown) => this.#onPartitionFault(followed, error)))
       }

@@ -68,7 +68,7 @@ type Name = Feature | Fault
 
 /** The sources still fail with these now and then. Only `with` and `only` draw them. */
 export const withheld: readonly Name[] = [
-  // A follower's Fetch has no checksum. The leader's fetch session keeps a flipped offset, and the follower stays behind.
+  // A follower's Fetch has no checksum. After a flipped offset, the leader may read from the wrong position.
   'replication-bit',
 ]
 
