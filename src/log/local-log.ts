@@ -423,7 +423,7 @@ export class LocalLog implements PartitionLog {
 
   hasExpiredBelow(offset: Offset): Promise<boolean> {
     const { clock } = this.#environment.platform
-    // This check deletes nothing. Under an older controller no clock is confirmed for an hour, and followers would copy whole logs.
+    // This check deletes nothing. Before the clock is confirmed, followers would copy whole logs for nothing.
     return hasExpiredBelow(this, offset, trustedNow(clock) || clock.now())
   }
 

@@ -71,7 +71,9 @@ export class NodeClock implements Clock {
       this.#agreedOffsetMs = undefined
       this.#disputedOffsetMs = Number.POSITIVE_INFINITY
     }
-    if (this.#agreedOffsetMs !== undefined || (isOnlyBroker && offsetsMs.length < 2)) this.#confirmStart()
+    // An older controller sends no times. Without them nothing would expire for an hour after each step of an upgrade.
+    const hasNoWitness = offsetsMs.length === 0 || (isOnlyBroker && offsetsMs.length === 1)
+    if (this.#agreedOffsetMs !== undefined || hasNoWitness) this.#confirmStart()
     this.#settle(this.now() - monotonicMs, monotonicMs)
   }
 
