@@ -41,6 +41,7 @@ const examples = [
   'queues failed mailers',
   'queues retry mailers --execute',
   'queues retry mailers emails-0@17 --execute',
+  'queues discard mailers emails-0@17 --execute',
   'transactions list',
   'transactions list --hanging',
   'transactions describe billing-1',
