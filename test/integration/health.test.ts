@@ -145,7 +145,7 @@ test('a node reports the partitions and segments that it still has to recover', 
   expect(again.metrics.snapshot()).toMatchObject({ remainingLogsToRecover: 0, remainingSegmentsToRecover: 0 })
 })
 
-test('a broker is live but not ready while its controller is away', async () => {
+test('a broker is ready once it has reached its controller, and then only warns while that is away', async () => {
   await using cluster = await ClusterProcesses.prepare({ nodeCount: 2, controllerCount: 1 })
   const [controllerPort, brokerPort] = await freePorts(2)
   const health = (port: unknown, ...args: string[]) => rookery(['health', '--http-port', `${port}`, ...args])
@@ -157,6 +157,6 @@ test('a broker is live but not ready while its controller is away', async () => 
   expect((await health(brokerPort, '--rolling', '--wait', '60')).code).toBe(0)
   await cluster.node(1).kill()
   const address = `localhost:${brokerPort}`
-  await until(async () => /^503 .*no controller/.test(await get(address, '/readyz')), 'the broker is not ready')
+  await until(async () => /^200 .*no controller/s.test(await get(address, '/readyz')), 'the ready broker warns')
   expect(await get(address, '/livez')).toBe('200 ok')
 })

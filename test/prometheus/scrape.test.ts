@@ -136,8 +136,8 @@ describeWithPeer('prometheus', 'Prometheus with the shipped files, on three node
       expect(rules.filter(({ health }) => health !== 'ok')).toEqual([])
       const inputs = rules.flatMap(({ type, query }) => (type === 'recording' ? query : query.match(/\w+\{.*?\}/g)!))
       // No node has these: the commands serve them, and integration/backup.test.ts checks their names.
-      // This cluster has no schedule topic or tiered topic: integration/schedules.test.ts and tiered-operations.test.ts check those.
-      const elsewhere = /^rookery_(mirror|backup|schedule|remote)_/
+      // This cluster has no schedule topic, tiered topic or share group: the tests of those features check theirs.
+      const elsewhere = /^rookery_(mirror|backup|schedule|remote|sharegroup)_/
       expect(await withoutData(inputs.filter((input) => !elsewhere.test(input)))).toEqual([])
     }))
 
