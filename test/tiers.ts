@@ -51,7 +51,24 @@ export const tiers = {
   /** Only in `npm run test:long`, as are the tests with the tag `long` in the files of other tiers. */
   long: {
     directories: ['soak', 'deploy'],
-    files: ['**/*.long'],
+    files: [
+      '**/*.long',
+      // Further cases of a feature or client that keeps a real case in the gate.
+      'simulation/{worker,tiered-replicas}',
+      'unit/log/move-faults',
+      'jepsen/chaos',
+      'prometheus/scrape',
+      'oracle/moves',
+      'interop/{cli,cluster-tools,compaction,dead-leader,java-consumers,kafka-tool-wrappers,keyed-crash}',
+      'interop/{backup-s3,replica-moves,tiered-cluster,tls,verifiable-clients}',
+      'integration/{backup-faults,hostile-requests,memory-cap,mirror-changes,missing-directory,open-files,runbooks}',
+      'integration/cli/{faults,reassign,records}',
+      'integration/cluster/{clients,hang,misfits,roles,tls,voters}',
+      'integration/{readme-cluster,release}',
+      'integration/console/browser',
+      'integration/embedding/cluster',
+      'integration/security/{secured-upgrade,security-matrix}',
+    ],
   },
 } as const satisfies Record<string, Tier>
 

@@ -48,38 +48,42 @@ await describeWithSmallDisk('a node whose disk is full', () => {
     after.close()
   })
 
-  test.each(['a deleted topic', 'retention'])('the broker gets space from %s, and serves again', async (source) => {
-    await using disk = await SmallDisk.make(64)
-    await using node = await BrokerProcess.start({ folder: `${disk.path}/data` })
-    const client = await connect(node.bootstrapServers)
-    await createTopic(client, 'orders')
-    await until(
-      () => statSync(`${disk.path}/data/.rookery-reserve`, { throwIfNoEntry: false })?.size === 10 << 20,
-      'there is a reserve',
-    )
-    if (source === 'retention') await produceUntilFull(client)
-    else {
-      for (let i = 0; i < 400; i++) await produce(client)
-      // The metadata log may be the first to notice.
-      await disk.fill()
-    }
-    const free = async () => {
-      if (source === 'retention') {
-        const configs = [{ name: 'retention.ms', configOperation: 0, value: '1' }]
-        const resources = [{ resourceType: 2, resourceName: 'orders', configs }]
-        return (await client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })).responses
+  test.each(['a deleted topic', 'retention'])(
+    'the broker gets space from %s, and serves again',
+    { tags: 'long' },
+    async (source) => {
+      await using disk = await SmallDisk.make(64)
+      await using node = await BrokerProcess.start({ folder: `${disk.path}/data` })
+      const client = await connect(node.bootstrapServers)
+      await createTopic(client, 'orders')
+      await until(
+        () => statSync(`${disk.path}/data/.rookery-reserve`, { throwIfNoEntry: false })?.size === 10 << 20,
+        'there is a reserve',
+      )
+      if (source === 'retention') await produceUntilFull(client)
+      else {
+        for (let i = 0; i < 400; i++) await produce(client)
+        // The metadata log may be the first to notice.
+        await disk.fill()
       }
-      return (await client.request(apis.DeleteTopics, 5, { topicNames: ['orders'], timeoutMs: 5000 })).responses
-    }
-    const done: number[] = [ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
-    await until(async () => done.includes((await free())[0]!.errorCode), 'the change is made', 60_000)
-    const exists: unknown[] = [ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS]
-    await until(async () => exists.includes(await createTopic(client, 'orders')), 'the topic exists')
-    await until(async () => (await produce(client)) === ErrorCode.NONE, 'records are taken again', 60_000)
-    client.close()
-  })
+      const free = async () => {
+        if (source === 'retention') {
+          const configs = [{ name: 'retention.ms', configOperation: 0, value: '1' }]
+          const resources = [{ resourceType: 2, resourceName: 'orders', configs }]
+          return (await client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })).responses
+        }
+        return (await client.request(apis.DeleteTopics, 5, { topicNames: ['orders'], timeoutMs: 5000 })).responses
+      }
+      const done: number[] = [ErrorCode.NONE, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION]
+      await until(async () => done.includes((await free())[0]!.errorCode), 'the change is made', 60_000)
+      const exists: unknown[] = [ErrorCode.NONE, ErrorCode.TOPIC_ALREADY_EXISTS]
+      await until(async () => exists.includes(await createTopic(client, 'orders')), 'the topic exists')
+      await until(async () => (await produce(client)) === ErrorCode.NONE, 'records are taken again', 60_000)
+      client.close()
+    },
+  )
 
-  test('the runbook for a full disk brings a broker of a cluster back', async () => {
+  test('the runbook for a full disk brings a broker of a cluster back', { tags: 'long' }, async () => {
     await using disk = await SmallDisk.make(64)
     await using cluster = await ClusterProcesses.prepare({
       nodeCount: 3,

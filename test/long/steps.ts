@@ -17,7 +17,7 @@ const seededFiles = filesWith(/\/support\/seeds\.ts'/)
 /** Files that show a feature on data threads. The gate runs a few others in this way. */
 const threadedFiles = testFilesMatching([
   'smoke/leader-failover',
-  'interop/{platformatic,kcat}',
+  'interop/{kafkajs,platformatic,kcat}',
   'integration/**/{data-threads,transactions,access,tls-listeners}',
 ])
 

@@ -34,20 +34,25 @@ export function describeInstalledQueue(project: () => string | undefined): void 
     })
   })
 
-  describeWithPeer('kafka', 'the installed rookery/queue on Kafka', (kafka) => {
-    const servers = useBroker(project, () => startKafkaBroker(kafka, { config: queueBrokerConfig }))
-    workerProcesses(project, servers)
-    const installed = () => createRequire(join(project()!, 'package.json'))('rookery/queue')
-    queueScenarios(() => ({ bootstrapServers: servers(), ...installed() }))
+  describeWithPeer(
+    'kafka',
+    'the installed rookery/queue on Kafka',
+    (kafka) => {
+      const servers = useBroker(project, () => startKafkaBroker(kafka, { config: queueBrokerConfig }))
+      workerProcesses(project, servers)
+      const installed = () => createRequire(join(project()!, 'package.json'))('rookery/queue')
+      queueScenarios(() => ({ bootstrapServers: servers(), ...installed() }))
 
-    test('a delayed job is refused, and leaves no topic behind', async () => {
-      await using admin = await QueueAdmin.connect(servers())
-      await admin.createTopic('plain', 1)
-      await using queue = await installed().openQueue({ bootstrapServers: servers(), topic: 'plain' })
-      await expect(queue.add(1, { delay: 1000 })).rejects.toThrow('This cluster has no schedule topics')
-      expect((await admin.cluster.allTopics()).map(({ name }) => name)).not.toContain('plain.scheduled')
-    })
-  })
+      test('a delayed job is refused, and leaves no topic behind', async () => {
+        await using admin = await QueueAdmin.connect(servers())
+        await admin.createTopic('plain', 1)
+        await using queue = await installed().openQueue({ bootstrapServers: servers(), topic: 'plain' })
+        await expect(queue.add(1, { delay: 1000 })).rejects.toThrow('This cluster has no schedule topics')
+        expect((await admin.cluster.allTopics()).map(({ name }) => name)).not.toContain('plain.scheduled')
+      })
+    },
+    { tags: 'long' },
+  )
 }
 
 /** Starts a broker for the enclosing suite. Returns a function that gives its address. */

@@ -17,7 +17,7 @@ async function run(options: JournalRun) {
 describe('with the write-ahead journal, no acknowledged record is lost and no removed record comes back', {
   timeout: 3_600_000,
 }, () => {
-  test('after a crash at any step of a workload', async () => {
+  test('after a crash at any step of a workload', { tags: 'long' }, async () => {
     for (let seed = 1; seed <= sweptSeeds; seed++) {
       const { workloadEvents } = await run({ seed })
       expect(workloadEvents).toBeGreaterThan(300)

@@ -37,7 +37,10 @@ describe('simulated Raft cores', () => {
   })
 })
 
-test('three voters and an observer keep their leader for 24 hours without faults', { timeout: 3_600_000 }, () => {
+test('three voters and an observer keep their leader for 24 hours without faults', {
+  timeout: 3_600_000,
+  tags: 'long',
+}, () => {
   const result = runQuietly({ hours: 24, seed: 7 })
   expect(result).toMatchObject({ leaders: 1, term: 1, observerIndex: result.commitIndex })
   expect(result.commitIndex).toBeGreaterThan(24 * 60)

@@ -1,4 +1,4 @@
-/** A few seeds of each simulation. `npm run test:long` runs fresh ones. */
+/** A few seeds of each simulation. `npm run test:long` runs fresh ones. The smoke tests have one seed of most long ones. */
 import { describe, expect, test } from 'vitest'
 import { runSeedTwice } from './presets.ts'
 import { expectSeedsPass, timeout } from './series.ts'
@@ -14,7 +14,7 @@ describe('a simulated node', { timeout }, () => {
     await expectSeedsPass(['node'], { seeds: nodeSeeds, least, threadsEvery: 2 })
   })
 
-  test('keeps all that it acknowledged through power losses', async () => {
+  test('keeps all that it acknowledged through power losses', { tags: 'long' }, async () => {
     await expectSeedsPass(['power-losses'], { seeds: powerLosses / 5, least: { powerLosses }, threadsEvery: 2 })
   })
 
@@ -30,7 +30,7 @@ describe('a simulated cluster', { timeout }, () => {
     await expectSeedsPass(['cluster'], { seeds: clusterSeeds, least, threadsEvery: 2 })
   })
 
-  test('keeps them with brokers that are no controllers, too', async () => {
+  test('keeps them with brokers that are no controllers, too', { tags: 'long' }, async () => {
     await expectSeedsPass(['separate-roles'], { seeds: clusterSeeds / 2, least: { acked: 50 }, threadsEvery: 2 })
   })
 
@@ -43,26 +43,28 @@ describe('a simulated cluster', { timeout }, () => {
     await expectSeedsPass(['transactions'], { seeds: 2, least, threadsEvery: 2 })
   })
 
-  test('shows the same records on all replicas of a compacted topic', async () => {
+  test('shows the same records on all replicas of a compacted topic', { tags: 'long' }, async () => {
     await expectSeedsPass(['compaction'], { seeds: 1, least: { acked: 1 } })
   })
 
-  test('never has two owners of a partition in a consumer group, and has all partitions owned in the end', async () => {
+  test('never has two owners of a partition in a consumer group, and has all partitions owned in the end', {
+    tags: 'long',
+  }, async () => {
     const least = { handovers: 1, lostResponses: 1, coordinatorLoads: 1, offsetCompactions: 1 }
     await expectSeedsPass(['consumer-groups'], { seeds: 1, least })
   })
 
-  test('loses nothing with ZooKeeper, and keeps transactions whole there', async () => {
+  test('loses nothing with ZooKeeper, and keeps transactions whole there', { tags: 'long' }, async () => {
     const least = { acked: 1, transactionsCommitted: 1 }
     await expectSeedsPass(['zookeeper', 'transactions'], { seeds: 1, least })
   })
 
-  test("delivers every record of a share group within the group's rules", async () => {
+  test("delivers every record of a share group within the group's rules", { tags: 'long' }, async () => {
     const least = { acceptances: 2, redeliveries: 2, deadLetters: 2, loads: 2 }
     await expectSeedsPass(['queues'], { seeds: 1, least })
   })
 
-  test('delivers each due record of a schedule topic once, and no cancelled one', async () => {
+  test('delivers each due record of a schedule topic once, and no cancelled one', { tags: 'long' }, async () => {
     await expectSeedsPass(['schedules'], { seeds: 1, least: { deliveries: 1, replacements: 1, cancellations: 1 } })
   })
 })
@@ -82,11 +84,17 @@ test('a tiered topic keeps its records under a store that fails', { timeout }, a
   await expectSeedsPass(['tiered'], { seeds: 5, least, threadsEvery: 3 })
 })
 
-test('a mirror and every restore are a prefix of the source under random faults', { timeout }, async () => {
+test('a mirror and every restore are a prefix of the source under random faults', {
+  timeout,
+  tags: 'long',
+}, async () => {
   await expectSeedsPass(['copies'], { seeds: 1, least: { faults: 1, kills: 1, batches: 1, markers: 1, restores: 1 } })
 })
 
-test('a restore gives back whatever a job reported, or verify and the metrics say why not', { timeout }, async () => {
+test('a restore gives back whatever a job reported, or verify and the metrics say why not', {
+  timeout,
+  tags: 'long',
+}, async () => {
   const least = { reports: 1, restoredTopics: 1, deletedTopics: 1, kills: 1 }
   await expectSeedsPass(['backups'], { seeds: 2, least })
 })

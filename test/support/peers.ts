@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { describe, test } from 'vitest'
+import { describe, type SuiteOptions, test } from 'vitest'
 import { zooKeeperJars } from './zookeeper/real-ensemble.ts'
 
 /** A program of others that tests run Rookery against. `kafka-compiled`: Apache Kafka, for a Java program of the test's own. */
@@ -91,10 +91,15 @@ export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
 /**
  * A `describe` of tests that need `name`. Where it is missing they are skipped, or fail: see `skipOrFail`.
  */
-export function describeWithPeer(name: PeerName, title: string, body: (peer: Peer) => void): void {
+export function describeWithPeer(
+  name: PeerName,
+  title: string,
+  body: (peer: Peer) => void,
+  options: SuiteOptions = {},
+): void {
   const found = findPeer(name)
   if ('command' in found) {
-    describe(title, () => body(found))
+    describe(title, options, () => body(found))
     return
   }
   skipOrFail(title, `${found.missing} is not on this machine; \`${found.remedy}\` brings it`)

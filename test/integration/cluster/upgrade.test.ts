@@ -8,7 +8,10 @@ import { expectTieredUpgrade } from '../../support/tiered-upgrade.ts'
 const topic = 'orders'
 const partitionCount = 3
 
-test('a cluster of 01d13cab is upgraded node by node under load, and gets over a hung old node on the way', async () => {
+test('a cluster of 01d13cab is upgraded node by node under load, and gets over a hung old node on the way', {
+  tags: 'long',
+  timeout: 300_000,
+}, async () => {
   await using cluster = await ClusterProcesses.start({
     checkout: await releasedCheckout('01d13cab'),
     config: { 'min.insync.replicas': 2, 'offsets.topic.num.partitions': 1, 'group.initial.rebalance.delay.ms': 0 },
@@ -51,7 +54,7 @@ test('a cluster of 01d13cab is upgraded node by node under load, and gets over a
   await workload.untilAllProgress()
   await workload.stop()
   await workload.verify()
-}, 300_000)
+})
 
 test('a cluster of 2d1f5ea4 with a tiered topic is upgraded node by node under load', { timeout: 300_000 }, () =>
   expectTieredUpgrade({}),

@@ -153,7 +153,7 @@ async function goOn(simulation: Simulation, host: SimulatedHost, model: Model): 
   await simulation.run(checkRecovered(await simulation.run(openModelled(last, keys, model)), model))
 }
 
-describe.each(['crash', 'kill'] as const)('a %s at each call of a move', (ends) => {
+describe.each(['crash', 'kill'] as const)('a %s at each call of a move', { tags: 'long' }, (ends) => {
   test('leaves one whole log, which goes on', { timeout }, async () => {
     for (let call = 0; ; call++) {
       try {
@@ -240,7 +240,7 @@ describe('a log that is moved to and fro through crashes', () => {
   )
 })
 
-describe('the check notices', () => {
+describe('the check notices', { tags: 'long' }, () => {
   async function isCaught(mutate: (platform: Platform) => Platform): Promise<boolean> {
     for (let seed = 0; seed < 150; seed++) {
       try {
