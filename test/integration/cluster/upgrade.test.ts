@@ -9,7 +9,6 @@ const topic = 'orders'
 const partitionCount = 3
 
 test('a cluster of 01d13cab is upgraded node by node under load, and gets over a hung old node on the way', {
-  tags: 'long',
   timeout: 300_000,
 }, async () => {
   await using cluster = await ClusterProcesses.start({
@@ -56,6 +55,8 @@ test('a cluster of 01d13cab is upgraded node by node under load, and gets over a
   await workload.verify()
 })
 
-test('a cluster of 2d1f5ea4 with a tiered topic is upgraded node by node under load', { timeout: 300_000 }, () =>
-  expectTieredUpgrade({}),
+test(
+  'a cluster of 2d1f5ea4 with a tiered topic is upgraded node by node under load',
+  { timeout: 300_000, tags: 'long' },
+  () => expectTieredUpgrade({}),
 )
