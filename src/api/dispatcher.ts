@@ -15,6 +15,7 @@ import {
   Reader,
   type RequestHeader,
   readRequestHeader,
+  takesChecksum,
 } from '../protocol/index.ts'
 import { certificatePrincipal, unrestricted } from '../security/index.ts'
 import type { Fields } from './access.ts'
@@ -150,6 +151,9 @@ export class Dispatcher implements RequestHandler {
     let request: object
     try {
       header = readRequestHeader(reader)
+      if (takesChecksum(served.api.request, header.apiVersion))
+        session.frames.verify(frame, frame.length - reader.remaining)
+      if (session.frames.isInUse) header = { ...header, isChecked: true }
       request = decodeMessage(served.api.request, header.apiVersion, reader)
     } catch (error) {
       if (error instanceof MalformedRequestError) return refusal(header, messageOf(error))
@@ -241,7 +245,7 @@ function encode(served: ServedApi, header: RequestHeader, reply: Reply<MessageIn
 
 function encodeBody(served: ServedApi, header: RequestHeader, body: MessageInput<ApiMessage>, release?: () => void) {
   try {
-    const chunks = encodeResponse(served.api.response, header.apiVersion, header.correlationId, body)
+    const chunks = encodeResponse(served.api.response, header.apiVersion, header.correlationId, body, header.isChecked)
     return release === undefined ? { chunks } : { chunks, release }
   } catch (error) {
     release?.()

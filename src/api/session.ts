@@ -1,9 +1,11 @@
 import type { ConnectionFacts } from '../network/index.ts'
+import { FrameCheck } from '../protocol/index.ts'
 import { anonymous, type Principal } from '../security/index.ts'
 
 /** The state of one client connection that outlasts a request. */
 export class Session {
   readonly connection: ConnectionFacts
+  readonly frames = new FrameCheck()
   /** Set from the client certificate or the login, before any request reaches a handler. */
   principal: Principal = anonymous
   /** Monotonic time. Until then, answers report a throttle time and mute the connection. */

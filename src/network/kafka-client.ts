@@ -7,12 +7,14 @@ import {
   decodeMessage,
   ErrorCode,
   encodeRequest,
+  FrameCheck,
   type MessageInput,
   type MessageType,
   ownApis,
   Reader,
   readResponseHeader,
   type SaslCredentials,
+  takesChecksum,
 } from '../protocol/index.ts'
 import { logIn } from './client-authentication.ts'
 import { KafkaClientError } from './errors.ts'
@@ -44,7 +46,7 @@ export interface KafkaClientOptions {
   /** Replaces `timeoutMs` for connecting. */
   readonly connectTimeoutMs?: number
   readonly security?: ClientSecurity | undefined
-  /** The broker that the address should lead to. A cached DNS answer may lead to another. */
+  /** The broker that the address should lead to. A cached DNS answer may lead to another. With it, frames have checksums. */
   readonly expects?: { readonly clusterId: string; readonly nodeId: number } | undefined
   /** True if the caller will call `releaseFetched`. */
   readonly reusesMemory?: boolean
@@ -69,6 +71,7 @@ export class KafkaClient {
   readonly #socket: Socket
   readonly #memory: ReusedFrame | undefined
   readonly #reader: FrameReader
+  readonly #check = new FrameCheck()
   /** With `reusesMemory`: the last Fetch response, or the Replicate responses in use, oldest first. */
   readonly #recordFrames: Buffer[] = []
   /** Sent and not answered, oldest first. */
@@ -268,8 +271,16 @@ export class KafkaClient {
   #send<Request extends ApiMessage>(api: Api<Request>, version: number, body: MessageInput<Request>): number {
     const correlationId = this.#correlationId
     this.#correlationId = (correlationId + 1) & 0x7fffffff
-    const header = { correlationId, clientId: this.#options.clientId }
-    this.#socket.write(encodeRequest(api.request as ApiMessage, version, header, body as MessageInput<ApiMessage>))
+    const { clientId, expects } = this.#options
+    this.#socket.write(
+      encodeRequest(
+        api.request as ApiMessage,
+        version,
+        { correlationId, clientId },
+        body as MessageInput<ApiMessage>,
+        expects !== undefined,
+      ),
+    )
     return correlationId
   }
 
@@ -293,6 +304,8 @@ export class KafkaClient {
     if (answered !== correlationId) {
       throw new KafkaClientError(`Received a response to request ${answered}; expected ${correlationId}`)
     }
+    if (api !== apis.ApiVersions && takesChecksum(api.response, version))
+      this.#check.verify(frame, frame.length - reader.remaining)
     const response = decodeMessage(api.response, version, reader)
     if (this.#memory !== undefined && api === apis.Fetch) this.#recordFrames[0] = frame
     else if (this.#memory !== undefined && api === ownApis.Replicate) this.#recordFrames.push(frame)

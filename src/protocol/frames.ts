@@ -1,4 +1,5 @@
 import { type Api, apiByKey, apis } from './apis.ts'
+import { reserveChecksum, setChecksum, takesChecksum } from './frame-checksum.ts'
 import { encodeMessage, type Message } from './message.ts'
 import type { Reader } from './reader.ts'
 import type { Fields, InputOf } from './schema.ts'
@@ -12,13 +13,16 @@ import { Writer } from './writer.ts'
  *     response  int32 length | int32 correlation id | tags? | body
  *
  * `tags?` is there when the version is flexible. The client id is never in the compact form. An ApiVersions response
- * has no tags in its header at any version: its reader doesn't know yet which version it will get.
+ * has no tags in its header at any version: its reader doesn't know yet which version it will get. Brokers put a
+ * checksum into the tags (`isChecked`, `frame-checksum.ts`).
  */
 export interface RequestHeader {
   readonly apiKey: number
   readonly apiVersion: number
   readonly correlationId: number
   readonly clientId: string | null
+  /** The connection's frames have checksums. The reader of the frame sets it. */
+  readonly isChecked?: boolean
 }
 
 /**
@@ -50,6 +54,7 @@ export function encodeRequest<F extends Fields>(
   version: number,
   header: { readonly correlationId: number; readonly clientId: string | null },
   body: InputOf<F>,
+  isChecked = false,
 ): Buffer[] {
   const writer = new Writer()
   writer.startFrame()
@@ -57,9 +62,7 @@ export function encodeRequest<F extends Fields>(
   writer.int16(version)
   writer.int32(header.correlationId)
   writer.nullableString(header.clientId)
-  if (message.isFlexible(version)) writer.uvarint(0)
-  encodeMessage(message, version, body, writer)
-  return writer.finishFrame()
+  return finishFrame(writer, message, version, body, message.isFlexible(version), isChecked)
 }
 
 /** A response as it goes on the wire, length first. Large record data in `body` is referenced, not copied. */
@@ -68,13 +71,26 @@ export function encodeResponse<F extends Fields>(
   version: number,
   correlationId: number,
   body: InputOf<F>,
+  isChecked = false,
 ): Buffer[] {
   const writer = new Writer()
   writer.startFrame()
   writer.int32(correlationId)
-  if (hasTagsInResponseHeader(message, version)) writer.uvarint(0)
+  return finishFrame(writer, message, version, body, hasTagsInResponseHeader(message, version), isChecked)
+}
+
+function finishFrame<F extends Fields>(
+  writer: Writer,
+  message: Message<F> & { readonly apiKey: number },
+  version: number,
+  body: InputOf<F>,
+  hasTags: boolean,
+  isChecked: boolean,
+): Buffer[] {
+  const bodyPosition = isChecked && hasTags && takesChecksum(message, version) ? reserveChecksum(writer) : -1
+  if (hasTags && bodyPosition < 0) writer.uvarint(0)
   encodeMessage(message, version, body, writer)
-  return writer.finishFrame()
+  return bodyPosition < 0 ? writer.finishFrame() : setChecksum(writer.finishFrame(), bodyPosition)
 }
 
 function hasTagsInResponseHeader(message: Message & { readonly apiKey: number }, version: number): boolean {

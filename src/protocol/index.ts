@@ -7,7 +7,7 @@
  *                     `FetchRequest` is both the declaration and the type of what decoding it gives.
  * - `message.ts`      `decodeMessage`, `encodeMessage`; a codec is generated (compile.ts) for each (message, version)
  *                     when it is first used.
- * - `frames.ts`       request and response headers, whole frames.
+ * - `frames.ts`       request and response headers, whole frames. `frame-checksum.ts` guards those between brokers.
  * - `apis.ts`         every declared API by name and by key.
  * - `stored.ts`       messages in internal topics and in consumers' group metadata.
  * - `reader.ts`, `writer.ts`  primitive types, for formats that are no declared message.
@@ -70,6 +70,7 @@ export {
 } from './enums.ts'
 export { ErrorCode, type ErrorName, errorByCode, errorName, errors } from './errors.ts'
 export { BatchTooLargeError, CorruptBatchError, MalformedRequestError, UnsupportedFieldError } from './faults.ts'
+export { FrameCheck, takesChecksum } from './frame-checksum.ts'
 export { encodeRequest, encodeResponse, type RequestHeader, readRequestHeader, readResponseHeader } from './frames.ts'
 export { int64At, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
 export {

@@ -31,7 +31,7 @@ export class FetchSessionClient {
   #sessionId = 0
   #epoch = 0
   /** The leader's session state after the last request, and the number of the last request that wanted each partition. */
-  readonly #known = new PartitionMap<{ fetch: PartitionFetch; wantedIn: number; isDoubted: boolean }>()
+  readonly #known = new PartitionMap<{ fetch: PartitionFetch; wantedIn: number }>()
   #requestCount = 0
 
   /** The request that fetches all of `wanted`, each partition once. */
@@ -41,13 +41,10 @@ export class FetchSessionClient {
     const partitions: PartitionFetch[] = []
     for (const fetch of wanted) {
       const known = this.#known.get(fetch.topicId, fetch.partition)
-      if (known?.isDoubted || !isSame(fetch, known?.fetch)) {
+      if (!isSame(fetch, known?.fetch)) {
         partitions.push(fetch)
-        if (known === undefined) this.#known.set(fetch.topicId, fetch.partition, { fetch, wantedIn, isDoubted: false })
-        else {
-          known.fetch = fetch
-          known.isDoubted = false
-        }
+        if (known === undefined) this.#known.set(fetch.topicId, fetch.partition, { fetch, wantedIn })
+        else known.fetch = fetch
       }
       if (known !== undefined) known.wantedIn = wantedIn
     }
@@ -72,12 +69,6 @@ export class FetchSessionClient {
     this.#sessionId = sessionId
     this.#epoch = this.#epoch === maxFetchEpoch ? 1 : this.#epoch + 1
     return true
-  }
-
-  /** The next request names the partition even if it is unchanged. The leader may have kept a position that was damaged on its way. */
-  resend(topicId: Uuid, partition: number): void {
-    const known = this.#known.get(topicId, partition)
-    if (known !== undefined) known.isDoubted = true
   }
 
   /** Starts over, because the leader's session state is unknown. */

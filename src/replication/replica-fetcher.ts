@@ -213,8 +213,6 @@ export class ReplicaFetcher {
         const followed = this.#followed.get(topic, answer.partitionIndex)
         const offset = followed && this.#fetchOffsets.get(followed)
         if (offset === undefined || followed?.topicId !== topicId) continue
-        const isRefused = answer.errorCode !== ErrorCode.NONE || answer.divergingEpoch.epoch >= 0
-        if (isRefused) this.#session.resend(topicId, answer.partitionIndex)
         const work = this.#onAnswer(followed, answer, offset)
         if (work !== undefined) slow.push(work.catch((error: unknown) => this.#onPartitionFault(followed, error)))
       }
@@ -225,19 +223,7 @@ export class ReplicaFetcher {
   /** Appends synchronously. Returns a promise for any slower work that the next fetch waits for. */
   #onAnswer(followed: FollowedReplica, answer: PartitionAnswer, offset: Offset): Promise<void> | undefined {
     if (answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#onOutOfRange(followed, answer)
-    const { logStartOffset } = followed.partition.log
-    if (answer.errorCode !== ErrorCode.NONE || answer.logStartOffset <= logStartOffset) {
-      return this.#apply(followed, answer, offset)
-    }
-    const applied = this.#apply(followed, { ...answer, logStartOffset }, offset)
-    return applied ?? this.#confirmLogStart(followed, answer.logStartOffset)
-  }
-
-  /** Fetch has no checksum, so a log start deletes records only after the leader has given it twice. */
-  async #confirmLogStart(followed: FollowedReplica, logStartOffset: Offset): Promise<void> {
-    const confirmed = await this.#leaderOffset(followed, earliestTimestamp)
-    if (confirmed === undefined) followed.delay()
-    else await followed.followLogStart(Math.min(logStartOffset, confirmed))
+    return this.#apply(followed, answer, offset)
   }
 
   #apply(followed: FollowedReplica, answer: PartitionAnswer, offset: Offset): Promise<void> | undefined {

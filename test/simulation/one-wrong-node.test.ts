@@ -3,15 +3,10 @@ import { StorageError } from '../../src/log/index.ts'
 import { LocalLog } from '../../src/log/local-log.ts'
 import { LogRemover } from '../../src/log/removal/log-remover.ts'
 import { KafkaClient, type KafkaClientOptions } from '../../src/network/index.ts'
-import {
-  apis,
-  buildBatch,
-  ErrorCode,
-  type FetchResponse,
-  ownApis,
-  type ReplicateResponse,
-} from '../../src/protocol/index.ts'
+import { apis, buildBatch, ErrorCode, ownApis } from '../../src/protocol/index.ts'
+import { FollowedReplica } from '../../src/replication/followed-replica.ts'
 import type { Partition } from '../../src/replication/index.ts'
+import { Leadership } from '../../src/replication/leadership.ts'
 import { type QuietCluster, startQuietCluster } from './cluster/quiet-cluster.ts'
 import { replacing } from './cluster/replacing.ts'
 
@@ -53,6 +48,22 @@ function rewire(change: (options: KafkaClientOptions) => Partial<KafkaClientOpti
 /** No Kafka request passes between nodes 1 and 2. The quorum's links work. */
 function cutNodes1And2(): void {
   rewire(({ clientId, host }) => /^broker-(1(-fetcher)? n2|2(-fetcher)? n1)$/.test(`${clientId} ${host}`) && 'cut')
+}
+
+/** Flips bit 1 at `position` within the first `pattern` that one broker sends to another. */
+function flipOnce({ simulation }: Cluster, source: string, target: string, pattern: Buffer, position: number) {
+  const damage = { isDone: false }
+  simulation.network.tamper = (from, to, ports, data) => {
+    const at = from === source && to === target && ports.includes(9092) && !damage.isDone ? data.indexOf(pattern) : -1
+    if (at < 0) return
+    data[at + position]! ^= 2
+    damage.isDone = true
+  }
+  return damage
+}
+
+function int64s(...values: number[]): Buffer {
+  return Buffer.from(values.map((value) => value.toString(16).padStart(16, '0')).join(''), 'hex')
 }
 
 async function durationOf({ simulation }: Cluster, work: Promise<unknown>): Promise<number> {
@@ -125,30 +136,38 @@ describe.each([1, 0])('with replica.push.window=%i', (window) => {
       }),
   )
 
-  test('a log start that was damaged on the link deletes nothing', () =>
+  // A response has the offset or the high watermark, the high watermark or the last stable offset, and the log start in a row.
+  test.each([
+    ['log start', 22],
+    ['high watermark', window === 0 ? 6 : 14],
+  ])('a %s that was damaged on the link is not obeyed', (_field, position) =>
     withCluster(options, async (cluster) => {
       await cluster.createTopic('orders', 1, all)
       await cluster.fill(3)
-      let damagedCount = 0
-      const damage = (response: ReplicateResponse | FetchResponse) => {
-        const [first] = 'partitions' in response ? response.partitions : (response.responses[0]?.partitions ?? [])
-        if (first?.records?.length && damagedCount++ === 0) Object.assign(first, { logStartOffset: 256 })
-        return response
-      }
-      const damaging = replacing(KafkaClient, 'request', {
-        call: (request, args) =>
-          args[0] === ownApis.Replicate || args[0] === apis.Fetch
-            ? request(...args).then(damage as never)
-            : request(...args),
-      })
-      onTestFinished(damaging)
+      const responses = vi.spyOn(FollowedReplica.prototype, 'append')
       const removals = vi.spyOn(LocalLog.prototype, 'remove')
-      onTestFinished(() => removals.mockRestore())
-      // The requests that wait were sent before the damage began.
-      await cluster.sleep(600)
+      onTestFinished(() => [responses, removals].forEach((spy) => void spy.mockRestore()))
+      const damage = flipOnce(cluster, 'n1', 'n2', int64s(3, 3, 0), position)
       await cluster.fill(1)
-      expect(damagedCount).toBeGreaterThan(0)
+      expect(damage.isDone).toBe(true)
+      expect(responses.mock.calls.filter(([, highWatermark, start]) => highWatermark > 4 || start > 0)).toEqual([])
       expect(removals.mock.calls.filter(([{ offset }]) => offset > 0)).toEqual([])
+      expect(cluster.replicaOn(2).highWatermark).toBe(4)
+    }),
+  )
+
+  test("a follower's offset that was damaged on the link does not reach the leader", () =>
+    withCluster(options, async (cluster) => {
+      await cluster.createTopic('orders', 1, all)
+      await cluster.fill(2)
+      const fetches = vi.spyOn(Leadership.prototype, 'onFollowerFetch')
+      onTestFinished(() => fetches.mockRestore())
+      const damage = flipOnce(cluster, 'n2', 'n1', int64s(3), 7)
+      await cluster.fill(1)
+      expect(damage.isDone).toBe(true)
+      const offsets = fetches.mock.calls.flatMap(([{ replica, fetchOffset }]) => (replica === 2 ? [fetchOffset] : []))
+      expect(offsets).not.toContain(1)
+      expect(offsets).toContain(3)
     }))
 
   test('a follower whose name for the leader has led to another broker follows once the name is right', () => {

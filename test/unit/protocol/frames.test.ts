@@ -11,6 +11,7 @@ import {
   errorByCode,
   errorName,
   errors,
+  FrameCheck,
   HeartbeatRequest,
   HeartbeatResponse,
   MalformedRequestError,
@@ -86,4 +87,37 @@ test('errors are found by name and by code', () => {
 test('an API is named by its key', () => {
   expect(apiName(1)).toBe('Fetch')
   expect(apiName(999)).toBe('999')
+})
+
+test('a frame with a checksum is refused after any flipped bit', () => {
+  const records = Buffer.alloc(520, 7)
+  const responses = [
+    { partitions: [{ partitionIndex: 0, errorCode: 0, highWatermark: 9, abortedTransactions: null, records }] },
+  ]
+  const frame = Buffer.concat(
+    encodeResponse(apis.Fetch.response, 17, 1, { errorCode: 0, sessionId: 0, responses }, true),
+  ).subarray(4)
+  const check = new FrameCheck()
+  const read = (bytes: Buffer) => {
+    const reader = new Reader(bytes)
+    readResponseHeader(apis.Fetch, 17, reader)
+    check.verify(bytes, bytes.length - reader.remaining)
+    return decodeMessage(apis.Fetch.response, 17, reader)
+  }
+  expect(read(frame)).toMatchObject({ responses })
+  // Each bit of the fields, and a sample of the records.
+  for (let bit = 0; bit < 8 * frame.length; bit += frame[bit >> 3] === 7 ? 41 : 1) {
+    const damaged = Buffer.from(frame)
+    damaged[bit >> 3]! ^= 1 << (bit & 7)
+    expect(() => read(damaged), `bit ${bit}`).toThrow(MalformedRequestError)
+  }
+})
+
+test('frames without a checksum pass on a connection that has had none', () => {
+  const frame = Buffer.concat(
+    encodeRequest(HeartbeatRequest, 4, header, { groupId: 'g', generationId: 1, memberId: 'm' }),
+  ).subarray(4)
+  const check = new FrameCheck()
+  check.verify(frame, 13)
+  expect(check.isInUse).toBe(false)
 })

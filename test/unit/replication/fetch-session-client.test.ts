@@ -57,14 +57,3 @@ test('FetchSessionClient says everything each time to a leader that gives no ses
   expect(session.onAnswer(0, 0)).toBe(true)
   expect(session.next([asks(0, 5)])).toMatchObject({ sessionEpoch: 0, partitions: [asks(0, 5)] })
 })
-
-test('FetchSessionClient names an unchanged partition once more after resend()', () => {
-  const session = new FetchSessionClient()
-  const wanted = [asks(0, 5), asks(1, 7)]
-  session.next(wanted)
-  session.onAnswer(0, 42)
-  session.resend(topicId, 1)
-  expect(session.next(wanted).partitions).toEqual([asks(1, 7)])
-  session.onAnswer(0, 42)
-  expect(session.next(wanted).partitions).toEqual([])
-})
