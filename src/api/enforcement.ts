@@ -40,6 +40,23 @@ export function withEnforcement(served: ServedApi): ServedApi {
   return { ...served, handle }
 }
 
+/**
+ * True if `access` permits all of a request that another broker will handle. An unknown topic id is not permitted,
+ * because that broker may know it already.
+ */
+export function isPermittedWhole(access: Access, request: Fields, context: RequestContext): boolean {
+  const { list, each } = access
+  if (context.permissions === unrestricted) return true
+  if (deniedWhole(access, request, context) !== undefined) return false
+  if (list === undefined || each === undefined) return true
+  const { topics } = context.services.coordination.image
+  return elementsOf(request, list).every(
+    (element) =>
+      topicOf(element, (topicId) => topics.byId(topicId)?.name) !== undefined &&
+      deniedElement(list, each, element, context) === undefined,
+  )
+}
+
 /** The type of the resource that fails the whole request, if any. The order is Kafka's. */
 function deniedWhole(access: Access, request: Fields, { permissions }: RequestContext): ResourceType | undefined {
   const { cluster, transactionalId, group, list } = access

@@ -1,39 +1,35 @@
 import type { BrokerId } from '../../base/index.ts'
 import { KafkaClientError } from '../../network/index.ts'
-import {
-  type Api,
-  apis,
-  decodeVersioned,
-  ErrorCode,
-  encodeVersioned,
-  MalformedRequestError,
-  ownApis,
-} from '../../protocol/index.ts'
-import { unrestricted } from '../../security/index.ts'
-import { type Fields, topicOf } from '../access.ts'
-import { defineApi, type RequestContext } from '../api.ts'
+import { decodeVersioned, ErrorCode, encodeVersioned, MalformedRequestError, ownApis } from '../../protocol/index.ts'
+import { defineApi, type ServedApi } from '../api.ts'
+import { isPermittedWhole } from '../enforcement.ts'
+import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
+import { apiVersions } from './api-versions.ts'
+import { endTxn } from './end-txn.ts'
+import { initProducerId } from './init-producer-id.ts'
+import { listOffsets } from './list-offsets.ts'
+import { produce } from './produce.ts'
+import { shareGroupStateApis } from './share-group-state.ts'
+import { writeTxnMarkers } from './write-txn-markers.ts'
 
 /** The APIs that brokers send to each other, apart from replication. */
-const relayed: readonly Api[] = [
-  apis.ApiVersions,
-  apis.Produce,
-  apis.ListOffsets,
-  apis.InitProducerId,
-  apis.AddPartitionsToTxn,
-  apis.EndTxn,
-  apis.WriteTxnMarkers,
-  apis.InitializeShareGroupState,
-  apis.ReadShareGroupState,
-  apis.WriteShareGroupState,
-  apis.DeleteShareGroupState,
-  apis.ReadShareGroupStateSummary,
+const relayed: readonly Pick<ServedApi, 'api' | 'versions' | 'access'>[] = [
+  apiVersions(() => []),
+  produce,
+  listOffsets,
+  initProducerId,
+  // The earlier versions are for clients, and only their handler checks the permissions.
+  { ...addPartitionsToTxn, versions: { ...addPartitionsToTxn.versions, min: 4 } },
+  endTxn,
+  writeTxnMarkers,
+  ...shareGroupStateApis,
 ]
 
 /**
  * Relay, 0: Rookery's own API, which passes a broker's request on to another broker. ApiVersions does not list it.
  *
  * The request goes on with this broker's login, and over its direct link, so it is never relayed twice. The
- * sender's own permission to write is checked here: the users of backups and mirrors have ClusterAction too.
+ * sender's own permissions are checked here: the users of backups and mirrors have ClusterAction too.
  */
 export const relay = defineApi({
   api: ownApis.Relay,
@@ -43,12 +39,14 @@ export const relay = defineApi({
   brief: true,
   async handle({ targetId, apiKey, request }, context) {
     const { services } = context
-    const api = relayed.find(({ key }) => key === apiKey)
-    if (api === undefined || services.askBroker === undefined) return { body: failure(ErrorCode.INVALID_REQUEST) }
+    const served = relayed.find(({ api }) => api.key === apiKey)
+    if (served === undefined || services.askBroker === undefined) return { body: failure(ErrorCode.INVALID_REQUEST) }
+    const { api, versions, access } = served
     try {
       const body = decodeVersioned(api.request, request)
-      if (!mayWrite(body, context)) return { body: failure(ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
       const version = request.readInt16BE(0)
+      if (version < versions.min) return { body: failure(ErrorCode.INVALID_REQUEST) }
+      if (!isPermittedWhole(access, body, context)) return { body: failure(ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
       const response = await services.askBroker(targetId as BrokerId, api, version, body)
       return { body: { errorCode: ErrorCode.NONE, response: encodeVersioned(api.response, version, response) } }
     } catch (error) {
@@ -59,17 +57,6 @@ export const relay = defineApi({
   },
   errorResponse: (_request, errorCode) => failure(errorCode),
 })
-
-/** An unknown topic id is refused, because the target may know it already. */
-function mayWrite({ transactionalId, topicData = [] }: Fields, { permissions, services }: RequestContext): boolean {
-  if (permissions === unrestricted) return true
-  if (typeof transactionalId === 'string' && !permissions.authorize('write', 'transactionalId', transactionalId))
-    return false
-  return (topicData as readonly unknown[]).every((element) => {
-    const topic = topicOf(element, (topicId) => services.coordination.image.topics.byId(topicId)?.name)
-    return topic !== undefined && permissions.authorize('write', 'topic', topic)
-  })
-}
 
 function failure(errorCode: ErrorCode) {
   return { errorCode, response: Buffer.alloc(0) }
