@@ -83,8 +83,24 @@ describeWithPeer('kafka', 'Rookery answers as Apache Kafka does', (peer) => {
   test.each(scenarios)('$title', async ({ title, scenario, prefix }) => {
     ran++
     const [theirs, ours] = await Promise.all(pair.ports.map((port) => run(scenario, port, prefix)))
-    compare(title, theirs!, ours!)
+    compare(title, await settled(title, scenario, prefix, theirs!, ours!), ours!)
   })
+
+  /**
+   * Kafka's parts learn of a change one after the other: its group coordinator may not know a topic that is served
+   * already. So Kafka runs a scenario again if the responses differ. Rookery gets no second run.
+   */
+  async function settled(title: string, scenario: Scenario, prefix: string, theirs: Run, ours: Run): Promise<Run> {
+    const agrees = ({ exchanges }: Run) =>
+      differencesOf(title, exchanges, ours.exchanges).every((each) => entryFor(each) !== undefined)
+    if (agrees(theirs)) return theirs
+    const otherPrefix = prefix.replace('o', 'p')
+    const again = await run(scenario, pair.kafka.port, otherPrefix)
+    const renamed = { ...again, exchanges: replacedIn(again.exchanges, otherPrefix, prefix) }
+    if (!agrees(renamed)) return theirs
+    process.stdout.write(`Kafka responded differently in its second run of "${title}"\n`)
+    return renamed
+  }
 
   describe('to clients', () => compareClients(() => pair))
 
@@ -125,12 +141,26 @@ describeWithPeer('kafka', 'Rookery answers as Apache Kafka does', (peer) => {
   }
 
   function isAccepted(difference: Difference): boolean {
-    const entry = acceptedDifferences.find(({ covers }) => covers(difference))
+    const entry = entryFor(difference)
     if (entry === undefined) return false
     accepted.set(entry, (accepted.get(entry) ?? 0) + 1)
     return true
   }
 })
+
+function entryFor(difference: Difference) {
+  return acceptedDifferences.find(({ covers }) => covers(difference))
+}
+
+/** A copy of `value` with `from` replaced in all its strings. */
+function replacedIn<T>(value: T, from: string, to: string): T {
+  if (typeof value === 'string') return value.replaceAll(from, to) as T
+  if (Array.isArray(value)) return value.map((each) => replacedIn(each, from, to)) as T
+  if (value?.constructor !== Object) return value
+  return Object.fromEntries(
+    Object.entries(value as object).map(([key, each]) => [key, replacedIn(each, from, to)]),
+  ) as T
+}
 
 /** Success is answered unless the table says why it can't be. */
 function expectedOf({ reached, unreachable }: DocumentedErrors): ErrorName[] {
