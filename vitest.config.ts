@@ -21,7 +21,9 @@ function project(name: string, include: string[], isolate = true): TestProjectIn
   const patience = { testTimeout: 120_000, hookTimeout: 120_000, expect: { poll: { timeout: 60_000 } } }
   const globalSetup = /^(quick|simulation)/.test(name) ? [] : ['test/support/built-program.ts']
   const tags = [{ name: 'long', description: 'Runs in `npm run test:long`, and not in `.ci/run`' }]
-  return { test: { name, include, isolate, setupFiles, globalSetup, tags, pool: 'forks', ...patience } }
+  // Vite's module runner reads every import through a getter, which costs a simulation a quarter of its time.
+  const experimental = name === 'simulation' ? { viteModuleRunner: false, nodeLoader: false } : {}
+  return { test: { name, include, isolate, setupFiles, globalSetup, tags, experimental, pool: 'forks', ...patience } }
 }
 
 const { quick, ...slowTiers } = tiers

@@ -21,7 +21,12 @@ export const tiers = {
   },
   simulation: {
     directories: ['simulation'],
-    files: ['unit/log/{crash,*-crash,moves,move-faults,producer-histories}', 'unit/controller/cluster-invariants'],
+    files: [
+      'smoke/simulated-features',
+      'unit/log/{crash,*-crash,moves,move-faults,producer-histories}',
+      'unit/controller/cluster-invariants',
+      'unit/group/many-groups',
+    ],
   },
   integration: {
     directories: ['integration', 'conformance'],

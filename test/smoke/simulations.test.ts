@@ -1,16 +1,9 @@
-// One seed of each simulation. The simulation tier runs many, and checks that the checkers find planted bugs.
+// One seed of each basic simulation. The simulation tier runs many, and checks that the checkers find planted bugs.
 import { expect, test } from 'vitest'
 import { runCluster } from '../simulation/cluster/run.ts'
-import { runBackups } from '../simulation/copies/backup-run.ts'
-import { runCopies } from '../simulation/copies/run.ts'
 import { runJournal } from '../simulation/journal/run.ts'
 import { runNode } from '../simulation/node/run.ts'
 import { Simulator } from '../simulation/raft-core/simulator.ts'
-import { runSchedules } from '../simulation/schedules/run.ts'
-import { runQueue } from '../simulation/share/run.ts'
-
-/** Two faults, and few clients beside those that a test adds. */
-const short = { seed: 1, scenario: { rounds: 2, consumerCount: 1, memberCount: 0, hasChurn: false } }
 
 test('simulated Raft cores stay safe under faults', () => {
   expect(new Simulator(1).run(5000).committed).toBeGreaterThan(0)
@@ -26,33 +19,4 @@ test('a simulated journal keeps acknowledged records through a crash', async () 
 
 test('a simulated cluster keeps acknowledged records under faults', async () => {
   expect((await runCluster({ seed: 1 })).acked).toBeGreaterThan(0)
-})
-
-test('a simulated cluster keeps transactions atomic under faults, also in a compacted topic', async () => {
-  const result = await runCluster({ ...short, transactions: true, compaction: true })
-  expect(result.transactionsCommitted).toBeGreaterThan(0)
-})
-
-test('a simulated group of the consumer protocol gives each partition one owner under faults', async () => {
-  expect((await runCluster({ ...short, consumerGroups: true })).handovers).toBeGreaterThan(0)
-})
-
-test('a simulated cluster in ZooKeeper mode keeps acknowledged records under faults', async () => {
-  expect((await runCluster({ ...short, zookeeper: true })).acked).toBeGreaterThan(0)
-})
-
-test('a simulated share group delivers every record under faults', async () => {
-  expect((await runQueue(short)).acceptances).toBeGreaterThan(0)
-})
-
-test('a simulated schedule topic delivers each due record once under faults', async () => {
-  expect((await runSchedules(short)).deliveries).toBeGreaterThan(0)
-})
-
-test('a simulated mirror and every restore are a prefix of the source under faults', async () => {
-  expect((await runCopies(1)).batches).toBeGreaterThan(0)
-})
-
-test('a simulated restore gives back what a backup job reported', async () => {
-  expect((await runBackups(1)).restoredTopics).toBeGreaterThan(0)
 })
