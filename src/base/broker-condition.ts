@@ -7,6 +7,8 @@ export const brokerConditionKinds = [
   'wrong-clock',
   'wrong-store',
   'diverged-node',
+  'different-retention',
+  'held-retention',
 ] as const
 
 export interface BrokerCondition {

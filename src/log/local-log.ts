@@ -421,7 +421,7 @@ export class LocalLog implements PartitionLog {
     return this.#listener?.followsLogStart === true && this.isOnline
   }
 
-  hasExpiredBelow(offset: Offset): Promise<boolean> {
+  hasExpiredBelow(offset: Offset): Promise<boolean | undefined> {
     const { clock } = this.#environment.platform
     // This check deletes nothing. Before the clock is confirmed, followers would copy whole logs for nothing.
     return hasExpiredBelow(this, offset, trustedNow(clock) || clock.now())

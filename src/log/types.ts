@@ -189,8 +189,11 @@ export interface PartitionLog {
    * during a divergence or a start-over. Throws `StorageError`.
    */
   remove(removal: LogRemoval): Promise<boolean>
-  /** True if the log has no record below `offset` that its retention settings keep. Throws `StorageError`. */
-  hasExpiredBelow(offset: Offset): Promise<boolean>
+  /**
+   * True if the log has no record below `offset` that its retention settings or a share group keep. Undefined while that
+   * depends on a group that is unknown. Throws `StorageError` and `RemoteStorageError`.
+   */
+  hasExpiredBelow(offset: Offset): Promise<boolean | undefined>
   /**
    * Appends the first batches of a leader whose log starts inside a batch, as after DeleteRecords. This log must be
    * empty with the same start offset, which it keeps. Nothing else is appended until it resolves. Rejects with
@@ -210,6 +213,8 @@ export interface PartitionLog {
 interface RetentionHold {
   readonly offset: Offset
   readonly extensionMs: number
+  /** A coordinator has not answered, so all records are held. */
+  readonly isGuess?: boolean
 }
 
 /** Gives the hold of a partition, if it has one. Never rejects. */

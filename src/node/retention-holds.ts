@@ -1,7 +1,7 @@
-import { type Offset, partitionName } from '../base/index.ts'
+import { type BrokerCondition, type Offset, partitionName } from '../base/index.ts'
 import { shareStateTopic } from '../config/index.ts'
 import type { RetentionHolds } from '../log/index.ts'
-import type { MetadataImage } from '../metadata/index.ts'
+import { type MetadataImage, noLeader } from '../metadata/index.ts'
 import type { Clock } from '../platform/index.ts'
 import type { ShareService } from '../share/index.ts'
 
@@ -36,7 +36,16 @@ export function retentionHoldsOf({ image, clock, shareStarts, extensionMs }: Hol
     }
     return known.offsets.then((offsets) => {
       const offset = offsets === undefined ? 0 : offsets.get(partitionName(topicId, partition))
-      return offset === undefined ? undefined : { offset, extensionMs }
+      return offset === undefined ? undefined : { offset, extensionMs, isGuess: offsets === undefined }
     })
   }
+}
+
+/** Names the cause of a hold on all records that does not pass by itself. */
+export function heldRetention(image: MetadataImage, extensionMs: number): BrokerCondition[] {
+  const partitions = extensionMs === 0 ? undefined : image.topics.byName(shareStateTopic)?.partitions
+  const leaderless = partitions?.find(({ leader }) => leader === noLeader)
+  if (leaderless === undefined) return []
+  const message = `Retention by time waits in all topics, because ${partitionName(shareStateTopic, leaderless.partition)} has no leader`
+  return [{ kind: 'held-retention', message, isCritical: false }]
 }

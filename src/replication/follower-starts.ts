@@ -6,6 +6,7 @@ import type { PartitionLog } from '../log/index.ts'
  *
  * Mostly the records between the two have expired: an earlier leader moved its start just before it died, or the replica ran its own
  * retention, on a full disk or in an older release. Then the follower lacks nothing. Otherwise it has to copy the log again.
+ * That holds for a tiered log too: as a leader, the follower would delete the uploaded records below its start.
  */
 export class FollowerStarts {
   readonly #log: PartitionLog
@@ -28,10 +29,8 @@ export class FollowerStarts {
 
   /** Undefined while the log is being checked. `onChecked` follows then. */
   isComplete(replica: BrokerId): boolean | undefined {
-    const { logStartOffset, localStartOffset } = this.#log
     const start = this.#starts.get(replica) ?? 0
-    // The store has the first records of a tiered log for all replicas.
-    if (start <= Math.max(logStartOffset, this.#expiredBelow) || localStartOffset > logStartOffset) return true
+    if (start <= Math.max(this.#log.logStartOffset, this.#expiredBelow)) return true
     if (start >= this.#neededBelow) return false
     if (!this.#isChecking) void this.#check(start)
     return undefined
@@ -45,7 +44,7 @@ export class FollowerStarts {
 
   async #check(offset: Offset): Promise<void> {
     this.#isChecking = true
-    // The log reports its own faults, and the follower's next request tries again.
+    // The log and the store report their own faults. Without a result, the follower's next request tries again.
     const hasExpired = await this.#log.hasExpiredBelow(offset).catch(() => undefined)
     this.#isChecking = false
     if (hasExpired === undefined) return

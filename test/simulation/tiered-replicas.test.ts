@@ -1,11 +1,12 @@
 /** The replicas of a tiered topic in a simulated cluster: reads, ListOffsets, and logs that start from the store. */
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { type Deferred, deferred } from '../../src/base/index.ts'
 import type { KafkaClient } from '../../src/network/index.ts'
 // A node imports this on demand, which virtual time would not wait for.
 import '../../src/node/tiering/thread-tiering.ts'
 import { type ObjectStore, ObjectStoreError, type Platform } from '../../src/platform/index.ts'
 import { apis, BatchView, buildBatch, ErrorCode, resourceTypes } from '../../src/protocol/index.ts'
+import { ReplicaRepairs } from '../../src/replication/index.ts'
 import { SessionConsumer, startQuietCluster } from './cluster/quiet-cluster.ts'
 import { faultyStore, type Objects } from './copies/faulty-store.ts'
 
@@ -285,14 +286,10 @@ describe.each([
   })
 })
 
-test.each([
-  ['follows', 1],
-  ['leads', 2],
-])(
-  'switching tiering off keeps the records on the disks, also if a replica that began at a state %s',
-  async (_, leaderId) => {
-    await withCluster({ settings: ['remote.log.copy.interval.ms=1'] }, async (cluster) => {
-      const { objects, createTopic, write, until, untilInSync, segmentsOf, kill, on, sleep } = cluster
+describe('switching tiering off keeps the records on the disks, also if a replica that began at a state', () => {
+  const withShortReplica = (work: (cluster: Cluster) => Promise<void>) =>
+    withCluster({ settings: ['remote.log.copy.interval.ms=1'] }, async (cluster) => {
+      const { objects, createTopic, write, until, untilInSync, segmentsOf, kill, sleep } = cluster
       await createTopic('orders', 1, [1, 2], tiered)
       await write(7)
       await until(() => [...objects.keys()].some((key) => /0*6-\d+\.state$/.test(key)))
@@ -300,25 +297,58 @@ test.each([
       await untilInSync(1)
       await cluster.startWithoutLog(2)
       await untilInSync(2)
-      if (leaderId === 2) {
-        kill(1)
-        await untilInSync(1, 2)
-        await cluster.start(1)
-        await untilInSync(2, 2)
-      }
-      expect([(await cluster.metadata(2)).leaderId, segmentsOf(2)]).toEqual([leaderId, [6]])
-      const off = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
-      const configs = Object.entries(off).map(([name, value]) => ({ name, value, configOperation: 0 }))
-      const resources = [{ resourceType: resourceTypes.topic, resourceName: 'orders', configs }]
-      await on(3, (client) => client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false }))
+      expect(segmentsOf(2)).toEqual([6])
+      await work(cluster)
       await sleep(10_000)
       await untilInSync(2)
       kill(1)
       await untilInSync(1, 2)
-      expect([segmentsOf(2)[0], await cluster.readAll(2)]).toEqual([0, upTo(7)])
+      await until(async () => (await cluster.list(places.latest, 2)).errorCode === ErrorCode.NONE)
+      expect(await cluster.readAll(2)).toEqual(upTo(7))
     })
-  },
-)
+  const off = { 'remote.storage.enable': 'false', 'remote.log.delete.on.disable': 'true' }
+
+  async function alter({ on }: Cluster, changes: Record<string, string>): Promise<void> {
+    const configs = Object.entries(changes).map(([name, value]) => ({ name, value, configOperation: 0 }))
+    const resources = [{ resourceType: resourceTypes.topic, resourceName: 'orders', configs }]
+    const { responses } = await on(3, (client) =>
+      client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false }),
+    )
+    expect(responses[0]!.errorCode).toBe(ErrorCode.NONE)
+  }
+
+  test('follows', () => withShortReplica((cluster) => alter(cluster, off)))
+
+  test.each([
+    ['leads', [off]],
+    ['leads, and tiering is switched on again at once', [off, tiered]],
+  ])('%s', (_, changes) =>
+    withShortReplica(async (cluster) => {
+      cluster.kill(1)
+      await cluster.untilInSync(1, 2)
+      await cluster.start(1)
+      await cluster.untilInSync(2, 2)
+      expect((await cluster.metadata(2)).leaderId).toBe(2)
+      // The leader's report arrives after the last change.
+      const reports = vi.spyOn(ReplicaRepairs.prototype, 'onChange').mockImplementation(() => {})
+      for (const each of changes) await alter(cluster, each)
+      await cluster.sleep(200)
+      const [repairs, calls] = [[...reports.mock.contexts], [...reports.mock.calls]]
+      reports.mockRestore()
+      for (const [index, call] of calls.entries()) (repairs[index] as ReplicaRepairs).onChange(...call)
+    }),
+  )
+
+  test('is down until tiering is on again, and the leader has removed uploaded segments', () =>
+    withShortReplica(async (cluster) => {
+      cluster.kill(2)
+      await cluster.untilInSync(1)
+      await alter(cluster, off)
+      await alter(cluster, { ...tiered, 'local.retention.bytes': '1000000' })
+      await cluster.untilLocalStart(3, [1])
+      await cluster.start(2)
+    }))
+})
 
 test('a follower that starts at a state does not start over at a gap in the offsets', async () => {
   await withCluster({}, async (cluster) => {

@@ -21,6 +21,8 @@ const advice: Readonly<Record<string, string>> = {
   'wrong-clock': 'Synchronize the clocks of all nodes (NTP)',
   'wrong-store': 'Check its remote.log.storage.url, and that a shared directory is mounted',
   'diverged-node': 'Replace that node as a dead machine, with empty data directories',
+  'different-retention': 'Give all brokers the same log.retention.* settings',
+  'held-retention': 'Start a broker that has this partition. Until then, disks fill up',
 } satisfies Record<BrokerCondition['kind'], string>
 
 /** Asks every registered broker, fenced ones too. Leaves out those that don't respond. Kafka reports no conditions. */

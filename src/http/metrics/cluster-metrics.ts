@@ -119,7 +119,7 @@ export const clusterMetrics: Sections = {
   Failover: [
     gauge(
       'rookery_broker_condition',
-      '1 while the broker has this condition: cut-off, stalled-disk, unreachable, slow-follower, wrong-clock, wrong-store or diverged-node.',
+      '1 while the broker has this condition, such as cut-off, stalled-disk or wrong-clock.',
       conditions,
     ),
     counter(

@@ -121,12 +121,12 @@ export async function countExpired(
   return count
 }
 
-interface SearchedLog extends RetainedLog, Pick<PartitionLog, 'read' | 'offsetForTimestamp'> {
+interface SearchedLog extends RetainedLog, Pick<PartitionLog, 'read' | 'offsetForTimestamp' | 'retentionHold'> {
   withFiles<T>(work: (store: SegmentStore) => Promise<T>): Promise<T>
 }
 
 /** See `PartitionLog.hasExpiredBelow`. It goes by records, because the segments of two replicas end at different offsets. */
-export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: number): Promise<boolean> {
+export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: number): Promise<boolean | undefined> {
   const { cleanupPolicy, retentionMs, retentionBytes } = log.config
   const endOffset = Math.min(offset, log.logEndOffset)
   const first = await log.read({ fetchOffset: log.logStartOffset, endOffset, maxBytes: 1, minOneBatch: true })
@@ -140,7 +140,12 @@ export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: n
   )
     return true
   if (!Number.isFinite(retentionMs)) return false
-  return (await log.offsetForTimestamp(Math.max(0, nowMs - retentionMs), endOffset)) === undefined
+  const isOlderThan = async (ageMs: number) =>
+    (await log.offsetForTimestamp(Math.max(0, nowMs - ageMs), endOffset)) === undefined
+  if (!(await isOlderThan(retentionMs))) return false
+  const hold = await log.retentionHold()
+  if (hold === undefined || hold.offset >= endOffset || (await isOlderThan(retentionMs + hold.extensionMs))) return true
+  return hold.isGuess === true ? undefined : false
 }
 
 /** The size of the log from `offset` on, plus at most one index interval. The caller holds the log's mutex. */

@@ -32,7 +32,7 @@ export interface PartitionTiering {
   /** A search of `startAtState` that is under way leaves the log as it is. */
   cancelStart(): void
   /**
-   * Tiering was switched off. Calls `onEnded` when the log may start at its local start, which may be at once. Until then the
+   * Tiering was switched off, and may be on again. Calls `onEnded` when the log may start at its local start, which may be at once. Until then the
    * replica keeps its log start, and uploads nothing. Later calls do nothing.
    */
   end(onEnded: () => void): void

@@ -36,8 +36,8 @@ export class TieredReplicas {
     const { remoteStorageEnable, tieringGeneration } = hosted.config
     const { tiered } = partition
     const replace = () => this.#replace(partition, hosted, applyRole)
-    if (tiered === undefined || tiered.generation !== tieringGeneration) replace()
-    else if (remoteStorageEnable) tiered.remote.wake()
+    if (tiered === undefined) replace()
+    else if (remoteStorageEnable && tiered.generation === tieringGeneration) tiered.remote.wake()
     else tiered.end(replace)
   }
 

@@ -97,3 +97,18 @@ test("a leader whose clock is not confirmed yet sees that a follower's missing r
   expect(logs[0]!.logStartOffset).toBe(0)
   expect(await simulation.run(logs[0]!.hasExpiredBelow(4))).toBe(true)
 })
+
+test('records that a share group holds have not expired, and while the hold is a guess that is unknown', async () => {
+  const { simulation, platform, manager, logs } = await filledLogs(1, {})
+  const hasExpired = (offset: number, extensionMs: number, isGuess = false) => {
+    manager.setRetentionHolds(async () => ({ offset, extensionMs, isGuess }))
+    return simulation.run(logs[0]!.hasExpiredBelow(4))
+  }
+  const longMs = platform.clock.now()
+  expect([await hasExpired(3, longMs), await hasExpired(4, longMs), await hasExpired(3, 1)]).toEqual([
+    false,
+    true,
+    true,
+  ])
+  expect([await hasExpired(0, longMs, true), await hasExpired(0, 1, true)]).toEqual([undefined, true])
+})
