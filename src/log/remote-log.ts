@@ -1,7 +1,7 @@
 import type { Offset } from '../base/index.ts'
 import type { EpochEntry } from './epoch-cache.ts'
 import type { ReadOptions, ReadResult, TimestampAndOffset } from './read-types.ts'
-import type { Restore, StartOver } from './removal/removal.ts'
+import type { Restore, StartOver, StoreExpiry } from './removal/removal.ts'
 
 /** The records are being downloaded. */
 export interface PendingRead {
@@ -62,6 +62,8 @@ export interface TierableLog {
    * or if the uploaded records before them are not known to have expired. Throws `StorageError`.
    */
   expiredOffset(nowMs: number): Promise<Offset>
+  /** True if these uploaded records may be deleted now. See `removal/removal.ts`. */
+  admitExpiry(removal: StoreExpiry): boolean
   /** The leader epochs from the log start on, oldest first. */
   leaderEpochs(): readonly EpochEntry[]
   /** The state at the last segment start that is above `after` and at most `atMost`; undefined without one. */

@@ -103,11 +103,16 @@ export class Catalog {
     return covered < localStartOffset ? [...holes, { startOffset: covered, endOffset: localStartOffset }] : holes
   }
 
+  /** The unchecked slices, also those that do not count. */
+  firstListedSlices(): SliceObject[] {
+    return [...this.#unchecked.values()]
+  }
+
   /** The unchecked slices that count and can be compared with the log, by first offset. */
   uncheckedSlices(): SliceObject[] {
     if (this.#unchecked.size === 0) return []
     this.#currentExtents()
-    const slices = [...this.#unchecked.values()].filter((slice) => this.#counts(slice) && this.isComparable(slice))
+    const slices = this.firstListedSlices().filter((slice) => this.#counts(slice) && this.isComparable(slice))
     return slices.sort((a, b) => a.firstOffset - b.firstOffset)
   }
 

@@ -20,6 +20,8 @@ export interface TieredEnvironment {
   /** `tiered/<cluster id>` */
   readonly root: string
   readonly marker: StoreMarker
+  /** The monotonic time of this thread's start. The broker has since read all metadata that is older. */
+  readonly startedMs: number
   readonly settings: TieredSettings
   readonly sliceBytes: number
   readonly blockBytes: number

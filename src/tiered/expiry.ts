@@ -70,6 +70,7 @@ export class Expiry {
 
   async #deleteBelow(limit: Offset): Promise<boolean> {
     const { store, marker } = this.#environment
+    const { log, lowWatermark } = this.#replica
     const catalog = this.#catalog
     if (!this.#replica.isLeader || limit <= 0) return false
     const slices = this.#slicesBelow(limit).sort((a, b) => a.endOffset - b.endOffset)
@@ -81,6 +82,8 @@ export class Expiry {
     const expired: PartitionObject[] = [...states, ...slices, ...marks, ...starts]
     if (expired.length === 0) return false
     await marker.check()
+    if (slices.length > 0 && !log.tiering.admitExpiry({ cause: 'store-expiry', offset: deletedEnd, lowWatermark }))
+      return false
     if (deletedEnd > markedOffset) {
       const start = { kind: 'start', offset: deletedEnd } as const
       await this.#counted(() => store.put(catalog.keys.keyOf(start), []))

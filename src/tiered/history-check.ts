@@ -1,4 +1,5 @@
 import type { Offset } from '../base/index.ts'
+import { trustedNow } from '../platform/index.ts'
 import { BatchView } from '../protocol/index.ts'
 import type { Catalog } from './catalog.ts'
 import type { TieredEnvironment } from './environment.ts'
@@ -17,6 +18,8 @@ const maxChecksInARow = 64
  *
  * Only the slices of a replica's first listing can be that old. Each is compared with the log before a segment goes. The leader
  * marks one that differs, and then it counts for no replica. A follower keeps its segments until then.
+ *
+ * The leader also marks the slices of epochs that have not begun. An unclean election could later take them for lost records.
  */
 export class HistoryCheck {
   readonly #environment: TieredEnvironment
@@ -36,6 +39,7 @@ export class HistoryCheck {
   async run(endOffset: Offset): Promise<boolean> {
     const replica = this.#replica
     const { isLeader, leaderEpoch, log } = replica
+    if (isLeader) for (const slice of this.#slicesOfLaterEpochs()) await this.#abandon(slice)
     const isOfOwnEpoch = (slice: SliceObject) => isLeader && slice.leaderEpoch === leaderEpoch
     const due = this.#catalog.uncheckedSlices().filter((slice) => slice.firstOffset < endOffset || isOfOwnEpoch(slice))
     for (const slice of due.slice(0, maxChecksInARow)) {
@@ -46,6 +50,15 @@ export class HistoryCheck {
       else return false
     }
     return due.length > maxChecksInARow
+  }
+
+  /** A leader may have been replaced without knowing it, but not by one that uploaded before this broker started. */
+  #slicesOfLaterEpochs(): SliceObject[] {
+    const { platform, startedMs } = this.#environment
+    const { leaderEpoch } = this.#replica
+    const startMs = trustedNow(platform.clock) - (platform.clock.monotonic() - startedMs)
+    const later = this.#catalog.firstListedSlices().filter((slice) => slice.leaderEpoch > leaderEpoch)
+    return later.filter((slice) => slice.modifiedMs < startMs && !this.#catalog.isAbandoned(slice))
   }
 
   /** Undefined if the log no longer has the batch to compare. */

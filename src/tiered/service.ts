@@ -45,6 +45,7 @@ export interface TieredLog
     | 'stateAtSegmentStart'
     | 'bytesFrom'
     | 'expiredOffset'
+    | 'admitExpiry'
   >
 }
 

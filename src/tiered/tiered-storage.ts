@@ -36,6 +36,7 @@ export function createTieredStorage(options: TieredStorageOptions): TieredStorag
     store,
     root,
     marker,
+    startedMs: platform.clock.monotonic(),
     tables: new DownloadCache(platform, cacheBytes / 8),
     blocks: new DownloadCache(platform, cacheBytes - cacheBytes / 8),
     uploads: new Slots(2),

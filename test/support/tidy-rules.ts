@@ -222,11 +222,17 @@ const guardedCalls: readonly (readonly [advice: string, pattern: RegExp, allowed
     // The others remove copies: those of a move, and saved records that the log has again.
     /^src\/log\/(?:removal\/|directory\/(?:log-directory|loader|moving\/)|integrity\/cut-records)/,
   ],
+  [
+    'deletes from the tiered store; that belongs in tiered/expiry.ts, behind log/removal/',
+    /(?<!#)\bstore\s*\.\s*delete\s*\(/,
+    // The uploads of a deleted generation have no log to ask. The last three delete marks, states and probes, but no records.
+    /^src\/tiered\/(?:expiry|deletion-marks|uploader|history-check|tiered-storage)\.ts/,
+  ],
 ]
 
-/** In `log/`, one folder owns the state of replicas, and one removes records. Other folders can't reach these calls. */
+/** In `log/` and `tiered/`, one folder owns the state of replicas, and one removes records. Other folders can't reach these calls. */
 export function owners(files: readonly SourceFile[]): Findings {
-  const found = files.filter(({ path }) => path.startsWith('src/log/'))
+  const found = files.filter(({ path }) => /^src\/(?:log|tiered|node\/tiering)\//.test(path))
   const violations = found.flatMap(({ path, code }) =>
     guardedCalls
       .filter(([, pattern, allowed]) => pattern.test(code) && !allowed.test(path))

@@ -217,6 +217,7 @@ describe('the rules', () => {
     const others = ['await segment.remove()', 'await removeOwnDirectory(environment, path)']
     expectCaught(owners, 'src/log/log-manager.ts', [...changes, ...removes, ...others])
     expectCaught(owners, 'src/log/directory/placement.ts', removes)
+    expectCaught(owners, 'src/tiered/catalog.ts', ['await store.delete(key)'])
     expectAllowed(owners, 'src/log/directory/placement.ts', changes)
     expectAllowed(owners, 'src/log/removal/log-remover.ts', removes)
     expectAllowed(owners, 'src/log/log-manager.ts', ['marks.get(name)', 'replica.damage === error'])

@@ -19,6 +19,7 @@ import {
   type RemovalTarget,
   type Restore,
   type StartOver,
+  type StoreExpiry,
 } from './removal.ts'
 
 /** The `LocalLog` that a remover works on. */
@@ -122,6 +123,11 @@ export class LogRemover {
       await storeLocalStart()
     }
     await store.removeFirst(store.indexOf(removal.offset), delayMs)
+  }
+
+  /** The caller deletes the slices, and needs no lock. */
+  admitExpiry(removal: StoreExpiry): boolean {
+    return admit(this.#parts.environment, this.#log, removal)
   }
 
   // Compaction

@@ -1,6 +1,7 @@
 /**
  * Every way in which a record leaves a replica. A caller names its cause, and `admit` checks, counts and logs the removal.
- * `LogRemover` then changes an open log, and `FolderRemover` a partition's directory. The exceptions are below the table.
+ * `LogRemover` then changes an open log, `FolderRemover` a partition's directory, and `tiered/expiry.ts` the store.
+ * The exceptions are below the table.
  *
  * | cause            | asked by                        | may remove                                                            |
  * |------------------|---------------------------------|-----------------------------------------------------------------------|
@@ -8,6 +9,7 @@
  * | delete-records   | a client, on the leader         | a prefix below the high watermark                                     |
  * | leader-log-start | a follower                      | a prefix below the high watermark; on a full disk, below the log end  |
  * | local-retention  | a tiered log                    | segments that are committed and uploaded; the log start stays         |
+ * | store-expiry     | a tiered log's leader           | uploaded records below the log start of every replica that may lead   |
  * | tiering-off      | a log that was tiered           | the prefix that is only in the store                                  |
  * | compaction       | the cleaner                     | superseded records and old tombstones below the last stable offset    |
  * | divergence       | a follower, a restore           | a suffix; committed records are first saved in `cut-records/`         |
@@ -24,7 +26,8 @@
  * - A start finishes removals that were admitted before a crash, and cuts a torn tail, which was never synced.
  * - A move removes its source once the log is in the copy.
  * - `rookery log repair` works on a stopped node, and saves its cuts.
- * - `tiered/expiry.ts` and `node/tiering/` delete uploaded records from the store. `tiered/index.ts` has their rules.
+ * - `tiered/deletion-marks.ts` deletes the uploads of a deleted topic, or of one whose tiering was switched off. They belong to no
+ *   log any more, so the controller's decision is the only rule.
  */
 import type { Offset, TopicPartition } from '../../base/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
@@ -40,6 +43,14 @@ export interface LocalRetention {
   readonly cause: 'local-retention'
   readonly offset: Offset
   readonly uploadedEndOffset: Offset
+}
+
+/** Deletes the slices that end at or below `offset`. */
+export interface StoreExpiry {
+  readonly cause: 'store-expiry'
+  readonly offset: Offset
+  /** The lowest log start of all replicas that may lead. */
+  readonly lowWatermark: Offset
 }
 
 /** Replaces segments that end at `offset` with their compacted form. */
@@ -85,6 +96,7 @@ interface ReplicaRemoval {
 export type Removal =
   | PrefixRemoval
   | LocalRetention
+  | StoreExpiry
   | Compaction
   | Divergence
   | StartOver
@@ -142,6 +154,10 @@ function refusalOf(log: RemovalTarget, removal: Removal): string | undefined {
     case 'local-retention':
       return removal.offset > Math.max(log.logStartOffset, Math.min(removal.uploadedEndOffset, log.highWatermark))
         ? 'the records are not both committed and uploaded'
+        : undefined
+    case 'store-expiry':
+      return removal.offset > Math.min(log.logStartOffset, removal.lowWatermark)
+        ? 'a replica needs the records'
         : undefined
     case 'tiering-off':
       return removal.offset > log.localStartOffset ? 'the records are on this disk' : undefined

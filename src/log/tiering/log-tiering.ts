@@ -12,7 +12,7 @@ import { maxSnapshotBytes, snapshotName } from '../producer-replay.ts'
 import { decodeProducerSnapshot } from '../producer-snapshot.ts'
 import type { LogStartState, PendingRead, RemoteLog, TierableLog } from '../remote-log.ts'
 import type { LogRemover } from '../removal/log-remover.ts'
-import type { Restore, StartOver } from '../removal/removal.ts'
+import type { Restore, StartOver, StoreExpiry } from '../removal/removal.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 import type { ReadOptions, ReadResult } from '../types.ts'
@@ -256,6 +256,10 @@ export class LogTiering implements TierableLog {
   }
 
   // For the uploader
+
+  admitExpiry(removal: StoreExpiry): boolean {
+    return this.#parts.remover.admitExpiry(removal)
+  }
 
   expiredOffset(nowMs: number): Promise<Offset> {
     const { log, store, exclusive } = this.#parts

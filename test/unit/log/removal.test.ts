@@ -32,6 +32,11 @@ test.each<[string, Removal, Removal, Partial<typeof log>?]>([
     { cause: 'local-retention', offset: 30, uploadedEndOffset: 29 },
     { cause: 'local-retention', offset: 30, uploadedEndOffset: 30 },
   ],
+  [
+    "expiry in the store above another replica's log start",
+    { cause: 'store-expiry', offset: 10, lowWatermark: 9 },
+    { cause: 'store-expiry', offset: 10, lowWatermark: 10 },
+  ],
   ['compaction above the last stable offset', { cause: 'compaction', offset: 31 }, { cause: 'compaction', offset: 30 }],
   [
     'a divergence that would take the records before it',

@@ -111,6 +111,20 @@ describe('after a restore of the data directories', () => {
     expect(await run(readsBack(await tiered(log.elect(3).append(1)), log))).toBe(true)
   })
 
+  test.each([
+    ['marks a later epoch from before its start, so that no unclean election adopts it', 60_000, undefined],
+    ['leaves a later epoch from after its start, which may be its successor', -60_000, expect.anything()],
+  ])('a leader %s', async (_, ageMs, history) => {
+    const { objects, log } = await restored(3)
+    const { simulation, platform, storage, run } = setUp({}, objects)
+    for (const [key, { content }] of objects) objects.set(key, { content, modifiedMs: platform.clock.now() - ageMs })
+    const stale = Object.assign(log.follower(), { localStartOffset: 8, leaderEpoch: 4 })
+    const leader = storage.open(log.elect(1))
+    await simulation.runFor(10_000)
+    leader.close()
+    expect(await run(storage.open(stale).recordsBeyondLog())).toEqual(history)
+  })
+
   test('the mark of a deletion that was abandoned takes no objects', async () => {
     const { simulation, storage, names, run } = await restored()
     storage.markDeleted(topicId, 1)
@@ -118,4 +132,16 @@ describe('after a restore of the data directories', () => {
     await run(storage.emptyDeleted({ pending: [], isLive: () => true }))
     expect(names()).toContain('0-8-0')
   })
+})
+
+test('no slice is deleted unless the log admits that', async () => {
+  const { simulation, tiered, names } = setUp()
+  const replica = Object.assign(new FakeReplica().append(16), { admitsExpiry: false, lowWatermark: 16 })
+  await tiered(replica)
+  await replica.expireBefore(16)
+  await simulation.runFor(60_000)
+  expect(names()).toEqual(['0-16-0', '16-32-0'])
+  replica.admitsExpiry = true
+  await simulation.runFor(60_000)
+  expect(names()).not.toContain('0-16-0')
 })

@@ -108,6 +108,8 @@ export class FakeReplica implements TieredReplica, TieredLog {
     })
   }
 
+  admitsExpiry = true
+  admitExpiry = () => this.admitsExpiry
   policy = () => this.settings
   leaderEpochs = () => this.epochs.entries
   epochForOffset = (offset: Offset) => this.epochs.epochAt(offset)
