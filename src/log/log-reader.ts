@@ -142,7 +142,7 @@ export class LogReader {
     }
     // Clients retry a storage error, but give up after a corrupt message.
     if (error instanceof DamagedSegmentError && this.#onDamage(error))
-      return new StorageError(error.message, error.path)
+      return new StorageError(error.message, error.path, { cause: error })
     return this.#health.failRead(error)
   }
 

@@ -239,7 +239,9 @@ export class Partition implements LogListener {
     if (error instanceof StorageError || error instanceof RemoteStorageError) {
       // Clients retry a storage error silently.
       const isDamage = error instanceof RemoteStorageError ? error.isDamage : error instanceof DamagedSegmentError
-      if (error instanceof StorageError && !isDamage) this.leadership?.onStorageError(error)
+      // A range that is being mended is no fault of the leader, however long that takes.
+      if (error instanceof StorageError && !isDamage && !(error.cause instanceof DamagedSegmentError))
+        this.leadership?.onStorageError(error)
       return { ok: false, reason: isDamage ? 'corrupt-message' : 'storage-error', message: error.message }
     }
     this.#options.onFault(error)

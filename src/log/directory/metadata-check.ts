@@ -35,6 +35,7 @@ export async function checkAgainstMetadata(
     gapOffset !== undefined &&
     gapOffset < log.logEndOffset &&
     !spec.config.cleanupPolicy.compact &&
+    log.cleanedOffset < 0 &&
     !spec.config.wasMirrored
   ) {
     // It would win an election by length.

@@ -42,7 +42,7 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
   let end = { position: 0, endOffset: baseOffset, leaderEpoch: -1 as LeaderEpoch }
   let previous = end
   let isAfterGap = false
-  // A gap that a later batch confirms shows that the log was compacted once, whatever the topic's settings say now.
+  // A gap within a batch, or one that a later batch confirms, shows that the log was compacted once, whatever the topic's settings say now.
   let hasConfirmedGap = false
   let fault: string | undefined
   const visit = (view: BatchView, position: number): boolean => {
@@ -55,7 +55,7 @@ export async function checkSegment(check: SegmentCheck): Promise<CheckedSegment>
       return false
     }
     check.visit?.(view, position)
-    hasConfirmedGap ||= isAfterGap
+    hasConfirmedGap ||= isAfterGap || view.recordCount <= view.lastOffsetDelta
     isAfterGap = view.baseOffset > end.endOffset
     previous = end
     const leaderEpoch = view.leaderEpoch as LeaderEpoch

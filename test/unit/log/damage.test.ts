@@ -63,6 +63,7 @@ describe('a damaged batch of a running log', () => {
       host.disk.flipBit(fileOf('log', offset < 10 ? 0 : 10), (offset % 10) * batchBytes + position, bit)
       const error = await simulation.run(readAll(log)).catch((error: unknown) => error)
       expect([error instanceof StorageError, error instanceof DamagedSegmentError]).toEqual([true, false])
+      expect((error as Error).cause).toBeInstanceOf(DamagedSegmentError)
       await simulation.runFor(100)
       expect(await simulation.run(readAll(log))).toEqual(batches)
     }

@@ -171,20 +171,28 @@ describe('recovery', () => {
     },
   )
 
-  test('accepts a gap before the last batch in the copy of a formerly compacted topic', async () => {
-    await startInSync()
-    for (const offset of [0, 2, 5]) {
-      const batch = batchOf(1, 'v')
-      batch.writeBigInt64BE(BigInt(offset))
-      batch.writeInt32BE(1, 12)
-      log.appendAsFollower(batch)
-    }
-    await simulation.run(log.flush())
-    crash()
-    for (const path of host.disk.filesUnder(directory)) if (/sync-notes|\.wal$/.test(path)) host.disk.loseFile(path)
-    await start()
-    expect([logs.damageOf('orders', 0), log.logEndOffset]).toEqual([undefined, 6])
-  })
+  test.each(['an earlier gap', 'a batch that has lost records', 'a cleaned offset'])(
+    'accepts a gap before the last batch in a formerly compacted log with %s',
+    async (sign) => {
+      await startInSync()
+      for (const offset of sign === 'an earlier gap' ? [0, 2, 5] : [0, 5]) {
+        const batch = batchOf(1, 'v')
+        if (offset === 0 && sign === 'a batch that has lost records') {
+          batch.writeInt32BE(1, 23)
+          batch.writeUInt32BE(crc32c(batch.subarray(21)), 17)
+        }
+        batch.writeBigInt64BE(BigInt(offset))
+        batch.writeInt32BE(1, 12)
+        log.appendAsFollower(batch)
+      }
+      await simulation.run(log.flush())
+      if (sign === 'a cleaned offset') await simulation.run((log as LocalLog).noteCleaned(1))
+      crash()
+      for (const path of host.disk.filesUnder(directory)) if (/sync-notes|\.wal$/.test(path)) host.disk.loseFile(path)
+      await start()
+      expect([logs.damageOf('orders', 0), log.logEndOffset]).toEqual([undefined, 6])
+    },
+  )
 
   test('quarantines a log whose last batch has an epoch that the partition has not reached', async () => {
     await startInSync()

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { BrokerId, LeaderEpoch, PartitionEpoch } from '../../../src/base/index.ts'
-import { StorageError } from '../../../src/log/index.ts'
+import { DamagedSegmentError, StorageError } from '../../../src/log/index.ts'
 import type { PartitionImage } from '../../../src/metadata/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import type { WantedIsr } from '../../../src/replication/in-sync-replicas.ts'
@@ -239,4 +239,16 @@ test('deleteRecords() is refused by a follower, and answers a fault of the disk'
   const { log, partition } = setUp()
   log.remove = () => Promise.reject(new StorageError('EIO', '/data'))
   expect(await deleteRecords(partition, 0)).toEqual({ ok: false, reason: 'storage-error', message: 'EIO' })
+})
+
+test.each([
+  ['is not failing after reads of a range that is being mended', new DamagedSegmentError('/data', 0, 'crc'), false],
+  ['is failing after other storage errors', undefined, true],
+])('a leader %s', (_, cause, isFailing) => {
+  const { partition, time } = setUp()
+  for (let i = 0; i < 5; i++) {
+    expect(partition.refusalOf(new StorageError('Failed', '/data', { cause })).reason).toBe('storage-error')
+    time.advance(500)
+  }
+  expect(partition.leadership!.isFailing).toBe(isFailing)
 })
