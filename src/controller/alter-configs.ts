@@ -7,6 +7,7 @@ import {
   MetadataDeltaBuilder,
   type MetadataImage,
   type MetadataRecord,
+  retentionResource,
   tieredStoreResource,
 } from '../metadata/index.ts'
 import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
@@ -48,6 +49,10 @@ export function alterConfigs(
     }
     const configs = changedConfigs(image, request, context.configRules)
     if ('ok' in configs) return configs
+    if (request.resourceType === 'broker' && request.resourceName === retentionResource.resourceName) {
+      records.push(...changedRecords(image, request, configs))
+      return { ok: true }
+    }
     const refusal =
       eligibilityRefusal(image, request) ??
       configRefusal(image, request, configs, context.configRules) ??

@@ -69,6 +69,7 @@ export {
   tieredStorageVersion,
   transactionVersion,
 } from './records.ts'
+export { retentionResource } from './retention-notes.ts'
 export { findCredential } from './security.ts'
 export { imageOfSnapshot, snapshotDelta, snapshotRecords } from './snapshot.ts'
 export {

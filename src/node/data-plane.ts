@@ -18,6 +18,8 @@ import type { NodeClock } from './node-clock.ts'
 import type { NodeThreads } from './node-threads.ts'
 import { waitPlatformOf } from './node-time.ts'
 import { type ReplicaPorts, topicConfigAt } from './replicas.ts'
+import { RetentionNotes } from './retention-defaults.ts'
+import { heldRetention } from './retention-holds.ts'
 import type { DataPlane, NodeOptions } from './running-node.ts'
 import { assembleThread } from './thread-parts.ts'
 import type { ThreadTiering } from './tiering/thread-tiering.ts'
@@ -128,7 +130,16 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   coordination.onMetadata((delta) => followers.applyDelta(delta))
   const failover = new ClientFailover({ ...options, publish: (order) => threads.steerClients(order) })
   addStop(async () => failover.stop())
-  const conditions = () => [...failover.conditions(), ...(tiering?.conditions() ?? [])]
+  const currentConfig = () => dynamicConfig.at(coordination.image.configs)
+  const retention = new RetentionNotes({ config, currentConfig, coordination, timers: waitPlatform.timers, logger })
+  addStop(async () => retention.stop())
+  coordination.onMetadata(() => retention.onMetadata())
+  const conditions = () => [
+    ...failover.conditions(),
+    ...(tiering?.conditions() ?? []),
+    ...retention.conditions(),
+    ...heldRetention(coordination.image, config.values.logRetentionShareExtensionMs),
+  ]
   instruments.conditions = conditions
   addStop(async () => assignments.stop())
   coordination.onMetadata((delta, image) => assignments.applyDelta(delta, image))

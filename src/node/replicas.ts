@@ -18,6 +18,7 @@ import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { TieredStorage } from '../tiered/index.ts'
 import { interBrokerSecurity, type ListenerCertificates } from './listener-certificates.ts'
+import { withAgreedRetention } from './retention-defaults.ts'
 
 /** The parts that replicas need of the thread with the coordinators and the quorum. */
 export interface ReplicaPorts {
@@ -168,5 +169,6 @@ export function createReplicas(options: ReplicasOptions): Replicas {
 
 /** A topic's settings in `image`: its overrides on top of the broker's dynamic settings. */
 export function topicConfigAt(dynamicConfig: DynamicConfig, topic: string, image: MetadataImage) {
-  return resolveTopicConfig(image.configs.of('topic', topic), dynamicConfig.at(image.configs))
+  const config = dynamicConfig.at(image.configs)
+  return resolveTopicConfig(withAgreedRetention(image.configs.of('topic', topic), config, image), config)
 }

@@ -25,6 +25,9 @@ export function loadShareParts(): NonNullable<typeof loading> {
   return loading
 }
 
+/** A coordinator may take this long to load after a start or a failover. */
+const usualMissingMs = 60_000
+
 const stopped = { ok: false, error: 'COORDINATOR_NOT_AVAILABLE' } as const
 
 /** A broker's entry to share groups. A broker that never serves one loads only this file. */
@@ -51,6 +54,8 @@ export class ShareService implements ShareObserver {
   readonly #listeners = new Set<() => void>()
   readonly #notes: RepeatedLines
   #parts: ShareParts | undefined
+  /** The monotonic time since which `allStarts` has had no result. */
+  #missingSinceMs: number | undefined
   #isStopped = false
 
   constructor(options: ShareOptions) {
@@ -86,7 +91,7 @@ export class ShareService implements ShareObserver {
 
   /** The start offsets of all groups in the cluster. Undefined unless every share coordinator has answered. Never rejects. */
   async allStarts(): Promise<readonly PartitionStart[] | undefined> {
-    const { brokers, logger } = this.#options
+    const { brokers, logger, platform } = this.#options
     const partitions = brokers.image().topics.byName(shareStateTopic)?.partitions ?? []
     const ask = async (leader: BrokerId) => {
       if (leader === brokers.localId) return await this.shardStarts()
@@ -100,8 +105,11 @@ export class ShareService implements ShareObserver {
     const leaders = [...new Set(partitions.map(({ leader }) => leader))].filter((leader) => leader !== noLeader)
     const shards = (await Promise.all(leaders.map((leader) => ask(leader).catch(() => [])))).flat()
     const missing = partitions.length - new Set(shards.map(({ shard }) => shard)).size
-    if (missing === 0) return shards.flatMap(({ starts }) => starts)
-    if (this.#notes.admits('retention')) logger.info({ missing }, 'retention by time waits for share coordinators')
+    const nowMs = platform.clock.monotonic()
+    this.#missingSinceMs = missing === 0 ? undefined : (this.#missingSinceMs ?? nowMs)
+    if (this.#missingSinceMs === undefined) return shards.flatMap(({ starts }) => starts)
+    const level = nowMs - this.#missingSinceMs < usualMissingMs ? 'info' : 'warn'
+    if (this.#notes.admits(level)) logger[level]({ missing }, 'retention by time waits for share coordinators')
     return undefined
   }
 

@@ -78,26 +78,61 @@ const startsOf = ({ replicaOn }: Cluster) => all.map((id) => replicaOn(id).log.l
 
 describe('retention', () => {
   const soon = ['log.initial.task.delay.ms=0', 'log.retention.check.interval.ms=300']
-  const shortOn = (shortId: number) => ({
-    settingsOf: (id: number) => (id === shortId ? [...soon, 'log.retention.ms=500'] : soon),
+  const shortOn = (shortIds: readonly number[], setting = 'log.retention.ms=500') => ({
+    settingsOf: (id: number) => (shortIds.includes(id) ? [...soon, setting] : soon),
   })
+  const conditionsOf = ({ nodes }: Cluster) =>
+    nodes.map(({ instruments }) => instruments.conditions!().map(({ kind }) => kind))
 
   test('of a follower with a shorter setting removes nothing', () =>
-    withCluster(shortOn(2), async (cluster) => {
+    withCluster(shortOn([2]), async (cluster) => {
       await cluster.createTopic('orders', 1, all, smallSegments)
       await cluster.fill(6)
       await cluster.sleep(2000)
       expect(startsOf(cluster)).toEqual([0, 0, 0])
     }))
 
+  test.each(['log.retention.ms=500', 'log.retention.bytes=1'])(
+    'of a leader that alone has %s removes nothing, and is named',
+    (setting) =>
+      withCluster(shortOn([1], setting), async (cluster) => {
+        await cluster.createTopic('orders', 1, all, smallSegments)
+        await cluster.createTopic('brief', 1, all, { 'retention.ms': '500' })
+        await cluster.produce('brief', 0)
+        await cluster.fill(6)
+        await cluster.sleep(2000)
+        expect(startsOf(cluster)).toEqual([0, 0, 0])
+        expect(cluster.nodes[0]!.instruments.replicas!.hosted('brief', 0)!.partition!.log.logStartOffset).toBe(1)
+        expect(conditionsOf(cluster)).toEqual([['different-retention'], [], []])
+      }),
+  )
+
   test("of the leader frees the followers' disks, with their active segments", () =>
-    withCluster(shortOn(1), async (cluster) => {
+    withCluster(shortOn([1, 2]), async (cluster) => {
       await cluster.createTopic('orders', 1, all, smallSegments)
       await cluster.fill(5)
       await cluster.sleep(2000)
       expect(startsOf(cluster)).toEqual([5, 5, 5])
       expect(all.map((id) => cluster.replicaOn(id).log.sizeBytes)).toEqual([0, 0, 0])
     }))
+
+  test('that waits for a leaderless partition of the share state is named', () =>
+    withCluster(
+      {
+        settingsOf: () =>
+          ['replication.factor=1', 'num.partitions=3'].map((each) => `share.coordinator.state.topic.${each}`),
+      },
+      async (cluster) => {
+        await cluster.createTopic('__share_group_state', 1, [2])
+        expect(conditionsOf(cluster)).toEqual([[], [], []])
+        expect(cluster.nodes[0]!.image!.configs.of('broker', 'retention').size).toBe(0)
+        cluster.simulation.host('n2').crash()
+        await cluster.sleep(8000)
+        expect(cluster.nodes[0]!.instruments.conditions!()).toMatchObject([
+          { kind: 'held-retention', isCritical: false },
+        ])
+      },
+    ))
 })
 
 describe.each([1, 0])('with replica.push.window=%i', (window) => {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { shareGroupStateApis } from '../../../src/api/handlers/share-group-state.ts'
 import { zeroUuid } from '../../../src/base/index.ts'
 import { apis, decodeVersioned, ErrorCode, encodeVersioned } from '../../../src/protocol/index.ts'
@@ -10,7 +10,7 @@ const { key, response } = apis.ReadShareGroupStateSummary
 const start = { topicId: zeroUuid, partition: 0, startOffset: 7 }
 
 /** Broker 2 has loaded the first partition of the state topic. Broker 3 leads the second, and responds with `body`. */
-function allStarts(body: object) {
+function serviceOf(body: object, clock = new ManualTime(), logger: object = silentLogger) {
   const bodies = new Map([
     [2, { results: [], shards: [{ shard: 0, starts: [start] }] }],
     [3, body],
@@ -22,8 +22,10 @@ function allStarts(body: object) {
     }),
     ask: async (id: number) => decodeVersioned(response, encodeVersioned(response, 1, bodies.get(id) as never)),
   }
-  return new ShareService({ brokers, platform: { clock: new ManualTime() }, logger: silentLogger } as never).allStarts()
+  return new ShareService({ brokers, platform: { clock }, logger } as never)
 }
+
+const allStarts = (body: object) => serviceOf(body).allStarts()
 
 test('retention waits for a share coordinator that is loading, or that refuses the request', async () => {
   const served = shareGroupStateApis.find(({ api }) => api.key === key)!
@@ -34,4 +36,14 @@ test('retention waits for a share coordinator that is loading, or that refuses t
 
 test('retention does not wait for a share coordinator of release 0.4', async () => {
   expect(await allStarts({ results: [] })).toEqual([start])
+})
+
+test('a wait of retention that lasts a minute is logged as a warning', async () => {
+  const [clock, logger] = [new ManualTime(), { info: vi.fn(), warn: vi.fn() }]
+  const service = serviceOf({ results: [], shards: [] }, clock, logger)
+  await service.allStarts()
+  expect(logger.warn).not.toHaveBeenCalled()
+  clock.advance(60_000)
+  await service.allStarts()
+  expect(logger.warn).toHaveBeenCalledOnce()
 })
