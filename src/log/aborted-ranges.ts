@@ -3,15 +3,11 @@ import type { AbortedTransaction } from './types.ts'
 
 /** Finds the aborted transaction that a batch belongs to. */
 export class AbortedRanges {
-  readonly #byProducer = new Map<number, AbortedTransaction[]>()
+  readonly #byProducer: ReadonlyMap<number, readonly AbortedTransaction[]>
 
   /** `aborted` is in marker order. */
   constructor(aborted: readonly AbortedTransaction[] = []) {
-    for (const transaction of aborted) {
-      const ranges = this.#byProducer.get(transaction.producerId)
-      if (ranges === undefined) this.#byProducer.set(transaction.producerId, [transaction])
-      else ranges.push(transaction)
-    }
+    this.#byProducer = Map.groupBy(aborted, ({ producerId }) => producerId)
   }
 
   /** Works for data batches and for markers. */

@@ -69,7 +69,8 @@ export interface Replicas {
 
 export function createReplicas(options: ReplicasOptions): Replicas {
   const { config, dynamicConfig, certificates, platform, logger, metrics, logs, thread } = options
-  const { values, nodeId } = config
+  const { values, nodeId, interBrokerListenerName: listenerName } = config
+  const security = interBrokerSecurity(config, certificates)
   const windows = { count: values.replicationQuotaWindowNum, sizeMs: values.replicationQuotaWindowSizeSeconds * 1000 }
   const quotas = new ReplicationQuotas(platform.clock, windows, metrics)
   const manager = new ReplicaManager({
@@ -92,8 +93,8 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     maxFollowerDelayMs: failureLimits.slowFollower(values.brokerSessionTimeoutMs),
     fetching: {
       metrics,
-      listenerName: config.interBrokerListenerName,
-      security: interBrokerSecurity(config, certificates),
+      listenerName,
+      security,
       settings: {
         maxWaitMs: values.replicaFetchWaitMaxMs,
         minBytes: values.replicaFetchMinBytes,
@@ -106,15 +107,8 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     },
     quotas,
   })
-  const fullFollowers = new FullFollowers({
-    platform,
-    logger,
-    localId: nodeId,
-    image: options.image,
-    hosted: () => manager.allHosted(),
-    listenerName: config.interBrokerListenerName,
-    security: interBrokerSecurity(config, certificates),
-  })
+  const peers = { platform, logger, localId: nodeId, image: options.image, listenerName, security }
+  const fullFollowers = new FullFollowers({ ...peers, hosted: () => manager.allHosted() })
   const repairs: ReplicaRepairs = new ReplicaRepairs({
     localId: nodeId,
     timers: platform.timers,
@@ -124,14 +118,7 @@ export function createReplicas(options: ReplicasOptions): Replicas {
     image: options.image,
     report: options.reportReplicas,
   })
-  const sources = new BatchSources({
-    platform,
-    logger,
-    localId: nodeId,
-    image: options.image,
-    listenerName: config.interBrokerListenerName,
-    security: interBrokerSecurity(config, certificates),
-  })
+  const sources = new BatchSources(peers)
   logs.setListener({
     sourcesOf: (topic, partition) => {
       const replica = manager.hosted(topic, partition)

@@ -1,11 +1,8 @@
 import { type BrokerId, messageOf, type Offset, partitionName } from '../base/index.ts'
 import type { BatchSource, PartitionLog } from '../log/index.ts'
-import type { MetadataImage } from '../metadata/index.ts'
-import { type ClientSecurity, KafkaClient } from '../network/index.ts'
-import { type Platform, within } from '../platform/index.ts'
+import { within } from '../platform/index.ts'
 import { apis } from '../protocol/index.ts'
-import type { Logger } from '../telemetry/index.ts'
-import { addressOf } from './leader-connection.ts'
+import { askPeer, type PeerOptions } from './leader-connection.ts'
 import type { HostedReplica } from './replica-manager.ts'
 
 /** Kafka's replica id of a reader that may fetch from any replica. */
@@ -18,21 +15,11 @@ const maxBytes = 256 * 1024
 const maxWaitMs = 1000
 const timeoutMs = 2000
 
-interface BatchSourcesOptions {
-  readonly platform: Platform
-  readonly logger: Logger
-  readonly localId: BrokerId
-  /** The listener over which brokers replicate. */
-  readonly listenerName: string
-  readonly security: ClientSecurity | undefined
-  readonly image: () => MetadataImage
-}
-
 /** Reads committed batches from the other replicas of a partition and from tiered storage, to mend a damaged log. */
 export class BatchSources {
-  readonly #options: BatchSourcesOptions
+  readonly #options: PeerOptions
 
-  constructor(options: BatchSourcesOptions) {
+  constructor(options: PeerOptions) {
     this.#options = options
   }
 
@@ -60,24 +47,12 @@ export class BatchSources {
     { topicId, image }: HostedReplica,
     fetchOffset: Offset,
   ): Promise<Buffer | undefined> {
-    const { platform, localId, listenerName, security } = this.#options
-    const address = addressOf(this.#options.image(), brokerId, listenerName)
-    if (address === undefined) return undefined
-    const clientId = `broker-${localId}-fetcher`
-    const client = await KafkaClient.connect({
-      platform,
-      ...address,
-      security,
-      clientId,
-      timeoutMs,
-      connectTimeoutMs: timeoutMs,
-    })
     const topics = [{ topicId, partitions: [{ partition: image.partition, fetchOffset, partitionMaxBytes: maxBytes }] }]
     const request = { replicaId: anyReplicaReader, maxWaitMs, minBytes: 1, maxBytes, topics }
-    const { responses } = await client
-      .request(apis.Fetch, fetchVersion, request, { timeoutMs })
-      .finally(() => client.close())
-    return responses[0]?.partitions[0]?.records ?? undefined
+    const response = await askPeer(this.#options, brokerId, timeoutMs, (client) =>
+      client.request(apis.Fetch, fetchVersion, request),
+    )
+    return response?.responses[0]?.partitions[0]?.records ?? undefined
   }
 
   async #download(log: PartitionLog, fetchOffset: Offset): Promise<Buffer | undefined> {

@@ -1,20 +1,10 @@
 import { type BrokerId, messageOf } from '../base/index.ts'
-import { type MetadataImage, noLeader, type PartitionImage } from '../metadata/index.ts'
-import { type ClientSecurity, KafkaClient } from '../network/index.ts'
-import type { Platform } from '../platform/index.ts'
+import { noLeader, type PartitionImage } from '../metadata/index.ts'
 import { apis, ErrorCode } from '../protocol/index.ts'
-import type { Logger } from '../telemetry/index.ts'
-import { addressOf } from './leader-connection.ts'
+import { askPeer, type PeerOptions } from './leader-connection.ts'
 import type { Partition } from './partition.ts'
 
-interface FullFollowersOptions {
-  readonly platform: Platform
-  readonly logger: Logger
-  readonly localId: BrokerId
-  /** The listener over which brokers replicate. */
-  readonly listenerName: string
-  readonly security: ClientSecurity | undefined
-  readonly image: () => MetadataImage
+interface FullFollowersOptions extends PeerOptions {
   readonly hosted: () => readonly { readonly image: PartitionImage; readonly partition: Partition | undefined }[]
 }
 
@@ -57,9 +47,6 @@ export class FullFollowers {
   }
 
   async #follow(leaderId: BrokerId, followers: readonly Follower[]): Promise<void> {
-    const { platform, localId, listenerName, security, image } = this.#options
-    const address = addressOf(image(), leaderId, listenerName)
-    if (address === undefined) return
     const byTopic = Map.groupBy(followers, ({ log }) => log.topic)
     const topics = [...byTopic].map(([name, ofTopic]) => ({
       name,
@@ -69,12 +56,11 @@ export class FullFollowers {
         timestamp: earliestTimestamp,
       })),
     }))
-    const clientId = `broker-${localId}-fetcher`
-    const client = await KafkaClient.connect({ platform, ...address, security, clientId, timeoutMs })
-    const response = await client
-      .request(apis.ListOffsets, listOffsetsVersion, { replicaId: localId, isolationLevel: 0, topics }, { timeoutMs })
-      .finally(() => client.close())
-    const moves = response.topics.flatMap(({ name, partitions }) => {
+    const request = { replicaId: this.#options.localId, isolationLevel: 0, topics }
+    const response = await askPeer(this.#options, leaderId, timeoutMs, (client) =>
+      client.request(apis.ListOffsets, listOffsetsVersion, request),
+    )
+    const moves = (response?.topics ?? []).flatMap(({ name, partitions }) => {
       const logs = new Map(byTopic.get(name)?.map(({ log }) => [log.partition, log]))
       const found = partitions.filter(({ errorCode }) => errorCode === ErrorCode.NONE)
       return found.map(({ partitionIndex, offset }) => {

@@ -73,6 +73,27 @@ export function connectToLeader(options: LeaderOptions): Promise<KafkaClient> {
   })
 }
 
+/** The parts with which a thread asks any other broker. */
+export interface PeerOptions extends Pick<LeaderOptions, 'platform' | 'logger' | 'localId' | 'security'> {
+  /** The listener over which brokers replicate. */
+  readonly listenerName: string
+  readonly image: () => MetadataImage
+}
+
+/** Runs `ask` on a connection of its own. Undefined if the broker has no address. */
+export async function askPeer<T>(
+  { platform, localId, listenerName, security, image }: PeerOptions,
+  brokerId: BrokerId,
+  timeoutMs: number,
+  ask: (client: KafkaClient) => Promise<T>,
+): Promise<T | undefined> {
+  const address = addressOf(image(), brokerId, listenerName)
+  if (address === undefined) return undefined
+  const clientId = `broker-${localId}-fetcher`
+  const client = await KafkaClient.connect({ platform, ...address, security, clientId, timeoutMs })
+  return await ask(client).finally(() => client.close())
+}
+
 /** The wait after a failure that follows `failureCount` others. */
 export function backoffMsOf({ platform, settings }: LeaderOptions, failureCount: number): number {
   const delayMs = Math.min(firstBackoffMs * 2 ** failureCount, settings.backoffMs)

@@ -51,10 +51,6 @@ export class ReplicaFetcher {
     this.#silence = new SilenceLimit(options.platform.timers, (ms) => this.#client?.abandon(`Silent for ${ms} ms`))
   }
 
-  get isIdle(): boolean {
-    return this.#followed.size === 0
-  }
-
   follow(followed: FollowedReplica): void {
     const { partition } = followed
     this.#followed.set(partition.topic, partition.partition, followed)
@@ -64,9 +60,8 @@ export class ReplicaFetcher {
     if (!this.#isRunning) void this.#run()
   }
 
-  /** True when it was followed here. */
-  unfollow(partition: Partition): boolean {
-    return this.#followed.delete(partition.topic, partition.partition)
+  unfollow(partition: Partition): void {
+    this.#followed.delete(partition.topic, partition.partition)
   }
 
   stop(): void {
@@ -76,11 +71,6 @@ export class ReplicaFetcher {
     this.#silence.stop()
     this.#disconnect()
     this.#wake?.()
-  }
-
-  /** Abandons the request in flight, because the leader's process has ended or moved. */
-  reconnect(): void {
-    this.#disconnect()
   }
 
   async #run(): Promise<void> {
@@ -213,7 +203,8 @@ export class ReplicaFetcher {
         const followed = this.#followed.get(topic, answer.partitionIndex)
         const offset = followed && this.#fetchOffsets.get(followed)
         if (offset === undefined || followed?.topicId !== topicId) continue
-        const work = this.#onAnswer(followed, answer, offset)
+        const isOutOfRange = answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE
+        const work = isOutOfRange ? this.#onOutOfRange(followed, answer) : this.#apply(followed, answer, offset)
         if (work !== undefined) slow.push(work.catch((error: unknown) => this.#onPartitionFault(followed, error)))
       }
     }
@@ -221,11 +212,6 @@ export class ReplicaFetcher {
   }
 
   /** Appends synchronously. Returns a promise for any slower work that the next fetch waits for. */
-  #onAnswer(followed: FollowedReplica, answer: PartitionAnswer, offset: Offset): Promise<void> | undefined {
-    if (answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) return this.#onOutOfRange(followed, answer)
-    return this.#apply(followed, answer, offset)
-  }
-
   #apply(followed: FollowedReplica, answer: PartitionAnswer, offset: Offset): Promise<void> | undefined {
     try {
       const followup = followed.onResponse(answer, offset)
@@ -250,12 +236,9 @@ export class ReplicaFetcher {
     else await this.#apply(followed, { ...answer, logStartOffset }, endOffset)
   }
 
-  async #leaderOffset(
-    { topicId, partition, leaderEpoch }: FollowedReplica,
-    timestamp: bigint,
-  ): Promise<number | undefined> {
+  async #leaderOffset({ partition, leaderEpoch }: FollowedReplica, timestamp: bigint): Promise<number | undefined> {
     const client = this.#client
-    if (client === undefined || topicId === undefined) return undefined
+    if (client === undefined) return undefined
     const answer = await client.request(apis.ListOffsets, listOffsetsVersion, {
       replicaId: this.#options.localId,
       isolationLevel: 0,
@@ -361,11 +344,5 @@ const latestTimestamp = -1n
 const earliestTimestamp = -2n
 
 function byTopic<T extends { readonly topicId: Uuid }>(each: readonly T[]): [Uuid, T[]][] {
-  const topics = new Map<Uuid, T[]>()
-  for (const item of each) {
-    const items = topics.get(item.topicId)
-    if (items === undefined) topics.set(item.topicId, [item])
-    else items.push(item)
-  }
-  return [...topics]
+  return [...Map.groupBy(each, ({ topicId }) => topicId)]
 }

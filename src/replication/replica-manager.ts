@@ -9,7 +9,7 @@ import {
   type Uuid,
 } from '../base/index.ts'
 import { isThrottledReplica, type TopicConfig } from '../config/index.ts'
-import type { PartitionLog } from '../log/index.ts'
+import type { LogSpec, PartitionLog } from '../log/index.ts'
 import {
   conditionalAppendFault,
   directoryOf,
@@ -65,18 +65,7 @@ import type { TransactionMembership } from './transaction-membership.ts'
 export interface ReplicaLogs {
   get(topic: string, partition: number): PartitionLog | undefined
   /** Opens the partition's log or makes an empty one; a log of an older topic of the same name is discarded first. */
-  getOrCreate(options: {
-    readonly topic: string
-    readonly topicId: Uuid
-    readonly partition: number
-    readonly config: TopicConfig
-    /** The partition came to this broker after its start, so it has no log, not even in a missing directory. */
-    readonly isNew: boolean
-    /** The log directory that it is in, as far as the metadata knows; `zeroUuid` when it doesn't. */
-    readonly directoryId: Uuid
-    readonly isOnlyCopy: boolean
-    readonly leaderEpoch: LeaderEpoch
-  }): Promise<PartitionLog>
+  getOrCreate(spec: Required<LogSpec>): Promise<PartitionLog>
   delete(topic: string, partition: number): Promise<void>
   isInDoubt?(topic: string, partition: number): boolean
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>, partitions: readonly TopicPartition[]): void
@@ -129,7 +118,7 @@ interface Hosted {
   image: PartitionImage
   /** Undefined while the log opens. */
   partition: Partition | undefined
-  /** See `ReplicaLogs.getOrCreate`. */
+  /** See `LogSpec.isNew`. */
   readonly isNew: boolean
   /** See `PartitionOptions.wasEmptied`. */
   readonly wasEmptied: boolean

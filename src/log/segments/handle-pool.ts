@@ -47,6 +47,18 @@ export class HandlePool {
     return new PooledFile(this, path)
   }
 
+  /** Overwrites a file in place, and syncs it. */
+  async store(path: string, content: Buffer): Promise<void> {
+    const file = this.file(path)
+    try {
+      await file.write([content], 0)
+      await file.truncate(content.length)
+      await file.sync()
+    } finally {
+      file.discard()
+    }
+  }
+
   get openCount(): number {
     return this.#openCount
   }

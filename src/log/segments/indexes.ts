@@ -14,6 +14,16 @@ export interface SegmentIndexes {
   readonly times: TimeIndex
 }
 
+export function emptyIndexes(baseOffset: Offset): SegmentIndexes {
+  return { offsets: new OffsetIndex(baseOffset), times: new TimeIndex(baseOffset) }
+}
+
+/** One time entry is kept free for the last one, which is added when the segment is closed. */
+export function areFull({ offsets, times }: SegmentIndexes, maxBytes: number): boolean {
+  const maxOffsetCount = Math.max(1, Math.floor(maxBytes / offsetEntryBytes))
+  return offsets.count >= maxOffsetCount || times.count >= Math.max(1, Math.floor(maxBytes / timeEntryBytes) - 1)
+}
+
 /** Largest timestamp of a batch's records. It is -1 for a batch that compaction emptied, despite its header. */
 export function largestTimestampOf(view: BatchView): number {
   return view.recordCount === 0 ? -1 : view.maxTimestamp

@@ -282,14 +282,7 @@ export class SegmentStore {
 
   /** The next sync of the directory makes its name durable. */
   async storeSnapshot(offset: Offset, content: Buffer): Promise<void> {
-    const file = this.#environment.handles.file(join(this.directory, snapshotName(offset)))
-    try {
-      await file.write([content], 0)
-      await file.truncate(content.length)
-      await file.sync()
-    } finally {
-      file.discard()
-    }
+    await this.#environment.handles.store(join(this.directory, snapshotName(offset)), content)
     this.#snapshotOffset = offset
   }
 

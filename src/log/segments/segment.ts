@@ -10,15 +10,7 @@ import { scanBatches } from './batch-scan.ts'
 import { BufferedFile } from './buffered-file.ts'
 import type { HandlePool } from './handle-pool.ts'
 import { beginsWithBatch, checkedIndexes, checkedPosition, hasTimestamp } from './index-check.ts'
-import {
-  largestTimestampOf,
-  OffsetIndex,
-  offsetEntryBytes,
-  type SegmentIndexes,
-  TimeIndex,
-  type TimeIndexEntry,
-  timeEntryBytes,
-} from './indexes.ts'
+import { areFull, emptyIndexes, largestTimestampOf, type SegmentIndexes, type TimeIndexEntry } from './indexes.ts'
 import type { ReadBuffers } from './read-buffers.ts'
 import { firstReadBytes, type SegmentRead, selectBatches } from './select-batches.ts'
 
@@ -108,7 +100,7 @@ export class Segment {
   }
 
   static empty(files: SegmentFiles, directory: string, baseOffset: Offset, createdMs: number): Segment {
-    const indexes = { offsets: new OffsetIndex(baseOffset), times: new TimeIndex(baseOffset) }
+    const indexes = emptyIndexes(baseOffset)
     return new Segment({ files, directory, baseOffset, endOffset: baseOffset, sizeBytes: 0, createdMs, indexes })
   }
 
@@ -135,13 +127,7 @@ export class Segment {
   isFullFor(sizeBytes: number, pendingBytes: number, segmentBytes: number, limits: SegmentLimits): boolean {
     const usedBytes = this.sizeBytes + pendingBytes
     if (usedBytes === 0) return false
-    if (usedBytes + sizeBytes > segmentBytes) return true
-    const { offsets, times } = this.#requireIndexes()
-    return (
-      offsets.count >= Math.max(1, Math.floor(limits.segmentIndexBytes / offsetEntryBytes)) ||
-      // One entry is kept free for the last one, which is added when the segment is closed.
-      times.count >= Math.max(1, Math.floor(limits.segmentIndexBytes / timeEntryBytes) - 1)
-    )
+    return usedBytes + sizeBytes > segmentBytes || areFull(this.#requireIndexes(), limits.segmentIndexBytes)
   }
 
   /** Age in milliseconds by which `segment.ms` is measured: by timestamps when there are any, else by the clock. */
@@ -449,7 +435,7 @@ export class Segment {
 
   /** Starts the indexes afresh, for `noteBatch` to fill them again from the first batch. */
   resetIndexes(): void {
-    this.#indexes = { offsets: new OffsetIndex(this.baseOffset), times: new TimeIndex(this.baseOffset) }
+    this.#indexes = emptyIndexes(this.baseOffset)
     this.#areIndexesStored = false
     this.#bytesSinceEntry = 0
     this.#largest = { timestamp: -1, offset: this.baseOffset }
@@ -559,28 +545,13 @@ export class Segment {
     return new DamagedSegmentError(this.log.path, position, fault)
   }
 
-  async #storeFile(extension: string, content: Buffer): Promise<void> {
-    const file = this.#files.handles.file(this.#path(extension))
-    try {
-      await file.write([content], 0)
-      await file.truncate(content.length)
-      await file.sync()
-    } finally {
-      file.discard()
-    }
+  #storeFile(extension: string, content: Buffer): Promise<void> {
+    return this.#files.handles.store(this.#path(extension), content)
   }
 
   /** Indexes of a damaged segment end at the damage. They are not stored, since the segment may be restored. */
   async #rebuiltIndexes(): Promise<{ loaded: SegmentIndexes; mustStore: boolean }> {
-    const rebuilt = new Segment({
-      files: this.#files,
-      directory: this.directory,
-      baseOffset: this.baseOffset,
-      endOffset: this.baseOffset,
-      sizeBytes: 0,
-      createdMs: this.createdMs,
-      indexes: { offsets: new OffsetIndex(this.baseOffset), times: new TimeIndex(this.baseOffset) },
-    })
+    const rebuilt = Segment.empty(this.#files, this.directory, this.baseOffset, this.createdMs)
     const isWhole = await this.scanUntilDamage((view, position) => {
       if (view.lastOffset >= this.endOffset) throw this.#damage(position, 'offset jumps')
       rebuilt.noteBatch(view, position, { segmentIndexBytes: maxIndexFileBytes, indexIntervalBytes: 4096 })
