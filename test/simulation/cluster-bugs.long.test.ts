@@ -1,8 +1,6 @@
 import { describe, test } from 'vitest'
 import { FencedWriter } from '../../src/control-plane/zookeeper/fenced-writer.ts'
-import { NodeClock } from '../../src/node/node-clock.ts'
 import { clusterBugs } from './cluster/bugs.ts'
-import { together } from './cluster/push-bugs.ts'
 import { replacing } from './cluster/replacing.ts'
 import { runCluster } from './cluster/run.ts'
 import { ignoresHolders } from './consumer-groups/bugs.ts'
@@ -11,6 +9,8 @@ import { runSchedules } from './schedules/run.ts'
 import { expectCaught, timeout } from './series.ts'
 import { shareBugs } from './share/bugs.ts'
 import { runQueue } from './share/run.ts'
+import { swarmBugs } from './swarm/bugs.ts'
+import { seedsWith } from './swarm/draw.ts'
 import { runSwarm } from './swarm/run.ts'
 
 describe('the simulation of a cluster finds the bug when', { timeout }, () => {
@@ -31,20 +31,17 @@ describe('the simulation of a cluster finds the bug when', { timeout }, () => {
     await expectCaught(ignoresHolders, 10, (seed) => runCluster({ seed, consumerGroups: true }))
   })
 
-  test('a node believes its own clock', async () => {
-    const install = () =>
-      together(
-        replacing(NodeClock, 'compare', { call: () => undefined }),
-        replacing(NodeClock, 'trusted', { call: (_trusted, _args, clock) => clock.now() }),
-      )
-    const bug = { install, property: 'records go only by a rule' }
-    await expectCaught(bug, 30, (seed) => runSwarm({ seed, only: ['wrong-clock'] }))
-  })
-
   test('writes to ZooKeeper are not fenced', async () => {
     const install = () =>
       replacing(FencedWriter, 'fence', { get: () => ({ type: 'check', path: '/controller_epoch', version: -1 }) })
     const bug = { install, property: 'only the newest controller writes' }
     await expectCaught(bug, 120, (seed) => runCluster({ seed, zookeeper: true, faults: [] }))
+  })
+})
+
+describe('the swarm finds the bug when', { timeout }, () => {
+  test.for(Object.entries(swarmBugs))('%s', async ([, bug]) => {
+    const seeds = seedsWith(bug.needs, bug.seed)
+    await expectCaught(bug, 400, () => runSwarm({ seed: seeds.next().value }))
   })
 })

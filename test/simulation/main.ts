@@ -13,7 +13,7 @@ import {
   variants,
 } from './presets.ts'
 import { addUp, progressLine, resumed, save, summary } from './progress.ts'
-import { names, withheld } from './swarm/draw.ts'
+import { names } from './swarm/draw.ts'
 
 const settings = {
   'seeds N': 'the number of seeds; 100 by default',
@@ -76,7 +76,6 @@ function help(): string {
     ...Object.entries({ Simulations: simulations, Variants: variants, Options: settings }).map(section),
     `Features of the swarm: ${names.features.join(', ')}`,
     `Faults of the swarm: ${names.faults.join(', ')}`,
-    `Drawn only when named: ${withheld.join(', ') || 'none'}`,
     'A variant that one node cannot have implies --cluster. A failure prints the command that replays it, and gives exit code 1.',
   ].join('\n\n')
 }

@@ -1,17 +1,13 @@
 import { expect, test } from 'vitest'
 import type { BrokerId } from '../../src/base/index.ts'
-import { parseConfig } from '../../src/config/index.ts'
 import { findCredential, snapshotRecords } from '../../src/metadata/index.ts'
 import { KafkaClient } from '../../src/network/index.ts'
 import { credentialOf } from '../../src/node/first-users.ts'
 import { type NodeParts, startNode } from '../../src/node/index.ts'
 import { apis, ErrorCode, scramMechanisms } from '../../src/protocol/index.ts'
-import { loadNodeMessages } from '../../src/rpc/index.ts'
-import { silentLogger } from '../../src/telemetry/index.ts'
 import { aclOf, standardAuthorizer } from '../support/acls.ts'
 import { type ProduceError, produceBatch } from '../support/producing.ts'
-import { openSimulatedRaftStorage } from '../support/simulated-kv.ts'
-import { createSocketRpc } from '../support/socket-rpc.ts'
+import { simulatedNode } from './node/server.ts'
 import { createSimulation } from './platform/index.ts'
 
 const ids = [1, 2, 3]
@@ -85,7 +81,6 @@ test('a running broker that missed changes takes them all from a snapshot', { ti
 
 /** Three nodes. Changes go through node 1, and the client stays connected to node 3. */
 async function startNodes() {
-  const messages = await loadNodeMessages()
   const simulation = createSimulation({ seed: 1, tracing: 'none' })
   const run = <T>(work: Promise<T>) => simulation.run(work, { maxVirtualMs: 60_000 })
   const parts: NodeParts[] = []
@@ -106,11 +101,7 @@ async function startNodes() {
       'allow.everyone.if.no.acl.found=true',
     ]
     return startNode({
-      config: parseConfig({ overrides }),
-      platform,
-      logger: silentLogger,
-      loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
-      openRaftStorage: openSimulatedRaftStorage,
+      ...simulatedNode(platform, overrides),
       onAssembled: (assembled) => {
         parts[id - 1] = assembled
       },

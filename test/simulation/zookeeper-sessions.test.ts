@@ -1,24 +1,19 @@
 import { describe, expect, test } from 'vitest'
 import type { BrokerId } from '../../src/base/index.ts'
-import { parseConfig } from '../../src/config/index.ts'
 import type { Coordination } from '../../src/control-plane/index.ts'
 import { type RunningNode, startNode } from '../../src/node/index.ts'
 import { loadTiering } from '../../src/node/tiering-loading.ts'
 import { DirectoryStore } from '../../src/platform/directory-store.ts'
-import { loadNodeMessages } from '../../src/rpc/index.ts'
-import { silentLogger } from '../../src/telemetry/index.ts'
 import { aclOf } from '../support/acls.ts'
-import { openSimulatedRaftStorage } from '../support/simulated-kv.ts'
-import { createSocketRpc } from '../support/socket-rpc.ts'
 import { plainMetadata, znodeMetadata } from '../support/zookeeper/znode-metadata.ts'
 import { SimulatedZooKeeper } from './cluster/zookeeper.ts'
+import { simulatedNode } from './node/server.ts'
 import { createSimulation } from './platform/index.ts'
 
 const limit = { timeoutMs: 10_000 }
 
 /** Brokers in virtual time. Broker 1 is the controller. */
 async function startBrokers(count = 3) {
-  const messages = await loadNodeMessages()
   const simulation = createSimulation({ seed: 1, tracing: 'none' })
   const zookeeper = await SimulatedZooKeeper.start(simulation)
   const views: Record<number, Coordination> = {}
@@ -29,11 +24,7 @@ async function startBrokers(count = 3) {
     const own = [`broker.id=${id}`, `listeners=PLAINTEXT://n${id}:9092`, 'log.dirs=/data']
     nodes[id] = await simulation.run(
       startNode({
-        config: parseConfig({ overrides: [...own, ...zookeeper.settings, ...settings] }),
-        platform,
-        logger: silentLogger,
-        openRaftStorage: openSimulatedRaftStorage,
-        loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
+        ...simulatedNode(platform, [...own, ...zookeeper.settings, ...settings]),
         openTieredStore: async () => new DirectoryStore(platform.files, platform.random, '/store'),
         onAssembled: ({ coordination }) => {
           views[id] = coordination

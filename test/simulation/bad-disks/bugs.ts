@@ -14,7 +14,7 @@ interface BadDiskBug extends PlantedBug {
 }
 
 /** Changes the registrations that the controller gets. */
-function registering(fields: object): () => void {
+export function registering(fields: object): () => void {
   return replacing(ActiveController, 'ask', {
     call: (ask, [kind, request]) => ask(kind, kind === 'registerBroker' ? { ...request, ...fields } : request),
   })

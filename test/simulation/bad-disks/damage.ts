@@ -1,5 +1,6 @@
+import type { Machine } from '../cluster/machine.ts'
+import { logDirectory } from '../node/directory-watch.ts'
 import type { Prng } from '../platform/prng.ts'
-import { logDirectory, type Machine } from './machine.ts'
 
 /** Harms the log directory of a machine. Returns a description, or undefined if it found no file to harm. */
 export function damage({ host: { disk, name } }: Machine, random: Prng, kind: 'flip' | 'lose'): string | undefined {

@@ -6,11 +6,13 @@
  * no trace, so it gets a weaker promise: no committed record is dropped silently.
  */
 import { executeRepair } from '../../../src/log/index.ts'
+import { apis } from '../../../src/protocol/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
+import type { Machine } from '../cluster/machine.ts'
+import { type ScriptOptions, topic } from '../cluster/script.ts'
+import { logDirectory } from '../node/directory-watch.ts'
 import { damage, hasText } from './damage.ts'
-import { logDirectory, type Machine } from './machine.ts'
-import { Stage, type StageOptions } from './stage.ts'
-import { topic } from './workload.ts'
+import { Stage } from './stage.ts'
 
 const scenarios = {
   damageAtPowerLoss,
@@ -37,7 +39,7 @@ const mix: readonly BadDiskScenario[] = [
   'rollback',
 ]
 
-export interface BadDiskOptions extends StageOptions {
+export interface BadDiskOptions extends ScriptOptions {
   /** Instead of the one that the seed chooses. */
   readonly scenario?: BadDiskScenario
 }
@@ -46,20 +48,17 @@ export async function runBadDisks(options: BadDiskOptions) {
   const scenario = options.scenario ?? mix[options.seed % mix.length]!
   // Raft assumes that a voter forgets nothing, and voters that stop take the quorum's majority with them.
   const hasOwnController = scenario === 'rollback' || scenario === 'restoredCopy'
-  const stage = await Stage.create({ ...options, hasOwnController })
+  const stage = await Stage.create(options, hasOwnController)
   const { simulation, workload, complaints } = stage
   stage.tell(scenario)
   await scenarios[scenario](stage)
   const count = (pattern: RegExp) => complaints.filter((message) => pattern.test(message)).length
   return {
-    traceHash: simulation.traceHash(),
-    traceLines: simulation.traceLines,
-    events: simulation.eventCount,
-    virtualMs: simulation.nowMs,
+    ...simulation.result(),
     acked: workload.acknowledged.length,
     repairs: count(/^repairing a damaged replica/),
     replacedLeaders: count(replacesLeader),
-    replacedDisks: stage.story.filter((line) => line.includes('gets a new disk')).length,
+    replacedDisks: stage.world.story.filter((line) => line.includes('gets a new disk')).length,
   }
 }
 
@@ -94,13 +93,16 @@ async function damageAtPowerLoss(stage: Stage): Promise<void> {
 /** The topic acknowledges without syncing, so no replica is intact. Only the keeper's cache reaches its disk. */
 async function allInDoubt(stage: Stage): Promise<void> {
   const { random, workload } = stage
-  await stage.begin(2, new Map([['flush.messages', '1000000']]))
+  await stage.begin(2, { 'flush.messages': '1000000' })
   const [keeper, ...others] = stage.shuffled(stage.brokers) as [Machine, Machine, Machine]
   const stopWriting = workload.keepWriting(20)
   await stage.wait(50, 200)
   if (random.chance(0.4)) await depose(stage, others[0])
   const isKept = isEligible(stage, keeper)
-  for (const machine of isKept ? [keeper] : stage.brokers) machine.writeBack()
+  for (const machine of isKept ? [keeper] : stage.brokers) {
+    machine.kill()
+    machine.host.disk.rollBack(machine.host.disk.snapshot())
+  }
   losePower(stage)
   if (isKept && random.chance(0.5)) stage.tell(damage(stage.pick(others), random, 'flip'))
   await stage.startAll(stage.machines)
@@ -124,8 +126,8 @@ async function damageWhileRunning(stage: Stage): Promise<void> {
   victim.start()
   await stage.untilWhole()
   stage.tell(damage(victim, random, 'flip'))
-  const election = { electionType: 'preferred', partitions: null } as const
-  await stage.finish('an election ends', victim.node!.admin.electLeaders(election, { timeoutMs: 5000 }))
+  const election = { electionType: 0, topicPartitions: null, timeoutMs: 1000 }
+  await stage.finish('an election ends', stage.admin.request(apis.ElectLeaders, 2, election))
   const stopAgain = workload.keepWriting(20)
   await stage.finish('every partition can be read', workload.findLost())
   await stage.wait(0, 30)
@@ -196,7 +198,7 @@ async function rollback(stage: Stage): Promise<void> {
   leader.host.disk.rollBack(snapshot)
   stage.tell(`n${first.id} and n${last.id} stop, and n${leader.id} is rolled back`)
   leader.start()
-  await stage.until('the rolled back broker starts', () => leader.node !== undefined)
+  await stage.until('the rolled back broker starts', () => leader.server.isUp)
   if (stage.random.chance(0.5)) await stage.finish('a write ends', workload.write(0, 1))
   const isReplaceable = isEligible(stage, last) && stage.random.chance(0.7)
   if (isReplaceable) {
@@ -231,7 +233,7 @@ async function restoredCopy(stage: Stage): Promise<void> {
   restored.host.disk.rollBack(copy)
   stage.tell(`n${restored.id} is restored from a copy`)
   restored.start()
-  await stage.until('the restored broker starts', () => restored.node !== undefined)
+  await stage.until('the restored broker starts', () => restored.server.isUp)
   await stage.startAll(others)
   await expectNoLoss(stage)
 }
@@ -273,14 +275,14 @@ function isEligible({ partitions }: Stage, { id }: Machine): boolean {
 
 /** A node refuses to start if it cannot tell whose directory it has. Only then an operator acts: with a new disk. */
 async function replaceRefusedDisks(stage: Stage, damaged: readonly Machine[]): Promise<void> {
-  await stage.until('every start ends', () => damaged.every(({ node, failure }) => node ?? failure))
+  await stage.until('every start ends', () => damaged.every(({ server, failure }) => server.isUp || failure))
   for (const machine of damaged) {
     if (machine.failure === undefined) continue
     const isRefused = new RegExp(`n${machine.id} .*meta\\.properties$`)
-    if (!stage.story.some((line) => isRefused.test(line))) continue
+    if (!stage.world.story.some((line) => isRefused.test(line))) continue
     stage.tell(`n${machine.id} gets a new disk, after: ${machine.failure}`)
     machine.losePower()
-    for (const path of machine.host.disk.filesUnder('/data')) machine.host.disk.loseFile(path)
+    for (const path of machine.host.disk.filesUnder(logDirectory)) machine.host.disk.loseFile(path)
     machine.start()
   }
 }
@@ -290,16 +292,19 @@ async function replaceRefusedDisks(stage: Stage, damaged: readonly Machine[]): P
  * operator follows the runbook.
  */
 async function repairOnlyCopy(stage: Stage, keeper: Machine): Promise<void> {
-  const isOnlyCopy = ({ logManagers }: Machine) =>
+  const isOnlyCopy = ({ host }: Machine) =>
     stage.partitions.some(({ partition, leader }) => {
-      const kept = keeper.logManagers.flatMap((logs) => logs.get(topic, partition) ?? [])[0]
-      const damaged = logManagers.flatMap((logs) => logs.damageOf(topic, partition) ?? [])[0]
+      const kept = stage.logOf(keeper.id, partition)
+      const damaged = stage.world.watch
+        .logManagersAt(host.name)
+        .flatMap((logs) => logs.damageOf(topic, partition) ?? [])[0]
       return leader < 0 && kept !== undefined && damaged !== undefined && damaged.endOffset > kept.logEndOffset
     })
-  const isSettled = () => stage.isWhole || stage.brokers.some((each) => each.failure ?? (each.node && isOnlyCopy(each)))
+  const isSettled = () =>
+    stage.isWhole || stage.brokers.some((each) => each.failure ?? (each.server.isUp && isOnlyCopy(each)))
   await stage.until('every replica returns to the ISR without an operator', isSettled)
   const broker = stage.brokers.find(isOnlyCopy)
-  if (broker?.node === undefined) return
+  if (!broker?.server.isUp) return
   stage.tell(`an operator repairs the logs of n${broker.id}`)
   await broker.stop()
   const names = stage.partitions.map(({ partition }) => `${topic}-${partition}`)

@@ -1,10 +1,10 @@
 import type { PartitionImage } from '../../../src/metadata/index.ts'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { type Platform, pause } from '../../../src/platform/index.ts'
 import { apis, BatchView, buildBatch, checkBatch, openRecordBytes, readRecords } from '../../../src/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
+import { topic } from '../cluster/script.ts'
+import { ScriptClients } from '../cluster/script-clients.ts'
+import type { ClusterWorld } from '../cluster/world.ts'
 
-export const topic = 'orders'
 const timeoutMs = 400
 
 export interface Acknowledged {
@@ -14,28 +14,25 @@ export interface Acknowledged {
 }
 
 /** Writes and reads through Kafka's protocol, and remembers what was acknowledged with acks=all. */
-export class Workload {
+export class Workload extends ScriptClients {
   readonly acknowledged: Acknowledged[] = []
-  readonly #platform: Platform
   readonly #partitions: () => readonly PartitionImage[]
-  /** By partition and broker, so that a request that waits delays no other partition. */
-  readonly #clients = new Map<string, KafkaClient>()
   #count = 0
   #isWriting = false
 
-  constructor(platform: Platform, partitions: () => readonly PartitionImage[]) {
-    this.#platform = platform
+  constructor(world: ClusterWorld, partitions: () => readonly PartitionImage[]) {
+    super(world, 2 * timeoutMs)
     this.#partitions = partitions
   }
 
   /** Writes to every partition, with pauses of up to `maxPauseMs`. The result stops that, and waits for the last responses. */
   keepWriting(maxPauseMs: number): () => Promise<unknown> {
-    const { timers, random } = this.#platform
+    const { random } = this.platform
     this.#isWriting = true
     const writers = this.#partitions().map(async ({ partition }) => {
       while (this.#isWriting) {
         const isWritten = await this.write(partition)
-        await pause(timers, isWritten ? random.int(maxPauseMs) : 100)
+        await this.sleep(isWritten ? random.int(maxPauseMs) : 100)
       }
     })
     return () => {
@@ -46,8 +43,8 @@ export class Workload {
 
   /** Tries once. Resolves with true if the record was acknowledged. */
   async write(partition: number, acks: 1 | -1 = -1, sizeBytes?: number): Promise<boolean> {
-    const { random, clock } = this.#platform
-    const brokerId = this.#leaderOf(partition)
+    const { random, clock } = this.platform
+    const brokerId = this.leaderOf(partition)
     // The large ones pass the journal by.
     const value = `record-${this.#count++};`.padEnd(
       sizeBytes ?? (random.int(8) === 0 ? 5000 : 20 + random.int(200)),
@@ -55,7 +52,7 @@ export class Workload {
     )
     const records = buildBatch({ records: [{ key: null, value: Buffer.from(value), timestamp: clock.now() }] })
     const request = { acks, timeoutMs, topicData: [{ name: topic, partitionData: [{ index: partition, records }] }] }
-    const response = await this.#ask(partition, brokerId, (client) => client.request(apis.Produce, 9, request))
+    const response = await this.ask(`${partition}`, brokerId, (client) => client.request(apis.Produce, 9, request))
     const result = response?.responses[0]?.partitionResponses[0]
     if (result?.errorCode !== 0) return false
     if (acks === -1) this.acknowledged.push({ partition, offset: result.baseOffset, value })
@@ -64,16 +61,13 @@ export class Workload {
 
   /** Resolves when every partition has acknowledged a new record. */
   async writeToAll(): Promise<void> {
-    const writes = this.#partitions().map(async ({ partition }) => {
-      while (!(await this.write(partition))) await pause(this.#platform.timers, 100)
-    })
-    await Promise.all(writes)
+    await Promise.all(this.#partitions().map(({ partition }) => this.retry(() => this.write(partition))))
   }
 
   /** Asks the leader to delete all committed records of a partition, and forgets them. */
   async deleteAll(partition: number): Promise<void> {
     const topics = [{ name: topic, partitions: [{ partitionIndex: partition, offset: -1 }] }]
-    await this.#ask(partition, this.#leaderOf(partition), (client) =>
+    await this.ask(`${partition}`, this.leaderOf(partition), (client) =>
       client.request(apis.DeleteRecords, 2, { topics, timeoutMs }),
     )
     const others = this.acknowledged.filter((record) => record.partition !== partition)
@@ -91,12 +85,12 @@ export class Workload {
     for (let fetchOffset = 0; ; ) {
       const partitions = [{ partition, fetchOffset, partitionMaxBytes: 1 << 20 }]
       const request = { replicaId: -1, maxWaitMs: 0, minBytes: 0, maxBytes: 1 << 20, topics: [{ topic, partitions }] }
-      const response = await this.#ask(partition, this.#leaderOf(partition), (client) =>
+      const response = await this.ask(`${partition}`, this.leaderOf(partition), (client) =>
         client.request(apis.Fetch, 12, request),
       )
       const result = response?.responses[0]?.partitions[0]
       if (result?.errorCode !== 0) {
-        await pause(this.#platform.timers, 100)
+        await this.sleep(100)
         continue
       }
       const bytes = result.records ?? Buffer.alloc(0)
@@ -111,29 +105,6 @@ export class Workload {
         fetchOffset = view.lastOffset + 1
       }
       if (fetchOffset >= result.highWatermark) return values
-    }
-  }
-
-  #leaderOf(partition: number): number {
-    return this.#partitions()[partition]?.leader ?? -1
-  }
-
-  async #ask<T>(
-    partition: number,
-    brokerId: number,
-    send: (client: KafkaClient) => Promise<T>,
-  ): Promise<T | undefined> {
-    if (brokerId < 0) return undefined
-    const key = `${partition}/${brokerId}`
-    const address = { host: `n${brokerId}`, port: 9092, clientId: 'workload', timeoutMs: 2 * timeoutMs }
-    try {
-      if (!this.#clients.get(key)?.isOpen) {
-        this.#clients.set(key, await KafkaClient.connect({ platform: this.#platform, ...address }))
-      }
-      return await send(this.#clients.get(key)!)
-    } catch {
-      this.#clients.get(key)?.close()
-      return undefined
     }
   }
 }

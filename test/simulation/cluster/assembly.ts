@@ -1,9 +1,7 @@
 import type { LogManager, LogManagerOptions } from '../../../src/log/index.ts'
 import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import type { Clock, ObjectStore, Platform } from '../../../src/platform/index.ts'
-import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
-import { createSocketRpc } from '../../support/socket-rpc.ts'
 import { clusterCheckers } from '../checkers/all.ts'
 import type { Checker } from '../checkers/checker.ts'
 import { History } from '../node/history.ts'
@@ -25,6 +23,8 @@ export interface ClusterOptions {
   readonly seed: number
   /** Three brokers and three controllers, in place of three nodes that are both. */
   readonly separateRoles?: boolean
+  /** The voters, instead of those that `separateRoles` gives. */
+  readonly controllerNames?: readonly string[]
   /** Three brokers with `coordination=zookeeper`. */
   readonly zookeeper?: boolean
   /** Each start of a broker has 1 to 4 data threads, with late messages between them. */
@@ -54,7 +54,6 @@ const patienceMs = 5000
 /** Builds a cluster and its checkers from a seed. No node is started yet. */
 export async function assembleCluster(options: ClusterOptions) {
   const { seed } = options
-  const messages = await loadNodeMessages()
   if (options.threads) await loadDataThreads()
   const simulation = createSimulation({ seed, tracing: options.recordTrace === true ? 'lines' : 'none' })
   const observer = simulation.host('observer').platform
@@ -63,6 +62,7 @@ export async function assembleCluster(options: ClusterOptions) {
   const drawn = drawClusterScenario(observer.random, options.faults ?? (zookeeper && allFaults))
   const scenario = { ...drawn, ...options.scenario }
   const separateRoles = zookeeper === undefined && (options.separateRoles ?? scenario.hasSeparateRoles)
+  if (scenario.isShort) simulation.network.splitShare = 0.02
   let isSettled = false
   const endings: Checker = {
     on: (event) => {
@@ -75,9 +75,9 @@ export async function assembleCluster(options: ClusterOptions) {
   }
   const starts = new LogStarts(scenario, () => simulation.nowMs)
   const history = new History([...clusterCheckers(() => isSettled), starts, endings])
-  const controllerNames = separateRoles ? separateControllerNames : nodeNames
+  const controllerNames = options.controllerNames ?? (separateRoles ? separateControllerNames : nodeNames)
   const allNames = [...new Set([...nodeNames, ...controllerNames])]
-  const watch = new ClusterWatch(scenario.isVolatile, starts)
+  const watch = new ClusterWatch(scenario, starts)
   const quorumWatch = new QuorumWatch()
   const quorum = scenario.isDynamic
     ? `controller.quorum.bootstrap.servers=${controllerNames.map((name) => `${name}:${controllerPort}`)}`
@@ -110,13 +110,12 @@ export async function assembleCluster(options: ClusterOptions) {
         storeOf: options.storeOf?.bind(undefined, name),
         threads: options.threads ? new ThreadDraws(seed, name) : undefined,
         onThreadAssembled: (parts) => watch.onThreadAssembled(name, parts),
-        moreOptions: (platform) => ({
-          loadPeerServices: () => Promise.resolve({ network: createSocketRpc(platform), messages }),
+        moreOptions: {
           onAssembled: (parts) => watch.onAssembled(name, parts),
           onRaft: (raft, directoryId) => quorumWatch.onRaft(name, raft, directoryId),
-        }),
-        ...(options.wrapPlatform === undefined ? {} : { wrapPlatform: options.wrapPlatform }),
-        ...(options.openLogs === undefined ? {} : { openLogs: options.openLogs }),
+        },
+        wrapPlatform: options.wrapPlatform,
+        openLogs: options.openLogs,
       }),
   )
   const world = {
@@ -130,7 +129,7 @@ export async function assembleCluster(options: ClusterOptions) {
     random: observer.random,
     timers: observer.timers,
     isDraining: false as boolean,
-    pace: new Pace(),
+    pace: new Pace(scenario.isShort ? 4 : 8),
     routerOf: routersOf((): ClientWorld => world),
     patienceMs,
     longestPatienceMs,

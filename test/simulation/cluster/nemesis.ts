@@ -20,6 +20,7 @@ interface Clients {
 /** How long it waits for a cluster that gets no peace. */
 const longestRecoveryMs = 15_000
 const lookMs = 50
+const burstMs = 700
 /** They choose what comes with them. */
 const alone: ReadonlySet<ClusterFault | undefined> = new Set(['wipe', 'revote-wipe'])
 const disturbances: readonly ClusterFault[] = ['isolate', 'isolate', 'cut-both-ways', 'cut-one-way', 'pause', 'delay']
@@ -61,12 +62,13 @@ export class ClusterNemesis {
       server.start()
     }
     await this.untilWhole()
-    if (scenario.ownFaults !== undefined) await this.clients.setup.then(() => this.underLoad(300, 1200))
+    if (scenario.ownFaults !== undefined) await this.clients.setup.then(() => this.underLoad(200, 700))
     const isAlone = (kind: ClusterFault | undefined) => alone.has(kind) || (kind ?? '') in (scenario.ownFaults ?? {})
     for (let round = 0; round < scenario.rounds; round++) {
       if (history.violation !== undefined) return
       if (scenario.isVolatile) await this.untilWhole(Number.POSITIVE_INFINITY)
       await this.pass(20, 800)
+      if (scenario.isShort) await this.underLoad(0, 20)
       const [one, other] = this.#pickServers()
       const first = this.#draw()
       const mayOverlap = random.float() < scenario.overlap && !isAlone(first)
@@ -98,8 +100,7 @@ export class ClusterNemesis {
     if (kind === undefined) return
     this.faults++
     this.tell(`${kind} (${server.host.name})`)
-    if (this.world.scenario.isShort) this.world.pace.wake()
-    else this.world.pace.refresh()
+    this.world.pace.refresh()
     const { random, servers, scenario, simulation } = this.world
     const operator = this.#operator
     const { network } = simulation
@@ -295,9 +296,9 @@ export class ClusterNemesis {
   /** Clients slow down when nothing happens. This keeps them busy. */
   async underLoad(leastMs: number, mostMs: number): Promise<void> {
     const { pace, random, timers } = this.world
-    for (let leftMs = leastMs + random.int(mostMs - leastMs + 1); leftMs > 0; leftMs -= 300) {
+    for (let leftMs = leastMs + random.int(mostMs - leastMs + 1); leftMs > 0; leftMs -= burstMs) {
       pace.wake()
-      await sleep(timers, Math.min(leftMs, 300))
+      await sleep(timers, Math.min(leftMs, burstMs))
     }
   }
 

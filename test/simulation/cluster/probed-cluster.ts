@@ -1,23 +1,19 @@
 /** Whole nodes with default settings in virtual time, and a client that measures how long each fault stops writes. */
 import { expect } from 'vitest'
 import type { BrokerId } from '../../../src/base/index.ts'
-import { parseConfig } from '../../../src/config/index.ts'
 import type { Coordination } from '../../../src/control-plane/index.ts'
 import { KafkaClient } from '../../../src/network/index.ts'
 import { startNode } from '../../../src/node/index.ts'
 import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import { type Platform, pause } from '../../../src/platform/index.ts'
-import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { produceBatch } from '../../support/producing.ts'
-import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
-import { createSocketRpc } from '../../support/socket-rpc.ts'
 import { type Line, recorder } from '../../unit/control-plane/control-planes.ts'
 import { overriding } from '../node/overriding.ts'
+import { simulatedNode } from '../node/server.ts'
 import { ThreadDraws } from '../node/threads.ts'
 import { createSimulation, type Simulation } from '../platform/index.ts'
 import { SimulatedZooKeeper } from './zookeeper.ts'
 
-const messages = await loadNodeMessages()
 await loadDataThreads()
 export const [dataPort, controlPort] = [9092, 9093]
 export const voterIds = [1, 2, 3]
@@ -150,11 +146,8 @@ export class ProbedCluster {
       ...settings,
     ]
     return startNode({
-      config: parseConfig({ overrides }),
-      platform,
+      ...simulatedNode(platform, overrides),
       logger: recorder(this.lines, { node: id }),
-      loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
-      openRaftStorage: openSimulatedRaftStorage,
       dataThreads: hasThreads ? new ThreadDraws(seed, `n${id}`).next(platform, {}) : undefined,
       onAssembled: ({ coordination }) => this.#coordinations.set(id, coordination),
     })

@@ -1,16 +1,12 @@
 import type { LeaderEpoch } from '../../../src/base/index.ts'
-import { parseConfig } from '../../../src/config/index.ts'
 import { KafkaClient } from '../../../src/network/index.ts'
 import { type RunningNode, startNode } from '../../../src/node/index.ts'
 import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import { type ObjectStore, type Platform, pause } from '../../../src/platform/index.ts'
 import { apis, ErrorCode, type FetchResponse } from '../../../src/protocol/index.ts'
-import { loadNodeMessages } from '../../../src/rpc/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
 import { inlineThreads } from '../../support/inline-threads.ts'
 import { produceBatch } from '../../support/producing.ts'
-import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
-import { createSocketRpc } from '../../support/socket-rpc.ts'
+import { simulatedNode } from '../node/server.ts'
 import { createSimulation } from '../platform/index.ts'
 
 const ids = [1, 2, 3]
@@ -33,7 +29,6 @@ export type QuietCluster = Awaited<ReturnType<typeof startQuietCluster>>
 /** Three simulated nodes without faults, and a client of node 1. Call its functions inside `simulation.run`. */
 export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [], storeOf } = options
-  const messages = await loadNodeMessages()
   await loadDataThreads()
   const simulation = createSimulation({ seed: options.seed ?? 1 })
   const start = (id: number): Promise<RunningNode> => {
@@ -52,11 +47,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
     const shared = storeOf === undefined ? {} : { openTieredStore: () => Promise.resolve(storeOf(platform)) }
     return startNode({
       ...shared,
-      config: parseConfig({ overrides }),
-      platform,
-      logger: silentLogger,
-      loadPeerServices: async () => ({ network: createSocketRpc(platform), messages }),
-      openRaftStorage: openSimulatedRaftStorage,
+      ...simulatedNode(platform, overrides),
       dataThreads: {
         count: threads[id - 1]!,
         threads: inlineThreads(platform, { delayMs: () => threadDelayMs, shared }),

@@ -143,10 +143,7 @@ async function play(
   settle()
   await phase('at the end', drainMs, verify(world, records))
   return {
-    traceHash: simulation.traceHash(),
-    traceLines: simulation.traceLines,
-    events: simulation.eventCount,
-    virtualMs: simulation.nowMs,
+    ...simulation.result(),
     faults: nemesis.faults,
     resumes: history.count('node-started'),
     acked: history.count('batch-acked'),
@@ -174,13 +171,14 @@ type Counts = Record<'acked' | 'events', number> &
 async function verify(world: ClusterWorld, records: RecordsWorkload): Promise<void> {
   const { watch, servers, random, history, scenario } = world
   await watch.compareLogs()
-  if (random.float() < 0.3) {
+  if (random.float() < (scenario.isShort ? 0.1 : 0.3)) {
     for (const server of servers) server.end(!scenario.isVolatile)
     for (const server of servers) server.start()
     await untilWhole(world)
     await watch.compareLogs()
   }
   await records.readBack()
+  if (scenario.isShort && random.float() < 0.9) return
   for (const server of servers) {
     if (!server.isUp) continue
     await server.stop()

@@ -1,22 +1,13 @@
 import type { Random } from '../../../src/platform/index.ts'
-import type { ProducerPlan, TopicPlan } from '../node/scenario.ts'
+import type { ProducerPlan, Scenario, TopicPlan } from '../node/scenario.ts'
 import type { OwnFault } from './nemesis.ts'
 
 /** What a run of a cluster is made of. All of it follows from the seed. */
-export interface ClusterScenario {
-  /** Settings of every node, `key=value`. */
-  readonly settings: readonly string[]
-  readonly topics: readonly TopicPlan[]
-  readonly producers: readonly ProducerPlan[]
-  readonly consumerCount: number
-  readonly memberCount: number
-  readonly committerCount: number
+export interface ClusterScenario extends Omit<Scenario, 'faults'> {
   /** Partitions are reassigned. */
   readonly hasMoves: boolean
   /** Records are deleted from the start of logs. */
   readonly hasDeletions: boolean
-  /** Topics are created and deleted all the time, too. */
-  readonly hasChurn: boolean
   /** Brokers and controllers are nodes of their own. */
   readonly hasSeparateRoles: boolean
   /** Who votes may change: the nodes find each other by `controller.quorum.bootstrap.servers`. */
@@ -26,15 +17,14 @@ export interface ClusterScenario {
    * has come back and has everything.
    */
   readonly isVolatile: boolean
-  /** How long a sync takes on a healthy disk. */
-  readonly syncUs: readonly [least: number, most: number]
   /** Faults that may come, each as often as it stands here. */
   readonly faults: readonly ClusterFault[]
   /** Implements the names in `faults` that the nemesis does not know. */
   readonly ownFaults?: Readonly<Record<string, OwnFault>>
   /** Most faults are brief, and transactional clients pause longer. */
   readonly isShort?: boolean
-  readonly rounds: number
+  /** A script makes faults beyond the promise, and judges the records itself. */
+  readonly isScripted?: boolean
   /** Share of the rounds in which a second fault is made beside the first. */
   readonly overlap: number
 }
@@ -42,31 +32,9 @@ export interface ClusterScenario {
 /** For a run that only has other workloads. */
 export const withoutRecords: Partial<ClusterScenario> = { topics: [], hasMoves: true }
 
-export type ClusterFault =
-  | 'kill'
-  | 'power-loss'
-  | 'power-loss-of-all'
-  | 'kill-two'
-  | 'stop'
-  | 'pause'
-  | 'cut-one-way'
-  | 'cut-both-ways'
-  | 'isolate'
-  | 'cut-client'
-  | 'delay'
-  | 'slow-disk'
-  | 'clock-jump'
-  | 'write-error'
-  | 'sync-error'
-  | 'disk-full'
-  /** A controller loses its vote, follows, and gets it back. */
-  | 'revote'
-  /** A machine gets an empty disk; a controller votes again when its vote was given to that one. */
-  | 'wipe'
-  /** The same the other way round: the vote is taken first. */
-  | 'revote-wipe'
+export type ClusterFault = (typeof allFaults | typeof quorumFaults)[number]
 
-export const allFaults: readonly ClusterFault[] = [
+export const allFaults = [
   'kill',
   'kill',
   'kill',
@@ -88,7 +56,7 @@ export const allFaults: readonly ClusterFault[] = [
   'write-error',
   'sync-error',
   'disk-full',
-]
+] as const
 
 /** Those in which at most one node loses what it did not sync. */
 const harmlessFaults: readonly ClusterFault[] = [
@@ -105,8 +73,11 @@ const harmlessFaults: readonly ClusterFault[] = [
   'clock-jump',
 ]
 
-/** Where voters may change. */
-const quorumFaults: readonly ClusterFault[] = ['revote', 'revote', 'wipe', 'wipe', 'revote-wipe']
+/**
+ * Faults for voters that may change. 'revote': a controller loses its vote, follows, and gets it back. 'wipe': a machine gets
+ * an empty disk, which then gets the vote. 'revote-wipe': the same, but the vote is taken first.
+ */
+const quorumFaults = ['revote', 'revote', 'wipe', 'wipe', 'revote-wipe'] as const
 
 const maxMessageBytes = 16_384
 
@@ -173,7 +144,7 @@ export function drawClusterScenario(random: Random, only: readonly ClusterFault[
       mischief: pick([0, 0.1, 0.3]),
     }
   })
-  const isDynamic = only?.some((fault) => quorumFaults.includes(fault)) ?? chance(0.6)
+  const isDynamic = only?.some((fault) => quorumFaults.some((each) => each === fault)) ?? chance(0.6)
   const drawn = [...(isVolatile ? harmlessFaults : allFaults), ...(isDynamic ? quorumFaults : [])]
   return {
     settings,

@@ -12,10 +12,9 @@ import type { Partition } from '../../../src/replication/index.ts'
 import { getOrMake, PropertyViolation } from '../checkers/checker.ts'
 import type { LogStarts } from './log-starts.ts'
 import { checkLists } from './push-checks.ts'
+import type { ClusterScenario } from './scenario.ts'
 import { nodeIdOf, nodeName, nodeNames } from './world.ts'
 
-/** Events between two looks at all replicas. */
-const eventsPerLook = 16
 const readBytes = 1 << 20
 
 type ThreadParts = Pick<NodeParts, 'replicas' | 'logs'>
@@ -51,7 +50,7 @@ export class ClusterWatch {
   readonly #leaderOfTerm = new Map<number, number>()
   readonly #images = new Map<number, string>()
   readonly #known = new Map<string, Known>()
-  readonly #isVolatile: boolean
+  readonly #scenario: ClusterScenario
   /** Below these offsets records were deleted, and said to be. */
   readonly #deleted = new Map<string, number>()
   /** Nodes that began with an empty disk, with the broker epoch of the run before. */
@@ -61,10 +60,9 @@ export class ClusterWatch {
   #newest: MetadataImage | undefined
   #events = 0
 
-  /** `isVolatile`: see `ClusterScenario`. */
-  constructor(isVolatile: boolean, starts: LogStarts) {
+  constructor(scenario: ClusterScenario, starts: LogStarts) {
     this.starts = starts
-    this.#isVolatile = isVolatile
+    this.#scenario = scenario
   }
 
   /** The newest image that any node has published. */
@@ -82,7 +80,12 @@ export class ClusterWatch {
     this.#watched.get(node)!.threads.push(parts)
   }
 
-  #logAt(node: string, topic: string, partition: number): PartitionLog | undefined {
+  /** One for each data thread. */
+  logManagersAt(node: string) {
+    return this.#watched.get(node)?.threads.map(({ logs }) => logs) ?? []
+  }
+
+  logAt(node: string, topic: string, partition: number): PartitionLog | undefined {
     let found: PartitionLog | undefined
     for (const { logs } of this.#watched.get(node)?.threads ?? []) {
       const log = logs.get(topic, partition)
@@ -139,10 +142,10 @@ export class ClusterWatch {
 
   #candidateLog({ node, nodeId, parts }: Watched, topic: TopicImage, { partition, isr, elr }: PartitionImage) {
     if (!isr.includes(nodeId) && !elr.includes(nodeId)) return undefined
-    const log = this.#logAt(node, topic.name, partition)
+    const log = this.logAt(node, topic.name, partition)
     if (log?.topicId !== topic.topicId || !log.isOnline) return undefined
     // A run that lost records is not in the ISR. That the run before it was, the controller knows at its registration.
-    const lacks = this.#isVolatile || this.#wiped.has(node) || this.#damaged === node
+    const lacks = this.#scenario.isVolatile || this.#wiped.has(node) || this.#damaged === node
     return lacks && this.#brokerEpochOf(node) !== parts.coordination.brokerEpoch ? undefined : log
   }
 
@@ -175,7 +178,8 @@ export class ClusterWatch {
 
   /** `only`: the one node in which something may have changed; undefined when that can't be said. Throws `PropertyViolation`. */
   afterEvent(only: string | undefined): void {
-    let isLook = ++this.#events % eventsPerLook === 0
+    // All replicas are looked at now and then, and with each new image.
+    let isLook = ++this.#events % (this.#scenario.isShort ? 64 : 16) === 0
     for (const watched of this.#watched.values()) {
       if (only !== undefined && watched.node !== only && !isLook) continue
       const { image } = watched.parts.coordination
@@ -224,9 +228,9 @@ export class ClusterWatch {
   /** Logs begin where the leader's does, or, by their own retention, later; who is no replica any more has none. */
   #misplaced(topic: TopicImage, { partition, leader, replicas }: PartitionImage): string | undefined {
     const name = `${topic.name}-${partition}`
-    const start = this.#logAt(nodeName(leader), topic.name, partition)?.logStartOffset ?? 0
+    const start = this.logAt(nodeName(leader), topic.name, partition)?.logStartOffset ?? 0
     for (const { node, nodeId } of this.#watched.values()) {
-      const log = this.#logAt(node, topic.name, partition)
+      const log = this.logAt(node, topic.name, partition)
       const isReplica = replicas.includes(nodeId as BrokerId)
       if (isReplica !== (log !== undefined)) return `${name} is ${isReplica ? 'not' : 'still'} at ${node}`
       if (log === undefined) continue
@@ -246,7 +250,7 @@ export class ClusterWatch {
       const { committed } = this.#knownOf(key)
       const sound = image.replicas.map(nodeName).filter((node) => node !== this.#damaged)
       const replicas = sound.map((node) => {
-        const log = this.#logAt(node, topic.name, image.partition)
+        const log = this.logAt(node, topic.name, image.partition)
         if (log === undefined) fail('replicas are equal', `${node} has no log of ${name}`)
         return { node, log }
       })
@@ -268,8 +272,8 @@ export class ClusterWatch {
   #committedBehind(topic: TopicImage, { partition, replicas }: PartitionImage, key: string): boolean {
     const known = this.#known.get(key)?.committed ?? 0
     for (const nodeId of replicas) {
-      const log = this.#logAt(nodeName(nodeId), topic.name, partition)
-      if (log === undefined || countedEnd(log) < known || log.logEndOffset > known) return true
+      const log = this.logAt(nodeName(nodeId), topic.name, partition)
+      if (log === undefined || log.storedOffset < known || log.logEndOffset > known) return true
     }
     return false
   }
@@ -282,7 +286,6 @@ export class ClusterWatch {
       fail('images are equal', `${watched.node} at entry ${image.index} has ${text}, another node ${known}`)
     }
     if (this.#newest === undefined || image.index > this.#newest.index) this.#newest = image
-    this.#lookAtLeaderships(watched, image)
   }
 
   #lookAtTerm({ node, parts }: Watched): void {
@@ -318,7 +321,7 @@ export class ClusterWatch {
           `${leader} and ${node} led ${nameOf(topic, partition)} in epoch ${partition.leaderEpoch}`,
         )
       }
-      known.committed = Math.max(known.committed, led.highWatermark)
+      if (!this.#scenario.isScripted) known.committed = Math.max(known.committed, led.highWatermark)
       const newest = this.#newest?.topics.byId(topic.topicId)?.partitions[partition.partition]
       if (newest === undefined || newest.leaderEpoch !== partition.leaderEpoch) continue
       const deleted = this.#deleted.get(key) ?? 0
@@ -345,7 +348,7 @@ export class ClusterWatch {
         const log = this.#candidateLog(watched, topic, partition)
         if (log === undefined) continue
         this.starts.check(node, log)
-        const end = countedEnd(log)
+        const end = log.storedOffset
         if (end >= committed) continue
         fail(
           'candidates have all that is committed',
@@ -385,11 +388,6 @@ function placesOf(image: MetadataImage): readonly Place[] {
 
 function nameOf(topic: TopicImage, { partition }: PartitionImage): string {
   return `${topic.name}-${partition}`
-}
-
-/** Up to where this replica acknowledges; exclusive. */
-function countedEnd(log: PartitionLog): number {
-  return log.storedOffset
 }
 
 /** The batches with all records from `start` up to `end`, exclusive. */

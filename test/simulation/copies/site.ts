@@ -1,8 +1,6 @@
 import { Cluster } from '../../../src/client/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
-import { loadNodeMessages } from '../../../src/rpc/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
-import { createSocketRpc } from '../../support/socket-rpc.ts'
 import { ClusterNemesis } from '../cluster/nemesis.ts'
 import type { Operator } from '../cluster/operator.ts'
 import { allFaults, drawClusterScenario } from '../cluster/scenario.ts'
@@ -11,8 +9,6 @@ import type { History } from '../node/history.ts'
 import { Server, serverPort } from '../node/server.ts'
 import { Pace } from '../node/world.ts'
 import type { Simulation } from '../platform/index.ts'
-
-const messages = await loadNodeMessages()
 
 /** One of several clusters in a simulation. Its hosts are named by a letter and the node id. */
 export class Site {
@@ -53,9 +49,6 @@ export class Site {
           settings: settingsOf(name),
           logger: silentLogger,
           mayFailToStart: true,
-          moreOptions: (platform) => ({
-            loadPeerServices: () => Promise.resolve({ network: createSocketRpc(platform), messages }),
-          }),
         }),
     )
     const watch = {

@@ -68,8 +68,8 @@ export async function runNode(options: RunOptions) {
     logger: options.createLogger?.({ now: () => Math.floor(simulation.nowMs) }) ?? silentLogger,
     threads: options.threads ? new ThreadDraws(seed, serverName) : undefined,
     isLasting: (topic) => topic !== churnTopic,
-    ...(options.wrapPlatform === undefined ? {} : { wrapPlatform: options.wrapPlatform }),
-    ...(options.openLogs === undefined ? {} : { openLogs: options.openLogs }),
+    wrapPlatform: options.wrapPlatform,
+    openLogs: options.openLogs,
   })
   const world = {
     simulation,
@@ -114,10 +114,7 @@ export async function runNode(options: RunOptions) {
   await phase('when the faults were over', drainMs, all)
   const compactedAway = await phase('at the end', drainMs, verify(world, topics))
   return {
-    traceHash: simulation.traceHash(),
-    traceLines: simulation.traceLines,
-    events: simulation.eventCount,
-    virtualMs: simulation.nowMs,
+    ...simulation.result(),
     powerLosses: nemesis.powerLosses + 1,
     resumes: history.count('node-started'),
     acked: history.count('batch-acked'),

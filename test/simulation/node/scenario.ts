@@ -47,22 +47,9 @@ export interface ProducerPlan {
   readonly mischief: number
 }
 
-export type FaultKind =
-  | 'power-loss'
-  | 'power-loss-at-start'
-  | 'kill'
-  | 'stop'
-  | 'pause'
-  | 'clock-jump'
-  | 'slow-disk'
-  | 'write-error'
-  | 'sync-error'
-  | 'name-error'
-  | 'disk-full'
-  | 'cut'
-  | 'delay'
+export type FaultKind = (typeof allFaults)[number]
 
-const allFaults: readonly FaultKind[] = [
+const allFaults = [
   'power-loss',
   'power-loss',
   'power-loss',
@@ -79,7 +66,7 @@ const allFaults: readonly FaultKind[] = [
   'disk-full',
   'cut',
   'delay',
-]
+] as const
 
 /** Power losses in one run when a run is to have nothing else. */
 const powerLossesPerSeed = 5

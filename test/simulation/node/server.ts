@@ -1,12 +1,14 @@
 import { deferred, RookeryError } from '../../../src/base/index.ts'
-import { type ParsedConfig, parseConfig } from '../../../src/config/index.ts'
+import { parseConfig } from '../../../src/config/index.ts'
 import { CoordinationError } from '../../../src/control-plane/index.ts'
 import { type LogManager, type LogManagerOptions, openLogManager } from '../../../src/log/index.ts'
 import { type InlineParts, type NodeOptions, type RunningNode, startNode } from '../../../src/node/index.ts'
 import type { Files, ObjectStore, Platform, Timers } from '../../../src/platform/index.ts'
-import type { Logger } from '../../../src/telemetry/index.ts'
+import { loadNodeMessages } from '../../../src/rpc/index.ts'
+import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import { openSimulatedRaftStorage } from '../../support/simulated-kv.ts'
 import { smallJournal } from '../../support/small-journal.ts'
+import { createSocketRpc } from '../../support/socket-rpc.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { SimulatedHost, Simulation } from '../platform/index.ts'
 import { DirectoryWatch, logDirectory } from './directory-watch.ts'
@@ -21,6 +23,16 @@ export const serverPort = 9092
 const restartDelayMs = 100
 /** A healthy disk given, a node is up within this time. */
 const maxStartMs = 20_000
+const maxRefusalMs = 1000
+
+const messages = await loadNodeMessages()
+
+/** The options of a silent node on a simulated machine. */
+export function simulatedNode(platform: Platform, overrides: readonly string[]) {
+  const loadPeerServices = () => Promise.resolve({ network: createSocketRpc(platform), messages })
+  const config = parseConfig({ overrides })
+  return { config, platform, logger: silentLogger, loadPeerServices, openRaftStorage: openSimulatedRaftStorage }
+}
 
 /** What a service manager needs of its world. */
 interface ServerWorld {
@@ -37,14 +49,13 @@ export interface ServerOptions {
   readonly settings: readonly string[]
   /** More settings, for one start. */
   readonly drawSettings?: () => readonly string[]
-  /** What else a node is started with: one of several needs more. `platform` is that of the run. */
-  readonly moreOptions?: (platform: Platform) => Partial<NodeOptions>
+  readonly moreOptions?: Partial<NodeOptions>
   /** It may fail to start because others are not there: it is started again then. */
   readonly mayFailToStart?: boolean
   /** Puts something between the node and its platform. */
-  readonly wrapPlatform?: (platform: Platform) => Platform
+  readonly wrapPlatform?: ((platform: Platform) => Platform) | undefined
   /** Puts something between the node and its logs. */
-  readonly openLogs?: (options: LogManagerOptions) => Promise<LogManager>
+  readonly openLogs?: ((options: LogManagerOptions) => Promise<LogManager>) | undefined
   readonly logSettings?: LogManagerOptions['settings']
   /** The store of tiered topics, as one process sees it. */
   readonly storeOf?: ((platform: Platform) => ObjectStore) | undefined
@@ -68,8 +79,6 @@ export class Server {
   replaceDisk: ((refusal: RookeryError) => void) | undefined
   /** A sync failed, or may have: what it should have covered is not to be believed, so the machine loses power with the node. */
   mustLosePower = false
-  /** Frozen, and the same for each run of the node, unless settings are drawn. */
-  readonly #config: ParsedConfig
   readonly #directory: DirectoryWatch
   #node: RunningNode | undefined
   #incarnation = 0
@@ -79,7 +88,6 @@ export class Server {
     this.host = host
     this.#world = world
     this.#options = options
-    this.#config = this.#configWith([])
     this.#directory = new DirectoryWatch(host.disk, options.isLasting ?? (() => false))
   }
 
@@ -92,6 +100,10 @@ export class Server {
     return this.#options.threads !== undefined
   }
 
+  get image() {
+    return this.#node?.image
+  }
+
   get isUp(): boolean {
     return this.#node !== undefined
   }
@@ -101,6 +113,7 @@ export class Server {
     const world = this.#world()
     const platform = this.host.isUp ? this.host.platform : this.host.restart()
     const incarnation = ++this.#incarnation
+    const startedMs = world.simulation.nowMs
     const isCurrent = () => this.#incarnation === incarnation && this.host.isUp
     this.#check(() => this.#directory.onStart())
     startNode(this.#nodeOptions(platform)).then(
@@ -114,7 +127,10 @@ export class Server {
       },
       (error: unknown) => {
         if (!isCurrent()) return
-        if (this.#options.mayFailToStart === true && error instanceof CoordinationError) void this.#startAgain()
+        // Waiting for the other nodes takes long. A quick failure is a refusal of the damaged disk.
+        const isRefusal = this.replaceDisk !== undefined && world.simulation.nowMs - startedMs < maxRefusalMs
+        if (this.#options.mayFailToStart === true && error instanceof CoordinationError && !isRefusal)
+          void this.#startAgain()
         else this.#onFault(error)
       },
     )
@@ -181,10 +197,6 @@ export class Server {
     }
   }
 
-  #configWith(drawn: readonly string[]): ParsedConfig {
-    return parseConfig({ overrides: [`log.dirs=${logDirectory}`, ...drawn, ...this.#options.settings] })
-  }
-
   #nodeOptions(real: Platform): Parameters<typeof startNode>[0] {
     const counted = { ...real, files: this.#countCalls(real.files) }
     const platform = this.#options.wrapPlatform?.(counted) ?? counted
@@ -195,14 +207,12 @@ export class Server {
       (this.#options.openLogs ?? openLogManager)({ ...options, settings: { journal, ...logSettings } })
     const openTieredStore = storeOf && (async () => storeOf(platform))
     return {
-      config: drawSettings === undefined ? this.#config : this.#configWith(drawSettings()),
-      platform,
+      ...simulatedNode(platform, [`log.dirs=${logDirectory}`, ...(drawSettings?.() ?? []), ...this.#options.settings]),
       logger: this.#options.logger,
       openLogs,
       openTieredStore,
       dataThreads: threads?.next(platform, { openLogs, openTieredStore, onAssembled: onThreadAssembled }),
-      openRaftStorage: openSimulatedRaftStorage,
-      ...this.#options.moreOptions?.(platform),
+      ...this.#options.moreOptions,
     }
   }
 

@@ -48,16 +48,19 @@ export interface World extends ClientWorld {
   readonly timers: Timers
 }
 
-/** Steps of all clients after the last fault that are taken at full speed. */
-const stepsAtFullSpeed = 8
-
 /**
  * How fast clients work: at full speed after each fault, then slower and slower, so that a fault that takes long (a full disk, a
  * pause) costs virtual time and not the time of who waits for the tests.
  */
 export class Pace {
   readonly #sleepers = new Set<() => void>()
+  readonly #stepsAtFullSpeed: number
   #steps = 0
+
+  /** `stepsAtFullSpeed` counts the steps of all clients after the last fault. */
+  constructor(stepsAtFullSpeed = 8) {
+    this.#stepsAtFullSpeed = stepsAtFullSpeed
+  }
 
   /** A fault was made or undone: what follows is worth looking at. */
   refresh(): void {
@@ -85,7 +88,7 @@ export class Pace {
 
   /** One more step of some client; answers by how much its pause is longer. */
   step(): number {
-    return Math.max(1, (this.#steps++ / stepsAtFullSpeed) ** 2)
+    return Math.max(1, (this.#steps++ / this.#stepsAtFullSpeed) ** 2)
   }
 }
 

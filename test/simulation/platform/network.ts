@@ -20,6 +20,8 @@ export interface NetworkHost {
 
 /** The hosts' network, and the faults of its links. A link is one direction between two hosts. */
 export class SimulatedNetwork {
+  /** Share of the flushes that arrive in several pieces. */
+  splitShare = 0.25
   /** One way between two hosts, drawn uniformly for each piece of data; its order within a connection stays. */
   latencyUs: readonly [least: number, most: number] = [50, 500]
   /** The same within one host. */

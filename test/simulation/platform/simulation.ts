@@ -80,6 +80,10 @@ export class Simulation {
     return this.#scheduler.trace.lines
   }
 
+  result() {
+    return { traceHash: this.traceHash(), traceLines: this.traceLines, events: this.eventCount, virtualMs: this.nowMs }
+  }
+
   /** Calls `check` after each event and all that followed from it; what it throws ends the run. */
   checkAfterEachEvent(check: AfterEvent): void {
     this.#checks.push(check)

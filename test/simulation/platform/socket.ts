@@ -12,8 +12,6 @@ const queueMarkBytes = 64 * 1024
 const windowBytes = 256 * 1024
 /** How long an ended socket waits for the peer to end too. */
 const lingerUs = 1_000_000
-/** Share of the flushes that arrive in more pieces than one. */
-const splitShare = 0.25
 /** What lent memory holds after its time. */
 const rubbish = 0xdb
 
@@ -255,7 +253,7 @@ export class SimulatedSocket implements Socket {
     const { random, network } = this.#context
     if (data.length > 0) network.tamper?.(this.host, this.peerHost, [this.localPort, this.remotePort], data)
     let from = 0
-    if (random.chance(splitShare)) {
+    if (random.chance(network.splitShare)) {
       for (let pieces = random.between(1, 3); pieces > 0 && data.length - from > 1; pieces--) {
         const end = from + random.between(1, data.length - from - 1)
         this.#send(data.subarray(from, end))

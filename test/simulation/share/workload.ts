@@ -83,7 +83,7 @@ export class Queue {
   async produce(): Promise<void> {
     const client = new Client(this.#world, 'producer')
     const { random, clock } = client.platform
-    for (let number = 0; !this.#world.isDraining || number < 60; ) {
+    for (let number = 0; !this.#world.isDraining || number < 20; ) {
       await client.think(60)
       const values = Array.from({ length: 1 + random.int(6) }, () => `${kinds[random.int(kinds.length)]} ${number++}`)
       const records = values.map((value) => ({

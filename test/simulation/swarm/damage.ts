@@ -5,9 +5,9 @@
 import { basename } from 'node:path/posix'
 import { contentOf } from '../bad-disks/damage.ts'
 import type { ClusterNemesis, OwnFault } from '../cluster/nemesis.ts'
-import { dataFolder } from '../cluster/world.ts'
+import { logDirectory } from '../node/directory-watch.ts'
 
-const metadataFolder = `${dataFolder}/__cluster_metadata-0`
+const metalogDirectory = `${logDirectory}/__cluster_metadata-0`
 
 type Harm = (nemesis: ClusterNemesis, path: string, sizeBytes: number) => void
 
@@ -22,13 +22,13 @@ const shorten: Harm = ({ victim, world }, path, sizeBytes) =>
 
 const lose: Harm = ({ victim }, path) => victim.host.disk.loseFile(path)
 
-/** Harms one to three files. Segments are hit most often, and the other kinds of file equally often. */
+/** Harms one file or several. Segments are hit most often, and the other kinds of file equally often. */
 function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): void {
   const { disk } = nemesis.victim.host
-  for (let count = nemesis.pick([1, 2, 3]); count > 0; count--) {
+  for (let count = nemesis.pick([1, 2, 3, 12]); count > 0; count--) {
     // A journal file ends in zeros.
     const sizeOf = (path: string) => contentOf(disk, path).findLastIndex(Boolean) + 1
-    const paths = disk.filesUnder(dataFolder).filter((path) => path.startsWith(metadataFolder) === isOfMetadata)
+    const paths = disk.filesUnder(logDirectory).filter((path) => path.startsWith(metalogDirectory) === isOfMetadata)
     const byKind = Map.groupBy(paths.filter(sizeOf), (path) => basename(path).replace(/.*[.-]/, ''))
     if (byKind.size === 0) return
     const segments = nemesis.chance(0.35) ? byKind.get('log') : undefined
@@ -91,7 +91,7 @@ export const damageFaults: Readonly<Record<string, OwnFault>> = {
     await whileDown(nemesis, (areAllDown) => {
       nemesis.onDamaged()
       // Raft assumes that a voter forgets nothing, unless the others know better.
-      victim.host.disk.rollBack(snapshot, areAllDown ? metadataFolder : undefined)
+      victim.host.disk.rollBack(snapshot, areAllDown ? metalogDirectory : undefined)
     })
   }),
 }

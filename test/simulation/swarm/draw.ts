@@ -2,22 +2,22 @@ import { Prng } from '../platform/prng.ts'
 
 /** Each name with the share of the seeds that have it. */
 const features = {
-  transactions: 0.3,
-  compaction: 0.2,
-  retention: 0.25,
+  transactions: 0.2,
+  compaction: 0.1,
+  retention: 0.15,
   'delete-records': 0.2,
   tiering: 0.35,
-  queues: 0.12,
-  schedules: 0.12,
-  groups: 0.25,
-  'consumer-groups': 0.08,
-  mirror: 0.25,
-  moves: 0.25,
-  'topic-churn': 0.1,
-  upgrade: 0.1,
-  threads: 0.25,
-  'separate-roles': 0.12,
-  zookeeper: 0.1,
+  queues: 0.05,
+  schedules: 0.06,
+  groups: 0.12,
+  'consumer-groups': 0.03,
+  mirror: 0.15,
+  moves: 0.15,
+  'topic-churn': 0.05,
+  upgrade: 0.05,
+  threads: 0.15,
+  'separate-roles': 0.06,
+  zookeeper: 0.06,
 } as const
 
 const faults = {
@@ -64,13 +64,7 @@ const faults = {
 
 export type Feature = keyof typeof features
 type Fault = keyof typeof faults
-type Name = Feature | Fault
-
-/** The sources still fail with these now and then. Only `with` and `only` draw them. */
-export const withheld: readonly Name[] = [
-  // A follower's Fetch has no checksum. After a flipped offset, the leader may read from the wrong position.
-  'replication-bit',
-]
+export type Name = Feature | Fault
 
 /** A name of the second list is dropped from a seed that has one of the first. */
 const conflicts: readonly (readonly [RegExp, RegExp])[] = [
@@ -102,7 +96,7 @@ export const names = { features: Object.keys(features) as Feature[], faults: Obj
 export function drawNames(seed: number, { with: forced = [], without = [], only }: Choice) {
   const shares: Record<Name, number> = { ...features, ...faults }
   const isForced = (name: Name) => forced.includes(name) || only?.includes(name) === true
-  const isAllowed = (name: Name) => !without.includes(name) && (isForced(name) || !(only || withheld.includes(name)))
+  const isAllowed = (name: Name) => !without.includes(name) && (isForced(name) || only === undefined)
   for (let attempt = 0; ; attempt++) {
     const isDrawn = (name: Name) => new Prng(seed, `${name}/${name in faults ? attempt : 0}`).chance(shares[name])
     const needsTiering = (name: string) => /^(store-|tiering-switch)/.test(name)
@@ -118,5 +112,13 @@ export function drawNames(seed: number, { with: forced = [], without = [], only 
       faults: names.faults.filter((name) => drawn.includes(name)),
     }
     if (result.faults.length > 0 || attempt === 10) return result
+  }
+}
+
+/** The seeds from `first` on that draw all of `needs` by themselves. */
+export function* seedsWith(needs: readonly Name[], first: number): Generator<number, never> {
+  for (let seed = first; ; seed++) {
+    const drawn = Object.values<Name[]>(drawNames(seed, {})).flat()
+    if (needs.every((name) => drawn.includes(name))) yield seed
   }
 }

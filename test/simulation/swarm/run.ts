@@ -8,6 +8,7 @@ import { runCluster } from '../cluster/run.ts'
 import type { ClusterFault, ClusterScenario } from '../cluster/scenario.ts'
 import type { ProducerPlan, TopicPlan } from '../node/scenario.ts'
 import { Prng } from '../platform/prng.ts'
+import { tieringSettings } from '../tiered/bucket.ts'
 import { damageFaults } from './damage.ts'
 import { type Choice, drawNames } from './draw.ts'
 import { nodeFaults } from './faults.ts'
@@ -35,20 +36,24 @@ export async function runSwarm(options: SwarmOptions) {
     hasRetention: name !== 'keyed',
     isCompacted: name === 'keyed',
     replicationFactor: random.pick([2, 3, 3, 3]),
-    configs: { 'max.message.bytes': '16384', 'internal.segment.bytes': random.pick(['1500', '4000']), ...configs },
+    configs: {
+      'max.message.bytes': '16384',
+      'internal.segment.bytes': random.pick(['1500', '4000', '8000']),
+      ...configs,
+    },
   })
   const producerOf = (isIdempotent: boolean): ProducerPlan => ({
     isIdempotent,
     acks: isIdempotent ? -1 : random.pick([-1, -1, 1] as const),
     codec: random.pick(['none', 'none', 'lz4'] as const),
     window: random.between(1, 3),
-    thinkMs: random.pick([40, 100]),
+    thinkMs: random.pick([30, 80]),
     maxRecords: random.pick([1, 4]),
-    maxRecordBytes: 200,
+    maxRecordBytes: 250,
     patienceMs: random.pick([300, 1000, 4000]),
     mischief: random.pick([0, 0.1]),
   })
-  const retention = random.pick([{ 'retention.ms': '2000' }, { 'retention.bytes': '6000' }])
+  const retention = random.pick([{ 'retention.ms': '1000' }, { 'retention.bytes': '3000' }])
   const scenario: Partial<ClusterScenario> = {
     topics: [
       topicOf('orders', tiering?.topicConfigs(random) ?? {}),
@@ -68,7 +73,7 @@ export async function runSwarm(options: SwarmOptions) {
       !has('zookeeper') && (isDamaging || faults.some((each) => /wipe|revote/.test(each)) || random.chance(0.3)),
     isVolatile: false,
     isShort: true,
-    rounds: random.between(2, 3),
+    rounds: random.pick([1, 1, 2, 2, 3]),
     ownFaults: { ...nodeFaults, ...damageFaults, ...tiering?.faults, ...liveness.faults },
   }
   return await runCluster({
@@ -90,7 +95,7 @@ export async function runSwarm(options: SwarmOptions) {
       `log.cleaner.backoff.ms=${has('compaction') ? 700 : 3000}`,
       'replica.fetch.wait.max.ms=500',
       'group.initial.rebalance.delay.ms=200',
-      ...(tiering?.settings(random) ?? []),
+      ...(tiering ? tieringSettings(random, 300) : []),
       ...(isDamaging ? [`log.scrub.interval.ms=${random.pick([0, 0, 1500])}`] : []),
       ...(isLasting ? Liveness.settings : []),
     ],

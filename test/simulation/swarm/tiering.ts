@@ -13,7 +13,7 @@ import { Bucket, sliceOf } from '../tiered/bucket.ts'
 import { passing } from './faults.ts'
 
 const topic = 'orders'
-const eventsPerLook = 16
+const eventsPerLook = 128
 
 /** The store of a tiered topic, its faults, and the check that a segment leaves a disk only for the store. */
 export class Tiering {
@@ -36,18 +36,6 @@ export class Tiering {
     }),
     'store-forgetful': (nemesis) => this.#forget(nemesis),
     'tiering-switch': (nemesis) => this.#switchOffAndOn(nemesis),
-  }
-
-  settings(random: Prng): string[] {
-    return [
-      'log.local.min.free.percent=0',
-      'log.retention.check.interval.ms=300',
-      'remote.log.storage.system.enable=true',
-      'remote.log.storage.url=/bucket',
-      'remote.log.manager.task.interval.ms=300',
-      `remote.log.copy.interval.ms=${random.pick([1000, 3_600_000])}`,
-      `follower.fetch.last.tiered.offset.enable=${random.pick([true, true, false])}`,
-    ]
   }
 
   topicConfigs(random: Prng): Record<string, string> {

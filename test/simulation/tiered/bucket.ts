@@ -2,6 +2,7 @@ import { deferred } from '../../../src/base/index.ts'
 import { type ObjectStore, ObjectStoreError, type Platform } from '../../../src/platform/index.ts'
 import { type SliceName, sliceNameOf } from '../../../src/tiered/slices/index.ts'
 import { faultyStore, type Objects } from '../copies/faulty-store.ts'
+import type { Prng } from '../platform/prng.ts'
 
 interface BucketListener {
   onPut(brokerId: number, key: string, content: Buffer): void
@@ -10,6 +11,18 @@ interface BucketListener {
 
 /** The share of the calls to a faulty store that never end. */
 const hangs = 0.002
+
+export function tieringSettings(random: Prng, intervalMs: number): string[] {
+  return [
+    'log.local.min.free.percent=0',
+    `log.retention.check.interval.ms=${intervalMs}`,
+    'remote.log.storage.system.enable=true',
+    'remote.log.storage.url=/bucket',
+    `remote.log.manager.task.interval.ms=${intervalMs}`,
+    `remote.log.copy.interval.ms=${random.pick([1000, 3_600_000])}`,
+    `follower.fetch.last.tiered.offset.enable=${random.pick([true, true, false])}`,
+  ]
+}
 
 export function sliceOf(key: string): SliceName | undefined {
   return sliceNameOf(key.split('/').slice(2).join('/'))

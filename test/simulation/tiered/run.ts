@@ -4,18 +4,19 @@
  * share group. `watch.ts` names the invariants.
  */
 import { apis } from '../../../src/protocol/index.ts'
-import { logDirectory, type Machine } from '../bad-disks/machine.ts'
-import type { StageOptions } from '../bad-disks/stage.ts'
+import type { Machine } from '../cluster/machine.ts'
+import { type ScriptOptions, topic } from '../cluster/script.ts'
+import { logDirectory } from '../node/directory-watch.ts'
 import { TieredStage } from './stage.ts'
 import { invariants } from './watch.ts'
-import { partitions, type ReadBatch, topic } from './workload.ts'
+import { partitions, type ReadBatch } from './workload.ts'
 
 const steps = { crash, powerLoss, newDisk, move, deleteRecords, expire, switchOffAndOn, outage, unclean, lateUpload }
 const stepsOfASeed = 3
 
 export type TieredStep = keyof typeof steps
 
-export interface TieredOptions extends StageOptions {
+export interface TieredOptions extends ScriptOptions {
   /** Instead of those that the seed draws. */
   readonly steps?: readonly TieredStep[]
 }
@@ -27,7 +28,13 @@ export async function runTiered(options: TieredOptions) {
   const drawn = Array.from({ length: stepsOfASeed - 1 }, () => stage.pick(names))
   // Any ten seeds in a row play every step.
   drawn.splice(stage.random.between(0, drawn.length), 0, names[options.seed % names.length]!)
-  await stage.begin()
+  await stage.begin(partitions.length, {
+    'remote.storage.enable': 'true',
+    'min.insync.replicas': '1',
+    'internal.segment.bytes': stage.pick(['1500', '3000']),
+    'local.retention.bytes': stage.pick(['1', '2000']),
+    'file.delete.delay.ms': stage.pick(['0', '500']),
+  })
   bucket.isFaulty = true
   const clients = workload.run()
   for (const name of options.steps ?? drawn) {
@@ -49,10 +56,7 @@ export async function runTiered(options: TieredOptions) {
   let remoteRecords = 0
   for (const partition of partitions) remoteRecords += await verify(stage, partition)
   return {
-    traceHash: simulation.traceHash(),
-    traceLines: simulation.traceLines,
-    events: simulation.eventCount,
-    virtualMs: simulation.nowMs,
+    ...simulation.result(),
     remoteRecords,
     ...workload.counts,
     ...stage.watch.counts,
@@ -80,7 +84,7 @@ async function crash(stage: TieredStage): Promise<void> {
 async function powerLoss(stage: TieredStage): Promise<void> {
   for (const broker of stage.brokers) broker.losePower()
   for (const broker of stage.brokers) broker.start()
-  await stage.until('the brokers start', () => stage.brokers.every(({ node }) => node !== undefined))
+  await stage.until('the brokers start', () => stage.brokers.every(({ server }) => server.isUp))
 }
 
 /** A broker returns with an empty disk. Once it is in sync, it may have to lead. */
@@ -184,7 +188,7 @@ async function outage(stage: TieredStage): Promise<void> {
   const leader = stage.brokers[stage.partitions[0]!.leader - 1]!
   await end(stage, leader)
   leader.start()
-  await stage.until(invariants.outage, () => leader.node !== undefined, 8000)
+  await stage.until(invariants.outage, () => leader.server.isUp, 8000)
   await stage.finish(invariants.outage, workload.writeToAll(), 8000)
   const newest = Math.max(...workload.acknowledged[0]!.keys())
   await stage.finish(invariants.outage, workload.read(0, newest, 0), 8000)
@@ -236,7 +240,7 @@ async function unclean(stage: TieredStage, isUploadLate = false): Promise<void> 
     stage.tell(`n${next.id} loses power`)
     next.losePower()
     next.start()
-    await stage.until('the unclean leader starts', () => next.node !== undefined)
+    await stage.until('the unclean leader starts', () => next.server.isUp)
     // It may be in doubt now, and would wait for the other replicas.
     await elect(stage, next, 'unclean')
   }
@@ -293,11 +297,11 @@ async function reassign(stage: TieredStage, brokers: readonly Machine[]): Promis
   stage.tell(`the replicas become [${replicas}]`)
   const topics = [{ name: topic, partitions: partitions.map((partitionIndex) => ({ partitionIndex, replicas })) }]
   const request = { timeoutMs: 1000, allowReplicationFactorChange: true, topics }
-  const reassigned = stage.workload.administer(
-    (client) => client.request(apis.AlterPartitionReassignments, 1, request),
-    (response) =>
-      response.errorCode || response.responses[0]?.partitions.find(({ errorCode }) => errorCode !== 0)?.errorCode,
-  )
+  const reassigned = stage.workload.retry(async () => {
+    const response = await stage.admin.request(apis.AlterPartitionReassignments, 1, request)
+    const isAccepted = response?.errorCode === 0 && response.responses[0]?.partitions.every((it) => it.errorCode === 0)
+    return isAccepted || stage.admin.onRefused('anything')
+  })
   await stage.finish('a move begins', reassigned)
 }
 

@@ -1,8 +1,8 @@
 import type { PartitionLog } from '../../../src/log/index.ts'
-import type { PartitionImage } from '../../../src/metadata/index.ts'
 import { batchesOf } from '../../../src/share/record-selection.ts'
 import { decodeFooter } from '../../../src/tiered/slices/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
+import type { Script } from '../cluster/script.ts'
 import { type Bucket, sliceOf } from './bucket.ts'
 
 export const invariants = {
@@ -13,11 +13,9 @@ export const invariants = {
   outage: 'a store that is away delays no write, and makes no reader skip',
 } as const
 
-interface WatchedCluster {
-  readonly partitions: readonly PartitionImage[]
+interface WatchedCluster extends Script {
   /** By the newest metadata; 0 while tiering is off. */
   readonly generation: number
-  logOf(brokerId: number, partition: number): PartitionLog | undefined
 }
 
 const brokerIds = [1, 2, 3]
@@ -26,7 +24,6 @@ const settleMs = 300
 
 /** Checks the invariants that show in the store's calls and in the logs. */
 export class TieredWatch {
-  violation: PropertyViolation | undefined
   readonly counts = { slices: 0, deletedSlices: 0 }
   /** By partition: the highest local start when tiering was last switched off. */
   readonly forgottenBelow = [0, 0]
@@ -45,7 +42,7 @@ export class TieredWatch {
   }
 
   fail(property: string, message: string): void {
-    this.violation ??= new PropertyViolation(property, message)
+    this.#cluster.world.history.fail(new PropertyViolation(property, message))
   }
 
   /** The highest of all replicas so far. */

@@ -1,8 +1,5 @@
 import type { Uuid } from '../../../src/base/index.ts'
 import { shareStateTopic, transactionsTopic } from '../../../src/config/index.ts'
-import type { MetadataImage } from '../../../src/metadata/index.ts'
-import { KafkaClient } from '../../../src/network/index.ts'
-import { type Platform, pause } from '../../../src/platform/index.ts'
 import {
   apis,
   type BatchOptions,
@@ -16,17 +13,14 @@ import {
 } from '../../../src/protocol/index.ts'
 import { batchesOf } from '../../../src/share/record-selection.ts'
 import { all, ShareMember } from '../../support/share-member.ts'
+import { PropertyViolation } from '../checkers/checker.ts'
+import { topic } from '../cluster/script.ts'
+import { ScriptClients } from '../cluster/script-clients.ts'
 import { invariants } from './watch.ts'
 
-export const topic = 'orders'
 export const partitions = [0, 1]
 const transactionalId = 'writer'
 const readingGroup = 'workers'
-
-interface Surroundings {
-  readonly image: MetadataImage | undefined
-  fail(property: string, message: string): void
-}
 
 export interface ReadBatch {
   readonly baseOffset: number
@@ -40,8 +34,8 @@ export interface ReadBatch {
   readonly isAborted: boolean
 }
 
-/** The clients of one tiered topic. They find leaders in the newest metadata. */
-export class Workload {
+/** The clients of one tiered topic. */
+export class Workload extends ScriptClients {
   /** By partition and offset. */
   readonly acknowledged = partitions.map(() => new Map<number, string>())
   /** By partition: the log may start here, but no higher. Infinite while the log's start or end may move unforeseen. */
@@ -52,24 +46,15 @@ export class Workload {
   hasTransactions = true
   isInTransaction = false
   isRunning = true
-  lastError = ''
-  readonly #platform: Platform
-  readonly #cluster: Surroundings
-  readonly #clients = new Map<string, KafkaClient>()
   #count = 0
-
-  constructor(platform: Platform, cluster: Surroundings) {
-    this.#platform = platform
-    this.#cluster = cluster
-  }
 
   /** Resolves after `isRunning` was cleared. */
   run(): Promise<unknown> {
-    const { random } = this.#platform
+    const { random } = this.platform
     const repeat = async (maxPauseMs: number, work: () => Promise<unknown>) => {
       while (this.isRunning) {
         await work()
-        await this.#sleep(this.writesLeft > 0 ? random.int(maxPauseMs) : 1000)
+        await this.sleep(this.writesLeft > 0 ? random.int(maxPauseMs) : 1000)
       }
     }
     const read = (partition: number) => {
@@ -87,7 +72,7 @@ export class Workload {
 
   /** Tries once. */
   async write(partition: number, producer?: Omit<BatchOptions, 'records'>): Promise<boolean> {
-    const { random, clock } = this.#platform
+    const { random, clock } = this.platform
     this.writesLeft--
     const values = Array.from({ length: 1 + random.int(3) }, () => `${this.#count++}`.padEnd(random.int(200), '.'))
     const records = buildBatch({
@@ -96,7 +81,7 @@ export class Workload {
     })
     const topicData = [{ name: topic, partitionData: [{ index: partition, records }] }]
     const request = { transactionalId: producer ? transactionalId : null, acks: -1, timeoutMs: 1000, topicData }
-    const response = await this.ask(`write ${partition} ${!producer}`, this.#leaderOf(topic, partition), (client) =>
+    const response = await this.ask(`write ${partition} ${!producer}`, this.leaderOf(partition), (client) =>
       client.request(apis.Produce, 12, request),
     )
     const result = response?.responses[0]?.partitionResponses[0]
@@ -112,10 +97,10 @@ export class Workload {
 
   /** Also aborts the transaction that a failure has left open. */
   async initProducer(): Promise<{ producerId: number; producerEpoch: number } | undefined> {
-    if (this.#leaderOf(transactionsTopic) < 0)
+    if (this.leaderOf(0, transactionsTopic) < 0)
       await this.#findCoordinator(coordinatorKeyTypes.transaction, transactionalId)
     const request = { transactionalId, transactionTimeoutMs: 60_000 }
-    const response = await this.ask('coordinator', this.#leaderOf(transactionsTopic), (client) =>
+    const response = await this.ask('coordinator', this.leaderOf(0, transactionsTopic), (client) =>
       client.request(apis.InitProducerId, 5, request),
     )
     if (response?.errorCode === 0) return { producerId: response.producerId, producerEpoch: response.producerEpoch }
@@ -124,15 +109,15 @@ export class Workload {
 
   async #transact(): Promise<void> {
     if (!this.hasTransactions) return
-    const { random } = this.#platform
+    const { random } = this.platform
     this.isInTransaction = true
     const producer = await this.initProducer()
     if (producer !== undefined) {
       for (const partition of partitions)
         await this.write(partition, { ...producer, baseSequence: 0, transactional: true })
-      await this.#sleep(random.int(300))
+      await this.sleep(random.int(300))
       const request = { transactionalId, ...producer, committed: random.int(2) === 0 }
-      const ended = await this.ask('coordinator', this.#leaderOf(transactionsTopic), (client) =>
+      const ended = await this.ask('coordinator', this.leaderOf(0, transactionsTopic), (client) =>
         client.request(apis.EndTxn, 5, request),
       )
       if (ended?.errorCode === 0) this.counts.transactions++
@@ -150,30 +135,28 @@ export class Workload {
     const batches: ReadBatch[] = []
     const floorBefore = this.floors[partition]!
     for (let fetchOffset = startOffset; goesOn() && this.floors[partition] === floorBefore; ) {
-      const partitionMaxBytes = 1 + this.#platform.random.int(20_000)
+      const partitionMaxBytes = 1 + this.platform.random.int(20_000)
       const topics = [{ topic, partitions: [{ partition, fetchOffset, partitionMaxBytes }] }]
       const request = { replicaId: -1, maxWaitMs: 200, minBytes: 1, maxBytes: 1 << 20, isolationLevel, topics }
-      const leader = this.#leaderOf(topic, partition)
+      const leader = this.leaderOf(partition)
       const response = await this.ask(`read ${partition}`, leader, (client) => client.request(apis.Fetch, 12, request))
       const result = response?.responses[0]?.partitions[0]
       const where = `offset ${fetchOffset} of partition ${partition}`
       if (this.floors[partition] !== floorBefore) break
       // A former leader responds as a follower, which may have an empty log.
-      if (leader !== this.#leaderOf(topic, partition)) continue
+      if (leader !== this.leaderOf(partition)) continue
       if (result?.errorCode !== 0) {
         const error = errorName(result?.errorCode ?? 0)
-        if (/OUT_OF_RANGE|CORRUPT|TIERED|UNKNOWN_SERVER/.test(error))
-          this.#cluster.fail(invariants.outage, `${error} at ${where}`)
+        if (/OUT_OF_RANGE|CORRUPT|TIERED|UNKNOWN_SERVER/.test(error)) this.#fail(`${error} at ${where}`)
         if (error === 'KAFKA_STORAGE_ERROR') this.counts.storeErrors++
         this.#noteError(`Fetch at ${where}`, result?.errorCode)
-        await this.#sleep(200)
+        await this.sleep(200)
         continue
       }
       const aborted = [...(result.abortedTransactions ?? [])]
       const aborting = new Set<number>()
       for (const view of batchesOf(result.records?.length ? [result.records] : [])) {
-        if (view.baseOffset > fetchOffset)
-          this.#cluster.fail(invariants.outage, `A read at ${where} goes on at ${view.baseOffset}`)
+        if (view.baseOffset > fetchOffset) this.#fail(`A read at ${where} goes on at ${view.baseOffset}`)
         while (aborted[0] !== undefined && aborted[0].firstOffset <= view.lastOffset)
           aborting.add(aborted.shift()!.producerId)
         batches.push(describeBatch(view, aborting.has(view.producerId)))
@@ -187,11 +170,11 @@ export class Workload {
   }
 
   async #createShareState(groupId: string, partition: number): Promise<Uuid> {
-    const topicId = this.#cluster.image!.topics.byName(topic)!.topicId as Uuid
+    const topicId = this.world.watch.newest!.topics.byName(topic)!.topicId as Uuid
     await this.retry(async () => {
       await this.#findCoordinator(coordinatorKeyTypes.share, `${groupId}:${topicId}:${partition}`)
       const request = { groupId, topics: [{ topicId, partitions: [{ partition, stateEpoch: 1, startOffset: -1 }] }] }
-      const response = await this.ask(`share ${partition}`, this.#leaderOf(shareStateTopic), (client) =>
+      const response = await this.ask(`share ${partition}`, this.leaderOf(0, shareStateTopic), (client) =>
         client.request(apis.InitializeShareGroupState, 0, request),
       )
       const errorCode = response?.results[0]?.partitions[0]?.errorCode
@@ -203,20 +186,20 @@ export class Workload {
   /** Fails if a share fetch at the log start outlasts its wait. It would delay the other partitions of its session. */
   async pollShared(partition: number, isStoreFailing: boolean): Promise<void> {
     const topicId = await this.#createShareState('polling', partition)
-    const { clock } = this.#platform
+    const { clock } = this.platform
     await this.retry(() =>
-      this.ask(`poll ${partition}`, this.#leaderOf(topic, partition), async (client) => {
+      this.ask(`poll ${partition}`, this.leaderOf(partition), async (client) => {
         const member = new ShareMember(client, 'polling', 'member', topicId, partition)
         const startedMs = clock.monotonic()
         const { error } = await member.fetch({ maxWaitMs: 200, maxRecords: 1 }, all('accept', [])).finally(() => {
           // The state of a share partition may load for a second.
-          if (clock.monotonic() - startedMs > 1400) this.#cluster.fail(invariants.outage, 'A share fetch waits')
+          if (clock.monotonic() - startedMs > 1400) this.#fail('A share fetch waits')
         })
         if (error !== 'KAFKA_STORAGE_ERROR' || !isStoreFailing)
           return error === 'NONE' || error === 'KAFKA_STORAGE_ERROR'
         const again = await member.fetch({ maxWaitMs: 200, maxRecords: 1 }, all('accept', []))
         if (again.error === 'NONE' && again.records.length === 0)
-          this.#cluster.fail(invariants.outage, 'A share fetch hides the error of the store')
+          this.#fail('A share fetch hides the error of the store')
         return true
       }),
     )
@@ -227,7 +210,7 @@ export class Workload {
     const topicId = await this.#createShareState(readingGroup, partition)
     const values = new Map<number, string>()
     await this.retry(async () => {
-      return await this.ask(`share ${partition}`, this.#leaderOf(topic, partition), async (client) => {
+      return await this.ask(`share ${partition}`, this.leaderOf(partition), async (client) => {
         const member = new ShareMember(client, readingGroup, `member${partition}`, topicId, partition)
         for (let verdicts = all('accept', []); !values.has(endOffset - 1); ) {
           const { error, records } = await member.fetch({ maxWaitMs: 200, maxRecords: 200 }, verdicts)
@@ -242,40 +225,6 @@ export class Workload {
     return values
   }
 
-  /** Sends a request to any broker until `errorCodeOf` gives one of `accepted`. */
-  async administer<T>(
-    send: (client: KafkaClient) => Promise<T>,
-    errorCodeOf: (response: T) => number | undefined,
-    accepted = /^NONE$/,
-  ): Promise<void> {
-    await this.retry(async () => {
-      const response = await this.ask('admin', this.#anyBroker(), send)
-      if (response !== undefined) this.lastError = JSON.stringify(response)
-      return response !== undefined && accepted.test(errorName(errorCodeOf(response) ?? 0))
-    })
-  }
-
-  async retry(attempt: () => Promise<unknown>): Promise<void> {
-    while (!(await attempt())) await this.#sleep(100)
-  }
-
-  /** Undefined without a response. Each `purpose` has its own connections, so that a request that waits delays no other. */
-  async ask<T>(purpose: string, brokerId: number, send: (client: KafkaClient) => Promise<T>): Promise<T | undefined> {
-    if (brokerId < 0) return undefined
-    const key = `${purpose}/${brokerId}`
-    const address = { host: `n${brokerId}`, port: 9092, clientId: 'workload', timeoutMs: 1500 }
-    let client = this.#clients.get(key)
-    try {
-      if (!client?.isOpen) client = await KafkaClient.connect({ platform: this.#platform, ...address })
-      this.#clients.set(key, client)
-      return await send(client)
-    } catch (error) {
-      this.lastError = `${key}: ${error}`
-      client?.close()
-      return undefined
-    }
-  }
-
   /** The first look-up creates the coordinator's topic. */
   async #findCoordinator(keyType: number, key: string): Promise<void> {
     const request = { keyType, coordinatorKeys: [key] }
@@ -283,21 +232,17 @@ export class Workload {
   }
 
   #anyBroker(): number {
-    const live = [...(this.#cluster.image?.cluster.brokers() ?? [])].filter(({ fenced }) => !fenced)
-    return live[this.#platform.random.int(Math.max(1, live.length))]?.brokerId ?? -1
+    const live = [...(this.world.watch.newest?.cluster.brokers() ?? [])].filter(({ fenced }) => !fenced)
+    return live[this.platform.random.int(Math.max(1, live.length))]?.brokerId ?? -1
   }
 
-  #leaderOf(name: string, partition = 0): number {
-    return this.#cluster.image?.topics.byName(name)?.partitions[partition]?.leader ?? -1
+  #fail(message: string): void {
+    this.world.history.fail(new PropertyViolation(invariants.outage, message))
   }
 
   #noteError(request: string, errorCode: number | undefined): false {
     if (errorCode !== undefined) this.lastError = `${request}: ${errorName(errorCode)}`
     return false
-  }
-
-  #sleep(delayMs: number): Promise<void> {
-    return pause(this.#platform.timers, delayMs)
   }
 }
 
