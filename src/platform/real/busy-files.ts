@@ -10,9 +10,10 @@ const patienceMs = 5000
 const blockingPatienceMs = 500
 const againMs = 20
 
+/** Other systems give these codes for lasting causes, such as a mount point or an immutable file. */
 export function isBusy(error: unknown): boolean {
   const code = error instanceof FileError ? error.systemCode : systemCodeOf(error)
-  return code === 'EBUSY' || code === 'EPERM' || (code === 'EACCES' && process.platform === 'win32')
+  return process.platform === 'win32' && (code === 'EBUSY' || code === 'EPERM' || code === 'EACCES')
 }
 
 /** Repeats `call` while its error passes `isTransient`, for a few seconds. */

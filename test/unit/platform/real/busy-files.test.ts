@@ -1,6 +1,6 @@
 import { existsSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { createRealPlatform, replaceFile } from '../../../../src/platform/index.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
@@ -24,8 +24,17 @@ vi.mock('node:fs', async (original) => {
 
 const { files } = createRealPlatform()
 
-test('calls on files that a virus scanner has open for a moment succeed', async () => {
+function runOn(platform: NodeJS.Platform): void {
+  const spy = vi.spyOn(process, 'platform', 'get').mockReturnValue(platform)
+  onTestFinished(() => {
+    spy.mockRestore()
+    refusals.clear()
+  })
+}
+
+test('on Windows, calls on files that a virus scanner has open for a moment succeed', async () => {
   await using folder = await temporaryFolder()
+  runOn('win32')
   const [first, second] = [join(folder.path, 'first'), join(folder.path, 'second')]
   await files.makeDirectory(first)
   for (const name of ['open', 'openSync', 'rename', 'renameSync', 'unlink', 'rmdir']) {
@@ -42,10 +51,21 @@ test('calls on files that a virus scanner has open for a moment succeed', async 
 
 test('another error is reported at once, and a lasting refusal in the end', async () => {
   await using folder = await temporaryFolder()
+  runOn('win32')
   const path = join(folder.path, 'file')
   writeFileSync(path, '')
   refusals.set('rename', ['EIO'])
   await expect(files.rename(path, `${path}.new`)).rejects.toMatchObject({ systemCode: 'EIO' })
   refusals.set('renameSync', Array(1000).fill('EPERM'))
   expect(() => files.renameSync(path, `${path}.new`)).toThrow('EPERM')
+})
+
+test.each(['EPERM', 'EBUSY'])('on Linux, %s is reported at once', async (systemCode) => {
+  await using folder = await temporaryFolder()
+  runOn('linux')
+  const path = join(folder.path, 'file')
+  writeFileSync(path, '')
+  for (const name of ['rename', 'openSync']) refusals.set(name, [systemCode])
+  expect(() => files.openSync(path, 'write')).toThrow(systemCode)
+  await expect(files.rename(path, `${path}.new`)).rejects.toMatchObject({ systemCode })
 })
