@@ -1,5 +1,11 @@
 import { type BrokerEpoch, type BrokerId, failureLimits } from '../base/index.ts'
-import { type BrokerImage, type MetadataImage, type MetadataRecord, noLeader } from '../metadata/index.ts'
+import {
+  type BrokerImage,
+  type MetadataImage,
+  type MetadataRecord,
+  noLeader,
+  type PartitionImage,
+} from '../metadata/index.ts'
 import { changesWithout, fenceBroker, registeredRun } from './brokers.ts'
 import type { ControllerSettings, Decision } from './decision.ts'
 import { isActive } from './partition-change.ts'
@@ -105,7 +111,8 @@ export class StepBacks {
     const { brokerId, appliedIndex } = heartbeat
     const health = this.#healthOf(heartbeat)
     const { handOver } = health
-    const changes = changesWithout(image, brokerId, settings, { election: 'online' })
+    const concerns = ({ leader }: PartitionImage) => trouble !== 'clock' || leader === brokerId
+    const changes = changesWithout(image, brokerId, settings, { election: 'online', concerns })
     const records = changes.filter(({ leader }) => leader !== noLeader)
     const movesLeader = records.some(({ leader }) => leader !== undefined)
     // A broker that cannot store the hand-over keeps its clients waiting for partitions that it no longer leads.

@@ -299,6 +299,14 @@ describe('a broker with trouble', () => {
     expect(head().index).toBe(index)
   })
 
+  test('hands its leaderships over for a wrong clock, and stays in sync where it follows', async () => {
+    const { beat, leaders, head } = await startReplicated()
+    expect(await beat(2, { trouble: 'clock' })).toMatchObject({ fenced: false })
+    expect(leaders()).toEqual([1, 3, 3])
+    const { partitions } = head().topics.byName('orders')!
+    expect(partitions.map(({ isr }) => isr.length)).toEqual([3, 2, 3])
+  })
+
   test('waits twice as long for its return and for its leaderships after a repeat', async () => {
     const { beat, later, rejoin, leaders, controller } = await startReplicated()
     for (const factor of [1, 2]) {
