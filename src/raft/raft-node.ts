@@ -231,6 +231,11 @@ export class RaftNode {
     this.#fullDiskListeners.push(listener)
   }
 
+  /** From now on, a write that lacks disk space or a file descriptor is a fault. */
+  stopWaiting(): void {
+    this.#storage.stopWaiting()
+  }
+
   get waitsForRoom(): boolean {
     return this.#storage.waitsForRoom
   }

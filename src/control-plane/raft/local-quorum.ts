@@ -253,6 +253,7 @@ export class LocalQuorum implements MetadataQuorum {
     this.#giveUp(new CoordinationError('stopped', 'The node is stopping'))
     this.#isStopping = true
     if (this.#raft.waitsForRoom) await this.#raft.stop() // a snapshot may be waiting for disk space
+    this.#raft.stopWaiting() // or for a write that has no file descriptor
     await this.#snapshots.stop()
     await this.#raft.stop()
   }

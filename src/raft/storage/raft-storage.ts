@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { assert, messageOf } from '../../base/index.ts'
-import { isDiskFull, type Timer, type Timers } from '../../platform/index.ts'
+import { isDiskFull, isOutOfFiles, pause, type Timer, type Timers } from '../../platform/index.ts'
 import { MemoryLog } from '../core/memory-log.ts'
 import type {
   Entry,
@@ -61,6 +61,7 @@ export type Persistable = Pick<Ready, 'entriesToPersist' | 'hardState' | 'snapsh
 /** Maximum lag of the quorum-state file behind the log. It bounds how much a damaged log can lose unnoticed. */
 const quorumStateDelayMs = 100
 const quorumStateMaxLag = 256
+const outOfFilesRetryMs = 100
 
 const deletesPerBatch = 1000
 
@@ -71,9 +72,9 @@ const deletesPerBatch = 1000
  * is written any more, every later call rejects with the first error. After a failed sync nobody knows what is on the
  * disk.
  *
- * Only a full disk is recoverable. If `setFullDiskPolicy` allows, the failed write blocks the queue until there is
+ * A full disk is recoverable. If `setFullDiskPolicy` allows, the failed write blocks the queue until there is
  * room. The store is then reopened and verified, and the write is repeated. This is safe because the write is
- * idempotent and was not acknowledged.
+ * idempotent and was not acknowledged. The quorum-state file also waits for a file descriptor, like a slow disk.
  */
 export class RaftStorage {
   #store: KeyValueStore
@@ -97,6 +98,8 @@ export class RaftStorage {
   /** Contents of the quorum-state file. */
   #witnessed: QuorumState | undefined
   #witnessTimer: Timer | undefined
+  /** False during the start and the stop, which must end. */
+  #waitsForFiles: boolean = false
   #queue: Promise<void> = Promise.resolve()
   #failure: RaftStorageError | undefined
   #failureListener: ((error: RaftStorageError) => void) | undefined
@@ -112,6 +115,7 @@ export class RaftStorage {
       const loaded = await loadState(store, await quorumState?.read(), quorumState !== undefined)
       const storage = new RaftStorage(options, loaded)
       if (quorumState !== undefined && loaded.witnessed === undefined) await storage.#enqueue(() => storage.#witness())
+      storage.#waitsForFiles = true
       return storage
     } catch (error) {
       await store.close().catch(() => undefined) // the first error is the one to tell
@@ -168,8 +172,9 @@ export class RaftStorage {
     return this.#fullDisk.isWaiting
   }
 
-  /** Fails any write that waits for disk space, and prevents new waits. */
+  /** Fails any write that waits for disk space or a file descriptor, and prevents new waits. */
   stopWaiting(): void {
+    this.#waitsForFiles = false
     this.#fullDisk.stop()
   }
 
@@ -384,6 +389,7 @@ export class RaftStorage {
 
   /** Waits for what is queued, brings the quorum-state file up to date, closes the store. */
   async close(): Promise<void> {
+    this.#waitsForFiles = false
     this.#witnessTimer?.cancel()
     this.#witnessTimer = undefined
     const flush = async (): Promise<void> => {
@@ -462,8 +468,15 @@ export class RaftStorage {
     }
     const state: QuorumState = { term, votedFor, lastDurableIndex, lastDurableCrc }
     const file = this.#quorumState
-    await this.#withRoom(() => file.write(state))
-    this.#witnessed = state
+    while (this.#witnessed !== state) {
+      try {
+        await this.#withRoom(() => file.write(state))
+        this.#witnessed = state
+      } catch (error) {
+        if (!isOutOfFiles(error) || !this.#waitsForFiles) throw error
+        await pause(this.#timers, outOfFilesRetryMs)
+      }
+    }
   }
 
   /** Updates the file within `quorumStateDelayMs`, or now if it is `quorumStateMaxLag` entries behind. */

@@ -4,6 +4,7 @@ import {
   encodeMembership,
   type LogIndex,
   MemoryStore,
+  quorumStateFile,
   type RaftStorage,
   RaftStorageError,
   RaftStorage as Storage,
@@ -59,6 +60,18 @@ describe('RaftStorage', () => {
       [5, 2],
     ])
     expect(content.snapshot).toEqual({ ...snapshot(2, 1), data: 'state at 2' })
+  })
+
+  test('waits for a file descriptor for quorum-state, until it is stopped', async () => {
+    const { simulation, host } = simulated()
+    const storage = await simulation.run(openOn(host.platform))
+    const starve = () => host.disk.failNext({ operation: 'open', code: 'EMFILE', times: Number.POSITIVE_INFINITY })
+    host.platform.timers.set(20_000, starve())
+    await simulation.run(storage.persist(ready({ hardState: hardState(1, 2) })))
+    expect(await simulation.run(quorumStateFile(host.platform.files, directory).read())).toMatchObject({ votedFor: 2 })
+    starve()
+    host.platform.timers.set(1000, () => storage.stopWaiting())
+    await expect(simulation.run(storage.persist(ready({ hardState: hardState(2, 3) })))).rejects.toThrow('EMFILE')
   })
 
   test('replaces a tail, also by a shorter one', async () => {
