@@ -15,7 +15,7 @@ import {
 import type { PeerContact, Witnesses } from '../controller/index.ts'
 import { setMetadataLogAside } from '../log/index.ts'
 import type { Endpoint, MetadataImage } from '../metadata/index.ts'
-import type { Platform } from '../platform/index.ts'
+import type { Files, Platform } from '../platform/index.ts'
 import {
   type Membership,
   type NodeId,
@@ -85,6 +85,7 @@ export interface ControlConfig
     | 'nodeId'
     | 'roles'
     | 'isAlone'
+    | 'logDirs'
     | 'metadataLogDir'
     | 'quorumVoters'
     | 'quorumBootstrapServers'
@@ -98,7 +99,7 @@ export interface ControlConfig
 }
 
 export function controlConfigOf(config: ParsedConfig): ControlConfig {
-  const { values, nodeId, roles, isAlone, metadataLogDir } = config
+  const { values, nodeId, roles, isAlone, logDirs, metadataLogDir } = config
   const { quorumVoters, quorumBootstrapServers, controllerListeners } = config
   const { controllerTls, controllerPeers, controllerLogin } = config
   const quorum = { quorumVoters, quorumBootstrapServers, controllerListeners }
@@ -108,6 +109,7 @@ export function controlConfigOf(config: ParsedConfig): ControlConfig {
     nodeId,
     roles,
     isAlone,
+    logDirs,
     metadataLogDir,
     ...quorum,
     ...security,
@@ -181,6 +183,7 @@ export class LocalControlPlane implements ControlPlane {
   async #openUsedLog(): Promise<boolean> {
     const { config, platform, logger } = this.#options
     const directory = resolve(config.metadataLogDir)
+    await checkLogIsHere(platform.files, directory, config.logDirs)
     try {
       this.#storage = await this.#openLog(directory, undefined)
       return true
@@ -275,11 +278,7 @@ export class LocalControlPlane implements ControlPlane {
   /** Routes peer requests and liveness events to the quorum. */
   async #join(peers: NodePeers, raft: RaftNode, quorum: LocalQuorum, clusterId: string): Promise<void> {
     const { logger } = this.#options
-    peers.transport.rollbacks = new RollbackGuard({
-      image: () => quorum.image,
-      lastIndex: () => raft.state.lastIndex,
-      logger,
-    })
+    peers.transport.rollbacks = new RollbackGuard({ image: () => quorum.image, state: () => raft.state, logger })
     peers.findLeaderFor(raft)
     await peers.forgetForming()
     peers.formatted(clusterId, raft.state.membership.voters)
@@ -418,6 +417,20 @@ function namesOtherVoters(config: ControlConfig): boolean {
   if (!roles.controller) return true
   if (quorumVoters.length > 0) return quorumVoters.some((voter) => voter.nodeId !== nodeId)
   return quorumBootstrapServers.length > 1
+}
+
+/** The log is in the first of `log.dirs` by default, so a new order must not pass for its loss. */
+async function checkLogIsHere(files: Files, directory: string, logDirs: readonly string[]): Promise<void> {
+  // Another directory may be on a failed disk.
+  const hasLog = (path: string) => files.kindOf(resolve(path, metadataLogFolder)).then(Boolean, () => false)
+  if (await hasLog(directory)) return
+  for (const other of logDirs) {
+    if (!(await hasLog(other))) continue
+    throw new RaftStorageError(
+      `Directory ${directory} has no metadata log, but ${other} has one. Set metadata.log.dir=${other}, ` +
+        `or move its ${metadataLogFolder} away if that log is out of date`,
+    )
+  }
 }
 
 /** The voters that an empty metadata log begins with; undefined where there must be a log already. */

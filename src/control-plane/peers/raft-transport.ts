@@ -157,11 +157,13 @@ export class PeerTransport implements RaftTransport {
       if (refusal !== undefined) throw new RpcError('refused-by-peer', refusal)
       if (own.term) this.#acceptedTerm = message.term
     }
-    if (this.rollbacks?.admits(message.reachedIndex ?? 0) !== false) this.#receiver?.onMessage(fromWire(message))
+    if (this.#receiver === undefined) return
+    const received = fromWire(message)
+    if (this.rollbacks?.admits(received, message.reachedIndex ?? 0) !== false) this.#receiver.onMessage(received)
   }
 
   send(message: Message): void {
-    const reachedIndex = this.rollbacks?.reachedIndexFor(message)
+    const reachedIndex = this.rollbacks?.onSend(message)
     const raft = reachedIndex ? { ...toWire(message), reachedIndex } : toWire(message)
     const bytes = this.#options.messages.peerMessage.encode({ raft })
     const peer = this.#peers.get(message.to)

@@ -22,7 +22,9 @@ import { RaftStorageError } from './errors.ts'
 import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts'
 import type { QuorumState } from './quorum-state.ts'
 
-const remedy = 'Unless other voters have the metadata, restore the data directory from a backup'
+const remedy =
+  'The node copies the metadata if its quorum settings name other voters, or several bootstrap servers. ' +
+  'If it was the only voter, restore the data directory from a backup'
 
 /** Everything that a store holds, after every check that can be made. */
 export interface LoadedState {

@@ -10,6 +10,7 @@ import { apis } from '../../../src/protocol/index.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
 import type { Machine } from '../cluster/machine.ts'
 import { type ScriptOptions, topic } from '../cluster/script.ts'
+import { nodeNames } from '../cluster/world.ts'
 import { logDirectory } from '../node/directory-watch.ts'
 import { damage, hasText } from './damage.ts'
 import { Stage } from './stage.ts'
@@ -48,7 +49,7 @@ export async function runBadDisks(options: BadDiskOptions) {
   const scenario = options.scenario ?? mix[options.seed % mix.length]!
   // Raft assumes that a voter forgets nothing, and voters that stop take the quorum's majority with them.
   const hasOwnController = scenario === 'rollback' || scenario === 'restoredCopy'
-  const stage = await Stage.create(options, hasOwnController)
+  const stage = await Stage.create(options, hasOwnController ? [['n4']] : [['n4'], ['n4'], nodeNames])
   const { simulation, workload, complaints } = stage
   stage.tell(scenario)
   await scenarios[scenario](stage)

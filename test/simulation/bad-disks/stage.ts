@@ -1,7 +1,7 @@
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import type { Machine } from '../cluster/machine.ts'
 import { assembleForScript, Script, type ScriptOptions } from '../cluster/script.ts'
-import { type ClusterWorld, nodeNames } from '../cluster/world.ts'
+import type { ClusterWorld } from '../cluster/world.ts'
 import { Prng } from '../platform/prng.ts'
 import { Workload } from './workload.ts'
 
@@ -12,12 +12,12 @@ export class Stage extends Script {
   /** Warnings and errors of all nodes. */
   readonly complaints: readonly string[]
 
-  /** With `hasOwnController`, no broker is a voter. */
-  static async create(options: ScriptOptions, hasOwnController: boolean): Promise<Stage> {
+  /** The seed picks the voters from `voterChoices`. */
+  static async create(options: ScriptOptions, voterChoices: readonly (readonly string[])[]): Promise<Stage> {
     const random = new Prng(options.seed, 'bad disks')
     const complaints: string[] = []
     const minInSyncReplicas = random.pick([1, 2, 2])
-    const controllerNames = random.pick(hasOwnController ? [['n4']] : [['n4'], ['n4'], nodeNames])
+    const controllerNames = random.pick(voterChoices)
     const createLogger: ScriptOptions['createLogger'] = (node, clock) =>
       overhearing(options.createLogger?.(node, clock) ?? silentLogger, complaints)
     const world = await assembleForScript({ ...options, controllerNames, createLogger }, [

@@ -13,17 +13,18 @@ const directoryId = 'AAAAAAAAAAAAAAAAAAAAAg' as Uuid
 const log = '/data/__cluster_metadata-0'
 const network = { listen: async () => ({ port: 9093, close: async () => undefined }) } as unknown as RpcNetwork
 
-/** Starts node 1 on a used directory whose quorum-state file has `content`. */
-async function startWith(content: Buffer | undefined, voters = '1@n1:9093,2@n2:9093,3@n3:9093') {
+/** Starts node 1 on a used directory whose quorum-state file has `content`. `other` exists in a second directory. */
+async function startWith(content: Buffer | undefined, { voters = '1@n1:9093,2@n2:9093,3@n3:9093', other = '' } = {}) {
   const platform = { ...createRealPlatform(), files: createMemoryFiles() }
   const { files, timers } = platform
   await files.makeDirectory(content === undefined ? '/data' : log)
+  await files.makeDirectory(join('/second', other))
   const meta = `version=1\ncluster.id=ours\nnode.id=1\ndirectory.id=${directoryId}\n`
   await replaceFile(files, '/data', 'meta.properties', Buffer.from(meta))
   if (content !== undefined) await replaceFile(files, log, 'quorum-state', content)
   const plane = new LocalControlPlane({
     config: configOf({
-      'log.dirs': '/data',
+      'log.dirs': '/data,/second',
       'process.roles': 'broker,controller',
       listeners: 'PLAINTEXT://n1:9092,CONTROLLER://n1:9093',
       'controller.listener.names': 'CONTROLLER',
@@ -57,13 +58,17 @@ describe('a node with other voters', () => {
     expect(identity?.metadataDirectoryId).not.toBe(directoryId)
   })
 
+  test('refuses to start without a metadata log if another of its directories has one', async () => {
+    await expect(startWith(undefined, { other: '__cluster_metadata-0' })).rejects.toThrow('metadata.log.dir=/second')
+  })
+
   test('refuses a metadata log of a newer release', async () => {
     await expect(startWith(seal([9]))).rejects.toThrow('newer version')
   })
 })
 
 test('the only voter leaves a damaged metadata log where it is', async () => {
-  const { files, identity } = await startWith(Buffer.from('damaged'), '1@n1:9093')
+  const { files, identity } = await startWith(Buffer.from('damaged'), { voters: '1@n1:9093' })
   expect(identity).toMatchObject({ metadataDirectoryId: directoryId, voters: undefined })
   expect(await files.kindOf(`${log}/quorum-state`)).toBe('file')
 })
