@@ -130,7 +130,9 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   const bases = new Set(segments.map((segment) => segment.baseOffset))
   await removeSnapshots(options, snapshots, (offset) => offset !== snapshotOffset && !bases.has(offset))
   producers.expire(trustedNow(environment.platform.clock), environment.producerIdExpirationMs)
-  if (!options.isClean && !areNamesDurable(options, segments)) {
+  // A removed segment or snapshot that a power loss brought back would lie among the new records.
+  const wasCut = baseOffsetsIn(names).at(-1)! > segments.at(-1)!.baseOffset || snapshots.at(-1)! > logEndOffset
+  if (wasCut || (!options.isClean && !areNamesDurable(options, segments))) {
     // A process that was killed may have left the first files of a partition in the page cache.
     await environment.scheduler.run('log', async () => {
       const file = await files.open(join(directory, partitionMetadataFile), 'write')

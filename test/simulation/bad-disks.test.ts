@@ -6,7 +6,7 @@ import { timeout } from './series.ts'
 
 test('a replica has every record that it acknowledged, or knows that it may not', { timeout }, async () => {
   for (const seed of seedsOf(Number(process.env.ROOKERY_BAD_DISK_SEEDS ?? 30)))
-    await expect(runOneDisk(seed), `seed ${seed}`).resolves.toBeUndefined()
+    await runOneDisk(seed).catch((cause: unknown) => Promise.reject(new Error(`seed ${seed}`, { cause })))
 })
 
 test.each(['restoredCopy', 'fullFollower'] as const)(

@@ -153,7 +153,7 @@ class Run {
       )
     }
     for (const partition of partitions) {
-      assert(this.#logs.faultOf('orders', partition) === undefined, 'a power loss is no damage')
+      expect(this.#logs.faultOf('orders', partition), 'a power loss is no damage').toBeUndefined()
       if (await this.#hasAll(partition)) continue
       assert(partition === unsynced, 'a power loss takes no synced record')
       assert(doubts.includes(partition), 'an intact replica has all its records')

@@ -114,6 +114,24 @@ describe('after a crash', () => {
     expect(log.latestEpoch).toBe(1)
   })
 
+  test('segments behind a torn one stay removed through the next power loss', async () => {
+    fill(2)
+    await simulation.run(log.flush())
+    fill(20)
+    await kill()
+    const segments = () => host.disk.filesUnder(folder).filter((path) => path.endsWith('.log'))
+    expect(segments().length).toBeGreaterThan(1)
+    host.disk.cutFile(firstLog, host.disk.file('measure', firstLog, false).sizeBytes - 1)
+    const torn = host.disk.snapshot()
+    for (let round = 0; round < 8; round++) {
+      host.disk.rollBack(torn)
+      await start()
+      host.crash()
+      host.restart()
+      expect(segments()).toEqual([firstLog])
+    }
+  })
+
   test('a torn tail is dropped, wherever the last batch was cut', async () => {
     fill(3)
     await simulation.run(log.flush())
