@@ -1,5 +1,4 @@
 import { assert, type Offset } from '../../base/index.ts'
-import { writeEpochs } from '../checkpoint-files.ts'
 import type { LogEnvironment, LogHost } from '../environment.ts'
 import { StorageError } from '../errors.ts'
 import type { Flusher } from '../flusher.ts'
@@ -253,10 +252,10 @@ export class LogRemover {
   }
 
   async #finishTruncation(): Promise<void> {
-    const { environment, store, state, flusher } = this.#parts
+    const { store, state, flusher } = this.#parts
     const log = this.#log
     if (log.cleanedOffset >= 0) await log.host.checkpoints.cleanedOffsets.run()
-    await writeEpochs(environment.platform.files, store.directory, state.takeEpochs(log.logEndOffset))
+    await store.storeEpochs(state.takeEpochs(log.logEndOffset))
     flusher.beginSync()
     await log.syncSegments()
     this.#recoveryPointCap = -1

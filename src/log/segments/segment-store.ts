@@ -242,6 +242,12 @@ export class SegmentStore {
     ])
   }
 
+  /** Epochs beside a torn `partition.metadata` would look like a directory of Apache Kafka, so that file comes first. */
+  async storeEpochs(epochs: readonly EpochEntry[]): Promise<void> {
+    await Promise.all(this.#newFiles.map((file) => file.sync()))
+    await writeEpochs(this.#environment.platform.files, this.directory, epochs)
+  }
+
   /** Syncs the folder's entries. Storing the epochs includes that sync. */
   async #syncNames(changedNames: number, epochs: readonly EpochEntry[] | undefined): Promise<void> {
     const { files } = this.#environment.platform

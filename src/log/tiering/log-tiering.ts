@@ -3,7 +3,6 @@ import { assert, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import { trustedNow } from '../../platform/index.ts'
 import { CorruptBatchError } from '../../protocol/index.ts'
-import { writeEpochs } from '../checkpoint-files.ts'
 import { bytesFrom, countExpired } from '../cleaning/retention.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { EpochEntry } from '../epoch-cache.ts'
@@ -330,7 +329,7 @@ export class LogTiering implements TierableLog {
       return
     }
     await store.storeSnapshot(state.offset, state.producerSnapshot)
-    await writeEpochs(files, store.directory, state.epochs)
+    await store.storeEpochs(state.epochs)
     await this.#writeMarker(state.logStartOffset, state.offset, state.epochs)
   }
 }

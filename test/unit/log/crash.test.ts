@@ -150,6 +150,9 @@ async function checkRecovered(log: PartitionLog, model: Model): Promise<void> {
   model.logStartOffset = log.logStartOffset
 }
 
+test('a torn partition.metadata of a new log that was truncated is not taken for a file of Apache Kafka', () =>
+  runSeed(1798462113221))
+
 test('what a start after a kill found in the page cache outlives a power loss', async () => {
   for (let seed = 0; seed < 30; seed++) {
     const simulation = createSimulation({ seed })
