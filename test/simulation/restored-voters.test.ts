@@ -47,6 +47,7 @@ test('voters that were stopped and copied one after the other elect the newest c
   }
   for (const machine of stage.brokers) machine.kill()
   for (const [index, machine] of stage.brokers.entries()) machine.host.disk.rollBack(copies[index]!)
+  stage.world.watch.onHistoryLost()
   for (const machine of stage.brokers) machine.start()
   await expectAllRecords(stage)
 })

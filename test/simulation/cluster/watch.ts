@@ -70,6 +70,14 @@ export class ClusterWatch {
     return this.#newest
   }
 
+  /** Every voter was restored from a copy, so the newest entries will be written anew. */
+  onHistoryLost(): void {
+    this.#images.clear()
+    this.#leaderOfTerm.clear()
+    this.#known.clear()
+    this.#newest = undefined
+  }
+
   /** A node's parts are made, before it starts. */
   onAssembled(node: string, parts: NodeParts): void {
     this.#watched.set(node, { node, nodeId: nodeIdOf(node) as BrokerId, parts, threads: [parts], image: undefined })

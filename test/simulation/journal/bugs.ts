@@ -88,7 +88,7 @@ export const journalBugs: Readonly<Record<string, JournalBug>> = {
   'a deletion has no fence': { property: damaged, changes: ['recreate'], plant: withoutFences },
   'a compaction has no fence': { property: damaged, changes: ['compact'], plant: withoutFences },
   'a move has no fence': {
-    property: /were truncated|has removed records again/,
+    property: lost,
     changes: ['move', 'truncate'],
     plant: () => void vi.spyOn(LocalLog.prototype, 'withoutJournal').mockImplementation((work) => work()),
   },

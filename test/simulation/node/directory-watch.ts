@@ -67,7 +67,10 @@ export class DirectoryWatch {
     }
     if (new Set(partitions).size < partitions.length) fail(`has ${partitions.join(', ')}`)
     for (const partition of this.#partitions.get(name) ?? []) {
-      if (this.#isLasting(partition.split(' ')[0]!) && !partitions.includes(partition)) fail(`has lost ${partition}`)
+      // A disk fault during the first append leaves half a directory, which the next load removes.
+      const isThere = this.#disk.find(`${logDirectory}/${partition.replace(' ', '-')}`) !== undefined
+      const isLasting = isThere && this.#isLasting(partition.split(' ')[0]!)
+      if (isLasting && !partitions.includes(partition)) fail(`has lost ${partition}`)
     }
     this.#partitions.set(name, partitions)
   }
