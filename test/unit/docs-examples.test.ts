@@ -53,6 +53,8 @@ async function runFile(name: string): Promise<string> {
 
 test('every example that is marked is run here or from the package', () => {
   const tested = [
+    'install',
+    'start',
     'file=hello.mjs',
     'file=worker.mjs',
     'file=remind.mjs',
