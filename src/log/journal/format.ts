@@ -106,7 +106,8 @@ export interface Commit {
 
 /**
  * The intact commits of a file, in order. Unsynced blocks reach the disk in any order, so the search passes over gaps.
- * `onTorn` is called for a commit of this file that is not intact, also if one bit of its salt is wrong.
+ * `onTorn` is called for a commit of this file that is not intact, also if one bit of its salt is wrong. It is also
+ * called for a file that ends within a block, because that file has lost its end.
  */
 export function* commitsOf(content: Buffer, salt: number, onTorn?: (position: number) => void): Generator<Commit> {
   let position = 0
@@ -131,6 +132,7 @@ export function* commitsOf(content: Buffer, salt: number, onTorn?: (position: nu
     yield { position, lastSynced, entries: content.subarray(position + commitHeaderBytes, end) }
     position = padded(end)
   }
+  if (content.length % blockBytes !== 0) onTorn?.(content.length)
 }
 
 export interface Entry {

@@ -405,8 +405,7 @@ describe('after a damaged journal in a cluster', () => {
   const open = (isOnlyCopy: boolean) =>
     simulation.run(logs.getOrCreate({ topic: 'orders', topicId, partition: 0, config: topicConfig(), isOnlyCopy }))
 
-  /** Loses batch 4 of 6, which only the journal had. */
-  async function damageJournal(keys = inCluster): Promise<void> {
+  async function crashWithJournal(): Promise<void> {
     await restart()
     log = await open(false)
     await simulation.run(logs.clearDoubt('orders', 0))
@@ -416,8 +415,21 @@ describe('after a damaged journal in a cluster', () => {
       await simulation.run(log.whenStored())
       if (i < 3) await simulation.runFor(100)
     }
-    const contentOf = async (path: string) => (await simulation.run(host.platform.files.readFile(path, 1 << 20)))!
     crash()
+  }
+
+  test('the directory is in doubt if the journal was cut between two commits', async () => {
+    await crashWithJournal()
+    const journal = host.disk.filesUnder(directory).find((path) => path.endsWith('.wal') && sizeOf(path) > 0)!
+    host.disk.cutFile(journal, 4000)
+    await restart()
+    expect(logs.integrity()[0]!.isIntact).toBe(false)
+  })
+
+  /** Loses batch 4 of 6, which only the journal had. */
+  async function damageJournal(keys = inCluster): Promise<void> {
+    await crashWithJournal()
+    const contentOf = async (path: string) => (await simulation.run(host.platform.files.readFile(path, 1 << 20)))!
     for (const path of host.disk.filesUnder(directory).filter((each) => /\.(wal|log)$/.test(each))) {
       const position = (await contentOf(path)).indexOf('value 4')
       if (position >= 0) host.disk.flipBit(path, position)
