@@ -75,7 +75,9 @@ export class LogReader {
       this.#environment.probe.tailReadBytes.value += cached.sizeBytes
       return cached
     }
-    const { active } = this.#store
+    const active = this.#store.segments.at(-1)
+    // The log is being emptied, and has yet to get its new end.
+    if (active === undefined) return nothingRead
     if (fetchOffset >= active.baseOffset && maxBytes <= maxSyncReadBytes && active.bytesFrom(fetchOffset) <= hotBytes) {
       try {
         const found = active.readSync(fetchOffset, endOffset, maxBytes, minOneBatch)

@@ -45,6 +45,8 @@ export interface LogStartState {
 
 /** The part of a log that tiered storage uses. */
 export interface TierableLog {
+  /** The generation that holds the records below the local start; undefined if none does, or if it is unknown. */
+  readonly generation: number | undefined
   /** Local retention waits for the upload of the records below this offset. */
   readonly awaitedUploadOffset: Offset
   /** `remote.copy.lag.*` delays the upload of the records from this offset on; infinite without a delay. */

@@ -28,9 +28,9 @@ export class FollowerStarts {
   }
 
   /** Undefined while the log is being checked. `onChecked` follows then. */
-  isComplete(replica: BrokerId): boolean | undefined {
+  isComplete(replica: BrokerId, neededOffset: Offset = 0): boolean | undefined {
     const start = this.#starts.get(replica) ?? 0
-    if (start <= Math.max(this.#log.logStartOffset, this.#expiredBelow)) return true
+    if (start <= Math.max(neededOffset, this.#log.logStartOffset, this.#expiredBelow)) return true
     if (start >= this.#neededBelow) return false
     if (!this.#isChecking) void this.#check(start)
     return undefined

@@ -16,6 +16,7 @@ interface Leader {
   /** False once its log has failed. The ISR and the high watermark stay as they are then. */
   readonly isLeader: boolean
   readonly changes: PartitionChanges
+  readonly tiered: { readonly isEnding: boolean } | undefined
   minInSyncReplicas(): number
   moveHighWatermark(offset: Offset): void
   requestIsr(inSync: InSyncReplicas): void
@@ -113,9 +114,15 @@ export class Leadership {
     this.checkProgress()
   }
 
+  /** The first offset that a new member of the ISR must have. After tiering is switched off, only the members' disks count. */
+  get #neededOffset(): Offset {
+    const { log, tiered } = this.#leader
+    return tiered?.isEnding ? this.inSync.lowWatermark(log.localStartOffset, () => false) : log.logStartOffset
+  }
+
   readonly #mayJoinIsr = (replica: BrokerId) =>
     // A member of the ELR may be elected anyway, and must not lose its log while the ISR is short.
-    (this.inSync.mayLead(replica) || this.#starts.isComplete(replica) === true) &&
+    (this.inSync.mayLead(replica) || this.#starts.isComplete(replica, this.#neededOffset) === true) &&
     this.#options.mayJoinIsr(replica, this.inSync.brokerEpochOf(replica))
 
   /**
@@ -127,7 +134,8 @@ export class Leadership {
     // A member has all committed records, and compaction removes no others.
     const hasDeletions = fetchOffset >= this.#leader.highWatermark && inSync.mayLead(replica)
     const wouldMiss = !hasDeletions && this.deletionWatch.wouldMiss(replica, fetchOffset, chunks)
-    if (!wouldMiss && this.#starts.isComplete(replica) !== false) return undefined
+    // A leader that has yet to move its log start cannot serve a new copy.
+    if (!wouldMiss && (this.#leader.tiered?.isEnding || this.#starts.isComplete(replica) !== false)) return undefined
     if (!inSync.mayLead(replica)) return 'start-over'
     const isNext =
       inSync.hasSpare(this.#leader.minInSyncReplicas()) && this.#starts.worstOf(inSync.committed) === replica

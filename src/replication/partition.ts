@@ -331,6 +331,11 @@ export class Partition implements LogListener {
 
   // ---- as a follower ----
 
+  /** The log start that the leader is told. */
+  get reportedLogStart(): Offset {
+    return this.tiered?.isLeaving ? this.log.localStartOffset : this.log.logStartOffset
+  }
+
   follows(leaderEpoch: LeaderEpoch): boolean {
     return this.leadership === undefined && this.#leaderEpoch === leaderEpoch && !this.#failure && !this.#isRemoved
   }

@@ -190,7 +190,7 @@ export class ReplicaFetcher {
       currentLeaderEpoch: leaderEpoch,
       fetchOffset: log.logEndOffset,
       lastFetchedEpoch: log.latestEpoch,
-      logStartOffset: log.logStartOffset,
+      logStartOffset: partition.reportedLogStart,
       partitionMaxBytes: this.#options.settings.maxPartitionBytes,
     }
   }

@@ -240,5 +240,5 @@ export class ReplicaRepairs {
 
 function isFailing({ failure, partition }: HostedReplica): boolean {
   if (failure !== undefined || partition?.hasFailed) return true
-  return partition?.leadership?.isFailing === true || partition?.tiered?.isLeaving === true
+  return partition?.leadership !== undefined && (partition.leadership.isFailing || partition.tiered?.isLeaving === true)
 }

@@ -339,6 +339,21 @@ describe('switching tiering off keeps the records on the disks, also if a replic
     }),
   )
 
+  test('is elected when it starts again, and the other replica comes later', () =>
+    withShortReplica(async (cluster) => {
+      await alter(cluster, { 'min.insync.replicas': '2' })
+      cluster.kill(1)
+      await cluster.untilInSync(1, 2)
+      await alter(cluster, off)
+      cluster.kill(2)
+      await cluster.start(2)
+      await cluster.sleep(8000)
+      expect((await cluster.metadata(2)).leaderId).toBe(2)
+      await cluster.start(1)
+      await cluster.until(async () => (await cluster.metadata(2)).leaderId === 1)
+      await cluster.until(() => cluster.segmentsOf(2)[0] === 0)
+    }))
+
   test('is down until tiering is on again, and the leader has removed uploaded segments', () =>
     withShortReplica(async (cluster) => {
       cluster.kill(2)

@@ -92,7 +92,8 @@ export class Placement {
     // Another directory reports its own fault, which doesn't affect this log.
     await this.#discardOthers(name, spec).catch(() => {})
     await integrity.configure(replica, spec.config)
-    if (log.usedTiering?.hasHistory && !spec.config.remoteStorageEnable)
+    // Only replication can tell when a log may give up records that other replicas have on disk.
+    if (log.usedTiering?.hasHistory && !spec.config.remoteStorageEnable && log.localStartOffset === log.logStartOffset)
       await log.tiering.detachRemote(spec.config.tieringGeneration)
     replica.isConfigured = true
     if (assignedId !== undefined) await dropNotes(name, this.#directories, assignedId)

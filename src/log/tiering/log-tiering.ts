@@ -73,6 +73,10 @@ export class LogTiering implements TierableLog {
     this.reads = new TieredReads(parts, parts.environment.platform.timers, () => this.#remote)
   }
 
+  get generation(): number | undefined {
+    return this.#generation
+  }
+
   get awaitedUploadOffset(): Offset {
     return this.#awaitedUploadOffset
   }

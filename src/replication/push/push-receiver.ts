@@ -206,7 +206,8 @@ export class PushReceiver {
       this.#unsubscribed.delete(replica)
       if (!this.#isReady(replica)) continue
       const { topicId, partition, leaderEpoch } = replica
-      const { logEndOffset, logStartOffset, latestEpoch } = partition.log
+      const { logEndOffset, latestEpoch } = partition.log
+      const logStartOffset = partition.reportedLogStart
       const id = ++this.#lastId
       const subscribed = {
         id,
@@ -251,7 +252,8 @@ export class PushReceiver {
     const progress: News['progress'][number][] = []
     for (let leftCount = this.#touched.size; leftCount > 0; leftCount--) {
       const subscribed = this.#touched.take()!
-      const { storedOffset, logStartOffset, logEndOffset } = subscribed.replica.partition.log
+      const { log, reportedLogStart: logStartOffset } = subscribed.replica.partition
+      const { storedOffset, logEndOffset } = log
       if (storedOffset < logEndOffset) this.#touched.add(subscribed)
       const maxReadOffset = this.#maxReadOffsetOf(subscribed)
       const hasMoved = storedOffset !== subscribed.storedOffset || logStartOffset !== subscribed.logStartOffset

@@ -19,7 +19,9 @@ export interface PartitionTiering {
   readonly isRestoring: boolean
   /** `follower.fetch.last.tiered.offset.enable`. */
   readonly startsAtLastState: boolean
-  /** Tiering is off, and this replica lacks records that the others may have on disk. It asks to leave the ISR. */
+  /** `end` was called. */
+  readonly isEnding: boolean
+  /** Tiering is off, and this replica lacks records that the others may have on disk. See `TieringEnd`. */
   readonly isLeaving: boolean
   status(): TieringStatus
   /** The role to take for `image`. A leader that must first look at the store is given none until it has. */

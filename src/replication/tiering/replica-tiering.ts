@@ -2,7 +2,7 @@ import { type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../../b
 import type { TopicConfig } from '../../config/index.ts'
 import type { LogStartState, PartitionLog, Restore, StartOver } from '../../log/index.ts'
 import { noLeader, type PartitionImage } from '../../metadata/index.ts'
-import { type Clock, pauseUnlessAborted, type Timer, type Timers, within } from '../../platform/index.ts'
+import { type Clock, pauseUnlessAborted, type Timers, within } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type {
   TieredPartition,
@@ -14,10 +14,12 @@ import type {
 } from '../../tiered/index.ts'
 import type { Partition } from '../partition.ts'
 import type { PartitionTiering, StateLeader } from './partition-tiering.ts'
+import { TieringEnd } from './tiering-end.ts'
 
 interface ReplicaTieringOptions {
   readonly partition: Partition
   readonly storage: TieredStorage
+  readonly generation: number
   readonly localId: BrokerId
   readonly timers: Timers
   readonly clock: Clock
@@ -34,9 +36,6 @@ interface ReplicaTieringOptions {
 
 /** A leader that has probably lost nothing waits this long for the store. */
 const maxDoubtWaitMs = 3000
-/** After tiering is switched off, a replica waits this long for its leader's log start, and as long again to leave the ISR. */
-const maxEndWaitMs = 3000
-const endCheckMs = 50
 const firstRetryMs = 100
 const maxRetryMs = 5000
 
@@ -62,15 +61,13 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
   #starting: Promise<void> | undefined
   #takeover: AbortController | undefined
   #isTakeoverDone = false
-  #isEnding = false
-  #endTimer: Timer | undefined
-  isLeaving = false
+  #end: TieringEnd | undefined
 
   constructor(options: ReplicaTieringOptions) {
     this.#options = options
     this.#partition = options.partition
     this.log = options.partition.log
-    this.generation = options.config().tieringGeneration
+    this.generation = options.generation
     this.remote = options.storage.open(this)
     this.#attached = this.log.tiering.attachRemote(this.remote, this.generation).then(
       (isAttached) => {
@@ -83,7 +80,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
 
   /** A leader with a full disk goes on uploading, because that frees space. */
   get isLeader(): boolean {
-    return this.#isAttached && !this.#isEnding && this.#partition.checkLeader(-1) === undefined
+    return this.#isAttached && !this.isEnding && this.#partition.checkLeader(-1) === undefined
   }
 
   get leaderEpoch(): LeaderEpoch {
@@ -120,7 +117,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#endTimer?.cancel()
+    this.#end?.cancel()
     this.cancelStart()
     this.#endTakeover()
     this.remote.close()
@@ -132,38 +129,21 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
 
   // Switching off
 
-  /**
-   * The leader's local start becomes the partition's log start, and followers wait for it. A replica that began at a state may
-   * lack records that the others have. It leaves the ISR first, or they would follow its start when it leads.
-   */
-  end(onEnded: () => void): void {
-    if (this.#isEnding) return
-    this.#isEnding = true
-    this.cancelStart()
-    const { timers, onChanged } = this.#options
-    const check = (waitedMs: number): void => {
-      const { log } = this
-      const { isEligible, isLeader, inSync } = this.#partition
-      const hasHistory = log.localStartOffset > log.logStartOffset
-      const mayWait = hasHistory && isEligible && !this.isRestoring && waitedMs < 2 * maxEndWaitMs
-      const awaitsLeader = mayWait && !isLeader && waitedMs < maxEndWaitMs
-      const mustLeave = mayWait && !awaitsLeader && inSync?.committed.length !== 1 && this.#lacksLocallyRetained()
-      if (awaitsLeader || mustLeave) this.#endTimer = timers.set(endCheckMs, () => check(waitedMs + endCheckMs))
-      else onEnded()
-      if (!mustLeave || this.isLeaving) return
-      this.isLeaving = true
-      onChanged()
-    }
-    check(0)
+  get isEnding(): boolean {
+    return this.#end !== undefined
   }
 
-  /** True if local retention would still keep the segment before the local start. */
-  #lacksLocallyRetained(): boolean {
-    const { log, remote } = this
-    const { localRetentionMs, localRetentionBytes, segmentBytes } = this.#options.config()
-    const ageMs =
-      remote.uploadedEndOffset < 0 ? 0 : this.#options.clock.now() - remote.maxTimestampBelow(log.localStartOffset)
-    return ageMs <= localRetentionMs && log.sizeBytes + segmentBytes <= localRetentionBytes
+  get isLeaving(): boolean {
+    return this.#end?.isLeaving === true
+  }
+
+  end(onEnded: () => void): void {
+    if (this.isEnding) return
+    this.cancelStart()
+    // The slices are about to be deleted, and may be gone already.
+    const newestMs = this.remote.maxTimestampBelow(this.log.localStartOffset) || this.#options.clock.now()
+    this.#end = new TieringEnd(this.#options, newestMs, onEnded)
+    this.#end.check()
   }
 
   // As a follower
@@ -179,7 +159,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
       !this.#partition.isTruncating &&
       log.logEndOffset === logEndOffset
     await this.#attached
-    if (!this.#isAttached || this.#isEnding || this.#isClosed) return false
+    if (!this.#isAttached || this.isEnding || this.#isClosed) return false
     for await (const state of this.remote.states()) {
       if (!isWanted() || state.offset <= Math.max(logEndOffset, leader.logStartOffset)) break
       const lastEpoch = state.epochs.at(-1)?.epoch
@@ -228,7 +208,7 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
 
   #maybeBeginTakeover({ leaderRecoveryState }: PartitionImage): void {
     this.cancelStart()
-    if (this.#takeover !== undefined || this.#partition.wasEmptied) return
+    if (this.#takeover !== undefined || this.#partition.wasEmptied || this.isEnding) return
     const isInDoubt = this.#options.isInDoubt()
     const isLost = isInDoubt && this.log.logEndOffset === this.log.logStartOffset
     const isRequired = leaderRecoveryState === 'recovering' || isLost || this.#starting !== undefined

@@ -23,6 +23,10 @@ interface TieredReplicasOptions extends TieringOptions {
   image(): MetadataImage | undefined
 }
 
+interface Hosted {
+  readonly config: TopicConfig
+}
+
 /** Opens and closes `Partition.tiered` as the settings of its topic change. */
 export class TieredReplicas {
   readonly #options: TieredReplicasOptions
@@ -32,37 +36,47 @@ export class TieredReplicas {
   }
 
   /** `applyRole` applies the replica's metadata again. It is never called for a new partition before this returns. */
-  configure(partition: Partition, hosted: { readonly config: TopicConfig }, applyRole: () => void): void {
+  configure(partition: Partition, hosted: Hosted, applyRole: () => void): void {
     const { remoteStorageEnable, tieringGeneration } = hosted.config
+    const { log } = partition
+    const isCurrent = (generation: number) => remoteStorageEnable && generation === tieringGeneration
+    const isJustOpened = partition.leaderEpoch < 0
+    const stored = isJustOpened && log.localStartOffset > log.logStartOffset ? log.tiering.generation : undefined
+    // This replica was down when its generation ended.
+    if (stored !== undefined && stored <= tieringGeneration && !isCurrent(stored))
+      partition.tiered ??= this.#open(partition, hosted, stored, applyRole)
     const { tiered } = partition
     const replace = () => this.#replace(partition, hosted, applyRole)
     if (tiered === undefined) replace()
-    else if (remoteStorageEnable && tiered.generation === tieringGeneration) tiered.remote.wake()
+    else if (isCurrent(tiered.generation)) tiered.remote.wake()
     else tiered.end(replace)
   }
 
-  #replace(partition: Partition, hosted: { readonly config: TopicConfig }, applyRole: () => void): void {
-    const { tieredStorage: storage, platform, logger, localId, logs, brokerValues, image } = this.#options
+  #replace(partition: Partition, hosted: Hosted, applyRole: () => void): void {
     const { remoteStorageEnable, tieringGeneration } = hosted.config
-    const { tiered: before, topic, log } = partition
+    const { tiered: before, log } = partition
     before?.close()
-    partition.tiered = undefined
-    if (remoteStorageEnable && storage !== undefined) {
-      partition.tiered = new ReplicaTiering({
-        ...{ partition, storage, localId, timers: platform.timers, clock: platform.clock },
-        logger: logger.child({ partition: partitionName(topic, partition.partition) }),
-        config: () => hosted.config,
-        startsAtLastState: () => brokerValues?.().followerFetchLastTieredOffsetEnable ?? true,
-        isAlive: (replica) => image()?.cluster.broker(replica)?.fenced === false,
-        isInDoubt: () => logs.isInDoubt?.(topic, partition.partition) ?? false,
-        onChanged: applyRole,
-      })
-    } else if (!remoteStorageEnable && (before !== undefined || log.localStartOffset > log.logStartOffset)) {
+    partition.tiered = remoteStorageEnable ? this.#open(partition, hosted, tieringGeneration, applyRole) : undefined
+    if (!remoteStorageEnable && (before !== undefined || log.localStartOffset > log.logStartOffset)) {
       // A log that fails reports that itself.
       log.tiering.detachRemote(tieringGeneration).catch(() => {})
     }
     // A new leader may have been waiting for the store. Its log may still be starting at a state.
     if (before !== undefined) void before.whenIdle().then(applyRole)
+  }
+
+  /** Undefined without a store. */
+  #open(partition: Partition, hosted: Hosted, generation: number, onChanged: () => void): ReplicaTiering | undefined {
+    const { tieredStorage: storage, platform, logger, localId, logs, brokerValues, image } = this.#options
+    if (storage === undefined) return undefined
+    return new ReplicaTiering({
+      ...{ partition, storage, generation, localId, timers: platform.timers, clock: platform.clock, onChanged },
+      logger: logger.child({ partition: partitionName(partition.topic, partition.partition) }),
+      config: () => hosted.config,
+      startsAtLastState: () => brokerValues?.().followerFetchLastTieredOffsetEnable ?? true,
+      isAlive: (replica) => image()?.cluster.broker(replica)?.fenced === false,
+      isInDoubt: () => logs.isInDoubt?.(partition.topic, partition.partition) ?? false,
+    })
   }
 }
 

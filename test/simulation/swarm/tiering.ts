@@ -1,4 +1,5 @@
 import { isTieredTopic, tieringGenerationOf } from '../../../src/config/index.ts'
+import type { PartitionLog } from '../../../src/log/index.ts'
 import type { ObjectStore, Platform } from '../../../src/platform/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { untilWhole } from '../cluster/assembly.ts'
@@ -8,12 +9,19 @@ import type { Workload } from '../cluster/workloads.ts'
 import { type ClusterWorld, nodeIdOf } from '../cluster/world.ts'
 import { configure } from '../node/admin.ts'
 import { Client } from '../node/client.ts'
+import { sleep } from '../node/world.ts'
 import type { Prng } from '../platform/prng.ts'
 import { Bucket, sliceOf } from '../tiered/bucket.ts'
 import { passing } from './faults.ts'
 
 const topic = 'orders'
 const eventsPerLook = 128
+const keepsAllBytes = 1_000_000
+
+/** Tiering was switched off, and the log still starts below its segments. */
+const hasEndedGeneration = ({ watch }: ClusterWorld, { tiering, localStartOffset, logStartOffset }: PartitionLog) =>
+  localStartOffset > logStartOffset &&
+  tiering.generation! < tieringGenerationOf(watch.newest!.configs.of('topic', topic))
 
 /** The store of a tiered topic, its faults, and the check that a segment leaves a disk only for the store. */
 export class Tiering {
@@ -41,7 +49,7 @@ export class Tiering {
   topicConfigs(random: Prng): Record<string, string> {
     return {
       'remote.storage.enable': 'true',
-      'local.retention.bytes': random.pick(['1', '3000', '1000000', '1000000']),
+      'local.retention.bytes': random.pick([1, 3000, keepsAllBytes, keepsAllBytes]).toString(),
     }
   }
 
@@ -55,15 +63,26 @@ export class Tiering {
     world.simulation.checkAfterEachEvent(() => {
       if (this.#isSwitching || ++events % eventsPerLook === 0) this.#look(world)
     })
-    return { create: async () => ({ clients: [] }), verify: async () => ({ objects: this.#bucket.objects.size }) }
+    const verify = async () => {
+      while (world.watch.candidatesOf(topic).some(({ log }) => hasEndedGeneration(world, log)))
+        await sleep(world.timers, 100)
+      return { objects: this.#bucket.objects.size }
+    }
+    return { create: async () => ({ clients: [] }), verify }
   }
 
-  #look({ watch }: ClusterWorld): void {
+  #look(world: ClusterWorld): void {
+    const { watch } = world
     const settings = watch.newest?.configs.of('topic', topic)
     for (const { node, log, isLeader, isCurrent } of watch.candidatesOf(topic)) {
-      // A switch-off gives up the records that the leader has only in the store.
-      if (this.#isSwitching && isLeader) watch.starts.release(log.topicId, log.partition, log.localStartOffset)
-      if (this.#isSwitching || !isCurrent || !isTieredTopic(settings!)) continue
+      const isEnding = this.#isSwitching || hasEndedGeneration(world, log)
+      // A switch-off gives up the records that the leader has only in the store, and those beyond the local retention.
+      if (
+        (this.#isSwitching && isLeader) ||
+        (isEnding && Number(settings!.get('local.retention.bytes')) < keepsAllBytes)
+      )
+        watch.starts.release(log.topicId, log.partition, log.localStartOffset)
+      if (isEnding || !isCurrent || !isTieredTopic(settings!)) continue
       let offset = Math.max(log.logStartOffset, watch.starts.firstKept(log))
       if (offset >= log.localStartOffset) continue
       for (const { firstOffset, endOffset } of this.#bucket.slicesOf(log.partition, tieringGenerationOf(settings!))) {

@@ -104,6 +104,22 @@ function node(seed = 1, brokerKeys: Keys = {}) {
   return { simulation, host, remote, run, open, fill, openShortened, expectWhole }
 }
 
+test('a read finds no records while the log has no segment, on its way to a state', async () => {
+  const { open, fill, run, simulation } = node()
+  const { log } = await open(tiered)
+  await fill(log, 40)
+  const state = (await run(log.tiering.stateAtSegmentStart(0, 40)))!
+  let emptyCount = 0
+  simulation.checkAfterEachEvent(() => {
+    if (log.sizeBytes > 0 || log.logEndOffset < 40) return
+    const options = { fetchOffset: 10, endOffset: 40, maxBytes: 1, minOneBatch: true, isLocalOnly: true }
+    const found = log.read(options)
+    if ('chunks' in found && found.sizeBytes === 0) emptyCount++
+  })
+  await run(log.tiering.startAtState({ ...state, offset: 50 }, { cause: 'restore', offset: 50 }))
+  expect(emptyCount).toBeGreaterThan(0)
+})
+
 test.each([12, 30])('a log start that has moved to %i, at most the local start, outlasts a restart', async (offset) => {
   const { open, openShortened, run } = node()
   const { logs, log } = await openShortened()
@@ -281,6 +297,8 @@ describe('the log start of a tiered log', () => {
     const { host, run, open, openShortened } = node()
     await run((await openShortened()).logs.close())
     const { log } = await open(keys, isAttached)
+    expect(log.logStartOffset).toBe(isAttached ? 30 : 0)
+    if (!isAttached) await run(log.tiering.detachRemote(1))
     expect([log.logStartOffset, host.disk.find(`${folder}/tiering-checkpoint`)]).toEqual([30, undefined])
   })
 
@@ -290,7 +308,8 @@ describe('the log start of a tiered log', () => {
   ])('stays under outdated settings, in which the topic %s', async (_case, keys, isAttached) => {
     const { run, open, openShortened, expectWhole } = node()
     await run((await openShortened()).logs.close())
-    const { logs } = await open(keys, isAttached)
+    const { logs, log: outdated } = await open(keys, isAttached)
+    if (!isAttached) await run(outdated.tiering.detachRemote(0))
     await run(logs.enforceRetention())
     await run(logs.close())
     const { log } = await open(keepsLittle)
