@@ -94,6 +94,9 @@ async function runSeries(): Promise<void> {
   })
   let reportedMs = performance.now()
   let savedMs = 0
+  process.on('uncaughtExceptionMonitor', () => {
+    console.error(`Seed ${progress.next} crashed. Replay it: ${command} --seeds 1 --from ${progress.next} --log`)
+  })
   while (progress.next < first + count && performance.now() < endMs) {
     const seed = progress.next
     const startedMs = performance.now()

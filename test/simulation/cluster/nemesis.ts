@@ -70,7 +70,7 @@ export class ClusterNemesis {
       await this.pass(20, 800)
       if (scenario.isShort) await this.underLoad(0, 20)
       const [one, other] = this.#pickServers()
-      const first = this.#draw()
+      const first = scenario.roundFaults?.[round] ?? this.#draw()
       const mayOverlap = random.float() < scenario.overlap && !isAlone(first)
       const drawn = mayOverlap ? this.#draw() : undefined
       const second = isAlone(drawn) ? undefined : drawn

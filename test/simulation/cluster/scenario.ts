@@ -21,6 +21,8 @@ export interface ClusterScenario extends Omit<Scenario, 'faults'> {
   readonly faults: readonly ClusterFault[]
   /** Implements the names in `faults` that the nemesis does not know. */
   readonly ownFaults?: Readonly<Record<string, OwnFault>>
+  /** The first fault of each round. Without it, each round draws one. */
+  readonly roundFaults?: readonly ClusterFault[]
   /** Most faults are brief, and transactional clients pause longer. */
   readonly isShort?: boolean
   /** A script makes faults beyond the promise, and judges the records itself. */

@@ -1,6 +1,14 @@
 /** Faults that release 0.4 had. Each takes a fix out of today's sources. The swarm must find it without an aimed fault. */
+import { crc32 } from 'node:zlib'
+import { KafkaClient } from '../../../src/network/index.ts'
 import { NodeClock } from '../../../src/node/node-clock.ts'
-import { BatchView } from '../../../src/protocol/index.ts'
+import { FrameCheck } from '../../../src/protocol/frame-checksum.ts'
+import { BatchView, ownApis, type ReplicateResponse, responseChecksum } from '../../../src/protocol/index.ts'
+import { Partition } from '../../../src/replication/index.ts'
+import { Leadership } from '../../../src/replication/leadership.ts'
+import { MissedDeletions } from '../../../src/replication/missed-deletions.ts'
+import { ReplicaTiering } from '../../../src/replication/tiering/replica-tiering.ts'
+import { nodeMessages } from '../../../src/rpc/message-codecs.ts'
 import { StoreMarker } from '../../../src/tiered/store-marker.ts'
 import { registering } from '../bad-disks/bugs.ts'
 import { together } from '../cluster/push-bugs.ts'
@@ -19,7 +27,7 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
   'a node believes its own clock': {
     property: 'records go only by a rule',
     needs: ['wrong-clock'],
-    seed: 4,
+    seed: 58,
     install: () =>
       together(
         replacing(NodeClock, 'compare', { call: () => undefined }),
@@ -27,24 +35,66 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
       ),
   },
 
+  'a gap in a mirrored topic makes a follower start over': {
+    property: /^(records go only by a rule|candidates have all that is committed)/,
+    needs: ['mirror', 'slow-death'],
+    seed: 71,
+    install: () =>
+      together(
+        replacing(Partition, 'isEligible', { get: () => false }),
+        replacing(Leadership, 'recopyStep', {
+          call: (_recopyStep, [replica, offset, chunks], { takeoverOffset }) =>
+            offset > 0 && new MissedDeletions(undefined!, takeoverOffset).wouldMiss(replica, offset, chunks)
+              ? 'start-over'
+              : undefined,
+        }),
+      ),
+  },
+
+  'each replica takes its local start as its log start when tiering is switched off': {
+    property: 'records go only by a rule',
+    needs: ['tiering', 'wipe', 'tiering-switch'],
+    seed: 3929,
+    install: () => replacing(ReplicaTiering, 'end', { call: (_end, [onEnded]) => onEnded() }),
+  },
+
   'a store has no identity': {
     property: 'a segment goes only for the store',
-    needs: ['store-wrong'],
-    seed: 30,
+    needs: ['tiering', 'store-wrong'],
+    seed: 205,
     install: () => replacing(StoreMarker, 'check', { call: async () => {} }),
+  },
+
+  'no checksum covers the log start in a response to a follower': {
+    property: 'records go only by a rule',
+    needs: ['replication-bit', 'replication-bit'],
+    seed: 195,
+    install: () =>
+      together(
+        replacing(FrameCheck, 'verify', { call: () => {} }),
+        replacing(KafkaClient, 'request', {
+          call: (request, args) =>
+            (args[0] as unknown) === ownApis.Replicate
+              ? (request(...args) as Promise<ReplicateResponse>).then((it) => ({
+                  ...it,
+                  checksum: responseChecksum(it),
+                }))
+              : request(...args),
+        }),
+      ),
   },
 
   'a snapshot of an earlier run counts as intact': {
     property: /^(candidates|leaders) have all that is committed/,
     needs: ['rollback'],
-    seed: 60,
+    seed: 20,
     install: () => registering({ earlierRuns: undefined }),
   },
 
   'a read checks no batch': {
     property: 'what is read is whole',
     needs: ['file-bit'],
-    seed: 182,
+    seed: 65,
     install: () =>
       replacing(BatchView, 'computeCrc', {
         call: (computeCrc, _args, view) => {
@@ -52,5 +102,22 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
           return crc !== view.crc && new Error().stack!.includes('selectBatches') ? view.crc : crc
         },
       }),
+  },
+
+  'a message of the quorum has no checksum': {
+    property: 'images are equal',
+    needs: ['quorum-bit'],
+    seed: 425,
+    install: () => {
+      const { peerMessage } = nodeMessages
+      const { decode } = peerMessage
+      peerMessage.decode = (bytes) => {
+        bytes.writeUInt32LE(crc32(bytes.subarray(5)), 1)
+        const message = decode(bytes)
+        Object.assign(message.raft?.append ?? {}, { prevCrc: 0 })
+        return message
+      }
+      return () => Object.assign(peerMessage, { decode })
+    },
   },
 }

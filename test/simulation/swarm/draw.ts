@@ -92,15 +92,20 @@ export interface Choice {
 
 export const names = { features: Object.keys(features) as Feature[], faults: Object.keys(faults) as Fault[] }
 
+const shares: Record<Name, number> = { ...features, ...faults }
+
 /** Each name has its own random numbers, so leaving one out changes no other. */
+function isDrawn(seed: number, name: Name, attempt: number): boolean {
+  return new Prng(seed, `${name}/${name in faults ? attempt : 0}`).chance(shares[name])
+}
+
 export function drawNames(seed: number, { with: forced = [], without = [], only }: Choice) {
-  const shares: Record<Name, number> = { ...features, ...faults }
   const isForced = (name: Name) => forced.includes(name) || only?.includes(name) === true
   const isAllowed = (name: Name) => !without.includes(name) && (isForced(name) || only === undefined)
   for (let attempt = 0; ; attempt++) {
-    const isDrawn = (name: Name) => new Prng(seed, `${name}/${name in faults ? attempt : 0}`).chance(shares[name])
+    const isWanted = (name: Name) => isForced(name) || isDrawn(seed, name, attempt)
     const needsTiering = (name: string) => /^(store-|tiering-switch)/.test(name)
-    let drawn = (Object.keys(shares) as Name[]).filter((name) => isAllowed(name) && (isForced(name) || isDrawn(name)))
+    let drawn = (Object.keys(shares) as Name[]).filter((name) => isAllowed(name) && isWanted(name))
     if (drawn.some((name) => isForced(name) && needsTiering(name)) && !drawn.includes('tiering')) drawn.push('tiering')
     for (const [first, second] of conflicts) {
       const loser = drawn.some((name) => isForced(name) && second.test(name)) ? first : second
@@ -115,10 +120,19 @@ export function drawNames(seed: number, { with: forced = [], without = [], only 
   }
 }
 
-/** The seeds from `first` on that draw all of `needs` by themselves. */
+/** The fault of each round. */
+export function drawRounds(seed: number, drawn: readonly Fault[]): Fault[] {
+  const random = new Prng(seed, 'rounds')
+  return Array.from({ length: drawn.length && random.pick([1, 2, 2, 3]) }, () => random.pick(drawn))
+}
+
+/** The seeds from `first` on that have the features of `needs` by themselves, and its faults in that order. */
 export function* seedsWith(needs: readonly Name[], first: number): Generator<number, never> {
   for (let seed = first; ; seed++) {
-    const drawn = Object.values<Name[]>(drawNames(seed, {})).flat()
-    if (needs.every((name) => drawn.includes(name))) yield seed
+    if (!needs.every((name) => isDrawn(seed, name, 0))) continue
+    const drawn = drawNames(seed, {})
+    const missing = needs.filter((name) => !drawn.features.includes(name as Feature))
+    for (const fault of drawRounds(seed, drawn.faults)) if (fault === missing[0]) missing.shift()
+    if (missing.length === 0) yield seed
   }
 }

@@ -49,14 +49,15 @@ export function passing(begin: Lasting): OwnFault {
   }
 }
 
-/** Flips bits in the data that one node receives over connections to `port` of any node. */
+/** Flips bits in the requests or in the responses that one node receives over connections to `port` of any node. */
 function flippingBits(port: number): Lasting {
   return (nemesis, { host }) => {
     const { servers, simulation, random } = nemesis.world
-    const share = nemesis.pick([0.02, 0.1, 0.3])
-    let left = nemesis.pick([1, 5, 30])
+    const share = nemesis.pick([0.05, 0.3, 0.6])
+    const side = random.int(2)
+    let left = nemesis.pick([1, 20, 200])
     simulation.network.tamper = (from, to, ports, data) => {
-      const isChosen = to === host.name && ports.includes(port) && servers.some((each) => each.host.name === from)
+      const isChosen = to === host.name && ports[side] === port && servers.some((each) => each.host.name === from)
       if (!isChosen || left === 0 || !nemesis.chance(share)) return
       const [position, bit] = [random.int(data.length), random.int(8)]
       if (--left < 5) nemesis.tell(`bit ${bit} of byte ${position} of ${data.length} flips from ${from} to ${to}`)

@@ -10,7 +10,7 @@ import type { ProducerPlan, TopicPlan } from '../node/scenario.ts'
 import { Prng } from '../platform/prng.ts'
 import { tieringSettings } from '../tiered/bucket.ts'
 import { damageFaults } from './damage.ts'
-import { type Choice, drawNames } from './draw.ts'
+import { type Choice, drawNames, drawRounds } from './draw.ts'
 import { nodeFaults } from './faults.ts'
 import { Liveness } from './liveness.ts'
 import { Tiering } from './tiering.ts'
@@ -21,6 +21,7 @@ export type SwarmOptions = Pick<ClusterOptions, 'seed' | 'recordTrace' | 'create
 export async function runSwarm(options: SwarmOptions) {
   const { seed } = options
   const { features, faults } = drawNames(seed, options)
+  const roundFaults = drawRounds(seed, faults)
   const has = (feature: (typeof features)[number]) => features.includes(feature)
   const random = new Prng(seed, 'swarm')
   const tiering = has('tiering') ? new Tiering() : undefined
@@ -73,7 +74,8 @@ export async function runSwarm(options: SwarmOptions) {
       !has('zookeeper') && (isDamaging || faults.some((each) => /wipe|revote/.test(each)) || random.chance(0.3)),
     isVolatile: false,
     isShort: true,
-    rounds: random.pick([1, 1, 2, 2, 3]),
+    rounds: roundFaults.length,
+    roundFaults: roundFaults as ClusterFault[],
     ownFaults: { ...nodeFaults, ...damageFaults, ...tiering?.faults, ...liveness.faults },
   }
   return await runCluster({
