@@ -18,6 +18,7 @@ for need in kcat chromium:'chromium fonts-liberation' prometheus protoc:protobuf
 done
 [ -f /usr/include/google/protobuf/empty.proto ] || packages+=(libprotobuf-dev)
 [ -f /usr/include/librdkafka/rdkafka.h ] || packages+=(librdkafka-dev)
+[ "${1:-}" != --long ] || command -v wine >/dev/null || packages+=(wine wine64)
 python3 -m pip --version >/dev/null 2>&1 || packages+=(python3-pip)
 if [ "${#packages[@]}" -gt 0 ]; then
   as_root apt-get update -qq
@@ -28,4 +29,5 @@ scripts/kafka-jars.sh
 scripts/kafka-jars.sh 3.9.1 # the last Kafka with ZooKeeper
 scripts/seaweedfs.sh
 scripts/helm.sh
+[ "${1:-}" != --long ] || scripts/windows-node.sh
 if [ "${1:-}" = --long ]; then scripts/build-apps.sh; else xargs scripts/build-apps.sh <test/apps/gate.txt; fi
