@@ -119,10 +119,11 @@ export class NodePeers {
       onCall: ({ nodeId, clusterId }) => {
         if (clusterId !== '') this.#caller ??= { nodeId, clusterId }
       },
-      // A peer with an outgoing link is already watched by that link.
       onOpened: ({ nodeId, incarnationId: run }) => {
         if (!config.values.crashDetectionEnable) return
         if (this.transport.targetOf(nodeId as NodeId) === undefined) this.#watch.opened(nodeId, run as Uuid)
+        // The outgoing link watches this peer, but stays down while a DNS cache has its old address.
+        else this.#brokers?.onConnected(nodeId)
       },
       onClosed: (nodeId) => this.#watch.closed(nodeId),
       onRaft: (message) => this.transport.receive(message),

@@ -3,7 +3,7 @@ import { expect } from 'vitest'
 import type { BrokerId } from '../../../src/base/index.ts'
 import type { Coordination } from '../../../src/control-plane/index.ts'
 import { KafkaClient } from '../../../src/network/index.ts'
-import { startNode } from '../../../src/node/index.ts'
+import { type RunningNode, startNode } from '../../../src/node/index.ts'
 import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import { type Platform, pause } from '../../../src/platform/index.ts'
 import { produceBatch } from '../../support/producing.ts'
@@ -35,6 +35,7 @@ export class ProbedCluster {
   readonly simulation: Simulation
   readonly lines: Line[] = []
   readonly #coordinations = new Map<number, Coordination>()
+  readonly #nodes = new Map<number, { readonly node: RunningNode; readonly options: ClusterOptions }>()
   /** `caller>host:port` for each node that can't reach that port. */
   readonly #blocked = new Set<string>()
   /** By partition. */
@@ -111,6 +112,17 @@ export class ProbedCluster {
     this.simulation.network.partition([`n${one}`], [`n${other}`])
   }
 
+  async stop(id: number): Promise<void> {
+    await this.simulation.run(this.#nodes.get(id)!.node.stop())
+    this.host(id).crash()
+  }
+
+  /** Resolves when the node serves. */
+  async restart(id: number): Promise<void> {
+    this.host(id).restart()
+    await this.simulation.run(this.#startNode(id, this.#nodes.get(id)!.options))
+  }
+
   block(id: number, ...ports: number[]): void {
     for (const caller of this.#coordinations.keys()) this.blockFor(caller, id, ...ports)
   }
@@ -133,7 +145,8 @@ export class ProbedCluster {
     expect(this.image.index).toBe(index)
   }
 
-  #startNode(id: number, { settings = [], hasThreads, seed = defaultSeed }: ClusterOptions) {
+  async #startNode(id: number, options: ClusterOptions): Promise<void> {
+    const { settings = [], hasThreads, seed = defaultSeed } = options
     const isVoter = voterIds.includes(id)
     const platform = this.#behindFirewalls(id, this.host(id).platform)
     const overrides = [
@@ -145,12 +158,13 @@ export class ProbedCluster {
       'min.insync.replicas=2',
       ...settings,
     ]
-    return startNode({
+    const node = await startNode({
       ...simulatedNode(platform, overrides),
       logger: recorder(this.lines, { node: id }),
       dataThreads: hasThreads ? new ThreadDraws(seed, `n${id}`).next(platform, {}) : undefined,
       onAssembled: ({ coordination }) => this.#coordinations.set(id, coordination),
     })
+    this.#nodes.set(id, { node, options })
   }
 
   /** Drops all that is sent to a blocked port. */
