@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Installs Node for Windows, and Rookery's dependencies for it, into node_modules/.cache/windows-node.
+# Installs Node for Windows, and the project's packages for it, into node_modules/.cache/windows-node.
 # test/deploy/windows runs them under Wine.
-# usage: scripts/windows-node.sh
+# usage: scripts/windows-node.sh    needs GNU ld
 set -euo pipefail
 
 root="$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)"
@@ -13,7 +13,10 @@ if [ ! -f bin/node.exe ]; then
   tar xzf "$archive" --strip-components=1 package/bin
   rm "$archive"
 fi
-manifest="$(node -p 'const { dependencies, devDependencies } = require(process.argv[1]), client = "@platformatic/kafka"
-  JSON.stringify({ dependencies: { ...dependencies, [client]: devDependencies[client] } })' "$root/package.json")"
-echo "$manifest" >package.json
+# Wine 8 lacks this library, and every module that is written in Rust imports its random number generator.
+printf 'LIBRARY bcryptprimitives.dll\nEXPORTS\nProcessPrng=advapi32.SystemFunction036\n' >bcryptprimitives.def
+ld -m i386pep --shared --entry 0 bcryptprimitives.def -o bin/bcryptprimitives.dll
+
+cp "$root"/package{,-lock}.json .
+npm pkg delete scripts devDependencies.{rookery-node24,typescript,knip,@biomejs/biome}
 npm install --silent --prefer-offline --no-audit --os=win32 --cpu=x64 --ignore-scripts

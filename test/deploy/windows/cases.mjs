@@ -1,4 +1,4 @@
-// A user's program for Windows. windows.test.ts runs it beside a copy of the package. It prints a line for each case.
+// A user's program for Windows. windows.test.ts runs it in a built copy of the checkout. It prints a line for each case.
 import { deepEqual, equal, match, rejects } from 'node:assert/strict'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -7,9 +7,9 @@ import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { Admin, Producer, stringSerializers } from '@platformatic/kafka'
-import { startBroker, startCluster } from './rookery/dist/index.js'
+import { startBroker, startCluster } from '../../../dist/index.js'
 
-const main = resolve('rookery/dist/cli/main.js')
+const main = resolve('dist/cli/main.js')
 const newDirectory = () => mkdtempSync(resolve('data-'))
 const clientOf = ({ brokers }) => ({ clientId: 'windows', bootstrapBrokers: brokers, retries: 30 })
 const valuesOf = async (broker, topic) => (await broker.records(topic)).map(({ valueText }) => valueText)
