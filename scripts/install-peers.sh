@@ -19,6 +19,7 @@ done
 [ -f /usr/include/google/protobuf/empty.proto ] || packages+=(libprotobuf-dev)
 [ -f /usr/include/librdkafka/rdkafka.h ] || packages+=(librdkafka-dev)
 [ "${1:-}" != --long ] || command -v wine >/dev/null || packages+=(wine wine64)
+[ "${1:-}" != --long ] || command -v c++ >/dev/null || packages+=(g++)
 python3 -m pip --version >/dev/null 2>&1 || packages+=(python3-pip)
 if [ "${#packages[@]}" -gt 0 ]; then
   as_root apt-get update -qq

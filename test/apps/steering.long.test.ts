@@ -1,12 +1,13 @@
 /**
- * Real producers while one broker is isolated: it turns its clients away, and the others give a notice. Partitions 0 and 1
- * have no replica there, so with Kafka their producers would notice nothing. Partition 2 loses its leader.
+ * Real clients while one broker is isolated: it turns its clients away, and the others give a notice. Partition 2 of
+ * `orders` loses its leader. Its other partitions and `calm` have no replica there, so with Kafka their clients would notice nothing.
  */
 import { join } from 'node:path'
-import { Producer, stringSerializers } from '@platformatic/kafka'
+import { Consumer, Producer, stringDeserializers, stringSerializers } from '@platformatic/kafka'
 import { Kafka, logLevel } from 'kafkajs'
 import { expect, onTestFinished, test } from 'vitest'
 import { type BrokerLogger, startCluster } from '../../src/index.ts'
+import type { KafkaClient } from '../../src/network/index.ts'
 import { apis } from '../../src/protocol/index.ts'
 import { until } from '../support/condition.ts'
 import { connect } from '../support/kafka-connection.ts'
@@ -19,6 +20,9 @@ interface Writer {
   /** Rejects if a record has failed. */
   finish(): Promise<void>
 }
+
+const confluentMain = join(builtApps, 'confluent-node/main.cjs')
+const goMain = join(builtApps, 'go-clients/main')
 
 /** A program that writes each line of its input. */
 function program(command: string, args: readonly string[]): Writer {
@@ -48,8 +52,7 @@ function inTurn(send: (values: readonly string[]) => Promise<unknown>, close: ()
 
 async function writersOf(brokers: string[], kafkaTools: Peer): Promise<Record<string, Writer>> {
   const servers = brokers.join(',')
-  const go = (client: string, count: number) =>
-    program(join(builtApps, 'go-producers/main'), [client, servers, `${count}`])
+  const go = (client: string, count: number) => program(goMain, [client, servers, `${count}`])
   const settings = [
     'client.id=producer-1',
     'enable.idempotence=true',
@@ -80,15 +83,89 @@ async function writersOf(brokers: string[], kafkaTools: Peer): Promise<Record<st
     ),
     'franz-go': go('franz-go', 3),
     sarama: go('sarama', 2),
-    // The library of Confluent's clients. kcat reads its input in blocks of 1 KiB.
-    librdkafka: program('kcat', ['-P', '-E', '-b', servers, '-t', 'orders', '-X', 'enable.idempotence=true']),
+    confluent: program(process.execPath, [confluentMain, 'produce', servers]),
     java: java(),
     'java-twin': java(),
   }
 }
 
+interface Reader {
+  readonly topic: 'orders' | 'calm'
+  /** The values so far. Throws if the consumer has failed. */
+  values(): string[]
+}
+
+/** A program that prints each value of `orders`. */
+function printing(command: string, args: readonly string[]): Reader {
+  const running = startProgram(command, args)
+  onTestFinished(() => running.kill('SIGKILL'))
+  let failure: string | undefined
+  void running.ended(2 ** 31 - 1).then(({ stderr }) => {
+    failure = `${command} has ended: ${stderr}`
+  })
+  return { topic: 'orders', values: () => (failure === undefined ? running.lines() : expect.fail(failure)) }
+}
+
+/** A consumer of `calm` in this process. With any broker, these rejoin or fail when one of their leaders moves. */
+function collecting(read: (add: (value: string) => void, fail: (error: unknown) => void) => Promise<void>): Reader {
+  const values: string[] = []
+  const errors: unknown[] = []
+  const fail = (error: unknown) => void errors.push(error)
+  read((value) => values.push(value), fail).catch(fail)
+  return {
+    topic: 'calm',
+    values() {
+      if (errors.length > 0) throw errors[0]
+      return values
+    },
+  }
+}
+
+/** No consumer commits, so one that rejoins its group reads its records twice. */
+function readersOf(brokers: string[], groupIds: string[], kafkaTools: Peer, stack: AsyncDisposableStack) {
+  const servers = brokers.join(',')
+  return {
+    kafkajs: collecting(async (add, fail) => {
+      const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, connectionTimeout: 30_000 })
+      const consumer = kafka.consumer({ groupId: groupIds.pop()!, maxWaitTimeInMs: 500 })
+      stack.defer(() => consumer.disconnect())
+      consumer.on(consumer.events.CRASH, ({ payload }) => fail(payload.error))
+      await consumer.subscribe({ topic: 'calm', fromBeginning: true })
+      await consumer.run({ autoCommit: false, eachMessage: async ({ message }) => add(String(message.value)) })
+    }),
+    platformatic: collecting(async (add) => {
+      const options = { clientId: 'platformatic', bootstrapBrokers: brokers, deserializers: stringDeserializers }
+      const consumer = new Consumer({ ...options, groupId: groupIds.pop()!, maxWaitTime: 500 })
+      stack.defer(async () => void (await consumer.close(true)))
+      const stream = await consumer.consume({ topics: ['calm'], mode: 'earliest', autocommit: false })
+      for await (const { value } of stream) add(value)
+    }),
+    'franz-go': printing(goMain, ['franz-go', servers, 'consume']),
+    sarama: printing(goMain, ['sarama', servers, 'consume']),
+    confluent: printing(process.execPath, [confluentMain, 'consume', servers, groupIds.pop()!]),
+    java: printing(kafkaTools.command, [
+      ...[...kafkaTools.args, 'org.apache.kafka.tools.consumer.ConsoleConsumer', '--bootstrap-server', servers],
+      ...['--topic', 'orders', '--from-beginning', '--group', groupIds.pop()!],
+      ...['--command-property', 'enable.auto.commit=false'],
+    ]),
+  }
+}
+
+function hasAll(values: readonly string[], awaited: readonly string[]): boolean {
+  const found = new Set(values)
+  return awaited.every((value) => found.has(value))
+}
+
+/** Group ids whose coordinator is not `nodeId`. */
+async function groupsAwayFrom(admin: KafkaClient, nodeId: number): Promise<string[]> {
+  const coordinatorKeys = Array.from({ length: 30 }, (_, i) => `group-${i}`)
+  const find = async () => (await admin.request(apis.FindCoordinator, 4, { keyType: 0, coordinatorKeys })).coordinators
+  await until(async () => (await find()).every(({ errorCode }) => errorCode === 0), 'the groups have coordinators')
+  return (await find()).filter((found) => found.nodeId !== nodeId).map(({ key }) => key)
+}
+
 describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
-  test('make no producer lose, double or fail a record', { timeout: 3 * patienceMs }, async () => {
+  test('make no client lose, double or fail a record', { timeout: 3 * patienceMs }, async () => {
     const logged = new Set<string>()
     const add = (_: unknown, message: string) => void logged.add(message)
     const logger: BrokerLogger = { child: () => logger, debug() {}, info: add, warn: add, error: add }
@@ -102,18 +179,23 @@ describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
     ].map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }))
     const configs = [{ name: 'min.insync.replicas', value: '1' }]
     const admin = await connect(`localhost:${cluster.node(one).port}`)
-    const topics = [{ name: 'orders', numPartitions: -1, replicationFactor: -1, assignments, configs }]
-    await admin.request(apis.CreateTopics, 5, { topics, timeoutMs: 60_000 }).finally(() => admin.close())
+    await using stack = new AsyncDisposableStack()
+    stack.defer(() => admin.close())
+    const orders = { name: 'orders', numPartitions: -1, replicationFactor: -1, assignments, configs }
+    const topics = [orders, { ...orders, name: 'calm', assignments: assignments.slice(0, 1) }]
+    await admin.request(apis.CreateTopics, 5, { topics, timeoutMs: 60_000 })
+    const groupIds = await groupsAwayFrom(admin, victim)
 
     const brokers = [victim, one, two].map((id) => `localhost:${cluster.node(id).port}`)
     const writers = Object.entries(await writersOf(brokers, kafkaTools))
-    const stored = async () => (await cluster.records('orders')).map(({ valueText }) => valueText!.trim())
+    const readers = Object.entries(readersOf(brokers, groupIds, kafkaTools, stack))
+    const stored = async (topic = 'orders') => (await cluster.records(topic)).map(({ valueText }) => valueText!)
     const sent: string[] = []
     const writeRound = () =>
       writers.map(([name, writer]) => {
         const values = Array.from({ length: 5 }, (_, i) => `${name}:${sent.length + i}`)
         sent.push(...values)
-        writer.write(values.map((value) => value.padEnd(100)))
+        writer.write(values)
         return values[0]!
       })
     const writeUntil = (what: string, isDone: () => boolean | Promise<boolean>) =>
@@ -130,15 +212,29 @@ describeWithPeer('all-apps', 'a notice and a cut-off', (kafkaTools) => {
       })
     }
 
+    const allRead = async (what: string) => {
+      await cluster.produce('calm', { value: what })
+      const awaited = { orders: await stored(), calm: await stored('calm') }
+      for (const [name, { topic, values }] of readers) {
+        await until(() => hasAll(values(), awaited[topic]), `${name} reads ${what}`, patienceMs)
+      }
+    }
+
     await allWrite('the first records')
+    await allRead('the first records')
     cluster.isolate(victim)
     for (const line of ['making clients refresh their metadata', 'broker is cut off from the cluster']) {
       await writeUntil(line, () => logged.has(line))
     }
     // It believes the stale metadata of its first bootstrap server, as it would Kafka's.
     for (let round = 0; round < 3; round++) await allWrite('records during the cut-off', 'platformatic')
+    await allRead('records during the cut-off')
     cluster.healLinks()
     await Promise.all(writers.map(([, writer]) => writer.finish()))
     expect((await stored()).sort()).toEqual(sent.sort())
+    await allRead('the last records')
+    for (const [name, { topic, values }] of readers) {
+      expect(values().toSorted(), name).toEqual((await stored(topic)).sort())
+    }
   })
 })

@@ -1,10 +1,11 @@
 // Usage: main franz-go|sarama BOOTSTRAP PARTITIONS. Writes each line of the input to one of the first PARTITIONS
-// partitions of topic "orders". A failed record ends the program.
+// partitions of topic "orders". A failed record ends the program. With "consume" for PARTITIONS, it prints that topic.
 package main
 
 import (
 	"bufio"
 	"context"
+	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -20,6 +21,10 @@ const metadataAge = 200 * time.Millisecond
 type sender func(partition int32, value string)
 
 func main() {
+	if os.Args[3] == "consume" {
+		map[string]func([]string){"franz-go": readFranz, "sarama": readSarama}[os.Args[1]](strings.Split(os.Args[2], ","))
+		return
+	}
 	open := map[string]func([]string) (sender, func()){"franz-go": openFranz, "sarama": openSarama}[os.Args[1]]
 	send, flush := open(strings.Split(os.Args[2], ","))
 	count, err := strconv.Atoi(os.Args[3])
@@ -64,6 +69,39 @@ func openSarama(brokers []string) (sender, func()) {
 		must(err)
 	}
 	return send, func() { must(producer.Close()) }
+}
+
+func readFranz(brokers []string) {
+	client, err := kgo.NewClient(
+		kgo.SeedBrokers(brokers...),
+		kgo.ConsumeTopics("orders"),
+		kgo.MetadataMinAge(metadataAge),
+		kgo.MetadataMaxAge(metadataAge),
+	)
+	must(err)
+	for {
+		fetches := client.PollFetches(context.Background())
+		must(fetches.Err())
+		fetches.EachRecord(func(record *kgo.Record) { fmt.Println(string(record.Value)) })
+	}
+}
+
+func readSarama(brokers []string) {
+	consumer, err := sarama.NewConsumer(brokers, sarama.NewConfig())
+	must(err)
+	partitions, err := consumer.Partitions("orders")
+	must(err)
+	for _, partition := range partitions {
+		reader, err := consumer.ConsumePartition("orders", partition, sarama.OffsetOldest)
+		must(err)
+		go func() {
+			for message := range reader.Messages() {
+				fmt.Println(string(message.Value))
+			}
+			panic("the consumer has given up")
+		}()
+	}
+	select {}
 }
 
 func must(err error) {

@@ -1,4 +1,4 @@
-module producers
+module clients
 
 go 1.26.0
 
