@@ -1,4 +1,4 @@
-import { expect } from 'vitest'
+import { equal, ok } from 'node:assert/strict'
 import type { KafkaClient } from '../../src/network/index.ts'
 import { apis, type Codec, ErrorCode } from '../../src/protocol/index.ts'
 import { readPartition } from './kafka-connection.ts'
@@ -72,7 +72,7 @@ export class SurvivingProducer {
 
   /** Compares the partition with what was acknowledged. */
   async verify(client: KafkaClient): Promise<void> {
-    expect(this.#refusal).toBeUndefined()
+    equal(this.#refusal, undefined)
     const batches = await readPartition(client, this.topic, this.partition)
     const records = batches.flatMap((batch) => batch.records)
     const place = `${this.topic}-${this.partition}`
@@ -164,7 +164,7 @@ export class SurvivingMember {
       })
     this.#memberId = (await join()).memberId
     const { errorCode, generationId } = await join()
-    expect(errorCode).toBe(ErrorCode.NONE)
+    equal(errorCode, ErrorCode.NONE)
     this.#generationId = generationId
     const synced = await client.request(apis.SyncGroup, 3, {
       groupId: this.groupId,
@@ -172,7 +172,7 @@ export class SurvivingMember {
       memberId: this.#memberId,
       assignments: [{ memberId: this.#memberId, assignment: Buffer.from('assignment') }],
     })
-    expect(synced.errorCode).toBe(ErrorCode.NONE)
+    equal(synced.errorCode, ErrorCode.NONE)
   }
 
   /** Commits until the connection ends, or an error comes. */
@@ -203,22 +203,22 @@ export class SurvivingMember {
 
   /** What was acknowledged is there, or what came after it and may have been stored; the member is still one. */
   async verify(client: KafkaClient): Promise<void> {
-    expect(this.#refusal).toBeUndefined()
+    equal(this.#refusal, undefined)
     const { topics } = await client.request(apis.OffsetFetch, 7, {
       groupId: this.groupId,
       topics: [{ name: this.#topic, partitionIndexes: [0] }],
       requireStable: true,
     })
     const { errorCode, committedOffset, metadata } = topics[0]!.partitions[0]!
-    expect(errorCode).toBe(ErrorCode.NONE)
-    expect(committedOffset).toBeGreaterThanOrEqual(this.#acknowledged)
-    expect(committedOffset).toBeLessThanOrEqual(this.#sent)
-    if (committedOffset >= 0) expect(metadata).toBe(`commit ${committedOffset}`)
+    equal(errorCode, ErrorCode.NONE)
+    ok(committedOffset >= this.#acknowledged, `offset ${committedOffset} is stored, ${this.#acknowledged} acknowledged`)
+    ok(committedOffset <= this.#sent, `offset ${committedOffset} is stored, ${this.#sent} sent`)
+    if (committedOffset >= 0) equal(metadata, `commit ${committedOffset}`)
     const heartbeat = await client.request(apis.Heartbeat, 3, {
       groupId: this.groupId,
       generationId: this.#generationId,
       memberId: this.#memberId,
     })
-    expect(heartbeat.errorCode).toBe(ErrorCode.NONE)
+    equal(heartbeat.errorCode, ErrorCode.NONE)
   }
 }

@@ -1,0 +1,120 @@
+/**
+ * The Helm chart on a real Kubernetes, by the steps of docs/cluster.md. ROOKERY_TEST_KUBECONFIG names the cluster, so
+ * that no test uses a developer's own by accident. Its nodes need the images `rookery` and `rookery:2d1f5ea4`.
+ * `helm` and `kubectl` come from the PATH.
+ */
+import { execFileSync } from 'node:child_process'
+import { randomUUID } from 'node:crypto'
+import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest'
+import { until } from '../support/condition.ts'
+import { runProgram, startProgram } from '../support/programs.ts'
+import { checkout } from './docker-files.ts'
+
+const kubeconfig = process.env.ROOKERY_TEST_KUBECONFIG
+const namespace = `rookery-test-${randomUUID().slice(0, 8)}`
+const options = { cwd: checkout, env: { KUBECONFIG: kubeconfig } }
+const stepMs = 600_000
+/** Four pods fit on a machine with two cores. */
+const smallPods = '--set brokers.resources.requests.cpu=100m'
+
+function attempt(line: string, input: string | Buffer = '') {
+  const [program, ...args] = line.split(' ')
+  return runProgram(program!, ['--namespace', namespace, ...args], { ...options, input, timeoutMs: stepMs })
+}
+
+async function run(line: string, input?: string | Buffer): Promise<string> {
+  const { exitCode, stdout, output } = await attempt(line, input)
+  expect(exitCode, output).toBe(0)
+  return stdout
+}
+
+const inPod = (line: string) => `kubectl exec rookery-0 -- ${line}`
+const upgrade = (values: string) => `helm upgrade rookery docker/chart --reuse-values --wait --timeout 9m ${values}`
+const untilPasses = (line: string) => until(async () => (await attempt(line)).exitCode === 0, line, stepMs, 2000)
+
+/** The brokers that have a replica of `orders`. */
+async function holders(): Promise<number[]> {
+  const described = await run(inPod('rookery topics describe orders --json'))
+  const [{ partitions }] = JSON.parse(described) as [{ partitions: { replicas: number[] }[] }]
+  return [...new Set(partitions.flatMap(({ replicas }) => replicas))].sort()
+}
+
+/** Starts load/main.ts in a pod, because only there do the brokers' names resolve. */
+async function startLoad() {
+  const pod = '--image rookery --image-pull-policy Never --restart Never --command -- sleep infinity'
+  await run(`kubectl run load --overrides {"spec":{"terminationGracePeriodSeconds":0}} ${pod}`)
+  await run('kubectl wait pod/load --for condition=Ready --timeout 5m')
+  const files = ['package.json', 'src', 'test/support', 'test/deploy/load']
+  await run(
+    'kubectl exec -i load -- tar xz -C /tmp',
+    execFileSync('tar', ['cz', ...files], { ...options, maxBuffer: 1 << 26 }),
+  )
+  await run('kubectl exec load -- ln -s /opt/rookery/node_modules /tmp')
+  const command = `exec -i load -- node /tmp/test/deploy/load/main.ts rookery-bootstrap.${namespace}.svc:9092`
+  const load = startProgram('kubectl', ['--namespace', namespace, ...command.split(' ')], options)
+  onTestFinished(() => load.kill('SIGKILL'))
+  return load
+}
+
+describe.runIf(kubeconfig)('the Helm chart in Kubernetes', () => {
+  test('loses nothing in an upgrade, growing, shrinking and a lost volume', { timeout: 4 * stepMs }, async () => {
+    await run(`kubectl create namespace ${namespace}`)
+    let logs = ''
+    onTestFailed(() => void process.stderr.write(logs))
+    onTestFinished(async () => {
+      logs = (await attempt('kubectl logs --selector app=rookery --prefix --tail 40')).output
+      // Without a grace period, no pod waits in its preStop hook for the others.
+      await attempt('kubectl delete statefulset rookery --cascade=orphan')
+      await attempt('kubectl delete pods --all --grace-period 1')
+      await run(`kubectl delete namespace ${namespace}`)
+    }, stepMs)
+
+    await run(`helm install rookery docker/chart --set image=rookery:2d1f5ea4 ${smallPods} --wait --timeout 9m`)
+    await run('helm test rookery')
+    await run(inPod('rookery topics create orders --partitions 4'))
+    const load = await startLoad()
+    const expectService = async (step: string) => {
+      await untilPasses(inPod('rookery cluster --check'))
+      load.write(`${step}\n`)
+      await load.until(() => load.lines().includes(step), `the clients go on after the ${step}`, stepMs)
+      process.stdout.write(`${new Date().toISOString()} ${step}\n`)
+    }
+    await expectService('install')
+
+    await run(upgrade('--set image=rookery:latest'))
+    const images = await run(
+      'kubectl get pods --selector app=rookery --output jsonpath={.items[*].spec.containers[0].image}',
+    )
+    expect(images).toBe('rookery:latest rookery:latest rookery:latest')
+    await expectService('upgrade')
+    expect(await run(inPod('id -u'))).toBe('10001\n')
+    expect((await attempt(inPod('touch /opt/rookery/file'))).stderr).toContain('Read-only')
+
+    const refused = await attempt(upgrade('--set brokers.count=5,controllers.count=5'))
+    expect(refused.stderr).toContain('fixed at the install')
+
+    await run(upgrade('--set brokers.count=4'))
+    await run(inPod('rookery rebalance --execute'))
+    expect(await holders()).toEqual([1, 2, 3, 4])
+    await expectService('growth')
+
+    await run(inPod('rookery brokers drain 4 --execute'))
+    await run(upgrade('--set brokers.count=3'))
+    await run(inPod('rookery brokers remove 4 --execute'))
+    await run('kubectl delete pvc data-rookery-3')
+    expect(await holders()).toEqual([1, 2, 3])
+    await expectService('shrinking')
+
+    await run('kubectl delete pvc data-rookery-2 --wait=false')
+    await run('kubectl delete pod rookery-2')
+    const rolling = async () => (await attempt('kubectl exec rookery-2 -- rookery health --rolling')).output
+    await until(async () => (await rolling()).includes('add-voter 3 --replace'), 'the advice', stepMs, 2000)
+    await run(inPod('rookery quorum add-voter 3 --replace'))
+    await expectService('lost volume')
+
+    await run('helm test rookery')
+    load.endInput()
+    const { stdout, output } = await load.ended(stepMs)
+    expect(stdout, output).toContain('nothing acknowledged is lost')
+  })
+})
