@@ -39,3 +39,30 @@ jobs:
         with:
           name: failed-steps
           path: long-run
+
+  # The job above runs in a container without an engine, and skips these tests.
+  deploy:
+    name: Docker and Kubernetes
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0 # the chart is upgraded from a released commit
+      - uses: actions/setup-node@v4
+        with:
+          node-version: 24
+          cache: npm
+      - uses: azure/setup-helm@v4
+      - uses: helm/kind-action@v1
+        with:
+          cluster_name: rookery
+      - name: Build the images
+        run: |
+          docker build -f docker/Dockerfile -t rookery .
+          git archive 2d1f5ea4 | docker build -f docker/Dockerfile -t rookery:2d1f5ea4 -
+          kind load docker-image --name rookery rookery:latest rookery:2d1f5ea4
+      - run: scripts/build-apps.sh testcontainers
+      - run: >-
+          npm test -- --maxWorkers=1 test/deploy/engine.test.ts test/deploy/chart.test.ts
+          ROOKERY_TEST_DOCKER_HOST=unix:///var/run/docker.sock ROOKERY_TEST_KUBECONFIG="$HOME/.kube/config"

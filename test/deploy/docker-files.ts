@@ -27,11 +27,8 @@ export function healthCheck(): string[] {
   return JSON.parse(rest.slice(rest.indexOf('['))) as string[]
 }
 
-export interface Probe {
+interface Probe {
   readonly httpGet: { readonly path: string; readonly port: string }
-  readonly periodSeconds: number
-  readonly timeoutSeconds: number
-  readonly failureThreshold: number
 }
 
 interface Container {
@@ -56,7 +53,7 @@ interface Container {
 export const namespace = 'streaming'
 
 /** A container's variables, with those of the downward API and references expanded. A Secret's key `k` holds `secret-k`. */
-export function variablesOf({ env }: Container): Record<string, string> {
+function variablesOf({ env }: Container): Record<string, string> {
   const fields: Record<string, string> = {
     'metadata.namespace': namespace,
     "metadata.labels['topology.kubernetes.io/zone']": 'zone-a',
@@ -97,7 +94,7 @@ interface KubernetesObject<Spec> {
   readonly spec: Spec
 }
 
-export type Service = KubernetesObject<{
+type Service = KubernetesObject<{
   readonly clusterIP?: string
   readonly publishNotReadyAddresses?: boolean
   readonly ports: readonly { readonly name: string; readonly port: number }[]

@@ -8,17 +8,40 @@ import { until } from '../support/condition.ts'
 import { builtApps } from '../support/peers.ts'
 import { rookeryMain, runProgram, startProgram } from '../support/programs.ts'
 import { checkout } from './docker-files.ts'
+import { publicServices } from './public-services.ts'
 
 const host = process.env.ROOKERY_TEST_DOCKER_HOST
 const timeout = 900_000
 
-const attempt = (line: string, input = '') =>
-  runProgram('docker', line.split(' '), { cwd: checkout, env: { DOCKER_HOST: host }, input, timeoutMs: timeout })
+type Line = string | readonly string[]
 
-async function docker(line: string, input?: string): Promise<string> {
+function attempt(line: Line, input = '') {
+  const args = typeof line === 'string' ? line.split(' ') : line
+  return runProgram('docker', args, { cwd: checkout, env: { DOCKER_HOST: host }, input, timeoutMs: timeout })
+}
+
+async function docker(line: Line, input?: string): Promise<string> {
   const { exitCode, stdout, output } = await attempt(line, input)
   expect(exitCode, output).toBe(0)
   return stdout
+}
+
+/** Returns the id of a container that lives until the end of the test. */
+async function runContainer(...args: string[]): Promise<string> {
+  const id = (await docker(['run', '--detach', ...args.flatMap((each) => each.split(' '))])).trim()
+  onTestFinished(async () => void (await docker(`rm --force --volumes ${id}`)), timeout)
+  return id
+}
+
+/** Returns the start of a command line for the compose file, whose services are removed at the end of the test. */
+function composeOf(name: string): string {
+  const compose = `compose --project-name rookery-test -f docker/${name}`
+  onTestFinished(async () => void (await docker(`${compose} down --volumes --timeout 1`)), timeout)
+  return compose
+}
+
+function untilPrints(line: Line, expected: RegExp): Promise<void> {
+  return until(async () => expected.test((await attempt(line)).stdout), `${line} prints ${expected}`, 300_000, 1000)
 }
 
 async function consumeOnHost(port: number): Promise<string> {
@@ -31,13 +54,45 @@ describe.runIf(host)('on a Docker engine', { timeout }, () => {
   test('the image runs with any user id of group 0, on another port, with the console', async () => {
     const ports = '-p 127.0.0.1:29092:9092 -p 127.0.0.1:9644:9644'
     const variables = '-e ROOKERY_ADVERTISED_LISTENERS=PLAINTEXT://localhost:29092 -e ROOKERY_HTTP_PASSWORD=secret'
-    const id = (await docker(`run --detach --user 12345:0 ${ports} ${variables} rookery`)).trim()
-    onTestFinished(async () => void (await docker(`rm --force --volumes ${id}`)))
+    const id = await runContainer('--user 12345:0', ports, variables, 'rookery')
     await docker(`exec ${id} rookery health --wait 300`)
     await docker(`exec -i ${id} rookery produce orders`, 'tea\n')
     expect(await consumeOnHost(29092)).toBe('tea\n')
     const page = await fetch('http://127.0.0.1:9644', { headers: { authorization: 'Bearer secret' } })
     expect([page.status, page.headers.get('content-type')]).toEqual([200, expect.stringContaining('html')])
+  })
+
+  test("a second container on the same network starts without the image's HTTP port", async () => {
+    const first = await runContainer('rookery')
+    await docker(`exec ${first} rookery health --wait 300`)
+    const second = await runContainer(`--network container:${first} rookery start --port 0`)
+    await untilPrints(`logs ${second}`, /http listener not opened.*"serving"/s)
+  })
+
+  test.each(publicServices)('the image replaces $image in a public compose file', async (service) => {
+    const variables = Object.entries(service.environment).map(([name, value]) => `-e ${name}=${value}`)
+    const volume = service.volume === undefined ? [] : [`-v ${service.volume}`]
+    const published = service.addresses.flatMap((address) => /^localhost:(\d+)$/.exec(address)?.[1] ?? [])
+    const ports = published.map((port) => `-p 127.0.0.1:${port}:${port}`)
+    const id = await runContainer('--hostname kafka', ...variables, ...volume, ...ports, 'rookery')
+    const healthCheck = ['exec', id, 'sh', '-c', `${service.healthCheck ?? 'rookery health'} && echo passed`]
+    await untilPrints(healthCheck, /^passed$/m)
+
+    // An init container passes its script to the entrypoint.
+    const tool = (name: string) =>
+      `${service.toolPath.replace('*', name)} --bootstrap-server ${service.addresses[0]} --topic orders`
+    const script = [
+      'nc -z localhost 9092',
+      `echo tea | ${tool('console-producer')}`,
+      `${tool('console-consumer')} --from-beginning --max-messages 1`,
+      `${tool('topics')} --describe`,
+    ]
+    const init = ['run', '--rm', '--network', `container:${id}`, 'rookery', 'sh', '-c', script.join(' && ')]
+    expect(await docker(init)).toMatch(new RegExp(`^tea\nTopic: orders.*PartitionCount: ${service.partitionCount}\t`))
+    for (const port of published) expect(await consumeOnHost(Number(port))).toBe('tea\n')
+    expect(await docker(`exec ${id} find ${service.volume ?? '/var/lib/rookery'}`)).toMatch(/orders-\d\/\d+\.log$/m)
+    await docker(`stop --time 120 ${id}`)
+    expect(await docker(`wait ${id}`)).toBe('0\n')
   })
 
   test('a directory that root owns is refused with the user id', async () => {
@@ -63,15 +118,14 @@ describe.runIf(host)('on a Docker engine', { timeout }, () => {
     expect(await consumeOnHost(Number(address.split(':')[1]))).toBe('tea\n')
   })
 
-  test.each(['compose.yaml', 'compose-three.yaml'])(
+  test.each(['compose.yaml', 'compose-three.yaml', 'compose-roles.yaml'])(
     '%s serves commands in a container and clients on the host',
     async (name) => {
-      const compose = `compose --project-name rookery-test -f docker/${name}`
-      onTestFinished(async () => void (await docker(`${compose} down --volumes`)), timeout)
+      const compose = composeOf(name)
       await docker(`${compose} up --wait --no-build`)
       const broker = (await docker(`${compose} config --services`))
         .split('\n')
-        .filter((each) => /^rookery/.test(each))
+        .filter((each) => /^(rookery|broker)/.test(each))
         .sort()
         .at(-1)
       await docker(`${compose} exec -T ${broker} rookery produce orders`, 'tea\n')
@@ -79,4 +133,25 @@ describe.runIf(host)('on a Docker engine', { timeout }, () => {
       expect(await consumeOnHost(9092)).toBe('tea\n')
     },
   )
+
+  test('a node without its peers is live but not ready, and the others serve', async () => {
+    const compose = composeOf('compose-three.yaml')
+    const inNode = (id: number, line: string) => `${compose} exec -T rookery-${id} rookery ${line}`
+    await docker(`${compose} up --detach --no-build --no-deps rookery-1`)
+    await untilPrints(inNode(1, 'health --json'), /waiting for the metadata quorum/)
+    await docker(inNode(1, 'health --live'))
+
+    await docker(`${compose} up --wait --no-build`)
+    await docker(inNode(1, 'produce orders'), 'tea\n')
+    const third = (await docker(`${compose} ps --quiet rookery-3`)).trim()
+    await docker(`network disconnect rookery-test_default ${third}`)
+    await untilPrints(inNode(3, 'health --json'), /"ok": ?false/)
+    await docker(inNode(3, 'health --live'))
+    await untilPrints(inNode(1, 'health --rolling --json'), /lose its majority/)
+    await docker(inNode(1, 'produce orders'), 'milk\n')
+
+    await docker(`network connect --alias rookery-3 rookery-test_default ${third}`)
+    await docker(inNode(3, 'health --rolling --wait 300'))
+    expect(await consumeOnHost(9092)).toBe('tea\nmilk\n')
+  })
 })
