@@ -8,6 +8,7 @@ import { randomUUID } from 'node:crypto'
 import { describe, expect, onTestFailed, onTestFinished, test } from 'vitest'
 import { until } from '../support/condition.ts'
 import { runProgram, startProgram } from '../support/programs.ts'
+import { readmeExample } from '../support/readme.ts'
 import { checkout } from './docker-files.ts'
 
 const kubeconfig = process.env.ROOKERY_TEST_KUBECONFIG
@@ -69,8 +70,9 @@ describe.runIf(kubeconfig)('the Helm chart in Kubernetes', () => {
       await run(`kubectl delete namespace ${namespace}`)
     }, stepMs)
 
-    await run(`helm install rookery docker/chart --set image=rookery:2d1f5ea4 ${smallPods} --wait --timeout 9m`)
-    await run('helm test rookery')
+    const [install, helmTest] = readmeExample('helm', '').split('\n') as [string, string]
+    await run(`${install.replace('REGISTRY/rookery:TAG', 'rookery:2d1f5ea4')} ${smallPods} --timeout 9m`)
+    await run(helmTest)
     await run(inPod('rookery topics create orders --partitions 4'))
     const load = await startLoad()
     const expectService = async (step: string) => {
@@ -112,7 +114,7 @@ describe.runIf(kubeconfig)('the Helm chart in Kubernetes', () => {
     await run(inPod('rookery quorum add-voter 3 --replace'))
     await expectService('lost volume')
 
-    await run('helm test rookery')
+    await run(helmTest)
     load.endInput()
     const { stdout, output } = await load.ended(stepMs)
     expect(stdout, output).toContain('nothing acknowledged is lost')

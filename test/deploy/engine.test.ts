@@ -1,12 +1,14 @@
 /**
  * The image and the compose files on a real Docker engine. ROOKERY_TEST_DOCKER_HOST names the engine, so that no test
- * uses a developer's own by accident. Build the image `rookery` there first. The ports 9092 to 9096, 9644 and 29092 must be free.
+ * uses a developer's own by accident. The first test builds the image `rookery` for the others.
+ * The ports 9092 to 9096, 9644 and 29092 must be free.
  */
 import { join } from 'node:path'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { until } from '../support/condition.ts'
 import { builtApps } from '../support/peers.ts'
 import { rookeryMain, runProgram, startProgram } from '../support/programs.ts'
+import { readmeExample } from '../support/readme.ts'
 import { checkout } from './docker-files.ts'
 import { publicServices } from './public-services.ts'
 
@@ -25,6 +27,13 @@ async function docker(line: Line, input?: string): Promise<string> {
   expect(exitCode, output).toBe(0)
   return stdout
 }
+
+/** The arguments of each `docker` command in an example of the manual. */
+const manualLines = (mark: string) =>
+  readmeExample(mark, '')
+    .trim()
+    .replaceAll(/^docker /gm, '')
+    .split('\n')
 
 /** Returns the id of a container that lives until the end of the test. */
 async function runContainer(...args: string[]): Promise<string> {
@@ -51,6 +60,16 @@ async function consumeOnHost(port: number): Promise<string> {
 }
 
 describe.runIf(host)('on a Docker engine', { timeout }, () => {
+  test("the manual's commands build and run the image", async () => {
+    const [build, run] = manualLines('image') as [string, string]
+    await docker(build)
+    onTestFinished(async () => void (await docker('volume rm --force rookery-test')), timeout)
+    const id = await runContainer(run.replace('run ', '').replace('-v rookery:', '-v rookery-test:'))
+    await docker(`exec ${id} rookery health --wait 300`)
+    await docker(`exec -i ${id} rookery produce orders`, 'tea\n')
+    expect(await consumeOnHost(9092)).toBe('tea\n')
+  })
+
   test('the image runs with any user id of group 0, on another port, with the console', async () => {
     const ports = '-p 127.0.0.1:29092:9092 -p 127.0.0.1:9644:9644'
     const variables = '-e ROOKERY_ADVERTISED_LISTENERS=PLAINTEXT://localhost:29092 -e ROOKERY_HTTP_PASSWORD=secret'
@@ -122,7 +141,7 @@ describe.runIf(host)('on a Docker engine', { timeout }, () => {
     '%s serves commands in a container and clients on the host',
     async (name) => {
       const compose = composeOf(name)
-      await docker(`${compose} up --wait --no-build`)
+      await docker(manualLines('compose')[0]!.replace('compose -f docker/compose-three.yaml', compose))
       const broker = (await docker(`${compose} config --services`))
         .split('\n')
         .filter((each) => /^(rookery|broker)/.test(each))
