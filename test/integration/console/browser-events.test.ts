@@ -128,6 +128,7 @@ describeWithPeer('chromium', 'fields, schemas and ACLs in a browser', () => {
     await expectNoMarkup()
     await field('Value').fill(`{"item": ${JSON.stringify(hostile)}, "count": 9007199254740993}`)
     await button('Send').click()
+    await shows('1 message,') // or it could be encoded with the next version
 
     await registry.register('sales-value', schemaOf({ name: 'gift', type: 'boolean', default: false }))
     for (const edit of [undefined, '{"item": "tea"}']) {
