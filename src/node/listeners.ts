@@ -1,20 +1,14 @@
-import { addressText, type Deferred, deferred, isEveryAddress } from '../base/index.ts'
+import { addressText, isEveryAddress } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
 import { type Endpoint, emptyImage, type MetadataImage } from '../metadata/index.ts'
-import {
-  type ConnectionFacts,
-  type Conversation,
-  type Entrance,
-  KafkaServer,
-  type RequestHandler,
-  type ServerThreads,
-} from '../network/index.ts'
+import { type Entrance, KafkaServer, type RequestHandler, type ServerThreads } from '../network/index.ts'
 import type { Platform, Socket } from '../platform/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { BrokerAccess } from './broker-access.ts'
 import { connectionLimitsOf } from './connection-limits.ts'
 import type { ListenerCertificates } from './listener-certificates.ts'
 import { interBrokerSecurity } from './listener-certificates.ts'
+import { PausableHandler } from './pausable-handler.ts'
 
 /** Time for requests in flight to be answered when the node stops. */
 const shutdownGraceMs = 5_000
@@ -119,42 +113,4 @@ export class Listeners {
 export function bootstrapServersOf([first]: readonly Endpoint[]): string {
   if (first === undefined) return ''
   return addressText({ host: isEveryAddress(first.host) ? 'localhost' : first.host, port: first.port })
-}
-
-class PausableHandler implements RequestHandler {
-  readonly #handler: RequestHandler
-  /** Undefined unless paused. */
-  #resumed: Deferred<void> | undefined = deferred<void>()
-
-  constructor(handler: RequestHandler) {
-    this.#handler = handler
-  }
-
-  resume(): void {
-    this.#resumed?.resolve()
-    this.#resumed = undefined
-  }
-
-  pause(): void {
-    this.#resumed ??= deferred<void>()
-  }
-
-  mayOverlap(apiKey: number): boolean {
-    return this.#handler.mayOverlap(apiKey)
-  }
-
-  isBrief(apiKey: number): boolean {
-    return this.#handler.isBrief(apiKey)
-  }
-
-  open(connection: ConnectionFacts): Conversation {
-    const conversation = this.#handler.open(connection)
-    const handle: Conversation['handle'] = (frame) =>
-      this.#resumed === undefined ? conversation.handle(frame) : this.#resumed.promise.then(() => handle(frame))
-    return {
-      handle,
-      maxRequestBytes: () => conversation.maxRequestBytes?.(),
-      close: () => conversation.close?.(),
-    }
-  }
 }
