@@ -29,7 +29,9 @@ export class DirectoryWatch {
   /** Throws `PropertyViolation`. */
   onStart(): void {
     this.#isMarkedClean = false
-    for (const name of checkpoints) this.#partitions.set(name, this.#partitionsIn(name))
+    // A power loss may have taken the directory of a topic that is not synced.
+    const isThere = (partition: string) => this.#isThere(partition)
+    for (const name of checkpoints) this.#partitions.set(name, this.#partitionsIn(name).filter(isThere))
     this.#checkJournalMark()
   }
 
@@ -67,12 +69,15 @@ export class DirectoryWatch {
     }
     if (new Set(partitions).size < partitions.length) fail(`has ${partitions.join(', ')}`)
     for (const partition of this.#partitions.get(name) ?? []) {
-      // A disk fault during the first append leaves half a directory, which the next load removes.
-      const isThere = this.#disk.find(`${logDirectory}/${partition.replace(' ', '-')}`) !== undefined
-      const isLasting = isThere && this.#isLasting(partition.split(' ')[0]!)
+      const isLasting = this.#isThere(partition) && this.#isLasting(partition.split(' ')[0]!)
       if (isLasting && !partitions.includes(partition)) fail(`has lost ${partition}`)
     }
     this.#partitions.set(name, partitions)
+  }
+
+  /** A fault during the first append leaves half a directory, which is no partition yet. */
+  #isThere(partition: string): boolean {
+    return this.#disk.find(`${logDirectory}/${partition.replace(' ', '-')}/partition.metadata`) !== undefined
   }
 
   /** Each as `topic partition`. */
