@@ -240,8 +240,11 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     }
     if (existing !== undefined && existing.topicId === topic.topicId) {
       if (partitionImage.leader === this.#options.localId) this.probe.countIsrChange(existing.image, partitionImage)
+      const before = existing.image
       existing.image = partitionImage
       if (existing.partition !== undefined) this.#changeRole(existing.partition, partitionImage)
+      // The coordinators outlive a log that is opened again.
+      else if (before.leaderEpoch !== partitionImage.leaderEpoch) this.#resignIfLeader(existing, before)
       this.#options.onReplicaChange?.(existing)
       return
     }
@@ -344,22 +347,26 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   #changeRole(partition: Partition, latest: PartitionImage): void {
     const image = partition.tiered?.roleOf(latest) ?? latest
-    const wasLeader = partition.isLeader
+    const wasLeader = partition.leadership !== undefined // also with a failed log
     const previousEpoch = partition.leaderEpoch
     const wasFailing = partition.leadership?.isFailing === true
     partition.applyImage(image)
     if (!this.#isStopped) this.#fetchers.follow(partition, image)
     if (wasFailing && image.isr.length >= partition.minInSyncReplicas()) partition.following?.rest()
     if (partition.isLeader && image.replicas.length > 1) this.#watchLag()
-    if (wasLeader && previousEpoch !== partition.leaderEpoch) this.#tellResigned(partition, previousEpoch)
+    if (wasLeader && previousEpoch !== partition.leaderEpoch) this.#tellResigned(partition.log, previousEpoch)
     if (partition.isLeader && (!wasLeader || previousEpoch !== partition.leaderEpoch)) {
       for (const listener of this.#listeners) listener.onLeader(partition)
     }
   }
 
-  #tellResigned(partition: Partition, leaderEpoch: LeaderEpoch): void {
-    this.#isrChanges.forget(partition.log.topicId, partition.partition, leaderEpoch)
-    for (const listener of this.#listeners) listener.onResigned(partition.topic, partition.partition, leaderEpoch)
+  #resignIfLeader({ topic, topicId }: Hosted, { partition, leader, leaderEpoch }: PartitionImage): void {
+    if (leader === this.#options.localId) this.#tellResigned({ topic, topicId, partition }, leaderEpoch)
+  }
+
+  #tellResigned({ topic, topicId, partition }: TopicPartition & { topicId: Uuid }, leaderEpoch: LeaderEpoch): void {
+    this.#isrChanges.forget(topicId, partition, leaderEpoch)
+    for (const listener of this.#listeners) listener.onResigned(topic, partition, leaderEpoch)
   }
 
   // ---- in-sync replicas ----
@@ -432,10 +439,11 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   }
 
   /** Stops serving and following the partition. */
-  #leave(name: string, { topic, image, partition }: Hosted): void {
+  #leave(name: string, hosted: Hosted): void {
+    const { topic, image, partition } = hosted
     this.#hosted.delete(name)
     this.#hostedByTopic.delete(topic, image.partition)
-    if (partition?.isLeader) this.#tellResigned(partition, partition.leaderEpoch)
+    this.#resignIfLeader(hosted, image)
     if (partition !== undefined) this.#fetchers.unfollow(partition)
   }
 
@@ -483,7 +491,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (hosted === undefined || partition === undefined) return
     hosted.partition = undefined
     hosted.failure = error
-    if (partition.leaderId === this.#options.localId) this.#tellResigned(partition, partition.leaderEpoch)
+    this.#resignIfLeader(hosted, hosted.image)
     this.#fetchers.unfollow(partition)
     partition.remove()
   }

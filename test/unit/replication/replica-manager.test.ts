@@ -489,6 +489,29 @@ test('ReplicaManager counts an ISR that was accepted until the metadata has it, 
   expect(reopened.highWatermark).toBe(3)
 })
 
+test.each(['has failed', 'opens anew'])(
+  'ReplicaManager tells coordinators of a new leader while the log %s',
+  async (state) => {
+    const failing = new FakeLog()
+    const logs = [Promise.resolve(failing), new Promise<FakeLog>(() => {})]
+    const { manager } = setUp(() => logs.shift()!)
+    const resigned: number[] = []
+    manager.onLeadership({
+      onLeader() {},
+      onTopicsDeleted() {},
+      onResigned: (_, __, epoch) => void resigned.push(epoch),
+    })
+    const led = replicated()
+    manager.applyDelta(led.delta, led.image)
+    await manager.whenOpened()
+    failing.activeListener!.onFailed(new Error('EIO'))
+    if (state === 'opens anew') manager.reopenFailed(led.image)
+    const moved = replicated({ leader: other, leaderEpoch: 1 as LeaderEpoch })
+    manager.applyDelta(moved.delta, moved.image)
+    expect(resigned).toEqual([0])
+  },
+)
+
 test('ReplicaManager gives logs their new settings in one go, those of all topics when a broker has new ones', async () => {
   const { manager, create, updates } = setUp()
   create()
