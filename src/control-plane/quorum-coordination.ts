@@ -17,7 +17,7 @@ import type {
   ReportReplicasResult,
 } from '../controller/index.ts'
 import { emptyImage, type MetadataDelta, type MetadataImage, snapshotDelta } from '../metadata/index.ts'
-import type { Clock, Timers } from '../platform/index.ts'
+import { type Clock, type Timers, within } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { type Admin, createAdmin } from './admin.ts'
 import { ControllerClient } from './controller-client.ts'
@@ -213,7 +213,8 @@ class QuorumCoordination implements Coordination {
 
   async handOver(): Promise<void> {
     if (this.#lifecycle !== undefined) await this.#handOverPartitions(this.#lifecycle)
-    await this.#quorum.transferLeadership()
+    // Raft stands still while a write hangs, and so does its own timeout.
+    await within(this.#options.platform.timers, shutdownTimeoutMs, this.#quorum.transferLeadership())
   }
 
   async #handOverPartitions(lifecycle: BrokerLifecycle): Promise<void> {
