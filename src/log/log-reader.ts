@@ -2,7 +2,7 @@ import type { Offset } from '../base/index.ts'
 import { BatchView } from '../protocol/index.ts'
 import type { LogEnvironment } from './environment.ts'
 import { DamagedSegmentError, StorageError } from './errors.ts'
-import { epochFault, hasWrongEpoch } from './integrity/segment-check.ts'
+import { epochFault, hasWrongEpoch, lostEndFault } from './integrity/segment-check.ts'
 import { type SegmentReader, type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
 import type { LogHealth } from './log-health.ts'
 import type { Segment } from './segments/segment.ts'
@@ -101,6 +101,8 @@ export class LogReader {
       let found: SegmentRead | undefined
       try {
         found = await segment.read(fetchOffset, endOffset, maxBytes, minOneBatch)
+        if (found === undefined && options.hasCopies && (await segment.hasLost(fetchOffset)))
+          throw new DamagedSegmentError(segment.log.path, segment.sizeBytes, lostEndFault)
       } catch (error) {
         // A truncation, compaction or retention removed the file meanwhile, so read the current log.
         if (store.rewrites !== rewrites || fetchOffset < this.#log.localStartOffset) return this.read(options)
@@ -148,10 +150,10 @@ export class LogReader {
     return this.#health.failRead(error)
   }
 
-  /** With `checksEpochs`, ends a read before the first batch with a wrong epoch. Throws if that leaves no batch. */
-  #checked({ checksEpochs }: ReadOptions, segment: Segment, found: SegmentRead): SegmentRead {
+  /** With `hasCopies`, ends a read before the first batch with a wrong epoch. Throws if that leaves no batch. */
+  #checked({ hasCopies }: ReadOptions, segment: Segment, found: SegmentRead): SegmentRead {
     const { bytes, position } = found
-    if (checksEpochs !== true) return found
+    if (hasCopies !== true) return found
     const view = new BatchView(bytes)
     const epochs = { epochAt: (offset: Offset) => this.#log.epochForOffset(offset) }
     for (let at = 0; at < bytes.length; at += view.sizeBytes) {

@@ -12,8 +12,11 @@ export interface ReadOptions {
   readonly withAborted?: boolean
   /** An offset below the local start is out of range. Otherwise the read waits for its download. */
   readonly isLocalOnly?: boolean
-  /** A batch whose leader epoch contradicts the log's is damage. No CRC covers the epoch, and a follower would keep it. */
-  readonly checksEpochs?: boolean
+  /**
+   * Another replica can mend damage. Then two faults that no CRC shows count as damage too: a leader epoch that contradicts the
+   * log's, and a segment that has lost its last batches.
+   */
+  readonly hasCopies?: boolean
 }
 
 export interface AbortedTransaction {

@@ -223,8 +223,9 @@ export class FetchAttempt implements FetchAnswer {
       if (maxBytes > 0 || minOneBatch) {
         const { fetchOffset } = asked
         const withAborted = this.#reader.limit === 'stable'
-        const checksEpochs = this.#request.follower !== undefined
-        const options = { fetchOffset, endOffset, maxBytes, minOneBatch, withAborted, isLocalOnly: true, checksEpochs }
+        // The only replica cannot be mended, and its records are sound.
+        const hasCopies = partition.inSync?.replicaCount !== 1
+        const options = { fetchOffset, endOffset, maxBytes, minOneBatch, withAborted, isLocalOnly: true, hasCopies }
         const { log } = partition
         const result = fetchOffset < log.localStartOffset ? this.#readRemote(partition, options) : log.read(options)
         if (result instanceof Promise) {

@@ -11,7 +11,7 @@ const maxCheckedBytes = 64 * readBytes
  * keep every follower out of the ISR. Throws `StorageError`, and the log reports any damage itself.
  */
 export async function checkTail(log: PartitionLog, timers: Timers): Promise<void> {
-  const options = { maxBytes: readBytes, minOneBatch: true, isLocalOnly: true, checksEpochs: true }
+  const options = { maxBytes: readBytes, minOneBatch: true, isLocalOnly: true, hasCopies: true }
   let fetchOffset = Math.max(log.highWatermark, log.localStartOffset)
   for (let bytes = 0; bytes < maxCheckedBytes && fetchOffset < log.logEndOffset; await nextTurn(timers)) {
     const read = await log.read({ ...options, fetchOffset, endOffset: log.logEndOffset })

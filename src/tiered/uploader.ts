@@ -141,6 +141,7 @@ export class Uploader {
         maxBytes: blockBytes,
         minOneBatch: true,
         withAborted: true,
+        hasCopies: this.#replica.hasCopies === true,
       })
       if (!('chunks' in read)) break
       try {

@@ -101,8 +101,10 @@ export class DamageResponse {
   async #patchOpen(name: string, log: LocalLog, error: DamagedSegmentError, sources: readonly BatchSource[]) {
     const { environment } = this.#options
     const { rewrites } = await log.withFiles(async (store) => ({ rewrites: store.rewrites }))
-    const segment = log.segments.find((each) => each.log.path === error.path && error.position < each.sizeBytes)
-    if (segment === undefined) return 'changed'
+    const segment = log.segments.find((each) => each.log.path === error.path)
+    // A truncation leaves the last segment. One that has lost its last batches is damaged at its end.
+    if (segment === undefined || (segment === log.segments.at(-1) && error.position >= segment.sizeBytes))
+      return 'changed'
     const patch = await patchOfSegment(environment, segment, error.position, (at) => log.epochForOffset(at), sources)
     return await log.exclusive(async (store) => {
       if (store.rewrites !== rewrites || !store.segments.includes(segment)) return 'changed'

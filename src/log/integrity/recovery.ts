@@ -8,7 +8,7 @@ import type { LoadOptions } from '../load-options.ts'
 import { countingDown } from '../probe.ts'
 import { snapshotName } from '../producer-replay.ts'
 import { maxRelativeOffset, type Segment } from '../segments/segment.ts'
-import { type CheckedSegment, checkSegment, epochFault } from './segment-check.ts'
+import { type CheckedSegment, checkSegment, epochFault, lostEndFault } from './segment-check.ts'
 
 const chunkBytes = 1024 * 1024
 
@@ -116,6 +116,9 @@ async function recoverSegment(
     epochs.load(before)
     await check(found.position)
   }
+  const isReported = segment.baseOffset === checkFrom && next !== undefined && found.fault === undefined
+  if (isReported && (await segment.hasLost(found.endOffset, next.baseOffset)))
+    return { ...found, fault: lostEndFault, unsyncedFrom }
   return { ...found, unsyncedFrom }
 }
 

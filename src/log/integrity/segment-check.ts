@@ -89,3 +89,4 @@ export function hasWrongEpoch(view: BatchView, epochs: { epochAt(offset: Offset)
 }
 
 export const epochFault = 'leader epoch'
+export const lostEndFault = 'the last batches are missing'

@@ -10,7 +10,15 @@ import { scanBatches } from './batch-scan.ts'
 import { BufferedFile } from './buffered-file.ts'
 import type { HandlePool } from './handle-pool.ts'
 import { beginsWithBatch, checkedIndexes, checkedPosition, hasTimestamp } from './index-check.ts'
-import { areFull, emptyIndexes, largestTimestampOf, type SegmentIndexes, type TimeIndexEntry } from './indexes.ts'
+import {
+  areFull,
+  emptyIndexes,
+  largestTimestampOf,
+  type SegmentIndexes,
+  TimeIndex,
+  type TimeIndexEntry,
+  timeEntryBytes,
+} from './indexes.ts'
 import type { ReadBuffers } from './read-buffers.ts'
 import { firstReadBytes, type SegmentRead, selectBatches } from './select-batches.ts'
 
@@ -418,6 +426,18 @@ export class Segment {
     await this.storeIndexes()
   }
 
+  /**
+   * Call it if the file has no batch from `offset` on. True if the stored time index names such a record: then the file was cut
+   * between two batches. Compaction leaves the same gap, but replaces the index.
+   */
+  async hasLost(offset: Offset, endOffset: Offset = this.endOffset): Promise<boolean> {
+    if (offset >= endOffset || endOffset === Number.POSITIVE_INFINITY) return false
+    const stored = await this.#files.handles.files.readFile(this.#path('timeindex'), maxIndexFileBytes)
+    const last =
+      stored && stored.length % timeEntryBytes === 0 ? new TimeIndex(this.baseOffset, stored).last : undefined
+    return last !== undefined && offset <= last.offset && last.offset < endOffset
+  }
+
   /** Gives their memory back; they are stored. */
   dropIndexes(): void {
     this.#indexes = undefined
@@ -558,7 +578,8 @@ export class Segment {
     })
     rebuilt.sizeBytes = this.sizeBytes
     rebuilt.noteLargestTimestamp()
-    return { loaded: rebuilt.#requireIndexes(), mustStore: isWhole }
+    const mustStore = isWhole && !(await this.hasLost(rebuilt.endOffset))
+    return { loaded: rebuilt.#requireIndexes(), mustStore }
   }
 
   #firstTimestampSync(): number {

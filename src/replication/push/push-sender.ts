@@ -364,7 +364,7 @@ export class PushSender implements PushStream, Subscriber {
     let read: ReturnType<typeof log.read>
     try {
       const endOffset = log.logEndOffset
-      read = log.read({ fetchOffset, endOffset, maxBytes, minOneBatch: true, isLocalOnly: true, checksEpochs: true })
+      read = log.read({ fetchOffset, endOffset, maxBytes, minOneBatch: true, isLocalOnly: true, hasCopies: true })
     } catch (error) {
       this.#end(subscription, partition.refusalOf(error).reason)
       return

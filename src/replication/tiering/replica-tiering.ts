@@ -83,6 +83,10 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     return this.#isAttached && !this.isEnding && this.#partition.checkLeader(-1) === undefined
   }
 
+  get hasCopies(): boolean {
+    return this.#partition.inSync?.replicaCount !== 1
+  }
+
   get leaderEpoch(): LeaderEpoch {
     return this.#partition.leaderEpoch
   }

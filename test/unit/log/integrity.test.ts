@@ -540,13 +540,25 @@ test('a follower gets no batch with a flipped bit in its leader epoch, and the l
   await startInSync()
   await fill(12)
   host.disk.flipBit(firstLog, 2 * batchBytes + 13)
-  const options = { endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, checksEpochs: true }
+  const options = { endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, hasCopies: true }
   const readAt = async (fetchOffset: number) => await log.read({ ...options, fetchOffset })
   expect(await simulation.run(readAt(0))).toMatchObject({ sizeBytes: 2 * batchBytes })
   expect(await simulation.run(read(log, 2))).toHaveLength(3 * batchBytes)
   await expect(simulation.run(readAt(2))).rejects.toThrow('leader epoch')
   await simulation.runUntil(() => quarantined.length > 0)
   expect(quarantined).toMatchObject([{ endOffset: 2 }])
+})
+
+test('a segment that was cut between two batches is not read as a compacted one', async () => {
+  await startInSync()
+  for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 + i }))
+  await simulation.run(logs.close())
+  host.disk.cutFile(firstLog, 4 * batchBytes)
+  await start()
+  const options = { fetchOffset: 4, endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, hasCopies: true }
+  await expect(simulation.run((async () => await log.read(options))())).rejects.toThrow('last batches are missing')
+  await simulation.runUntil(() => quarantined.length > 0)
+  expect(quarantined).toMatchObject([{ endOffset: 4 }])
 })
 
 test('retention deletes no segment for a flipped bit in its time index', async () => {
