@@ -45,6 +45,9 @@ async function produce(target: Target, values: readonly string[], partitions = 1
   return values
 }
 
+/** The end of a job that is done may go with the next ShareFetch. Any other outcome needs a ShareAcknowledge. */
+const failsOnce: JobHandler = (job) => void (job.deliveryCount === 1 && job.retryAfter(0))
+
 describe.concurrent('a worker in trouble', () => {
   test('works off a queue on three nodes while each is killed or paused in turn', async () => {
     await using cluster = await startCluster({ topics: ['jobs:3'], config: queueBrokerConfig })
@@ -76,7 +79,7 @@ describe.concurrent('a worker in trouble', () => {
   ] as const)('goes on after %s fails with %s', async (api, error) => {
     await using broker = await startBroker({ topics: ['jobs'] })
     await using admin = await QueueAdmin.connect(broker.bootstrapServers)
-    await using worker = await startWorker(broker)
+    await using worker = await startWorker(broker, {}, failsOnce)
     const fault = broker.faults.failNext({ api, error })
     await produce(broker, ['before'])
     await until(() => fault.hits === 1, 'the request has failed')
@@ -87,8 +90,9 @@ describe.concurrent('a worker in trouble', () => {
 
   test('reports a lost lock when an acknowledgement is cut off, and runs the job again', async () => {
     await using broker = await startBroker({ topics: ['jobs'] })
-    broker.faults.disconnect({ api: 'ShareAcknowledge', times: 1 })
-    await using worker = await startWorker(broker)
+    await using worker = await startWorker(broker, {}, () => {
+      if (worker.jobs.length === 1) broker.faults.disconnect({ api: 'ShareFetch', times: 1 })
+    })
     await produce(broker, ['twice'])
     await until(() => worker.jobs.length === 2, 'the job has run twice')
     expect(worker.errors).toMatchObject([{ code: 'LOCK_LOST', message: expect.stringContaining('jobs-0@0') }])

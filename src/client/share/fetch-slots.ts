@@ -55,15 +55,18 @@ export class FetchSlots {
     return this.#held + this.#reserved
   }
 
-  /** Undefined puts the session in line: it is woken at its turn, unless it calls `withdraw`. */
-  reserve(session: SlotUser, holdsLocks: boolean): FetchGrant | undefined {
+  /**
+   * Undefined puts the session in line: it is woken at its turn, unless it calls `withdraw`. `doneCount` is the number
+   * of slots that the same request frees by its acknowledgements.
+   */
+  reserve(session: SlotUser, holdsLocks: boolean, doneCount = 0): FetchGrant | undefined {
     if (this.isStarting && !holdsLocks) {
       this.#reserved++
       this.withdraw(session)
       return { maxRecords: 1, maxWaitMs: 0, restMs }
     }
     this.#waiting.add(session)
-    const free = this.#free
+    const free = this.#roomAfter(doneCount) - this.#reserved
     if (free <= 0 || this.#first !== session) return undefined
     const isBusy = this.#busy.has(session)
     const maxRecords = isBusy ? Math.ceil(free / this.#waiting.size) : 1
@@ -73,7 +76,7 @@ export class FetchSlots {
     const isOtherBusy = this.#busy.size > (isBusy ? 1 : 0)
     if (isOtherBusy || (isBusy && this.sessionCount > 1))
       return { maxRecords, maxWaitMs: 0, restMs: isBusy ? 0 : restMs }
-    const isScarce = this.#room < this.sessionCount
+    const isScarce = this.#roomAfter(0) < this.sessionCount
     return { maxRecords, maxWaitMs: holdsLocks || isScarce ? shortWaitMs : longWaitMs, restMs: 0 }
   }
 
@@ -110,14 +113,14 @@ export class FetchSlots {
     if (this.#free > 0) this.#first?.wake()
   }
 
-  get #room(): number {
+  #roomAfter(doneCount: number): number {
     if (this.isStarting) return 0
     const allowance = this.#gate?.allowance() ?? Number.POSITIVE_INFINITY
-    return Math.min(this.#capacity + this.extra - this.#held, this.#remaining, allowance)
+    return Math.min(this.#capacity + this.extra - this.#held + doneCount, this.#remaining, allowance)
   }
 
   get #free(): number {
-    return this.#room - this.#reserved
+    return this.#roomAfter(0) - this.#reserved
   }
 
   get #first(): SlotUser | undefined {

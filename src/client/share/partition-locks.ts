@@ -56,6 +56,10 @@ export class PartitionLocks {
     this.#listener = listener
   }
 
+  get size(): number {
+    return this.#locks.size
+  }
+
   get isEmpty(): boolean {
     return this.#locks.size === 0
   }

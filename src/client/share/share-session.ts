@@ -26,6 +26,10 @@ export interface ShareSessionOptions extends OutageOptions {
   readonly onStaleMetadata: () => void
 }
 
+type Due = ReadonlyMap<PartitionLocks, Acknowledgements>
+/** The error code and message of each partition's acknowledgements, by `keyOf`. */
+type Results = ReadonlyMap<string, readonly [number, string | null]>
+
 const openingEpoch = 0
 const closingEpoch = -1
 const maxEpoch = 2 ** 31 - 1
@@ -132,7 +136,13 @@ export class ShareSession {
   async #step(): Promise<void> {
     const { slots, brokerId, cluster } = this.#options
     if (this.#connection?.isOpen === false) this.disconnect(`The connection to broker ${brokerId} was closed`)
-    const hasAcknowledged = await this.#maybeAcknowledge()
+    const due = this.#takeDue()
+    const joint = this.#reserveJointly(due)
+    if (joint !== undefined) {
+      await this.#fetch(joint, due)
+      return await nextTurn(cluster.platform.timers)
+    }
+    await this.#acknowledge(due)
     const wantsRecords = this.#state === 'running' && this.#assigned.size > 0
     if (!wantsRecords) slots.leave(this)
     const mayFetch = wantsRecords && this.#nowMs >= this.#fetchAtMs
@@ -140,9 +150,27 @@ export class ShareSession {
     const grant = mayFetch ? slots.reserve(this, this.#locks.size > 0) : undefined
     if (grant !== undefined) await this.#fetch(grant)
     else if (!wantsRecords && this.#locks.size === 0 && this.#connection !== undefined) await this.#close()
-    else if (!hasAcknowledged) await this.#alarm.sleep(this.#sleepMs())
+    else if (due.size === 0) await this.#alarm.sleep(this.#sleepMs())
     // Handlers that end in the same turn share one acknowledgement.
     await nextTurn(cluster.platform.timers)
+  }
+
+  /**
+   * Reserves a fetch that also carries the acknowledgements, which saves a round trip. Such a fetch may wait for records,
+   * so it is only for a lone session whose jobs are all done: nothing else can wait behind it.
+   */
+  #reserveJointly(due: Due): FetchGrant | undefined {
+    const { slots } = this.#options
+    if (due.size === 0 || this.#state !== 'running' || slots.sessionCount > 1) return undefined
+    if (this.#nowMs < this.#fetchAtMs) return undefined
+    let doneCount = 0
+    for (const [key, locks] of this.#locks) {
+      const sent = due.get(locks)?.locks ?? []
+      const isAllDone = sent.length === locks.size && sent.every(({ lock }) => lock.outcome === 'done')
+      if (!isAllDone || !this.#assigned.has(key)) return undefined
+      doneCount += sent.length
+    }
+    return slots.reserve(this, true, doneCount)
   }
 
   #sleepMs(): number {
@@ -173,12 +201,15 @@ export class ShareSession {
     }
   }
 
-  async #fetch(grant: FetchGrant): Promise<void> {
+  async #fetch(grant: FetchGrant, due: Due = new Map()): Promise<void> {
     const { slots, onDeliveries, onStaleMetadata } = this.#options
     const deliveries: Delivery[] = []
     let failure: unknown
     try {
-      failure = this.#take(await this.#requestRecords(grant), deliveries)
+      const response = await this.#requestRecords(grant, due)
+      const results = resultsOf(response, (each) => [each.acknowledgeErrorCode, each.acknowledgeErrorMessage])
+      if (due.size > 0) this.#noteAcknowledged(this.#confirm(due, results))
+      failure = this.#take(response, deliveries)
     } catch (error) {
       failure = error
       this.disconnect(error)
@@ -194,11 +225,14 @@ export class ShareSession {
     this.#fetchAtMs = deliveries.length > 0 ? 0 : this.#nowMs + delayMs
   }
 
-  async #requestRecords({ maxRecords, maxWaitMs }: FetchGrant): Promise<ShareFetchResponse> {
+  async #requestRecords({ maxRecords, maxWaitMs }: FetchGrant, due: Due): Promise<ShareFetchResponse> {
     const { cluster, brokerId, groupId } = this.#options
     const [before, now] = [this.#registered, this.#assigned]
     this.#registered = now
-    const added = byTopic([...now].flatMap(([key, each]) => (before.has(key) ? [] : each)))
+    const named = [...now].flatMap(([key, each]) => {
+      const batches = due.get(this.#locks.get(key)!)?.batches ?? []
+      return before.has(key) && batches.length === 0 ? [] : { ...each, batches }
+    })
     const removed = byTopic([...before].flatMap(([key, each]) => (now.has(key) ? [] : each)))
     const request = {
       ...this.#nextIdentity(),
@@ -209,10 +243,7 @@ export class ShareSession {
       batchSize: maxRecords,
       runsJobs: true,
       shareAcquireMode: shareAcquireModes.recordLimit,
-      topics: added.map(([topicId, partitions]) => ({
-        topicId,
-        partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, acknowledgementBatches: [] })),
-      })),
+      topics: topicsOf(named),
       forgottenTopicsData: removed.map(([topicId, partitions]) => ({
         topicId,
         partitions: partitions.map(({ partition }) => partition),
@@ -263,8 +294,8 @@ export class ShareSession {
     return locks
   }
 
-  /** Returns false if nothing was due. */
-  async #maybeAcknowledge(): Promise<boolean> {
+  /** Drops the expired locks, and returns the acknowledgements that are due. */
+  #takeDue(): Due {
     const nowMs = this.#nowMs
     const due = new Map<PartitionLocks, Acknowledgements>()
     for (const locks of this.#locks.values()) {
@@ -272,53 +303,60 @@ export class ShareSession {
       const acknowledgements = nowMs >= this.#acknowledgeAtMs ? locks.due(nowMs) : undefined
       if (acknowledgements !== undefined) due.set(locks, acknowledgements)
     }
-    if (due.size > 0) {
-      this.#options.slots.withdraw(this)
-      const failure = await this.#acknowledge(due).catch((error: unknown) => {
-        this.disconnect(error)
-        return error
-      })
-      if (failure === undefined) this.#acknowledgeOutage.clear()
-      else this.#options.onStaleMetadata()
-      if (failure !== undefined) this.#acknowledgeAtMs = this.#nowMs + this.#acknowledgeOutage.failed(failure)
-    }
+    this.#dropEmpty()
+    return due
+  }
+
+  async #acknowledge(due: Due): Promise<void> {
+    if (due.size === 0) return
+    this.#options.slots.withdraw(this)
+    const failure = await this.#requestAcknowledgement(due).catch((error: unknown) => {
+      this.disconnect(error)
+      return error
+    })
+    this.#noteAcknowledged(failure)
+  }
+
+  #noteAcknowledged(failure: unknown): void {
+    if (failure === undefined) this.#acknowledgeOutage.clear()
+    else this.#options.onStaleMetadata()
+    if (failure !== undefined) this.#acknowledgeAtMs = this.#nowMs + this.#acknowledgeOutage.failed(failure)
+    this.#dropEmpty()
+  }
+
+  #dropEmpty(): void {
     for (const [key, locks] of this.#locks) if (locks.isEmpty) this.#locks.delete(key)
     // The outage has ended with the locks that it concerned.
     if (this.#locks.size === 0) this.#acknowledgeOutage.clear()
-    return due.size > 0
   }
 
-  /** Returns the error of a partition that was not reached. Its locks are sent again, unless the leader has changed. */
-  async #acknowledge(due: ReadonlyMap<PartitionLocks, Acknowledgements>): Promise<RequestRefusedError | undefined> {
-    const entries = [...due].map(([locks, sent]) => ({ ...locks.partition, locks, sent }))
+  async #requestAcknowledgement(due: Due): Promise<RequestRefusedError | undefined> {
     const response = await this.#connection!.call(apis.ShareAcknowledge, {
       ...this.#nextIdentity(),
-      isRenewAck: entries.some(({ sent }) => sent.locks.some(({ isRenewal }) => isRenewal)),
-      topics: byTopic(entries).map(([topicId, partitions]) => ({
-        topicId,
-        partitions: partitions.map((each) => ({
-          partitionIndex: each.partition,
-          acknowledgementBatches: each.sent.batches,
-        })),
-      })),
+      isRenewAck: [...due.values()].some(({ locks }) => locks.some(({ isRenewal }) => isRenewal)),
+      topics: topicsOf([...due].map(([{ partition }, { batches }]) => ({ ...partition, batches }))),
     })
     expectNoError(`Acknowledgement in group ${this.#options.groupId}`, response.errorCode, response.errorMessage)
     if (response.acquisitionLockTimeoutMs > 0) this.#lockDurationMs = response.acquisitionLockTimeoutMs
-    const results = new Map(
-      response.responses.flatMap(({ topicId, partitions }) =>
-        partitions.map((each) => [keyOf(topicId, each.partitionIndex), each] as const),
-      ),
+    return this.#confirm(
+      due,
+      resultsOf(response, (each) => [each.errorCode, each.errorMessage]),
     )
+  }
+
+  /** Returns the error of a partition that was not reached. Its locks are sent again, unless the leader has changed. */
+  #confirm(due: Due, results: Results): RequestRefusedError | undefined {
     const nowMs = this.#nowMs
     let failure: RequestRefusedError | undefined
-    for (const { locks, sent, ...partition } of entries) {
-      const result = results.get(keyOf(partition.topicId, partition.partition))
-      const errorCode = result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR
+    for (const [locks, sent] of due) {
+      const { partition } = locks
+      const [errorCode = ErrorCode.UNKNOWN_SERVER_ERROR, message] =
+        results.get(keyOf(partition.topicId, partition.partition)) ?? []
       if (errorCode === ErrorCode.NONE) {
         locks.confirm(sent, nowMs, this.#lockDurationMs)
         continue
       }
-      const error = new RequestRefusedError(`Partition ${partitionName(partition)}`, errorCode, result?.errorMessage)
+      const error = new RequestRefusedError(`Partition ${partitionName(partition)}`, errorCode, message)
       if (errorCode === ErrorCode.INVALID_RECORD_STATE || errorCode === ErrorCode.INVALID_REQUEST) {
         locks.reject(sent, error)
         continue
@@ -352,4 +390,22 @@ function keyOf(topicId: Uuid, partition: number): string {
 
 function byTopic<Entry extends SharePartition>(entries: readonly Entry[]): [Uuid, Entry[]][] {
   return [...Map.groupBy(entries, ({ topicId }) => topicId)]
+}
+
+function topicsOf(entries: readonly (SharePartition & Pick<Acknowledgements, 'batches'>)[]) {
+  return byTopic(entries).map(([topicId, partitions]) => ({
+    topicId,
+    partitions: partitions.map((each) => ({ partitionIndex: each.partition, acknowledgementBatches: each.batches })),
+  }))
+}
+
+function resultsOf<Partition extends { readonly partitionIndex: number }>(
+  response: { readonly responses: readonly { readonly topicId: Uuid; readonly partitions: readonly Partition[] }[] },
+  resultOf: (partition: Partition) => readonly [number, string | null],
+): Results {
+  return new Map(
+    response.responses.flatMap(({ topicId, partitions }) =>
+      partitions.map((each) => [keyOf(topicId, each.partitionIndex), resultOf(each)] as const),
+    ),
+  )
 }
