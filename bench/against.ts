@@ -14,7 +14,7 @@ import { figure, percentile, ratio, Table } from './table.ts'
  * copy / old. The second pair shows the machine's noise. A figure counts as the same if the median of new / old lies within
  * the middle 80 % of copy / old. The whole range would let one disturbed run hide a regression.
  *
- * Both builds run from their sources, on this Node, under this checkout's clients.
+ * Both builds run on this Node, under this checkout's clients. Only `start` runs them from dist/, not from their sources.
  */
 export interface AgainstOptions {
   /** A checkout of the old build with its dependencies installed, or a commit of this repository. */

@@ -79,6 +79,12 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
       const { applications } = await import('./applications.ts')
       return await applications(options, directory, file, storedArguments())
     }
+    if (against !== undefined && name === 'start') {
+      const { startContender } = await import('./start.ts')
+      return await compareBuilds({ against, directory, rounds: runs, results }, (checkout) =>
+        startContender(checkout, directory),
+      )
+    }
     if (against !== undefined && name !== 'jobs') {
       // Hundreds of processes start from TypeScript sources. They inherit this cache.
       process.env.NODE_COMPILE_CACHE = join(directory, 'compile-cache')

@@ -41,7 +41,7 @@ npm run bench -- scrubber [options]        producers' p99 with and without the s
   --save NAME        store the figures in bench/results/NAME.json; needs 5 runs or more (most benchmarks)
                      and a machine that nothing else uses
   --resume           skip the cells that the file of --save has already (applications, throughput)
-  --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (throughput, failover);
+  --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (throughput, failover, start);
                      measure that build too (applications, jobs)
   --peer-runs N      of each event with peers, whose runs take longer (failover); 3 when left out, 5 with --save
   --gigabytes N      the data to copy (copy), or the history (tiered); 1 when left out
@@ -99,7 +99,7 @@ const optionsOf = {
   jobs: ['runs', 'save', 'seconds', 'against'],
   groups: ['runs', 'save', 'rows', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   tls: ['runs', 'save', 'threads', 'columns', 'resume', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
-  start: ['runs', 'save', 'rows', 'full', 'seconds', 'profile'],
+  start: ['runs', 'save', 'against', 'rows', 'full', 'seconds', 'profile'],
   scale: ['full', 'seconds', 'rows', 'profile'],
   acls: ['runs', 'save', 'seconds'],
   crowd: ['runs', 'save', 'seconds'],
@@ -194,6 +194,10 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
   for (const other of ['peer', 'full', 'profile', 'resume', 'warm-up', 'threads'] as const) {
     if (against !== undefined && name !== 'applications' && values[other] !== undefined)
       throw new UsageError(`--against can't be used with --${other}`)
+  }
+  for (const other of ['rows', 'seconds'] as const) {
+    if (against !== undefined && name === 'start' && values[other] !== undefined)
+      throw new UsageError(`start --against can't be used with --${other}`)
   }
   for (const other of ['against', 'full', 'rows'] as const) {
     if (rate && values[other] !== undefined) throw new UsageError(`--rate can't be used with --${other}`)

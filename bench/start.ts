@@ -1,15 +1,17 @@
 import { fork, spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { defaultJournalLimits } from '../src/log/journal/limits.ts'
 import { freePorts } from '../test/support/free-ports.ts'
+import type { Contender, Sample } from './against.ts'
 import type { Embedded } from './embed.ts'
 import { encodeBatch, produceError, produceFrame } from './frames.ts'
 import { megabyte, syncedWriteLimit } from './machine.ts'
-import { chosenRows } from './options.ts'
+import { chosenRows, UsageError } from './options.ts'
 import { createTopic, runLoad, startRookery, withBroker } from './processes.ts'
 import type { Results } from './results.ts'
 import { figure, percentile, Table } from './table.ts'
@@ -147,8 +149,8 @@ async function withManyPartitions(
         await createTopic(running.port, topic, partitions, { 'flush.messages': flushMessages })
         const produce = { recordBytes: 100, batchBytes: 16 * 1024, acks: -1, connections: 4, inFlight: 5 }
         const job = { port: running.port, topic, partitions }
-        const once = { ...produce, maxBytes: partitions * encodeBatch(produce).bytes.length }
-        const filled = await runLoad({ ...job, produce: once, warmUpMs: 0 })
+        const oneEach = { ...produce, maxBytes: partitions * encodeBatch(produce).bytes.length }
+        const filled = await runLoad({ ...job, produce: oneEach, warmUpMs: 0 })
         const { measured, usage } = await runLoad(
           { ...job, produce, warmUpMs: 1000, measureMs: seconds * 1000 },
           running,
@@ -167,6 +169,40 @@ async function withManyPartitions(
     report(`${what}: produce in 16 KiB batches`, of('rate'), 'MB/s')
     report(`${what}: event loop p99`, of('delayMs'), 'ms', '< 20')
     report(`${what}: resident memory`, of('memory'), 'MB')
+  }
+}
+
+/** For `--against`: the built package of `checkout`. `startBroker` runs as in a user's test, without a compile cache. */
+export function startContender(checkout: string, directory: string): Contender {
+  const program = join(checkout, 'dist/cli/main.js')
+  if (!existsSync(program)) throw new UsageError(`${program} is missing: run npm run build in ${checkout}`)
+  const module = pathToFileURL(join(checkout, 'dist/index.js')).href
+  const sample = (row: string, value: number): Sample => ({ row, figure: 'to first ack, ms', better: 'lower', value })
+  return {
+    async run(round) {
+      if (round === 1) await firstAcknowledgedMs(program, directory) // fills the compile cache
+      return [
+        sample('rookery start', await firstAcknowledgedMs(program, directory)),
+        sample('startBroker()', await embeddedAcknowledgedMs(module)),
+      ]
+    },
+    [Symbol.asyncDispose]: async () => {},
+  }
+}
+
+async function embeddedAcknowledgedMs(module: string): Promise<number> {
+  const port = (await freePorts(1))[0]!
+  const code = `import { startBroker } from ${JSON.stringify(module)}
+await startBroker({ topics: ['${topic}'], config: { listeners: 'PLAINTEXT://127.0.0.1:${port}' } })`
+  const beganMs = performance.now()
+  const child = spawn(process.execPath, ['--input-type=module', '--eval', code], { stdio: 'inherit' })
+  const exited = once(child, 'exit')
+  try {
+    await produceOne(port)
+    return performance.now() - beganMs
+  } finally {
+    child.kill()
+    await exited
   }
 }
 
