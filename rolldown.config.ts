@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
-import { dirname, join } from 'node:path'
-import type { BuildOptions } from 'rolldown'
+import { dirname, join, resolve } from 'node:path'
+import type { BuildOptions, ChunkingContext } from 'rolldown'
 
 // Bundles the package's JavaScript. Loading a hundred small files would double the time of a short command.
 
@@ -10,6 +10,47 @@ const workerTasks = {
   'chunks/compression-task': 'src/protocol/compression.ts',
   'chunks/repack-task': 'src/log/repack.ts',
   'chunks/schema-task': 'src/schemas/tasks.ts',
+}
+
+/**
+ * Each of these modules gets one chunk for everything that it imports and no earlier one does. So these chunks have no
+ * cycles. Rolldown alone makes a chunk for each set of importers, and Node resolves each import between them.
+ */
+const layers = {
+  base: 'src/base/index.ts',
+  platform: 'src/platform/index.ts',
+  codecs: 'src/protocol/compression.ts',
+  protocol: 'src/protocol/index.ts',
+  telemetry: 'src/telemetry/index.ts',
+  network: 'src/network/index.ts',
+  config: 'src/config/index.ts',
+  metadata: 'src/metadata/index.ts',
+  security: 'src/security/index.ts',
+  repack: 'src/log/repack.ts',
+  log: 'src/log/index.ts',
+  'control-plane': 'src/control-plane/thread/control-program.ts',
+  transaction: 'src/transaction/index.ts',
+  group: 'src/group/index.ts',
+  node: 'src/node/index.ts',
+}
+
+let layerOfModule: Map<string, string> | undefined
+
+/** Null leaves the module to Rolldown. An entry must stay in its own file, where workers look for it. */
+function layerOf(id: string, context: ChunkingContext): string | null {
+  layerOfModule ??= assignLayers(context)
+  return context.getModuleInfo(id)?.isEntry ? null : (layerOfModule.get(id) ?? null)
+}
+
+function assignLayers(context: ChunkingContext): Map<string, string> {
+  const assigned = new Map<string, string>()
+  const visit = (id: string, layer: string) => {
+    if (assigned.has(id)) return
+    assigned.set(id, layer)
+    for (const imported of context.getModuleInfo(id)?.importedIds ?? []) visit(imported, layer)
+  }
+  for (const [layer, path] of Object.entries(layers)) visit(resolve(path), layer)
+  return assigned
 }
 
 /** Dependencies are not bundled: some are native, and users update them on their own. */
@@ -61,8 +102,10 @@ export default [
     },
     platform: 'node',
     external,
+    preserveEntrySignatures: 'allow-extension', // the groups require it
     output: {
       dir: 'dist',
+      codeSplitting: { includeDependenciesRecursively: false, groups: [{ name: layerOf, debugName: 'layers' }] },
       chunkFileNames: 'chunks/[name]-[hash].js', // one folder deep, as cli/program.ts is: it looks for package.json
       minifyInternalExports: false,
       comments: false,

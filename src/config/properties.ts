@@ -1,4 +1,5 @@
-import { Properties, PropertiesNodeType } from 'properties-file/parser'
+import { createRequire } from 'node:module'
+import type * as Parser from 'properties-file/parser'
 
 export interface Property {
   readonly key: string
@@ -8,6 +9,8 @@ export interface Property {
 
 /** Parses the syntax of java.util.Properties. Throws only for a `\u` without four hexadecimal digits. */
 export function parseProperties(text: string): Property[] {
+  // Loaded late, because most starts read no file.
+  const { Properties, PropertiesNodeType } = createRequire(import.meta.url)('properties-file/parser') as typeof Parser
   return new Properties(text).nodes.flatMap((node) =>
     node.type === PropertiesNodeType.PROPERTY
       ? [{ key: node.key, text: node.value, line: node.startingLineNumber }]

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { pipeline } from 'node:stream/promises'
 import { addressText, isEveryAddress, RookeryError } from '../base/index.ts'
@@ -134,7 +134,8 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
 }
 
 async function listen(host: string, port: number): Promise<Server> {
-  const server = createServer({ requestTimeout: idleTimeoutMs })
+  // An import of node:http reads all its exports, and `WebSocket` loads undici: a tenth of a node's start.
+  const server = process.getBuiltinModule('node:http').createServer({ requestTimeout: idleTimeoutMs })
   server.timeout = idleTimeoutMs
   limitConnections(server)
   // Without a host, Node listens on both IPv6 and IPv4, or on IPv4 alone if the machine has no IPv6.

@@ -205,6 +205,19 @@ describe('the installed package', () => {
     expect(stdout).toContain('a record without a key is refused')
   })
 
+  test('loads a broker from few files', async ({ skip }) => {
+    skip(missing !== undefined, missing)
+    const hook = join(project, 'few-files.mjs')
+    await writeFile(hook, loadedUrls)
+    const args = ['--import', hook, '--input-type=module', '--eval', "import 'rookery'"]
+    const { exitCode, stdout, output } = await runProgram(process.execPath, args, { cwd: project })
+    expect(exitCode, output).toBe(0)
+    const own = stdout.split('\n').filter((url) => url.includes('/rookery/dist/'))
+    expect(own.length).toBeGreaterThan(0)
+    // Without the layers of rolldown.config.ts there are over 60.
+    expect(own.length).toBeLessThan(35)
+  })
+
   test.for([
     ['import', ['--input-type=module', '--eval', "import 'rookery/queue'"]],
     ['require', ['--no-experimental-require-module', '--eval', "require('rookery/queue')"]],
