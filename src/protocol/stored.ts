@@ -1,4 +1,3 @@
-import { assert } from '../base/index.ts'
 import { MalformedRequestError } from './faults.ts'
 import { decodeMessage, encodeMessage, type Message, type RecordKey } from './message.ts'
 import { Reader } from './reader.ts'
@@ -53,7 +52,7 @@ function encodeBehind<F extends Fields>(
   const writer = new Writer(128)
   writer.int16(prefix)
   encodeMessage(message, version, value, writer)
-  const [bytes, ...others] = writer.finish()
-  assert(bytes !== undefined && others.length === 0, 'a stored message holds no record data')
-  return bytes
+  // The records of a relayed Produce are chunks of their own.
+  const chunks = writer.finish()
+  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)
 }

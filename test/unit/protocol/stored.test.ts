@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { apis } from '../../../src/protocol/apis.ts'
 import {
   ConsumerProtocolSubscription,
   decodeRecordKey,
@@ -48,5 +49,13 @@ test('a version that is not known is refused, or read as the newest where that i
   bytes.writeInt16BE(-1)
   expect(() => decodeVersioned(ConsumerProtocolSubscription, bytes, { newerAsNewest: true })).toThrow(
     MalformedRequestError,
+  )
+})
+
+test('a versioned Produce request keeps large records', () => {
+  const records = Buffer.alloc(100_000, 'r')
+  const request = { acks: -1, timeoutMs: 1, topicData: [{ name: 'orders', partitionData: [{ index: 0, records }] }] }
+  expect(decodeVersioned(apis.Produce.request, encodeVersioned(apis.Produce.request, 9, request))).toMatchObject(
+    request,
   )
 })
