@@ -129,12 +129,18 @@ export class SlowFollowers {
       return
     }
     mark.ageMs += tickMs
-    if (mark.ageMs < this.#maxDelayMs * (keepsMajority ? 1 : halfDelayFactor)) return
+    const isKnown = keepsMajority && inSync.below(mark.offset).every((replica) => this.#isStillSlow(replica))
+    if (!isKnown && mark.ageMs < this.#maxDelayMs * (keepsMajority ? 1 : halfDelayFactor)) return
     const removed = inSync.shrinkEarly(mark.offset, enoughCount)
     if (inSync.wanted === undefined || removed.length > 0) this.#waiting.set(partition, undefined)
     if (removed.length === 0) return
     for (const replica of removed) this.#beginProbation(replica, partition)
     partition.requestIsr(inSync)
+  }
+
+  /** Such a follower gets one tick in other partitions. A transaction would otherwise wait for it in each partition in turn. */
+  #isStillSlow(replica: BrokerId): boolean {
+    return (this.#probations.get(replica)?.keptUpMs ?? Number.POSITIVE_INFINITY) <= this.#maxDelayMs
   }
 
   /** A write may hang without an error while other syncs of the disk succeed, as for lack of file descriptors. */

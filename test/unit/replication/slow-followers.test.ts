@@ -10,10 +10,11 @@ import { partitionImage } from '../api/harness.ts'
 const [self, second, third] = [1, 2, 3] as [BrokerId, BrokerId, BrokerId]
 
 /** A leader whose controller grants every change at once. */
-function setUp({ replicaCount = 3, minIsr = 2 } = {}) {
-  const time = new ManualTime()
+function setUp({ replicaCount = 3, minIsr = 2 } = {}, shared?: { time: ManualTime; slow: SlowFollowers }) {
+  const time = shared?.time ?? new ManualTime()
   const changes: [BrokerId, boolean][] = []
-  const slow = new SlowFollowers({ clock: time, timers: time }, 1000, (...change) => changes.push(change))
+  const slow =
+    shared?.slow ?? new SlowFollowers({ clock: time, timers: time }, 1000, (...change) => changes.push(change))
   const replicas = Array.from({ length: replicaCount }, (_, i) => (i + 1) as BrokerId)
   const inSync = new InSyncReplicas(partitionImage(0, { replicas, isr: replicas }), self, 0, 0)
   const leader = {
@@ -55,6 +56,12 @@ test('a follower leaves the ISR when it lacks a record that a majority has had f
   expect(run(1200, [second])).toEqual([1, 2, 3])
   expect(run(50, [second])).toEqual([1, 2])
   expect(changes).toEqual([[third, true]])
+})
+
+test('a follower that is slow in one partition leaves the ISR of the next one sooner', () => {
+  const first = setUp()
+  first.run(1250, [second])
+  expect(setUp({}, first).run(500, [second])).toEqual([1, 2])
 })
 
 test('a follower that is always behind by less than a second stays', () => {
