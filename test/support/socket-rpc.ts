@@ -254,6 +254,10 @@ class Connection {
 }
 
 function errorFrom(content: Buffer): RpcError {
-  const { reason, message } = JSON.parse(content.toString()) as { reason: RpcFailure; message: string }
-  return new RpcError(reason, message)
+  try {
+    const { reason, message } = JSON.parse(content.toString()) as { reason: RpcFailure; message: string }
+    return new RpcError(reason, message)
+  } catch {
+    return new RpcError('unavailable', 'A frame is damaged')
+  }
 }

@@ -2,7 +2,7 @@
  * Faults that change a disk behind its node's back. Damage may stay unnoticed for ever, and the promise covers one damaged
  * copy. So all of a seed's damage hits the same node, the victim.
  */
-import { basename } from 'node:path/posix'
+import { basename, dirname } from 'node:path/posix'
 import { contentOf } from '../bad-disks/damage.ts'
 import type { ClusterNemesis, OwnFault } from '../cluster/nemesis.ts'
 import { logDirectory } from '../node/directory-watch.ts'
@@ -20,7 +20,11 @@ const flip: Harm = ({ victim, world }, path, sizeBytes) => {
 const shorten: Harm = ({ victim, world }, path, sizeBytes) =>
   victim.host.disk.cutFile(path, world.random.int(sizeBytes))
 
-const lose: Harm = ({ victim }, path) => victim.host.disk.loseFile(path)
+/** A directory with neither a topic id nor a segment is foreign, and rightly waits for an operator. */
+const lose: Harm = ({ victim: { host } }, path) => {
+  const isSign = (each: string) => /\.(log|metadata)$/.test(each)
+  if (!isSign(path) || host.disk.filesUnder(dirname(path)).filter(isSign).length > 1) host.disk.loseFile(path)
+}
 
 /** Harms one file or several. Segments are hit most often, and the other kinds of file equally often. */
 function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): void {
