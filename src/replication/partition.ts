@@ -1,16 +1,9 @@
 import { assert, type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../base/index.ts'
-import {
-  type AppendResult,
-  type Confirmation,
-  DamagedSegmentError,
-  type LogListener,
-  type PartitionLog,
-  RemoteStorageError,
-  StorageError,
-} from '../log/index.ts'
+import type { AppendResult, Confirmation, LogListener, PartitionLog } from '../log/index.ts'
 import type { PartitionImage } from '../metadata/index.ts'
 import type { InSyncReplicas, WantedIsr } from './in-sync-replicas.ts'
 import { Leadership, type LeadershipOptions } from './leadership.ts'
+import { isDiskFault, refusalOfLogError } from './log-errors.ts'
 import type { OffsetWaiter, WaitOutcome } from './offset-waiters.ts'
 import { PartitionChanges, type PartitionWatcher } from './partition-changes.ts'
 import type { Following } from './partition-state.ts'
@@ -236,16 +229,10 @@ export class Partition implements LogListener {
 
   /** Maps an exception of the log to a client's error. Reports a bug, which must not pass as a disk fault. */
   refusalOf(error: unknown): ReplicaRefused {
-    if (error instanceof StorageError || error instanceof RemoteStorageError) {
-      // Clients retry a storage error silently.
-      const isDamage = error instanceof RemoteStorageError ? error.isDamage : error instanceof DamagedSegmentError
-      // A range that is being mended is no fault of the leader, however long that takes.
-      if (error instanceof StorageError && !isDamage && !(error.cause instanceof DamagedSegmentError))
-        this.leadership?.onStorageError(error)
-      return { ok: false, reason: isDamage ? 'corrupt-message' : 'storage-error', message: error.message }
-    }
-    this.#options.onFault(error)
-    return { ok: false, reason: 'unknown-server-error' }
+    const refusal = refusalOfLogError(error)
+    if (refusal === undefined) this.#options.onFault(error)
+    else if (isDiskFault(error)) this.leadership?.onStorageError(error)
+    return refusal ?? { ok: false, reason: 'unknown-server-error' }
   }
 
   // ---- as a leader ----
