@@ -172,7 +172,6 @@ export const wipeVoterAndPauseAnother: AimedFault = async (world, _topic, operat
   const [wiped, paused] = await followingVotersOf(world, operator)
   wiped.end(false)
   wiped.host.disk.wipe()
-  world.quorumWatch.onWiped(wiped.host.name)
   wiped.start()
   await until(world, () => wiped.isUp)
   await changeMetadataWithout(world, paused)

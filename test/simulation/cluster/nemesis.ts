@@ -266,7 +266,6 @@ export class ClusterNemesis {
     this.wipes++
     host.disk.wipe()
     this.world.watch.onWiped(host.name)
-    this.world.quorumWatch.onWiped(host.name)
     this.#operator.onWiped()
   }
 

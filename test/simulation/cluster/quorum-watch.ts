@@ -18,7 +18,7 @@ interface Member {
 
 /**
  * Looks after each event at the logs of all controllers: what a leader takes for committed is in the logs of a majority of those who
- * vote, each with the disk that has the vote. A disk that was wiped has nothing.
+ * vote, each with the disk that has the vote. A wiped disk keeps its last index: its response may still be on the way.
  */
 export class QuorumWatch {
   readonly #members = new Map<string, Member>()
@@ -45,10 +45,6 @@ export class QuorumWatch {
 
   leads(node: string): boolean {
     return [...this.#members.values()].some((member) => member.node === node && member.raft?.state.role === 'leader')
-  }
-
-  onWiped(node: string): void {
-    for (const [key, member] of this.#members) if (member.node === node) this.#members.delete(key)
   }
 
   /** `only`: the one node in which something may have changed; undefined when that can't be said. Throws `PropertyViolation`. */
