@@ -119,7 +119,8 @@ export class DirectoryStore implements ObjectStore {
 
   async #makeDurably(directory: string): Promise<void> {
     if ((await this.#files.stat(directory))?.kind === 'directory') return
-    await this.#make(dirname(directory))
+    // A missing drive is its own parent.
+    if (dirname(directory) !== directory) await this.#make(dirname(directory))
     await this.#files.makeDirectory(directory)
     await this.#files.syncDirectory(dirname(directory))
   }

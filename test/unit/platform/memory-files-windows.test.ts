@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
+import { DirectoryStore } from '../../../src/platform/directory-store.ts'
 import { createMemoryFiles } from '../../../src/platform/memory/memory-files.ts'
 
 vi.mock('node:path', async (original) => (await original<typeof import('node:path')>()).win32)
@@ -18,3 +19,9 @@ test.each(['C:\\work\\data', '\\\\server\\share\\data', '/tmp/data'])(
     expect(await files.kindOf(`${root}/orders-0.1/file`)).toBe('file')
   },
 )
+
+test('a directory store writes to a drive that has no files yet', async () => {
+  const store = new DirectoryStore(createMemoryFiles(), { int: () => 1 } as never, 'Z:\\store')
+  await store.put('topic/slice', [Buffer.from('records')])
+  expect(String(await store.get('topic/slice'))).toBe('records')
+})
