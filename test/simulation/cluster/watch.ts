@@ -148,7 +148,10 @@ export class ClusterWatch {
     )
   }
 
-  #candidateLog({ node, nodeId, parts }: Watched, topic: TopicImage, { partition, isr, elr }: PartitionImage) {
+  #candidateLog({ node, nodeId, parts }: Watched, topic: TopicImage, image: PartitionImage) {
+    const { partition, isr, elr, leader, leaderRecoveryState } = image
+    // Such an ISR only holds the place of the longest log.
+    if (leader < 0 && leaderRecoveryState === 'recovering') return undefined
     if (!isr.includes(nodeId) && !elr.includes(nodeId)) return undefined
     const log = this.logAt(node, topic.name, partition)
     if (log?.topicId !== topic.topicId || !log.isOnline) return undefined
