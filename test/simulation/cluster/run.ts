@@ -36,7 +36,7 @@ export interface ClusterRunOptions extends ClusterOptions {
   /** Adds clients that schedule, replace and cancel records. */
   readonly schedules?: boolean
   /** Makes further workloads. `stack` ends with the run. */
-  readonly moreWorkloads?: (world: ClusterWorld, stack: DisposableStack) => readonly Workload[]
+  readonly moreWorkloads?: (world: ClusterWorld, undos: (() => void)[]) => readonly Workload[]
   /** Runs after the random faults and the moves, once the cluster is whole. See `aimed-faults.ts`. */
   readonly aimedFault?: AimedFault
 }
@@ -71,13 +71,13 @@ export async function runCluster(options: ClusterRunOptions) {
     }),
   })
   const { world } = cluster
-  using stack = new DisposableStack()
+  const undos: (() => void)[] = []
   const workloads: Workload[] = [
     ...(options.transactions ? [transactionsWorkload(world)] : []),
     ...(options.compaction ? [compactionWorkload(world)] : []),
     ...(group ? [{ create: async () => ({ clients: group.clients(world) }), verify: async () => group.counts }] : []),
-    ...(options.queues ? [queueWorkload(world, stack)] : []),
-    ...(options.moreWorkloads?.(world, stack) ?? []),
+    ...(options.queues ? [queueWorkload(world, undos)] : []),
+    ...(options.moreWorkloads?.(world, undos) ?? []),
     // The last one, because it may move the clocks.
     ...(options.schedules ? [schedulesWorkload(world)] : []),
   ]
@@ -86,6 +86,8 @@ export async function runCluster(options: ClusterRunOptions) {
   } catch (error) {
     if (error instanceof Error) error.message = [error.message, ...world.story].join('\n  ')
     throw error
+  } finally {
+    for (const undo of undos.reverse()) undo()
   }
 }
 

@@ -120,10 +120,10 @@ export function compactionWorkload(world: ClusterWorld): Workload {
   }
 }
 
-export function queueWorkload(world: ClusterWorld, stack: DisposableStack): Workload {
+export function queueWorkload(world: ClusterWorld, undos: (() => void)[]): Workload {
   const deliveries = new Ledger(world)
   const queue = new Queue(world, deliveries)
-  stack.defer(deliveries.install())
+  undos.push(deliveries.install())
   return {
     async create() {
       await queue.create()

@@ -448,7 +448,9 @@ function sizeOf(node: DiskNode): number {
   return total
 }
 
-function namesOf(path: string): string[] {
+function namesOf(given: string): string[] {
+  // On Windows the nodes add a drive, and join with backslashes.
+  const path = given.replace(/^[A-Z]:/, '').replaceAll('\\', '/')
   assert(path.startsWith('/'), 'a path is absolute')
   const names = path.split('/').filter((name) => name !== '' && name !== '.')
   assert(!names.includes('..'), 'a path is plain')

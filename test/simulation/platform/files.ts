@@ -1,4 +1,4 @@
-import { posix } from 'node:path'
+import { dirname } from 'node:path'
 import { assert } from '../../../src/base/index.ts'
 import { DirectoryLockedError, FileError } from '../../../src/platform/errors.ts'
 import type {
@@ -108,7 +108,7 @@ export class SimulatedFiles implements Files {
     process.checkAlive()
     this.#record('make directory', path)
     disk.checkFault('make directory', path)
-    if (disk.find(posix.dirname(path))?.kind !== 'directory') throw new FileError('make directory', path, 'ENOENT')
+    if (disk.find(dirname(path))?.kind !== 'directory') throw new FileError('make directory', path, 'ENOENT')
     disk.makeDirectory(path)
   }
 

@@ -104,11 +104,11 @@ export async function runSwarm(options: SwarmOptions) {
     // Without the cache, every read meets the files.
     ...(random.chance(0.5) && { logSettings: { tailCacheBytes: 0 } }),
     ...(tiering && { storeOf: (node, platform) => tiering.storeOf(node, platform) }),
-    moreWorkloads: (world, stack) => {
+    moreWorkloads: (world, undos) => {
       world.story.push(`features: ${features.join(',')}; faults: ${faults.join(',')}`)
       return [
         ...(has('mirror') ? [mirrorWorkload(world)] : []),
-        ...(has('upgrade') ? [upgradeWorkload(world, stack)] : []),
+        ...(has('upgrade') ? [upgradeWorkload(world, undos)] : []),
         ...(tiering ? [tiering.workload(world)] : []),
         ...(isLasting ? [liveness.workload(world)] : []),
       ]

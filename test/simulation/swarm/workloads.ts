@@ -66,11 +66,11 @@ async function copyTo(client: Client, topic: SimulatedTopic): Promise<void> {
  * The cluster is formed at an older `metadata.version`, and upgraded under load. The swarm's own faults wait for that,
  * because their remedies may need the new level.
  */
-export function upgradeWorkload(world: ClusterWorld, stack: DisposableStack): Workload {
+export function upgradeWorkload(world: ClusterWorld, undos: (() => void)[]): Workload {
   const { feature, latest } = metadataVersion
   const restore = () => void Object.assign(metadataVersion, { latest })
   Object.assign(metadataVersion, { latest: oldMetadataVersion })
-  stack.defer(restore)
+  undos.push(restore)
   return {
     async create(admin) {
       while (world.watch.newest?.features.has(feature) !== true) await admin.sleep(50)
