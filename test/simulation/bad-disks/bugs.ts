@@ -66,12 +66,14 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
 
   'a damaged replica is cut while it is in the ISR': {
     scenario: 'damageWhileRunning',
-    property: /^(acknowledged records are kept|a leader has all committed records)/,
+    property: 'no replica is cut in the ISR',
     install: () => {
       const restoreSources = replacing(BatchSources, 'of', { call: () => [] })
       const restoreHosted = replacing(ReplicaManager, 'hosted', {
         call: (hosted, [topic, partition]) => {
           const replica = hosted(topic, partition)
+          // Its report would take it out of the ISR before the cut.
+          if (replica?.partition?.hasFailed) return { ...replica, image: { ...replica.image, isr: [] } }
           if (replica?.failure === undefined) return replica
           const { image } = replica
           return { ...replica, image: { ...image, isr: [], leaderEpoch: image.leaderEpoch + 1 } }

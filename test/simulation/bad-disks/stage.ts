@@ -19,7 +19,13 @@ export class Stage extends Script {
     const minInSyncReplicas = random.pick([1, 2, 2])
     const controllerNames = random.pick(voterChoices)
     const createLogger: ScriptOptions['createLogger'] = (node, clock) =>
-      overhearing(options.createLogger?.(node, clock) ?? silentLogger, complaints)
+      overhearing(options.createLogger?.(node, clock) ?? silentLogger, (message, name) => {
+        complaints.push(message)
+        if (!message.startsWith('repairing a damaged replica')) return
+        const { isr } = stage.partitions.find(({ partition }) => String(name).endsWith(`-${partition}`))!
+        if (!isr.some((id) => `n${id}` === node)) return
+        world.history.fail(stage.violation('no replica is cut in the ISR', `${node} cuts ${name}`))
+      })
     const world = await assembleForScript({ ...options, controllerNames, createLogger }, [
       `min.insync.replicas=${minInSyncReplicas}`,
       `replica.high.watermark.checkpoint.interval.ms=${random.pick([100, 5000])}`,
@@ -27,7 +33,8 @@ export class Stage extends Script {
       'log.initial.task.delay.ms=50',
       `log.roll.ms=${random.pick([40, 1_000_000])}`,
     ])
-    return new Stage(world, random, minInSyncReplicas, complaints)
+    const stage: Stage = new Stage(world, random, minInSyncReplicas, complaints)
+    return stage
   }
 
   private constructor(world: ClusterWorld, random: Prng, minInSyncReplicas: number, complaints: readonly string[]) {
@@ -70,9 +77,9 @@ export class Stage extends Script {
   }
 }
 
-function overhearing(logger: Logger, complaints: string[]): Logger {
+function overhearing(logger: Logger, hear: (message: string, partition: unknown) => void): Logger {
   const noting = (level: 'warn' | 'error') => (fields: Parameters<Logger['warn']>[0], message: string) => {
-    complaints.push(message)
+    hear(message, fields.partition)
     logger[level](fields, message)
   }
   return {
@@ -80,6 +87,6 @@ function overhearing(logger: Logger, complaints: string[]): Logger {
     info: (fields, message) => logger.info(fields, message),
     warn: noting('warn'),
     error: noting('error'),
-    child: (fields) => overhearing(logger.child(fields), complaints),
+    child: (fields) => overhearing(logger.child(fields), hear),
   }
 }
