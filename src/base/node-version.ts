@@ -2,6 +2,7 @@
 export function nodeTooOldMessage(version: string): string {
   return (
     `Node 22.22 or newer is needed, and this is Node ${version}\n` +
-    'Upgrade Node, or give this project its own for npx and npm scripts: npm install --save-dev node@24'
+    'Upgrade Node, or give this project its own for npx and npm scripts: npm install --save-dev node@24\n' +
+    'That one runs a file with: npx node FILE'
   )
 }

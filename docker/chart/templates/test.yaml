@@ -4,7 +4,7 @@ metadata:
   name: {{ .Release.Name }}-test
   annotations:
     helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   restartPolicy: Never
   {{- include "rookery.pod" . | nindent 2 }}
