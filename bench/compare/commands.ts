@@ -153,6 +153,7 @@ export function applicationCommand(id: ApplicationId, directory: string, args: r
     java: [...java, '-Xmx256m', '-cp', applicationClassPath(directory), 'Application'],
     librdkafka: ['env', `PYTHONPATH=${librdkafkaFolder()}`, 'python3', source('librdkafka.py')],
     kafkajs: [process.execPath, source('kafkajs.ts')],
+    platformatic: [process.execPath, source('platformatic.ts')],
   }
   return [...programs[id], bootstrapServers, ...args]
 }

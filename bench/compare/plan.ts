@@ -49,7 +49,12 @@ export const setups = {
 } as const
 
 /** The clients that run beside the probe in the setup `applications`. */
-export const applications = { java: 'Java', librdkafka: 'librdkafka', kafkajs: 'kafkajs' } as const
+export const applications = {
+  java: 'Java',
+  librdkafka: 'librdkafka',
+  kafkajs: 'kafkajs',
+  platformatic: '@platformatic/kafka',
+} as const
 
 export type ApplicationId = keyof typeof applications
 

@@ -17,7 +17,7 @@ type Row = readonly string[]
 
 /** The rows of README's table. */
 const headlineSystems = ['rookery-raft', 'rookery-zookeeper', 'kafka-kraft']
-const headlineApplications: readonly ApplicationId[] = ['kafkajs', 'librdkafka']
+const headlineApplications: readonly ApplicationId[] = ['platformatic', 'librdkafka']
 
 /** The Markdown tables of a comparison, by name. A table without results is empty. */
 export function tablesOf(summary: Summary) {

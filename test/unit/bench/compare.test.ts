@@ -164,13 +164,13 @@ describe('the report', () => {
   test("gives README each client's own wait, not the probe's", () => {
     const applications = applicationIds.map((id, i) => ({
       id,
-      writeMs: [1500, 61_000, null][i]!,
+      writeMs: [1500, 61_000, 900, null][i]!,
       readMs: 1,
       errors: 0,
     }))
     const { headline } = tablesOf(summarize([{ ...attempt(1, 9000, { applications }), scenario: 'app-gone' }]))
     expect(headline.split('\n').slice(2)).toEqual([
-      '| kafkajs: Kafka 4.4, KRaft | >65 |',
+      '| @platformatic/kafka: Kafka 4.4, KRaft | >65 |',
       '| librdkafka: Kafka 4.4, KRaft | 61.0 |',
     ])
   })
