@@ -40,6 +40,8 @@ test('the next controller does not fence a restarted node for the end of its pre
   await restartAtNewAddress(cluster, restarted, 'nowhere')
   await cluster.simulation.runFor(1000)
   cluster.lines.length = 0
+  // The voter with the longest log succeeds.
+  cluster.slowDisk(restarted, 100)
   await cluster.stop(controller)
   await cluster.simulation.runFor(1000)
   expect(cluster.controller).toBe(next)
