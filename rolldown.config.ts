@@ -22,6 +22,7 @@ const layers = {
   codecs: 'src/protocol/compression.ts',
   protocol: 'src/protocol/index.ts',
   telemetry: 'src/telemetry/index.ts',
+  'kafka-client': 'src/network/kafka-client.ts',
   network: 'src/network/index.ts',
   config: 'src/config/index.ts',
   metadata: 'src/metadata/index.ts',
@@ -103,6 +104,8 @@ export default [
     platform: 'node',
     external,
     preserveEntrySignatures: 'allow-extension', // the groups require it
+    // A command that only calls brokers then loads no server.
+    treeshake: { moduleSideEffects: [{ test: /src[\\/]network[\\/]/, sideEffects: false }] },
     output: {
       dir: 'dist',
       codeSplitting: { includeDependenciesRecursively: false, groups: [{ name: layerOf, debugName: 'layers' }] },
