@@ -9,7 +9,7 @@ import { megabyte } from './machine.ts'
 import { type BenchOptions, chosenRows } from './options.ts'
 import { findKafka } from './peers/kafka.ts'
 import { Brokers } from './throughput/brokers.ts'
-import { columns } from './throughput/cells.ts'
+import { defaultModes } from './throughput/cells.ts'
 import { measureRow } from './throughput/measure.ts'
 import { Side } from './throughput/side.ts'
 import { originOf } from './throughput.ts'
@@ -91,7 +91,7 @@ async function startSides(
   for (const dataThreads of options.peer === undefined ? counts : [...counts, undefined]) {
     const name = dataThreads === undefined ? 'Kafka' : 'Rookery'
     const brokers = running.use(new Brokers({ ...common, dataThreads }))
-    sides.push(new Side(name, columns.defaults[name], await brokers.get(name, 1), brokers))
+    sides.push(new Side(name, defaultModes[name], await brokers.get(name, 1), brokers))
   }
   return sides
 }

@@ -61,7 +61,7 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
   const { name, runs, against, full: isFull, rows, profile: profileDirectory } = options
   const seconds = (standard: number) => options.seconds ?? standard
   const file = options.save === undefined ? undefined : resultsFile(options.save)
-  const parent = resolve(options.dir ?? tmpdir())
+  const parent = resolve(options.dir ?? (name === 'batches' ? (await import('./batches.ts')).ramDisk() : tmpdir()))
   await mkdir(parent, { recursive: true })
   const directory = await mkdtemp(join(parent, 'rookery-bench-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
@@ -79,6 +79,7 @@ async function run(options: BenchOptions, results: Results): Promise<void> {
       const { applications } = await import('./applications.ts')
       return await applications(options, directory, file, storedArguments())
     }
+    if (name === 'batches') return await (await import('./batches.ts')).batches(options, directory, results)
     if (against !== undefined && name === 'start') {
       const { startContender } = await import('./start.ts')
       return await compareBuilds({ against, directory, rounds: runs, results }, (checkout) =>

@@ -5,6 +5,7 @@ export const help = `npm run bench                              one workload, tw
 npm run bench -- applications [options]    Java's producers and a group, on one and three nodes: latency, cores, work for each record
 npm run bench -- throughput [options]      records per second under six loads; with --full, also readers, latency and real clients
 npm run bench -- throughput --rate         only its latency row
+npm run bench -- batches [options]         processor time for a batch on a RAM disk, beside the floor: judge a change by it
 npm run bench -- cores [options]           one broker with 1, 2, 4 and 8 data threads: rate, processor time, memory
 npm run bench -- acls [options]            the produce rate with 1,000 ACLs and without an authorizer
 npm run bench -- transactions [options]    transactions a second, and the cost of read_committed
@@ -34,14 +35,14 @@ npm run bench -- scrubber [options]        producers' p99 with and without the s
   --full             every row (throughput); 3 GB of load (start); four times the records (compaction)
   --rows TEXT        only rows with TEXT in their names (scale: 'partitions' or 'connections'; partitions: '1000', '10000' or '30000';
                      applications, throughput, cores, start, failover, copy: several texts with | between them, in any letter case)
-  --columns TEXT     only these of defaults, neither and both, with | between them (throughput)
+  --columns TEXT     only these of defaults, neither, both and floor, with | between them (throughput)
   --threads N        Rookery's data.threads (applications, throughput, tls); a list such as 1,2,4, to which 1 is added (cores)
   --load-processes N processes that generate the load (cores); one for every three cores when left out
-  --runs N           of each row (throughput, transactions: 1 when left out; applications, cores: 3; start: 5; failover: 20), or pairs with --against (20)
+  --runs N           of each row (throughput, transactions: 1 when left out; applications, cores: 3; batches, start: 5; failover: 20), or pairs with --against (20)
   --save NAME        store the figures in bench/results/NAME.json; needs 5 runs or more (most benchmarks)
                      and a machine that nothing else uses
   --resume           skip the cells that the file of --save has already (applications, throughput)
-  --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (throughput, failover, start);
+  --against DIR      run this checkout in turn with the one in DIR, or with a commit; exit code 1 if this one is slower (batches, throughput, failover, start);
                      measure that build too (applications, jobs)
   --peer-runs N      of each event with peers, whose runs take longer (failover); 3 when left out, 5 with --save
   --gigabytes N      the data to copy (copy), or the history (tiered); 1 when left out
@@ -93,6 +94,7 @@ const optionsOf = {
     'threads',
     'profile',
   ],
+  batches: ['runs', 'save', 'against', 'rows', 'seconds', 'profile'],
   cores: ['threads', 'load-processes', 'rows', 'runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   transactions: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
   queues: ['runs', 'save', 'seconds', 'warm-up', 'peer', 'kafka-jars', 'profile'],
@@ -228,6 +230,7 @@ export function parseOptions(args: readonly string[]): BenchOptions | 'help' {
         }
       : {}
   fewerRuns.applications = 3
+  fewerRuns.batches = 5
   if (compare) fewerRuns.failover = quick ? 1 : minStoredRuns
   return {
     name,

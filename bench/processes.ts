@@ -68,20 +68,25 @@ export function startRookery(
   settings: Readonly<Record<string, string>> = {},
 ): (directory: string, tls?: TlsListener) => Promise<ForkedBroker> {
   const execArgv = profileDirectory === undefined ? [] : ['--cpu-prof', '--cpu-prof-dir', profileDirectory]
-  return (directory, tls) =>
-    startFork(directory, execArgv, checkout, { listeners: clientListeners(0, tls), ...tls?.settings, ...settings })
+  return (directory, tls) => {
+    const overrides = { 'log.dirs': directory, listeners: clientListeners(0, tls), ...tls?.settings, ...settings }
+    return whenServing('Rookery', directory, forkBroker({ overrides }, execArgv, checkout))
+  }
 }
 
-async function startFork(
+/** See floor/sink.ts. */
+export function startFloor(directory: string): Promise<ForkedBroker> {
+  const forked = forkBroker({ overrides: { 'log.dirs': directory } }, [], ownCheckout, 'bench/floor/sink.ts')
+  return whenServing('Floor', directory, forked)
+}
+
+async function whenServing(
+  name: string,
   directory: string,
-  execArgv: string[],
-  checkout: string,
-  settings: Readonly<Record<string, string>>,
+  { child, serving, ended, begin, end }: ReturnType<typeof forkBroker>,
 ): Promise<ForkedBroker> {
-  const overrides = { 'log.dirs': directory, ...settings }
-  const { child, serving, ended, begin, end } = forkBroker({ overrides }, execArgv, checkout)
   return {
-    name: 'Rookery',
+    name,
     port: await serving,
     nodes: [{ pid: child.pid ?? 0, logDirectory: directory }],
     begin,
@@ -98,9 +103,14 @@ async function startFork(
 }
 
 /** A broker's process. `serving` has its port; it ends with this process. */
-export function forkBroker(settings: BrokerSettings, execArgv: string[], checkout = ownCheckout) {
+export function forkBroker(
+  settings: BrokerSettings,
+  execArgv: string[],
+  checkout = ownCheckout,
+  program = 'bench/broker.ts',
+) {
   const threads = poolThreadsFor(Number(settings.overrides['data.threads'] ?? 1))
-  const child = forkOf(join(checkout, 'bench/broker.ts'), execArgv, { UV_THREADPOOL_SIZE: String(threads) })
+  const child = forkOf(join(checkout, program), execArgv, { UV_THREADPOOL_SIZE: String(threads) })
   killedAtExit.add(child)
   const ended = new Promise<void>((resolve) => {
     child.once('exit', () => {

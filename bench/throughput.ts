@@ -13,7 +13,7 @@ import { cellText } from './throughput/tables.ts'
 /**
  * throughput: records per second under the loads of throughput/rows.ts. docs/internals/benchmarks.md has the method.
  *
- * A row has up to four sides: Rookery and Kafka, each with and without syncs. Each column compares two of them.
+ * A row has up to five sides: Rookery and Kafka, each with and without syncs, and the floor. Each column compares two of them.
  * The clients run in this process, so they stay compiled from run to run.
  *
  * Numbers: medians of the runs. MB/s counts record batches. Latency lasts from request to response, except in the latency
@@ -30,7 +30,7 @@ export async function throughput(
 ): Promise<void> {
   const stored = file === undefined ? [] : readCells(file)
   const choices = plan(options, options.resume ? stored : [])
-  const names: BrokerName[] = options.peer === undefined ? ['Rookery'] : ['Rookery', 'Kafka']
+  const names: BrokerName[] = options.peer === undefined ? ['Rookery', 'Floor'] : ['Rookery', 'Kafka', 'Floor']
   const origin = originOf(options, args)
   await using brokers = brokersFor(choices, directory, options)
   for (const [i, choice] of choices.entries()) {
@@ -69,9 +69,9 @@ export function originOf(options: BenchOptions, args: readonly string[]) {
 
 /** The cells to measure, without those in `stored`. Beside a peer, a cell of Rookery alone is measured again. */
 export function plan(options: BenchOptions, stored: readonly Cell[]): Choice[] {
-  const done = stored.filter(({ brokers }) => options.peer === undefined || brokers.Kafka !== undefined)
+  const done = stored.filter(({ brokers }) => options.peer === undefined || Object.keys(brokers).length > 1)
   // Without a peer, the column in which both sync repeats the first.
-  const wantedColumns = options.columns ?? (options.peer === undefined ? 'defaults|neither' : undefined)
+  const wantedColumns = options.columns ?? (options.peer === undefined ? 'defaults|neither|floor' : undefined)
   return chooseCells(options.rows, wantedColumns)
     .filter(({ row }) => options.rows !== undefined || row.isMain || options.full)
     .map(({ row, columns: chosen }) => ({
@@ -136,9 +136,8 @@ function brokersFor(choices: readonly Choice[], directory: string, options: Benc
 async function sidesOf(choice: Choice, names: readonly BrokerName[], brokers: Brokers): Promise<Side[]> {
   const sides: Side[] = []
   for (const name of names) {
-    const broker = await brokers.get(name, choice.row.nodeCount)
-    const modes = new Set(choice.columns.map((column) => columns[column][name]))
-    for (const mode of modes) sides.push(new Side(name, mode, broker, brokers))
+    const modes = new Set(choice.columns.flatMap((column) => columns[column][name] ?? []))
+    for (const mode of modes) sides.push(new Side(name, mode, await brokers.get(name, choice.row.nodeCount), brokers))
   }
   return sides
 }

@@ -9,7 +9,8 @@ export function meterThreads(pid: number): () => number[] {
   return () => [...threadSeconds(pid)].map(([id, seconds]) => seconds - (before.get(id) ?? 0))
 }
 
-function threadSeconds(pid: number): Map<string, number> {
+/** By thread id. The main thread's is the pid. */
+export function threadSeconds(pid: number): Map<string, number> {
   const seconds = new Map<string, number>()
   for (const id of readdirSync(`/proc/${pid}/task`)) {
     try {

@@ -6,7 +6,7 @@ import { freePorts } from '../../test/support/free-ports.ts'
 import { asBroker, startRookeryCluster } from '../cluster.ts'
 import type { LoadJob } from '../load.ts'
 import { startKafkaCluster } from '../peers/kafka-cluster.ts'
-import { type BrokerUnderTest, type StartBroker, startRookery } from '../processes.ts'
+import { type BrokerUnderTest, type StartBroker, startFloor, startRookery } from '../processes.ts'
 import type { BrokerName } from './cells.ts'
 
 export interface BrokersOptions {
@@ -81,6 +81,7 @@ export class Brokers implements AsyncDisposable {
   #starter(name: BrokerName, nodeCount: number): StartBroker {
     const { checkout, profileDirectory, kafkaJars, dataThreads } = this.#options
     if (name === 'Kafka') return asBroker(startKafkaCluster(kafkaJars(), nodeCount, sharedSettings))
+    if (name === 'Floor') return startFloor
     const overrides = { ...sharedSettings, ...(dataThreads !== undefined && { 'data.threads': String(dataThreads) }) }
     if (nodeCount === 1) return startRookery(profileDirectory, checkout, overrides)
     return asBroker(startRookeryCluster({ ...(checkout && { checkout }), profileDirectory, overrides }))

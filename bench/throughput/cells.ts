@@ -1,16 +1,20 @@
 import { readStoredList, writeResults } from '../results.ts'
 import type { SyncMode } from '../side-by-side.ts'
 
-export type BrokerName = 'Rookery' | 'Kafka'
+export type BrokerName = 'Rookery' | 'Kafka' | 'Floor'
 
-/** The sync mode of each broker in each column. The first column has the brokers' defaults. */
-export const columns = {
+export const defaultModes: Record<BrokerName, SyncMode> = { Rookery: 'sync', Kafka: 'no sync', Floor: 'sync' }
+
+export type ColumnName = 'defaults' | 'neither syncs' | 'both sync' | 'floor'
+
+/** Each column compares Rookery with one other broker, each in a sync mode. */
+export const columns: Record<ColumnName, Partial<Record<BrokerName, SyncMode>>> = {
   defaults: { Rookery: 'sync', Kafka: 'no sync' },
   'neither syncs': { Rookery: 'no sync', Kafka: 'no sync' },
   'both sync': { Rookery: 'sync', Kafka: 'sync' },
-} as const satisfies Record<string, Record<BrokerName, SyncMode>>
+  floor: { Rookery: 'sync', Floor: 'sync' },
+}
 
-export type ColumnName = keyof typeof columns
 export const columnNames = Object.keys(columns) as ColumnName[]
 
 /** One row in one column, as it is stored. The runs of its brokers were taken in turn. */

@@ -1,3 +1,4 @@
+import type { ProduceLoad } from '../load.ts'
 import { chosenRows } from '../options.ts'
 import { syncModes } from '../side-by-side.ts'
 import { type ColumnName, columnNames, columns } from './cells.ts'
@@ -26,6 +27,8 @@ export interface Row {
   readonly needs?: 'tls'
   /** All sides get half of the greatest rate of the slowest side. */
   readonly isAtHalfRate?: boolean
+  /** The load, if the floor can serve it. */
+  readonly floor?: { readonly partitions: number; readonly produce: ProduceLoad }
 }
 
 const pipelined = { acks: -1, connections: 4, inFlight: 5 }
@@ -38,16 +41,16 @@ const other = { isMain: false, nodeCount: 1, runSeconds: 1, shown: ['records/s']
 /** In a short run, a broker that does not sync only fills the page cache. */
 const main = { ...other, isMain: true, runSeconds: 20 }
 
+function withFloor(name: string, partitions: number, produce: ProduceLoad): Row {
+  return { ...main, name, workload: producing(partitions, produce), floor: { partitions, produce } }
+}
+
 /** The most important rows come first, so that an interrupted run has stored them. */
 export const rows: readonly Row[] = [
-  { ...main, name: 'keyed, 100 partitions', workload: producing(100, keyed) },
-  { ...main, name: 'keyed, 1,000 partitions', workload: producing(1000, keyed) },
-  {
-    ...main,
-    name: '100 B in 16 KiB batches',
-    workload: producing(16, { ...pipelined, recordBytes: 100, batchBytes: 16 * 1024 }),
-  },
-  { ...main, name: '1 KiB in 128 KiB batches', workload: producing(16, large) },
+  withFloor('keyed, 100 partitions', 100, keyed),
+  withFloor('keyed, 1,000 partitions', 1000, keyed),
+  withFloor('100 B in 16 KiB batches', 16, { ...pipelined, recordBytes: 100, batchBytes: 16 * 1024 }),
+  withFloor('1 KiB in 128 KiB batches', 16, large),
   {
     ...main,
     name: '1 KiB in 128 KiB batches over TLS',
@@ -98,7 +101,10 @@ export function chooseCells(wantedRows: string | undefined, wantedColumns: strin
     .map((row) => ({
       row,
       columns: columnNames.filter(
-        (name) => allowed.includes(name) && names.includes(`${row.name}, ${columns[name].Rookery}`),
+        (name) =>
+          allowed.includes(name) &&
+          (name !== 'floor' || row.floor !== undefined) &&
+          names.includes(`${row.name}, ${columns[name].Rookery}`),
       ),
     }))
     .filter((choice) => choice.columns.length > 0)

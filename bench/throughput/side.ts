@@ -9,7 +9,7 @@ import { createTopic } from '../processes.ts'
 import { accepted, connect } from '../requests.ts'
 import { flushMessages, type SyncMode } from '../side-by-side.ts'
 import type { Broker, Brokers } from './brokers.ts'
-import { type BrokerName, columns } from './cells.ts'
+import { type BrokerName, defaultModes } from './cells.ts'
 
 export interface Topic {
   /** Name, partition count and the leaders' ports. */
@@ -117,12 +117,17 @@ export class Side {
   /** Waits for the broker's background work and for the kernel's writeback, so that neither falls into the next run. */
   async settle(): Promise<void> {
     await this.trim()
+    await this.idle()
+    await run('sync', process.platform === 'linux' ? ['-f', this.broker.nodes[0]!.logDirectory] : [])
+  }
+
+  /** Waits for the broker's background work. */
+  async idle(): Promise<void> {
     for (const deadlineMs = performance.now() + maxIdleWaitMs; performance.now() < deadlineMs; ) {
       await this.broker.begin()
       await sleep(idleWindowMs)
       if ((await this.broker.end()).cpuSeconds < maxIdleCpuSeconds * this.broker.nodes.length) break
     }
-    await run('sync', process.platform === 'linux' ? ['-f', this.broker.nodes[0]!.logDirectory] : [])
   }
 
   async deleteTopics(): Promise<void> {
@@ -136,7 +141,7 @@ export class Side {
     const topic = `bench-${Side.#topicCount++}`
     const replicas = this.broker.nodes.length
     const configs = {
-      ...(this.mode !== columns.defaults[this.name] && { 'flush.messages': flushMessages[this.mode] }),
+      ...(this.mode !== defaultModes[this.name] && { 'flush.messages': flushMessages[this.mode] }),
       ...(replicas > 1 && { 'min.insync.replicas': '2' }),
     }
     const port = await createTopic(this.broker.port, topic, partitions, configs, replicas)

@@ -24,9 +24,9 @@ function cellsOf(shownRows: readonly Row[], cells: readonly Cell[]): Cell[] {
   return cells.filter((cell) => shownRows.some(({ name }) => name === cell.row))
 }
 
-/** The ratio of the medians, then Rookery's and Kafka's median. */
+/** The ratio of the medians, then Rookery's median and the other broker's. */
 export function cellText(cell: Cell, name: string): string {
-  const [own, peer] = [median(cell, 'Rookery', name), median(cell, 'Kafka', name)]
+  const [own, peer] = [median(cell, 'Rookery', name), median(cell, peerOf(cell), name)]
   return Number.isNaN(peer) ? count(own) : `**${ratioText(cell, name)}** (${count(own)} / ${count(peer)})`
 }
 
@@ -34,7 +34,11 @@ function ratioText(cell: Cell, name: string): string {
   const isCold = Object.values(cell.brokers).some(({ isWarm }) => !isWarm)
   const isShort = cell.runSeconds < (rows.find((row) => row.name === cell.row)?.runSeconds ?? 0)
   const marks = `${isCold ? ' †' : ''}${isShort ? ' ‡' : ''}`
-  return figure(median(cell, 'Rookery', name) / median(cell, 'Kafka', name)) + marks
+  return figure(median(cell, 'Rookery', name) / median(cell, peerOf(cell), name)) + marks
+}
+
+function peerOf({ column }: Cell): BrokerName {
+  return column === 'floor' ? 'Floor' : 'Kafka'
 }
 
 function median(cell: Cell, broker: BrokerName, name: string): number {
