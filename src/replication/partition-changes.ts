@@ -48,6 +48,9 @@ export interface PartitionWatcher {
   onLogStartMoved?(): void
 }
 
+/** Always empty. Shared, so that an append to a partition without readers touches less memory. */
+const noWatchers = { stable: [], committed: [], appended: [] }
+
 /**
  * The feed of a partition's changes of offsets, role or ISR. Between two changes a read has the same result. Each event
  * has one method, which decides who hears of it: push subscriptions, idle fetch sessions, and readers that wait.
@@ -59,7 +62,7 @@ export class PartitionChanges implements ChangeSource {
   /** Each is told once. So a session that its client has left costs nothing after one change. */
   readonly #watches: ChangeWatch[] = []
   /** Arrays, because a long poll joins and leaves all its partitions. */
-  readonly #watchers: Record<ReadLimit, PartitionWatcher[]> = { stable: [], committed: [], appended: [] }
+  #watchers: Record<ReadLimit, PartitionWatcher[]> = noWatchers
 
   add(watch: ChangeWatch): void {
     this.#watches.push(watch)
@@ -78,6 +81,7 @@ export class PartitionChanges implements ChangeSource {
   }
 
   watch(limit: ReadLimit, watcher: PartitionWatcher): void {
+    if (this.#watchers === noWatchers) this.#watchers = { stable: [], committed: [], appended: [] }
     this.#watchers[limit].push(watcher)
   }
 
