@@ -12,7 +12,7 @@ const fewLogs = 32
 /** Without a sync, a commit saves work only if it replaces at least this many writes. */
 const minLogsPerUnsyncedCommit = 4
 /** A log writes at once when this much is behind: a larger write is no cheaper for each byte. */
-const maxBehindBytes = 256 * 1024
+const maxBehindBytes = 1024 * 1024
 /** A shorter write costs the event loop less than handing it to the thread pool. */
 const maxBlockingWriteBytes = 64 * 1024
 
@@ -154,8 +154,10 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
   /** An entry writes its bytes a second time, which pays only for small ones. */
   #isCheaperDirectly(sizeBytes: number, needsSync: boolean, logCount: number): boolean {
     const { directSyncBytes, directWriteBytes } = this.#environment.journalLimits
-    if (needsSync) return sizeBytes >= (logCount <= fewLogs ? directSyncBytes : 8 * directSyncBytes)
-    return sizeBytes >= directWriteBytes || logCount < minLogsPerUnsyncedCommit
+    if (!needsSync) return sizeBytes >= directWriteBytes || logCount < minLogsPerUnsyncedCommit
+    if (logCount > fewLogs) return sizeBytes >= 8 * directSyncBytes
+    // A sync must first write all that is behind. Appends pile up meanwhile, and would choose the next sync.
+    return sizeBytes >= (this.#store.active.log.behindBytes > 0 ? 4 : 1) * directSyncBytes
   }
 
   #storeDirectly(): void {

@@ -6,7 +6,7 @@ export interface JournalLimits {
   readonly maxFileBytes: number
   /** The journal is used only while the disk has this much free space, so that the bytes behind always fit. */
   readonly minFreeBytes: number
-  /** From this many new bytes on, a log syncs its own segment if few logs wait. From eight times as many it always does. */
+  /** From this many new bytes on, a log may sync its own segment. From eight times as many it always does. */
   readonly directSyncBytes: number
   /** The same for a log that needs no sync, and so writes its own segment. */
   readonly directWriteBytes: number
