@@ -14,6 +14,9 @@ const unknown = { leaderEpoch: -1 as LeaderEpoch, endOffset: -1 } as const
  */
 export class EpochCache {
   #entries: EpochEntry[] = []
+  /** Copies of the last entry, which every append needs. */
+  #latestEpoch = -1 as LeaderEpoch
+  #latestStartOffset: Offset = -1
 
   get entries(): readonly EpochEntry[] {
     return this.#entries
@@ -21,12 +24,23 @@ export class EpochCache {
 
   /** -1: there is none. */
   get latestEpoch(): LeaderEpoch {
-    return this.#entries.at(-1)?.epoch ?? (-1 as LeaderEpoch)
+    return this.#latestEpoch
+  }
+
+  /** -1: there is no epoch. */
+  get latestStartOffset(): Offset {
+    return this.#latestStartOffset
+  }
+
+  #noteChanged(): void {
+    const last = this.#entries.at(-1)
+    this.#latestEpoch = last?.epoch ?? (-1 as LeaderEpoch)
+    this.#latestStartOffset = last?.startOffset ?? -1
   }
 
   /** Loads a checkpoint's entries, except those that are out of order. */
   load(entries: readonly EpochEntry[]): void {
-    this.#entries = []
+    this.clear()
     for (const entry of entries) this.assign(entry.epoch, entry.startOffset)
   }
 
@@ -36,6 +50,7 @@ export class EpochCache {
     if (last?.epoch === epoch && last.startOffset <= startOffset) return false
     const kept = this.#entries.findLastIndex((entry) => entry.epoch < epoch && entry.startOffset < startOffset)
     this.#entries.splice(kept + 1, Number.POSITIVE_INFINITY, { epoch, startOffset })
+    this.#noteChanged()
     return true
   }
 
@@ -60,6 +75,7 @@ export class EpochCache {
   truncateFromEnd(endOffset: Offset): boolean {
     const before = this.#entries.length
     this.#entries = this.#entries.filter((entry) => entry.startOffset < endOffset)
+    this.#noteChanged()
     return this.#entries.length !== before
   }
 
@@ -70,10 +86,12 @@ export class EpochCache {
     const kept = this.#entries[floor]!
     if (floor === 0 && kept.startOffset === startOffset) return false
     this.#entries.splice(0, floor + 1, { epoch: kept.epoch, startOffset })
+    this.#noteChanged()
     return true
   }
 
   clear(): void {
     this.#entries = []
+    this.#noteChanged()
   }
 }

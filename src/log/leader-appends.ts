@@ -6,7 +6,9 @@ import { checkAppendRules } from './append-rules.ts'
 import { type Validation, validateBatch } from './batch-validator.ts'
 import { prepareCopiedBatches, refusalOfProducer } from './copied-batches.ts'
 import type { LogEnvironment } from './environment.ts'
+import type { LogHealth } from './log-health.ts'
 import type { LogState } from './log-state.ts'
+import type { LogWriter } from './log-writer.ts'
 import type { SegmentStore } from './segments/segment-store.ts'
 import type { AppendOptions, AppendResult, PartitionLog, Refused } from './types.ts'
 
@@ -18,28 +20,34 @@ interface LeaderAppendsOptions {
   readonly state: LogState
   readonly store: SegmentStore
   readonly queue: AppendQueue
-  /** Throws unless the log takes appends. */
-  requireOnline(): void
-  /** Writes an accepted and stamped batch, which fills the view's buffer. */
-  write(view: BatchView): void
-  /** Writes checked batches that have their offsets. */
-  writeAll(batches: Buffer): void
+  readonly health: LogHealth
+  readonly writer: LogWriter
 }
 
 /** Decides which batches a leader appends, and in which order. Producer checks and the write share one turn. */
 export class LeaderAppends {
-  readonly #options: LeaderAppendsOptions
+  readonly #environment: LogEnvironment
+  readonly #state: LogState
+  readonly #store: SegmentStore
+  readonly #queue: AppendQueue
+  readonly #health: LogHealth
+  readonly #writer: LogWriter
   readonly #log: LeaderAppendsOptions['log']
 
   constructor(options: LeaderAppendsOptions) {
-    this.#options = options
+    this.#environment = options.environment
+    this.#state = options.state
+    this.#store = options.store
+    this.#queue = options.queue
+    this.#health = options.health
+    this.#writer = options.writer
     this.#log = options.log
   }
 
   /** See `PartitionLog.appendAsLeader`. */
   append(records: Buffer, options: AppendOptions): AppendResult | Promise<AppendResult> {
-    this.#options.requireOnline()
-    const { queue } = this.#options
+    this.#health.requireOnline()
+    const queue = this.#queue
     if (options.mirrorSource !== undefined) return queue.push(this.#appendCopiedInTurn(records, options))
     // A coordinator replays its batch in the same turn, so it skips the queue.
     if (!queue.isEmpty && options.origin === 'client') return queue.push(this.#appendInTurn(records, options))
@@ -52,20 +60,20 @@ export class LeaderAppends {
   // The slow paths have methods of their own: V8 would allocate the context of a closure for every batch.
 
   async #appendInTurn(records: Buffer, options: AppendOptions): Promise<AppendResult> {
-    await this.#options.queue.drained()
+    await this.#queue.drained()
     return await this.#appendWhenValidated(this.#validate(records, options), options)
   }
 
   async #appendCopiedInTurn(records: Buffer, options: AppendOptions): Promise<AppendResult> {
-    const { queue, environment, store } = this.#options
-    await queue.drained()
+    const { handles } = this.#environment
+    await this.#queue.drained()
     const append = () => this.#appendCopied(records, options)
-    return await (environment.handles.hasRoom || store.isActiveOpen ? append() : environment.handles.whenRoom(append))
+    return await (handles.hasRoom || this.#store.isActiveOpen ? append() : handles.whenRoom(append))
   }
 
   /** Without batches it appends nothing, and the caller waits for the records that are there. */
   #appendCopied(records: Buffer, options: AppendOptions): AppendResult {
-    this.#options.requireOnline()
+    this.#health.requireOnline()
     const { topic, config, logEndOffset: baseOffset } = this.#log
     if (config.mirror?.writer !== options.mirrorSource) {
       const message = `Topic ${topic} takes no copies from ${options.mirrorSource}: see its mirror.source and mirror.state`
@@ -79,7 +87,7 @@ export class LeaderAppends {
       this.#endRefusal(options) ??
       prepareCopiedBatches(records, baseOffset, options.leaderEpoch)
     if (refused !== undefined) return refused
-    this.#options.writeAll(records)
+    this.#writer.appendChecked(records, records.length)
     return this.#resultUpToEnd(baseOffset)
   }
 
@@ -112,18 +120,17 @@ export class LeaderAppends {
   }
 
   #appendWhenRoom(validation: Validation, options: AppendOptions): AppendResult | Promise<AppendResult> {
-    return this.#options.environment.handles.whenRoom(() => this.#appendValidated(validation, options))
+    return this.#environment.handles.whenRoom(() => this.#appendValidated(validation, options))
   }
 
   /** A client's append waits while the node has too many open files. A coordinator's uses the reserve. */
   #appendWithRoom(validation: Validation, options: AppendOptions): AppendResult | Promise<AppendResult> {
-    const { environment, store } = this.#options
-    const mustWait = !environment.handles.hasRoom && !store.isActiveOpen && options.origin === 'client'
+    const mustWait = !this.#environment.handles.hasRoom && !this.#store.isActiveOpen && options.origin === 'client'
     return mustWait ? this.#appendWhenRoom(validation, options) : this.#appendValidated(validation, options)
   }
 
   #validate(records: Buffer, options: AppendOptions): Validation | Promise<Validation> {
-    const { environment } = this.#options
+    const environment = this.#environment
     const { clock, offload } = environment.platform
     const { config } = this.#log
     const validation = validateBatch(records, options, config, clock.now(), offload)
@@ -132,7 +139,7 @@ export class LeaderAppends {
   }
 
   #appendValidated(validation: Validation, options: AppendOptions): AppendResult {
-    this.#options.requireOnline()
+    this.#health.requireOnline()
     if (!(validation instanceof BatchView)) return validation
     const view = validation
     const fenced = this.#epochRefusal(options)
@@ -144,7 +151,7 @@ export class LeaderAppends {
     }
     const logAppendTimeMs = this.#log.config.timestampType === 'LogAppendTime' ? view.maxTimestamp : -1
     if (view.producerId >= 0) {
-      const verdict = this.#options.state.producers.check(view, options)
+      const verdict = this.#state.producers.check(view, options)
       if (verdict.kind === 'duplicate') {
         const { baseOffset, lastOffset, timestamp } = verdict
         const logStartOffset = this.#log.logStartOffset
@@ -157,7 +164,7 @@ export class LeaderAppends {
     if (moved !== undefined) return moved
     view.stampBaseOffset(baseOffset)
     view.stampLeaderEpoch(options.leaderEpoch)
-    this.#options.write(view)
+    this.#writer.appendOne(view)
     const logStartOffset = this.#log.logStartOffset
     return { ok: true, baseOffset, lastOffset: view.lastOffset, logAppendTimeMs, logStartOffset, duplicate: false }
   }

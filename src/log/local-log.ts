@@ -146,9 +146,8 @@ export class LocalLog implements PartitionLog {
       state: this.#logState,
       store: this.#store,
       queue: this.#appendQueue,
-      requireOnline: () => this.#health.requireOnline(),
-      write: (view) => this.#writer.appendOne(view),
-      writeAll: (batches) => this.#writer.appendChecked(batches, batches.length),
+      health: this.#health,
+      writer: this.#writer,
     })
     this.usedTiering = loaded.tiering && this.#newTiering(loaded.tiering)
   }

@@ -31,8 +31,7 @@ export class LogState {
   note(view: BatchView, segment: Segment, endOffset: Offset): void {
     const epoch = view.leaderEpoch as LeaderEpoch
     if (epoch > this.epochs.latestEpoch) this.epochs.assign(epoch, view.baseOffset)
-    const epochStart = this.epochs.entries.at(-1)?.startOffset
-    if (epochStart !== undefined && epochStart >= endOffset) this.markEpochsUnstored()
+    if (this.epochs.latestStartOffset >= endOffset) this.markEpochsUnstored()
     const aborted = this.#producers.replay(view)
     if (aborted !== undefined) segment.aborted.append(aborted)
     if (view.isControl) this.lastMarkerOffset = view.lastOffset

@@ -33,30 +33,42 @@ interface LogWriterParts {
 export class LogWriter {
   /** LEO; exclusive. A truncation sets it. */
   endOffset: Offset
-  readonly #parts: LogWriterParts
+  // Fields of its own: each object on the way of an append is a likely cache miss.
+  readonly #environment: LogEnvironment
+  readonly #store: SegmentStore
+  readonly #state: LogState
+  readonly #tail: LogTail
+  readonly #flusher: Flusher
+  readonly #journaled: JournaledLog
+  readonly #health: LogHealth
   readonly #rollPolicy: RollPolicy
   #config: TopicConfig
 
   constructor(parts: LogWriterParts, config: TopicConfig, endOffset: Offset) {
-    this.#parts = parts
+    this.#environment = parts.environment
+    this.#store = parts.store
+    this.#state = parts.state
+    this.#tail = parts.tail
+    this.#flusher = parts.flusher
+    this.#journaled = parts.journaled
+    this.#health = parts.health
     this.#config = config
     this.endOffset = endOffset
     this.#rollPolicy = new RollPolicy(parts.environment.platform, config)
   }
 
   updateConfig(config: TopicConfig): void {
-    const { flusher, health } = this.#parts
     const stopsSyncing = this.#config.flushMessages === 1 && config.flushMessages !== 1
     this.#config = config
     this.#rollPolicy.reset(config)
-    if (flusher.flushedOffset >= this.endOffset || !health.isOnline) return
-    if (stopsSyncing) flusher.announce()
+    if (this.#flusher.flushedOffset >= this.endOffset || !this.#health.isOnline) return
+    if (stopsSyncing) this.#flusher.announce()
     this.#storeWhenDue()
   }
 
   /** Appends a stamped batch, which fills the view's buffer. */
   appendOne(view: BatchView): void {
-    if (this.#rollPolicy.isDue(this.#parts.store, view, 0)) this.#rollOrFail(view)
+    if (this.#rollPolicy.isDue(this.#store, view, 0)) this.#rollOrFail(view)
     this.#append(view, view.buffer, false)
     this.#storeWhenDue()
   }
@@ -73,7 +85,7 @@ export class LogWriter {
     let at = 0
     while (at < end) {
       view.moveTo(records, at)
-      if (this.#rollPolicy.isDue(this.#parts.store, view, at - start)) {
+      if (this.#rollPolicy.isDue(this.#store, view, at - start)) {
         this.#appendMany(records, start, at)
         this.#rollOrFail(view)
         start = at
@@ -87,50 +99,54 @@ export class LogWriter {
   /** Without the journal, consecutive batches of one segment are one write. */
   #appendMany(records: Buffer, start: number, end: number): void {
     if (start === end) return
-    const isWritten = !this.#parts.journaled.mayWriteBehind
+    const isWritten = !this.#journaled.mayWriteBehind
     if (isWritten) this.#write(records.subarray(start, end))
     const view = new BatchView(records)
     for (let at = start; at < end; at += view.sizeBytes) this.#append(view.moveTo(records, at), view.bytes, isWritten)
   }
 
   #append(view: BatchView, batch: Buffer, isWritten: boolean): void {
-    const { store, state, tail, flusher, journaled, environment } = this.#parts
     const { baseOffset, lastOffset } = view
     // If the write fails, the cached copy lies beyond the LEO, where no read looks. The next append drops it.
     const isLarge = batch.length >= largeBatchBytes
-    if (isLarge) tail.appendIfRead(batch, baseOffset, lastOffset + 1)
-    const cached = isLarge ? undefined : tail.append(batch, baseOffset, lastOffset + 1)
-    const isBehind = !isWritten && cached !== undefined && journaled.mayWriteBehind
+    if (isLarge) this.#tail.appendIfRead(batch, baseOffset, lastOffset + 1)
+    const cached = isLarge ? undefined : this.#tail.append(batch, baseOffset, lastOffset + 1)
+    const isBehind = !isWritten && cached !== undefined && this.#journaled.mayWriteBehind
     if (isBehind) {
       try {
-        store.appendBehind(cached.arena, cached.end - batch.length, cached.end, this.endOffset, journaled.staysClosed)
+        this.#store.appendBehind(
+          cached.arena,
+          cached.end - batch.length,
+          cached.end,
+          this.endOffset,
+          this.#journaled.staysClosed,
+        )
       } catch (error) {
-        throw this.#parts.health.failUnlessOutOfFiles(error)
+        throw this.#health.failUnlessOutOfFiles(error)
       }
-      journaled.noteBehind()
+      this.#journaled.noteBehind()
     } else if (!isWritten) {
       this.#write(batch)
     }
-    store.noteAppended(view, this.#config)
-    state.note(view, store.active, this.endOffset)
+    this.#store.noteAppended(view, this.#config)
+    this.#state.note(view, this.#store.active, this.endOffset)
     this.endOffset = lastOffset + 1
-    flusher.noteAppended(lastOffset - baseOffset + 1, this.endOffset, !isBehind)
-    environment.probe.appendedBytes.value += batch.length
+    this.#flusher.noteAppended(lastOffset - baseOffset + 1, this.endOffset, !isBehind)
+    this.#environment.probe.appendedBytes.value += batch.length
   }
 
   #write(batches: Buffer): void {
     try {
-      this.#parts.store.write(batches, this.endOffset)
+      this.#store.write(batches, this.endOffset)
     } catch (error) {
-      throw this.#parts.health.failUnlessOutOfFiles(error)
+      throw this.#health.failUnlessOutOfFiles(error)
     }
   }
 
   #storeWhenDue(): void {
-    const { flusher, journaled } = this.#parts
     const { flushMessages, flushMs } = this.#config
-    journaled.store()
-    if (flushMessages !== 1) flusher.requestWhenDue(flushMessages, flushMs)
+    this.#journaled.store()
+    if (flushMessages !== 1) this.#flusher.requestWhenDue(flushMessages, flushMs)
   }
 
   #rollOrFail(next: BatchView): void {
@@ -139,18 +155,17 @@ export class LogWriter {
     try {
       this.roll(isFar ? next.baseOffset : this.endOffset)
     } catch (error) {
-      throw this.#parts.health.failUnlessOutOfFiles(error)
+      throw this.#health.failUnlessOutOfFiles(error)
     }
   }
 
   /** Closes the active segment and begins the next. The next sync makes the change durable. */
   roll(baseOffset: Offset): void {
-    const { store, state, flusher } = this.#parts
     // The first segment marks the log start, even if it stays empty.
-    if (!store.hasFiles) store.roll(this.endOffset, state.snapshot())
-    if (store.active.baseOffset === baseOffset) return
-    store.roll(baseOffset, state.snapshot())
+    if (!this.#store.hasFiles) this.#store.roll(this.endOffset, this.#state.snapshot())
+    if (this.#store.active.baseOffset === baseOffset) return
+    this.#store.roll(baseOffset, this.#state.snapshot())
     this.#rollPolicy.reset(this.#config)
-    flusher.request()
+    this.#flusher.request()
   }
 }

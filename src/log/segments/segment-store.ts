@@ -29,7 +29,9 @@ export class SegmentStore {
   #host: LogHost
   readonly #topicId: Uuid
   readonly #onSyncWanted: () => void
-  #segments: Segment[]
+  readonly #segments: Segment[]
+  /** The last of `#segments`. Appends don't touch the array. */
+  #active: Segment | undefined
   #hasFiles: boolean
   #hasFolder: boolean
   #sizeBytes = 0
@@ -61,8 +63,8 @@ export class SegmentStore {
     this.#segments = options.segments
     this.#hasFiles = options.segments.length > 0
     this.#hasFolder = this.#hasFiles
-    const active = options.segments.at(-1)
-    if (active !== undefined) active.log.onSyncWanted = this.#onSyncWanted
+    this.#active = options.segments.at(-1)
+    if (this.#active !== undefined) this.#active.log.onSyncWanted = this.#onSyncWanted
     this.#snapshotOffset = options.snapshotOffset
     for (const segment of options.segments) this.#sizeBytes += segment.sizeBytes
   }
@@ -78,7 +80,7 @@ export class SegmentStore {
 
   /** The segment that takes appends. */
   get active(): Segment {
-    const active = this.#segments[this.#segments.length - 1]
+    const active = this.#active
     assert(active !== undefined, 'a log with files has a segment')
     return active
   }
@@ -95,7 +97,7 @@ export class SegmentStore {
 
   /** An append opens no file. */
   get isActiveOpen(): boolean {
-    return this.#segments.at(-1)?.log.isOpen === true
+    return this.#active?.log.isOpen === true
   }
 
   get sizeBytes(): number {
@@ -133,7 +135,7 @@ export class SegmentStore {
 
   /** Marks the indexes of `segment` as recently used, so that the cache keeps them longer. */
   touchIndexes(segment: Segment): void {
-    if (segment === this.#segments.at(-1) || !this.#segments.includes(segment)) return
+    if (segment === this.#active || !this.#segments.includes(segment)) return
     if (this.#rolled.some((rolled) => rolled.segment === segment)) return
     this.#environment.indexCache.touchIfLoaded(segment)
   }
@@ -173,10 +175,15 @@ export class SegmentStore {
     const metadata = handles.file(join(this.directory, partitionMetadataFile))
     metadata.writeSync([partitionMetadataText(this.#topicId)], 0)
     this.#newFiles.push(metadata)
-    this.#segments = [segment]
+    this.#activate(segment)
     this.#changedNames++
     this.#hasFiles = true
     this.#mustSyncParent = true
+  }
+
+  #activate(segment: Segment): void {
+    this.#segments.push(segment)
+    this.#active = segment
   }
 
   #createSegment(baseOffset: Offset): Segment {
@@ -203,7 +210,7 @@ export class SegmentStore {
     const next = this.#createSegment(baseOffset)
     old.noteLargestTimestamp()
     this.#rolled.push({ segment: old, snapshotOffset: baseOffset, snapshot })
-    this.#segments.push(next)
+    this.#activate(next)
     this.#changedNames++
   }
 
@@ -214,7 +221,7 @@ export class SegmentStore {
    * stored, too, when there are some.
    */
   async sync(epochs: readonly EpochEntry[] | undefined): Promise<void> {
-    const active = this.#segments.at(-1)
+    const active = this.#active
     if (active === undefined) return
     const { files } = this.#environment.platform
     const rolled = this.#rolled
@@ -355,7 +362,7 @@ export class SegmentStore {
       this.#createFiles(offset)
       return
     }
-    this.#segments.push(this.#createSegment(offset))
+    this.#activate(this.#createSegment(offset))
     this.#changedNames++
   }
 
@@ -368,6 +375,7 @@ export class SegmentStore {
 
   async #removeLast(): Promise<void> {
     const segment = this.#segments.pop()
+    this.#active = this.#segments.at(-1)
     assert(segment !== undefined, 'there is a segment to remove')
     this.#sizeBytes -= segment.sizeBytes
     this.#environment.indexCache.forget(segment)

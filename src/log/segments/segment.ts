@@ -78,8 +78,11 @@ export class Segment {
   /** The index files match the indexes in memory. */
   #areIndexesStored: boolean = false
   #bytesSinceEntry = 0
-  /** Largest timestamp, with the last offset of its batch; undefined when it isn't known yet. */
-  #largest: TimeIndexEntry | undefined
+  /** The `segment.index.bytes` under which the indexes were found to have room; 0 after they have changed. */
+  #roomyIndexBytes = 0
+  /** The fields of `#largest`. Most appends change them, and an object for each would reach the old generation. */
+  #largestTimestamp = Number.NaN
+  #largestOffset: Offset = 0
   /** `#largest` may come from the time index, which has no checksum. */
   #isLargestUnconfirmed = false
   /** Timestamp of the first batch, from which the segment's age counts; undefined when it isn't known yet. */
@@ -112,6 +115,18 @@ export class Segment {
     return new Segment({ files, directory, baseOffset, endOffset: baseOffset, sizeBytes: 0, createdMs, indexes })
   }
 
+  /** Largest timestamp, with the last offset of its batch; undefined when it isn't known yet. */
+  get #largest(): TimeIndexEntry | undefined {
+    return Number.isNaN(this.#largestTimestamp)
+      ? undefined
+      : { timestamp: this.#largestTimestamp, offset: this.#largestOffset }
+  }
+
+  set #largest(entry: TimeIndexEntry | undefined) {
+    this.#largestTimestamp = entry?.timestamp ?? Number.NaN
+    this.#largestOffset = entry?.offset ?? 0
+  }
+
   get directory(): string {
     return this.#directory
   }
@@ -135,7 +150,11 @@ export class Segment {
   isFullFor(sizeBytes: number, pendingBytes: number, segmentBytes: number, limits: SegmentLimits): boolean {
     const usedBytes = this.sizeBytes + pendingBytes
     if (usedBytes === 0) return false
-    return usedBytes + sizeBytes > segmentBytes || areFull(this.#requireIndexes(), limits.segmentIndexBytes)
+    if (usedBytes + sizeBytes > segmentBytes) return true
+    if (this.#roomyIndexBytes === limits.segmentIndexBytes) return false
+    if (areFull(this.#requireIndexes(), limits.segmentIndexBytes)) return true
+    this.#roomyIndexBytes = limits.segmentIndexBytes
+    return false
   }
 
   /** Age in milliseconds by which `segment.ms` is measured: by timestamps when there are any, else by the clock. */
@@ -146,16 +165,18 @@ export class Segment {
 
   /** Notes the batch at `position` in the indexes: it was just appended, or is found there when they are rebuilt. */
   noteBatch(view: BatchView, position: number, limits: SegmentLimits): void {
-    const { offsets, times } = this.#requireIndexes()
     const { lastOffset, sizeBytes } = view
     const maxTimestamp = largestTimestampOf(view)
     if (position === 0) this.#firstTimestamp = maxTimestamp
-    if (this.#largest === undefined || maxTimestamp > this.#largest.timestamp) {
-      this.#largest = { timestamp: maxTimestamp, offset: lastOffset }
+    if (Number.isNaN(this.#largestTimestamp) || maxTimestamp > this.#largestTimestamp) {
+      this.#largestTimestamp = maxTimestamp
+      this.#largestOffset = lastOffset
     }
     if (this.#bytesSinceEntry > limits.indexIntervalBytes) {
+      const { offsets, times } = this.#requireIndexes()
       offsets.append(lastOffset, position)
-      times.maybeAppend(this.#largest.timestamp, this.#largest.offset)
+      times.maybeAppend(this.#largestTimestamp, this.#largestOffset)
+      this.#roomyIndexBytes = 0
       this.#bytesSinceEntry = 0
     }
     this.#bytesSinceEntry += sizeBytes
@@ -170,6 +191,7 @@ export class Segment {
     const { count } = times
     if (largest !== undefined && this.sizeBytes > 0) times.maybeAppend(largest.timestamp, largest.offset)
     if (times.count > count) this.#areIndexesStored = false
+    this.#roomyIndexBytes = 0
   }
 
   /** Writes and syncs both index files, but not their directory. Returns false if they were current already. */
@@ -478,6 +500,7 @@ export class Segment {
     this.endOffset = endOffset
     this.#largest = largest
     this.#isLargestUnconfirmed = true
+    this.#roomyIndexBytes = 0
     this.#bytesSinceEntry = this.sizeBytes - this.#requireIndexes().offsets.lastPosition
   }
 
