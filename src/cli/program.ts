@@ -63,7 +63,7 @@ export async function run(args: readonly string[]): Promise<void> {
   // Some environments unset an inherited variable by emptying it.
   if (process.env.KAFKA_BOOTSTRAP_SERVERS === '') delete process.env.KAFKA_BOOTSTRAP_SERVERS
   try {
-    await createProgram().parseAsync([...args], { from: 'user' })
+    await createProgram(args[0]).parseAsync([...args], { from: 'user' })
   } catch (error) {
     // Commander has already printed its message. Help and version are not errors.
     if (error instanceof CommanderError) {
@@ -82,14 +82,21 @@ export async function run(args: readonly string[]): Promise<void> {
   }
 }
 
-/** Parses and runs one command line; throws `CommanderError` instead of leaving the process. */
-export function createProgram(): Command {
+/** Parses and runs one command line; throws `CommanderError` instead of leaving the process. `first` is its first word. */
+export function createProgram(first?: string): Command {
   const program = new Command('rookery')
     .description('A Kafka-compatible event streaming broker, and commands for any Kafka cluster')
     .version(version(), '-V, --version')
     .exitOverride()
     .showHelpAfterError('(use --help for usage)')
   addStart(program, version())
+  // Declaring them takes a twentieth of a node's start.
+  if (first !== 'start') addOtherCommands(program)
+  addHelp(program)
+  return program
+}
+
+function addOtherCommands(program: Command): void {
   addHealth(program)
   addTopics(program)
   addProduce(program)
@@ -115,8 +122,6 @@ export function createProgram(): Command {
   addLog(program)
   addProfiles(program)
   addCompletion(program)
-  addHelp(program)
-  return program
 }
 
 function version(): string {

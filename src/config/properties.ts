@@ -9,6 +9,7 @@ export interface Property {
 
 /** Parses the syntax of java.util.Properties. Throws only for a `\u` without four hexadecimal digits. */
 export function parseProperties(text: string): Property[] {
+  if (text === '') return []
   // Loaded late, because most starts read no file.
   const { Properties, PropertiesNodeType } = createRequire(import.meta.url)('properties-file/parser') as typeof Parser
   return new Properties(text).nodes.flatMap((node) =>

@@ -17,11 +17,14 @@ interface RunOptions extends Pick<NodeOptions, 'config' | 'logger' | 'topics' | 
   onServing(node: RunningNode, http: HttpListener | undefined, threadCount: number): void
 }
 
+const quickStartMs = 1000
+
 /** Runs a node in this process until it is stopped. Throws the error that kept it from starting, or that ended it. */
 export async function runNode({ clusterStop, onStarting, onServing, ...options }: RunOptions): Promise<void> {
   const threads = createRealThreads()
   const count = usableThreadCount(options.config, threads, options.logger)
-  tuneCollector(count)
+  // V8 rejects the compile cache once its flags have changed, and a quick start needs no full collection.
+  setTimeout(() => tuneCollector(count), quickStartMs).unref()
   const poolThreads = threadPoolSize()
   if (poolThreads < 2 * count) {
     options.logger.warn(
