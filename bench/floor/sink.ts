@@ -106,7 +106,11 @@ async function administer(socket: Socket, frame: Buffer): Promise<void> {
     const { name, numPartitions } = decodeMessage(CreateTopics.request, version, reader).topics[0]!
     const files = Array.from({ length: numPartitions }, (_, index) => store.open(join(directory, `${name}-${index}`)))
     topics.set(name, files)
-    send(encodeResponse(CreateTopics.response, version, correlationId, { topics: [{ name, errorCode: 0, errorMessage: null }] }))
+    send(
+      encodeResponse(CreateTopics.response, version, correlationId, {
+        topics: [{ name, errorCode: 0, errorMessage: null }],
+      }),
+    )
   } else if (apiKey === DeleteTopics.request.apiKey) {
     const name = decodeMessage(DeleteTopics.request, version, reader).topicNames[0]!
     const files = topics.get(name)!

@@ -39,7 +39,7 @@ export const single = { acks: -1, connections: 1, inFlight: 1, recordBytes: 100,
 
 const other = { isMain: false, nodeCount: 1, runSeconds: 1, shown: ['records/s'], cost: 'CPU s/GB' } as const
 /** In a short run, a broker that does not sync only fills the page cache. */
-const main = { ...other, isMain: true, runSeconds: 20 }
+const main = { ...other, isMain: true, runSeconds: 10 }
 
 function withFloor(name: string, partitions: number, produce: ProduceLoad): Row {
   return { ...main, name, workload: producing(partitions, produce), floor: { partitions, produce } }

@@ -47,9 +47,9 @@ describe('the measurements that the throughput benchmark plans', () => {
       columns.map((column) => `${row.name}: ${column}`),
     )
 
-  test('are six workloads in three fsync modes when compared with Kafka, default settings first', () => {
+  test('are six workloads in three fsync modes when compared with Kafka, and four beside the floor', () => {
     const cells = cellsOf(['--peer', 'kafka'])
-    expect(cells).toHaveLength(18)
+    expect(cells).toHaveLength(22)
     expect(cells.slice(0, 3)).toEqual([`${keyed}: defaults`, `${keyed}: neither syncs`, `${keyed}: both sync`])
   })
 
@@ -77,7 +77,9 @@ describe('the measurements that the throughput benchmark plans', () => {
   })
 
   test('are refused for an unknown --columns value, with a list of the valid values', () => {
-    expect(() => cellsOf(['--columns', 'fast'])).toThrow(/--columns fast: .* defaults, neither syncs, both sync$/)
+    expect(() => cellsOf(['--columns', 'fast'])).toThrow(
+      /--columns fast: .* defaults, neither syncs, both sync, floor$/,
+    )
   })
 })
 
