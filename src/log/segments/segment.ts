@@ -449,15 +449,17 @@ export class Segment {
   }
 
   /**
-   * Call it if the file has no batch from `offset` on. True if the stored time index names such a record: then the file was cut
-   * between two batches. Compaction leaves the same gap, but replaces the index.
+   * Call it if the file has no batch from `offset` on. True if the file was cut between two batches. Compaction leaves
+   * the same gap, but replaces the time index. So the stored index must name no such record, and must not be cut itself.
    */
   async hasLost(offset: Offset, endOffset: Offset = this.endOffset): Promise<boolean> {
     if (offset >= endOffset || endOffset === Number.POSITIVE_INFINITY) return false
     const stored = await this.#files.handles.files.readFile(this.#path('timeindex'), maxIndexFileBytes)
-    const last =
-      stored && stored.length % timeEntryBytes === 0 ? new TimeIndex(this.baseOffset, stored).last : undefined
-    return last !== undefined && offset <= last.offset && last.offset < endOffset
+    if (stored === undefined) return false
+    if (stored.length % timeEntryBytes !== 0) return true
+    const { timestamp = -1, offset: lastOffset = -1 } = new TimeIndex(this.baseOffset, stored).last ?? {}
+    const largest = Math.max(this.#largest?.timestamp ?? -1, this.#indexes?.times.last?.timestamp ?? -1)
+    return timestamp < largest || (offset <= lastOffset && lastOffset < endOffset)
   }
 
   /** Gives their memory back; they are stored. */
@@ -601,7 +603,7 @@ export class Segment {
     })
     rebuilt.sizeBytes = this.sizeBytes
     rebuilt.noteLargestTimestamp()
-    const mustStore = isWhole && !(await this.hasLost(rebuilt.endOffset))
+    const mustStore = isWhole && !(await rebuilt.hasLost(rebuilt.endOffset, this.endOffset))
     return { loaded: rebuilt.#requireIndexes(), mustStore }
   }
 

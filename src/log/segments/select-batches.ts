@@ -85,7 +85,7 @@ export function selectBatches(
     previousAt = at
     isPreviousAfterGap = view.baseOffset > Math.max(nextOffset, fetchOffset)
     nextOffset = lastOffset + 1
-    if (lastOffset < fetchOffset) {
+    if (start < 0 && lastOffset < fetchOffset) {
       at += sizeBytes
       if (at > count) return { kind: 'more', position: position + at, wantedBytes: firstReadBytes(maxBytes) }
       continue

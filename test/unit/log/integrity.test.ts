@@ -549,17 +549,35 @@ test('a follower gets no batch with a flipped bit in its leader epoch, and the l
   expect(quarantined).toMatchObject([{ endOffset: 2 }])
 })
 
-test('a segment that was cut between two batches is not read as a compacted one', async () => {
+test('a read ends before a batch whose last offset a flipped bit has lowered', async () => {
   await startInSync()
-  for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 + i }))
+  await fill(12)
   await simulation.run(logs.close())
-  host.disk.cutFile(firstLog, 4 * batchBytes)
+  host.disk.flipBit(firstLog, 2 * batchBytes + 23, 7)
   await start()
-  const options = { fetchOffset: 4, endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, hasCopies: true }
-  await expect(simulation.run((async () => await log.read(options))())).rejects.toThrow('last batches are missing')
-  await simulation.runUntil(() => quarantined.length > 0)
-  expect(quarantined).toMatchObject([{ endOffset: 4 }])
+  const options = { fetchOffset: 0, endOffset: 12, maxBytes: 1 << 20, minOneBatch: true }
+  expect(await simulation.run((async () => await log.read(options))())).toMatchObject({ sizeBytes: 2 * batchBytes })
 })
+
+test.each([
+  ['whole', undefined],
+  ['empty', 0],
+  ['torn', 5],
+])(
+  'a segment that was cut between two batches is not read as a compacted one (time index: %s)',
+  async (_, indexBytes) => {
+    await startInSync()
+    for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 + i }))
+    await simulation.run(logs.close())
+    host.disk.cutFile(firstLog, 4 * batchBytes)
+    if (indexBytes !== undefined) host.disk.cutFile(firstLog.replace(/log$/, 'timeindex'), indexBytes)
+    await start()
+    const options = { fetchOffset: 4, endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, hasCopies: true }
+    await expect(simulation.run((async () => await log.read(options))())).rejects.toThrow('last batches are missing')
+    await simulation.runUntil(() => quarantined.length > 0)
+    expect(quarantined).toMatchObject([{ endOffset: 4 }])
+  },
+)
 
 test('retention deletes no segment for a flipped bit in its time index', async () => {
   await startInSync()
