@@ -174,6 +174,20 @@ test('an unused id expires, but not during a transaction', async () => {
   expect([await node.add(second), await node.init(second)]).toEqual(['invalid-producer-id-mapping', producer(100, 0)])
 })
 
+test.each([
+  ['an unknown id', 'other', first, 'invalid-producer-id-mapping'],
+  ['another producer id', 'payments', producer(2, 0), 'invalid-producer-id-mapping'],
+  ['a later epoch', 'payments', second, 'producer-fenced'],
+])('a coordinator that may have been replaced does not refuse %s', async (_, transactionalId, claimed, reason) => {
+  const node = await TestCoordinator.start()
+  const verify = () => node.coordinator.verify({ transactionalId, producer: claimed })
+  expect(await verify()).toEqual({ ok: false, reason })
+  node.store.commitsAtOnce = false
+  const unconfirmed = verify()
+  await node.time.advance(5000)
+  expect(await unconfirmed).toEqual({ ok: false, reason: 'coordinator-not-available' })
+})
+
 describe('the last epoch', () => {
   const last = producer(1, 32_766)
   const fresh = producer(100, 0)
