@@ -22,8 +22,8 @@ import { temporaryFolder } from '../support/temporary-folder.ts'
 import { testThreadCount } from '../support/test-threads.ts'
 
 const partitions = [0, 1, 2, 3]
-/** Of two partitions, each in a directory of its own. */
-const groups = ['g0', 'g1']
+/** Of three partitions out of four, so each directory has one whatever the order of their creation. */
+const groups = ['g0', 'g1', 'g2']
 const { NONE, KAFKA_STORAGE_ERROR } = ErrorCode
 
 /** Puts a file in the place of a log directory; what is given puts the directory back. */
@@ -43,7 +43,6 @@ function expectAboutHalf(count: number, total: number): void {
 
 describe('a node without one of its log directories', () => {
   const offsetsPartitionCount = 4
-  /** Only one of them has files. */
   const offsetsPartitionsAway = 2
   const config = (folder: string, dirs: readonly string[]) => ({
     'log.dirs': dirs.join(),
@@ -86,9 +85,9 @@ describe('a node without one of its log directories', () => {
     const isThere = (name: string) => !inOther.has(name)
     const awayCount = partitions.filter((partition) => !isThere(`orders-${partition}`)).length
     expectAboutHalf(awayCount, partitions.length)
-    expect([...inOther].filter((name) => name.startsWith('__consumer_offsets-'))).toHaveLength(1)
     const putBack = await takeAway(other)
-    const served = groups.find((group) => isThere(`__consumer_offsets-${partitionFor(group, offsetsPartitionCount)}`))!
+    const served = groups.filter((group) => isThere(`__consumer_offsets-${partitionFor(group, offsetsPartitionCount)}`))
+    expect(served.length).toBeOneOf([1, 2])
     for (const run of [1, 2]) {
       await using node = await BrokerProcess.start({ folder, config: config(folder, dirs) })
       const client = await connect(node.bootstrapServers)
@@ -97,8 +96,8 @@ describe('a node without one of its log directories', () => {
         expect(await produce(client, 'orders', partition)).toBe(expected)
       }
       // A node serves while its coordinators load.
-      await until(() => commits(client, served, 7 + run), `${served} has a coordinator`)
-      for (const group of groups) expect(await commits(client, group, 7 + run), group).toBe(group === served)
+      for (const group of served) await until(() => commits(client, group, 7 + run), `${group} has a coordinator`)
+      for (const group of groups) expect(await commits(client, group, 7 + run), group).toBe(served.includes(group))
       await createTopic(client, `new${run}`, 2)
       for (const partition of [0, 1]) expect(await produce(client, `new${run}`, partition)).toBe(NONE)
       const faults = node
@@ -125,7 +124,8 @@ describe('a node without one of its log directories', () => {
     for (const name of ['new1', 'new2']) {
       for (const partition of [0, 1]) expect(await readPartition(client, name, partition)).toHaveLength(1)
     }
-    for (const group of groups) expect(await committedOffset(client, group, 'orders')).toBe(group === served ? 9 : 7)
+    for (const group of groups)
+      expect(await committedOffset(client, group, 'orders')).toBe(served.includes(group) ? 9 : 7)
     client.close()
     await node.stop()
   })

@@ -150,10 +150,16 @@ export async function readAll(
 ): Promise<number> {
   const position = { topic, partition, offset: 0 }
   const records: SeenRecord[] = []
+  // A broker repeats the error of a failed download for a second.
+  const patientUntilMs = reader.platform.clock.monotonic() + 1000
   for (;;) {
+    const isEarly = reader.platform.clock.monotonic() < patientUntilMs
     const [part] = (await fetchOnce(reader, [position], { maxWaitMs: 0, maxBytes: 200_000 })) ?? []
     if (part === undefined || (await resetIfOutOfRange(reader, part))) continue
-    if (wrongLeader.has(part.errorCode) || (mayMeetDamage && part.errorCode !== ErrorCode.NONE)) {
+    if (
+      wrongLeader.has(part.errorCode) ||
+      (mayMeetDamage ? part.errorCode !== ErrorCode.NONE : isEarly && part.errorCode === ErrorCode.KAFKA_STORAGE_ERROR)
+    ) {
       await reader.think(20)
       continue
     }
