@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { isUuid, type Uuid } from '../base/index.ts'
 import { FileError, type Files, replaceFile } from '../platform/index.ts'
 
-const runsFile = '.rookery-runs'
+export const runsFile = '.rookery-runs'
 /** Runs that never register count too, so a node can fail to start this often before it seems rolled back. */
 const maxRuns = 256
 

@@ -11,6 +11,7 @@ import {
   writeLines,
 } from '../checkpoint-files.ts'
 import { DiskReserve } from '../disk-reserve.ts'
+import { runsFile } from '../earlier-runs.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { isDamage, refuseNewer } from '../errors.ts'
 import { adoptSyncNotes } from '../integrity/sync-notes.ts'
@@ -82,6 +83,8 @@ export function directoryFiles(
         await doubt(`${marksFile.name} is ${marks}`)
         await remove(join(directory, marksFile.name))
       }
+      if (isIntact && toleratesDamage && (await hasLostLogStarts(files, directory)))
+        await doubt(`${logStartFile} is missing`)
       for (const name of await damagedCheckpoints(files, directory, toleratesDamage)) {
         await doubt(`${name} is damaged`)
         await remove(join(directory, name))
@@ -123,6 +126,12 @@ export async function damagedCheckpoints(files: Files, directory: string, mayRep
     if (await isDamaged(readOffsets(files, directory, name), mayRepair)) damaged.push(name)
   }
   return damaged
+}
+
+/** Deleted records would come back. An older release, which notes no runs, may not have written the file yet. */
+async function hasLostLogStarts(files: Files, directory: string): Promise<boolean> {
+  const [starts, runs] = await Promise.all([logStartFile, runsFile].map((name) => files.stat(join(directory, name))))
+  return starts === undefined && runs !== undefined
 }
 
 async function readMarker(files: Files, path: string): Promise<string | undefined> {

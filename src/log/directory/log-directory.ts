@@ -142,6 +142,8 @@ export class LogDirectory implements LogHost {
 
   /** Stores the marks, and the promise that they name every replica in doubt. */
   async markIntact(): Promise<void> {
+    // The next start takes a missing file of log starts for a lost one.
+    if (!this.#isMarkedIntact && this.#environment.isInCluster) await this.checkpoints.logStarts.run()
     await this.marks.save(!this.#isMarkedIntact)
     if (!this.#isMarkedIntact) await this.guard(() => this.files.markIntact(true))
     this.#isIntact = this.#isMarkedIntact = true

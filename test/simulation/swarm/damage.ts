@@ -26,6 +26,8 @@ const lose: Harm = ({ victim: { host } }, path) => {
   if (!isSign(path) || host.disk.filesUnder(dirname(path)).filter(isSign).length > 1) host.disk.loseFile(path)
 }
 
+const harmed = new WeakMap<object, string>()
+
 /** Harms one file or several. Segments are hit most often, and the other kinds of file equally often. */
 function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): void {
   const { disk } = nemesis.victim.host
@@ -37,6 +39,10 @@ function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): 
     if (byKind.size === 0) return
     const segments = nemesis.chance(0.35) ? byKind.get('log') : undefined
     const path = nemesis.pick(segments ?? nemesis.pick([...byKind.values()]))
+    // Each vouches for the other. Without both, a node rightly waits for an operator.
+    const witness = isOfMetadata ? 'metadata log' : basename(path) === 'meta.properties' ? 'cluster id' : undefined
+    if (witness !== undefined && witness !== (harmed.get(disk) ?? witness)) continue
+    if (witness !== undefined) harmed.set(disk, witness)
     nemesis.tell(`${path} is hit`)
     harm(nemesis, path, sizeOf(path))
   }

@@ -1,6 +1,7 @@
 import { basename, dirname } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { LeaderEpoch } from '../../../src/base/index.ts'
+import { noteRun } from '../../../src/log/earlier-runs.ts'
 import {
   executeRepair,
   type LogDamage,
@@ -111,6 +112,19 @@ describe('a directory', () => {
     const path = `${directory}/meta.properties`
     host.disk.flipBit(path, sizeOf(path) - 5, 7)
     await expect(start()).rejects.toThrow(`${path} is damaged`)
+  })
+
+  test.each([
+    [false, true],
+    [true, false],
+  ])('is in doubt after a crash only if its log starts are lost (%s)', async (isLost, isIntact) => {
+    await startInSync()
+    await simulation.run(noteRun(host.platform.files, [directory], topicId))
+    await fill(12)
+    crash('kill')
+    if (isLost) host.disk.loseFile(`${directory}/log-start-offset-checkpoint`)
+    await start()
+    expect(logs.integrity()[0]!.isIntact).toBe(isIntact)
   })
 
   test('deletes no record for a flipped bit in its log starts', async () => {
