@@ -3,6 +3,6 @@ export const smallJournal = {
   bytesPerLog: 0,
   minFileBytes: 12_000,
   maxFileBytes: 40_000,
-  directSyncBytes: 900,
+  directSyncBytes: 240,
   directWriteBytes: 900,
 }
