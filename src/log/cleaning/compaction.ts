@@ -190,6 +190,7 @@ async function eachBatch(
     file: segment.log,
     from,
     end: segment.sizeBytes,
+    offsets: segment,
     bufferBytes: Math.max(minBufferBytes, bufferBytes >> 1),
   })
   for (;;) {

@@ -1,4 +1,4 @@
-import { assert } from '../../base/index.ts'
+import { assert, type Offset } from '../../base/index.ts'
 import { BatchView, batchHeaderBytes, CorruptBatchError, checkBatchShape } from '../../protocol/index.ts'
 import type { PooledFile } from './handle-pool.ts'
 
@@ -19,6 +19,8 @@ export class BatchReader {
   /** File position of the next read. */
   #next: number
   readonly #end: number
+  #nextOffset: Offset
+  readonly #endOffset: Offset
   #taken = 0
   #filled = 0
   #wanted = 0
@@ -28,11 +30,14 @@ export class BatchReader {
     readonly file: PooledFile
     readonly from: number
     readonly end: number
+    readonly offsets: { readonly baseOffset: Offset; readonly endOffset: Offset }
     readonly bufferBytes: number
   }) {
     this.#file = options.file
     this.#next = options.from
     this.#end = options.end
+    this.#nextOffset = options.offsets.baseOffset
+    this.#endOffset = options.offsets.endOffset
     this.#buffer = Buffer.allocUnsafeSlow(Math.max(batchHeaderBytes, options.bufferBytes))
     this.#view = new BatchView(this.#buffer)
   }
@@ -79,6 +84,10 @@ export class BatchReader {
     }
     if (view.lastOffsetDelta < 0) throw this.#damage('offset delta')
     if (view.computeCrc() !== view.crc) throw this.#damage('crc')
+    // The CRC doesn't cover the base offset.
+    if (view.baseOffset < this.#nextOffset) throw this.#damage('offset goes back')
+    if (view.lastOffset >= this.#endOffset) throw this.#damage('offset jumps')
+    this.#nextOffset = view.lastOffset + 1
     this.#taken += sizeBytes
     return view
   }

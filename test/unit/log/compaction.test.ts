@@ -631,6 +631,22 @@ describe('what goes wrong', () => {
     expect(metrics.snapshot()['uncleanable-partitions-count']).toBe(1)
   })
 
+  test.each([
+    ['lowered', 0, 7],
+    ['raised', 5, 0],
+    ['raised a little', 7, 0],
+  ])('a batch whose base offset a flipped bit has %s is left for a repair', async (_, position, bit) => {
+    await start()
+    await put(['a=1'])
+    await put(['b=1'])
+    await put(['b=2'])
+    await roll()
+    const { sizeBytes } = log
+    host.disk.flipBit(`${folder}/00000000000000000000.log`, position, bit)
+    await clean()
+    expect([metrics.snapshot()['uncleanable-partitions-count'], log.sizeBytes]).toEqual([1, sizeBytes])
+  })
+
   test('a disk without room for the new segment: it is tried again later', async () => {
     await start()
     await put(['a=1'])
