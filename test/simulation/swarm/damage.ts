@@ -26,7 +26,13 @@ const lose: Harm = ({ victim: { host } }, path) => {
   if (!isSign(path) || host.disk.filesUnder(dirname(path)).filter(isSign).length > 1) host.disk.loseFile(path)
 }
 
-const harmed = new WeakMap<object, string>()
+const harmed = new WeakMap<object, string[]>()
+
+/** The metadata log vouches for the cluster id, and the rest of a file for its version. Without that, a node must not guess. */
+function needOperator(path: string, other: string): boolean {
+  if (path === other) return /(\.metadata|checkpoint|cleanshutdown)$/.test(path)
+  return path.startsWith(metalogDirectory) && basename(other) === 'meta.properties'
+}
 
 /** Harms one file or several. Segments are hit most often, and the other kinds of file equally often. */
 function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): void {
@@ -39,10 +45,9 @@ function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): 
     if (byKind.size === 0) return
     const segments = nemesis.chance(0.35) ? byKind.get('log') : undefined
     const path = nemesis.pick(segments ?? nemesis.pick([...byKind.values()]))
-    // Each vouches for the other. Without both, a node rightly waits for an operator.
-    const witness = isOfMetadata ? 'metadata log' : basename(path) === 'meta.properties' ? 'cluster id' : undefined
-    if (witness !== undefined && witness !== (harmed.get(disk) ?? witness)) continue
-    if (witness !== undefined) harmed.set(disk, witness)
+    const before = harmed.get(disk) ?? []
+    if (before.some((other) => needOperator(path, other) || needOperator(other, path))) continue
+    harmed.set(disk, [...before, path])
     nemesis.tell(`${path} is hit`)
     harm(nemesis, path, sizeOf(path))
   }
