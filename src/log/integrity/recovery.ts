@@ -116,10 +116,11 @@ async function recoverSegment(
     epochs.load(before)
     await check(found.position)
   }
-  const isReported = segment.baseOffset === checkFrom && next !== undefined && found.fault === undefined
-  if (isReported && (await segment.hasLost(found.endOffset, next.baseOffset)))
-    return { ...found, fault: lostEndFault, unsyncedFrom }
-  return { ...found, unsyncedFrom }
+  if (next === undefined || found.fault !== undefined) return { ...found, unsyncedFrom }
+  // The stored index is the only witness, and is about to be replaced.
+  const mayMend = segment.baseOffset === checkFrom || (environment.isInCluster && next.baseOffset <= recoveryPoint)
+  const hasLost = mayMend && (await segment.hasLost(found.endOffset, next.baseOffset))
+  return { ...found, ...(hasLost && { fault: lostEndFault }), unsyncedFrom }
 }
 
 /** True if records are missing between two segments. Compacted segments were synced, so their holes don't count. */

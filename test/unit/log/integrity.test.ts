@@ -593,6 +593,16 @@ test.each([
   },
 )
 
+test('a recovery that rebuilds the leader epochs finds a segment that was cut between two batches', async () => {
+  await startInSync()
+  for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 + i }))
+  await simulation.run(logs.close())
+  host.disk.cutFile(firstLog, 4 * batchBytes)
+  host.disk.loseFile(`${directory}/orders-0/leader-epoch-checkpoint`)
+  await start()
+  expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 4 })
+})
+
 test('retention deletes no segment for a flipped bit in its time index', async () => {
   await startInSync()
   await fill(12)
