@@ -85,7 +85,9 @@ export class StepBacks {
     health.heardAtMs = nowMs
     health.nearTrouble = nearTrouble
     if (nearTrouble === undefined) health.handOver = undefined
-    if (trouble !== undefined) health.troubledAtMs = nowMs
+    // A wrong clock is no reason for a fence, so it prolongs none that has another reason.
+    const isOtherFence = trouble === 'clock' && health.heldFor !== undefined && health.heldFor !== 'clock'
+    if (trouble !== undefined && !isOtherFence) health.troubledAtMs = nowMs
     if (!broker.fenced) health.heldFor = undefined
     const hasFailedDirectory = broker.logDirs.some((directory) => offlineLogDirs.includes(directory))
     if (wantFence || wantShutdown || broker.inControlledShutdown || hasFailedDirectory) return undefined

@@ -307,6 +307,13 @@ describe('a broker with trouble', () => {
     expect(partitions.map(({ isr }) => isr.length)).toEqual([3, 2, 3])
   })
 
+  test('returns although its clock has gone wrong meanwhile', async () => {
+    const { beat, later } = await startReplicated()
+    expect(await beat(2, unreachable)).toMatchObject({ fenced: true })
+    await later(5000, 1, 3)
+    expect(await beat(2, { trouble: 'clock' })).toMatchObject({ fenced: false })
+  })
+
   test('waits twice as long for its return and for its leaderships after a repeat', async () => {
     const { beat, later, rejoin, leaders, controller } = await startReplicated()
     for (const factor of [1, 2]) {
