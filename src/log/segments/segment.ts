@@ -450,7 +450,7 @@ export class Segment {
 
   /**
    * Call it if the file has no batch from `offset` on. True if the file was cut between two batches. Compaction leaves
-   * the same gap, but replaces the time index. So the stored index must name no such record, and must not be cut itself.
+   * the same gap, but replaces the time index. So the stored index must name no later record, and must not be cut itself.
    */
   async hasLost(offset: Offset, endOffset: Offset = this.endOffset): Promise<boolean> {
     if (offset >= endOffset || endOffset === Number.POSITIVE_INFINITY) return false
@@ -459,7 +459,7 @@ export class Segment {
     if (stored.length % timeEntryBytes !== 0) return true
     const { timestamp = -1, offset: lastOffset = -1 } = new TimeIndex(this.baseOffset, stored).last ?? {}
     const largest = Math.max(this.#largest?.timestamp ?? -1, this.#indexes?.times.last?.timestamp ?? -1)
-    return timestamp < largest || (offset <= lastOffset && lastOffset < endOffset)
+    return timestamp < largest || offset <= lastOffset
   }
 
   /** Gives their memory back; they are stored. */

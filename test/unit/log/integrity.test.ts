@@ -577,6 +577,7 @@ test.each([
   ['whole', undefined],
   ['empty', 0],
   ['torn', 5],
+  ['flipped', 'flip'],
 ])(
   'a segment that was cut between two batches is not read as a compacted one (time index: %s)',
   async (_, indexBytes) => {
@@ -584,7 +585,9 @@ test.each([
     for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 + i }))
     await simulation.run(logs.close())
     host.disk.cutFile(firstLog, 4 * batchBytes)
-    if (indexBytes !== undefined) host.disk.cutFile(firstLog.replace(/log$/, 'timeindex'), indexBytes)
+    const index = firstLog.replace(/log$/, 'timeindex')
+    if (typeof indexBytes === 'number') host.disk.cutFile(index, indexBytes)
+    else if (indexBytes === 'flip') host.disk.flipBit(index, sizeOf(index) - 2)
     await start()
     const options = { fetchOffset: 4, endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, hasCopies: true }
     await expect(simulation.run((async () => await log.read(options))())).rejects.toThrow('last batches are missing')
