@@ -90,6 +90,14 @@ export const shareGroupScenarios: Scenarios = {
   'share groups and classic groups refuse the requests of each other': async (broker) => {
     const topic = await topicOf(broker, 'jobs')
     const [shared, classic] = [groupOf(broker, 'shared'), groupOf(broker, 'classic')]
+    // Kafka's group coordinator learns of a topic later than the partition's leader.
+    const body = {
+      groupId: shared.groupId,
+      topics: [{ topicName: topic, partitions: [{ partitionIndex: 0, startOffset: 0 }] }],
+    }
+    const isKnown = async () =>
+      (await broker.unrecorded(apis.AlterShareGroupOffsets, 0, body)).responses[0]?.partitions[0]?.errorCode === 0
+    await until(isKnown, 'the coordinator knows the topic')
     await shared.alter(topic, [0, 0])
     const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset: 1, committedMetadata: '' }] }]
     for (const { groupId } of [shared, classic]) {
