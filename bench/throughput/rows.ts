@@ -38,8 +38,8 @@ export const large = { ...pipelined, recordBytes: 1024, batchBytes: 128 * 1024 }
 export const single = { acks: -1, connections: 1, inFlight: 1, recordBytes: 100, batchBytes: 1 }
 
 const other = { isMain: false, nodeCount: 1, runSeconds: 1, shown: ['records/s'], cost: 'CPU s/GB' } as const
-/** In a short run, a broker that does not sync only fills the page cache. */
-const main = { ...other, isMain: true, runSeconds: 10 }
+/** In a shorter run, a broker that does not sync would hardly write at all. */
+const main = { ...other, isMain: true, runSeconds: 6 }
 
 function withFloor(name: string, partitions: number, produce: ProduceLoad): Row {
   return { ...main, name, workload: producing(partitions, produce), floor: { partitions, produce } }
