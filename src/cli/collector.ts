@@ -1,4 +1,4 @@
-import { constants, type PerformanceEntry, PerformanceObserver } from 'node:perf_hooks'
+import { PerformanceObserver } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8'
 
 const mebibyte = 1024 * 1024
@@ -11,8 +11,9 @@ const grownSemiSpaceBytes = 12 * mebibyte
  * Sets up V8's garbage collector for a process that runs only a node.
  *
  * By default V8 may use half of a large machine's memory and leaves garbage for minutes: a busy node grew past 1 GB with
- * 100 MB in use. Here a concurrent collection starts when the old generation has grown by a quarter, or at first by a
- * tenth of V8's initial limit. A V8 that lacks a flag warns on the standard error and continues.
+ * 100 MB in use. Here a concurrent collection starts when the old generation has grown by a twentieth, or at first by a
+ * tenth of V8's initial limit. A large heap may grow by a quarter, or a failover of many partitions would consist
+ * mostly of collections. A V8 that lacks a flag warns on the standard error and continues.
  */
 export function tuneCollector(dataThreadCount: number): void {
   setFlagsFromString('--heap-growing-percent=50')
@@ -22,12 +23,7 @@ export function tuneCollector(dataThreadCount: number): void {
   // Flags apply to all threads, and the young generations of data threads must still grow.
   const mayLimit = dataThreadCount === 1 && mayLimitYoungGeneration()
   let isLimited = false
-  let isInitial = true
-  const observer = new PerformanceObserver((entries) => {
-    if (isInitial && entries.getEntries().some(isFullCollection)) {
-      isInitial = false
-      setFlagsFromString('--incremental-marking-soft-trigger=50')
-    }
+  const observer = new PerformanceObserver(() => {
     const { oldBytes, semiSpaceBytes } = heapSizes()
     const isLarge = oldBytes >= largeHeapBytes
     // V8 reads its maximum only at the start, so the growth is switched off instead. An idle semi-space shrinks again.
@@ -35,15 +31,11 @@ export function tuneCollector(dataThreadCount: number): void {
       isLimited = !isLimited
       setFlagsFromString(`--semi-space-growth-factor=${isLimited ? 1 : 2}`)
     }
-    if (isLarge && !isInitial) observer.disconnect()
+    if (!isLarge) return
+    observer.disconnect()
+    setFlagsFromString('--incremental-marking-soft-trigger=50')
   })
   observer.observe({ type: 'gc' })
-}
-
-function isFullCollection(entry: PerformanceEntry): boolean {
-  return (
-    (entry as { readonly detail?: { readonly kind?: number } }).detail?.kind === constants.NODE_PERFORMANCE_GC_MAJOR
-  )
 }
 
 /** A growth factor of 1 is tested only with the V8 of Node 24. A size that the user has chosen stays. */

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { tuneCollector } from '../../../src/cli/collector.ts'
 
-const v8 = vi.hoisted(() => ({ oldBytes: 0, youngBytes: 0, flags: [] as string[], onCollected: (_: object) => {} }))
+const v8 = vi.hoisted(() => ({ oldBytes: 0, youngBytes: 0, flags: [] as string[], onCollected: () => {} }))
 
 vi.mock('node:v8', () => ({
   setFlagsFromString: (flag: string) => v8.flags.push(flag),
@@ -12,7 +12,6 @@ vi.mock('node:v8', () => ({
 }))
 
 vi.mock('node:perf_hooks', () => ({
-  constants: { NODE_PERFORMANCE_GC_MAJOR: 4 },
   PerformanceObserver: class {
     constructor(onCollected: () => void) {
       v8.onCollected = onCollected
@@ -25,18 +24,18 @@ vi.mock('node:perf_hooks', () => ({
 }))
 
 /** The flags that are set after a collection that leaves these sizes. */
-function flagsAfter(oldBytes: number, youngBytes: number, kind = 1) {
+function flagsAfter(oldBytes: number, youngBytes: number) {
   Object.assign(v8, { oldBytes, youngBytes, flags: [] })
-  v8.onCollected({ getEntries: () => [{ detail: { kind } }] })
+  v8.onCollected()
   return v8.flags
 }
 
-test('the first full collection comes early, and later ones are rarer', () => {
+test('collections become rarer once the old generation is large, and the watch ends', () => {
   tuneCollector(1)
   expect(v8.flags).toContain('--incremental-marking-soft-trigger=10')
-  expect(flagsAfter(30e6, 1e6)).toEqual([])
-  expect(flagsAfter(20e6, 1e6, 4)).toEqual(['--incremental-marking-soft-trigger=50'])
-  expect(flagsAfter(20e6, 1e6, 4)).toEqual([])
+  expect(flagsAfter(100e6, 1e6)).toEqual([])
+  expect(flagsAfter(140e6, 1e6)).toEqual(['--incremental-marking-soft-trigger=50'])
+  expect(flagsAfter(150e6, 1e6)).toEqual([])
 })
 
 test('the young generation stops growing at 16 MiB, until it has shrunk or the heap is large', () => {
