@@ -13,7 +13,7 @@ import { Side } from './throughput/side.ts'
 /**
  * batches: the processor time that one batch costs, on a RAM disk, beside the floor (floor/sink.ts).
  *
- * A rate varies by half with the disk. This figure varies by a few percent, so judge a change of the append path by it.
+ * A rate varies by half with the disk. This figure is steadier, so judge a change of the append path by it.
  * With `--against`, that build takes part, and a row that costs a twentieth more than there makes the exit code 1.
  *
  * Numbers: medians of the runs. "CPU" is that of all threads, with the kernel's work. "loop" is that of the event loop's thread.
