@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { oldBuildOf } from './against.ts'
-import { hasThreadTimes, threadSeconds } from './cores/thread-times.ts'
+import { hasThreadTimes, meterThreads } from './cores/thread-times.ts'
 import { encodeBatch } from './frames.ts'
 import { Load, type ProduceLoad } from './load.ts'
 import { type BenchOptions, chosenRows, UsageError } from './options.ts'
@@ -67,11 +67,11 @@ export function ramDisk(): string {
 async function measure(side: Side, partitions: number, produce: ProduceLoad, seconds: number) {
   const { pid } = side.broker.nodes[0]!
   const topic = await side.topic(partitions)
-  const before = threadSeconds(pid)
+  const meter = meterThreads(pid)
   const load = new Load({ ...topic.target, produce, warmUpMs: 0, measureMs: seconds * 1000 })
   const { acknowledged, measured } = await load.run()
   await side.idle()
-  const used = new Map([...threadSeconds(pid)].map(([id, total]) => [id, total - (before.get(id) ?? 0)]))
+  const used = meter()
   const records = acknowledged.reduce((sum, count) => sum + count, 0)
   await side.confirm(topic, records, produce.recordBytes)
   await side.settle()

@@ -32,7 +32,7 @@ function metered(partitions: number, produce: ProduceLoad, loadOf: LoadOf, overT
       async run(listener) {
         const meter = meterThreads(side.broker.nodes[0]!.pid)
         const totals = await loadOf(job).run(listener)
-        const threadSeconds = meter()
+        const threadSeconds = [...meter().values()]
         const gigabytes = (sum(totals.acknowledged) * batch.bytes.length) / batch.records / 1e9
         costs = {
           'CPU s/GB': sum(threadSeconds) / gigabytes,

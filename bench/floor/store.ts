@@ -2,10 +2,10 @@ import * as fs from 'node:fs'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { forEachBounded } from '../../src/base/index.ts'
+import { padded } from '../../src/log/journal/format.ts'
 import { createRealPlatform } from '../../src/platform/index.ts'
 
 const mebibyte = 2 ** 20
-const blockBytes = 4096
 const ringBytes = 64 * mebibyte
 const journalBytes = 256 * mebibyte
 /** The files are written after this many bytes, and synced after half a journal. */
@@ -27,7 +27,7 @@ export interface PartitionFile {
  * The floor's storage. Requests are copied once, into a ring. One synced write to a recycled journal stores all that have arrived.
  * The partitions' files are written from the ring later, and synced in the background.
  *
- * It has no index and no recovery, and overwrites the journal without waiting for those syncs. A broker can't do less.
+ * It has no index and no recovery, and overwrites the journal without waiting for those syncs.
  */
 export class FloorStore {
   readonly ring: Buffer = createRealPlatform().files.allocateAligned(ringBytes)
@@ -131,8 +131,4 @@ export class FloorStore {
     await forEachBounded(files, Math.min(4, Math.ceil(files.length / 32)), ({ fd }) => fdatasync(fd))
     this.#syncs = undefined
   }
-}
-
-function padded(bytes: number): number {
-  return Math.ceil(bytes / blockBytes) * blockBytes
 }
