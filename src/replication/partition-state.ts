@@ -1,5 +1,5 @@
-import type { BrokerId, Offset } from '../base/index.ts'
-import type { PartitionImage } from '../metadata/index.ts'
+import type { BrokerId, LeaderEpoch, Offset } from '../base/index.ts'
+import { noLeader, type PartitionImage } from '../metadata/index.ts'
 
 /** A follower's state in one leader epoch, as its `Partition` sees it. `FollowedReplica` explains the members. */
 export interface Following {
@@ -51,6 +51,11 @@ type ReplicaSets = Pick<PartitionImage, 'replicas' | 'addingReplicas' | 'isr' | 
 /** The replicas that count for min.insync.replicas and for a majority. */
 export function copyCount(partition: ReplicaSets): number {
   return partition.replicas.filter((id) => isCopy(partition, id)).length
+}
+
+/** The role of an elected replica whose log end may still change. Its leader epoch must begin at the final one. */
+export function beforeElection(image: PartitionImage): PartitionImage {
+  return { ...image, leader: noLeader, leaderEpoch: (image.leaderEpoch - 1) as LeaderEpoch }
 }
 
 export function isOnlyCopy(partition: ReplicaSets, localId: BrokerId): boolean {

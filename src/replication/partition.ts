@@ -32,6 +32,8 @@ export interface PartitionOptions extends LeadershipOptions {
   readonly minInSyncReplicas: () => number
   /** Requests another ISR. The answer goes to `Leadership.onIsrAnswer`. */
   readonly onIsrWanted: (partition: Partition, wanted: WantedIsr) => void
+  /** `rewriteLog` has ended, so the replica may lead. */
+  readonly onRewritten?: () => void
   /** Reports an exception that is a bug and not a disk fault. */
   readonly onFault: (error: unknown) => void
 }
@@ -62,7 +64,7 @@ export class Partition implements LogListener {
   leadership: Leadership | undefined
   /** The `FollowedReplica` of the current leader epoch, which sets this field. */
   following: Following | undefined
-  /** `rewriteLog` is under way. It may outlast its leader epoch. */
+  /** `rewriteLog` is under way. It may outlast its leader epoch, but the replica does not lead meanwhile. */
   isTruncating: boolean = false
   readonly #options: PartitionOptions
   #image: PartitionImage | undefined
@@ -168,6 +170,7 @@ export class Partition implements LogListener {
     this.#image = image
     if (image.leaderEpoch !== this.#leaderEpoch || leads !== (previous !== undefined)) {
       assert(!leads || image.leaderEpoch > this.#leaderEpoch, 'a leader epoch never goes back')
+      assert(!leads || !this.isTruncating, 'a leader epoch begins at a settled log end')
       this.#leaderEpoch = image.leaderEpoch
       if (leads) this.log.assignEpochStart(image.leaderEpoch)
       this.#endEpoch(leads ? new Leadership(this, this.#options, image, previous) : undefined)
@@ -348,13 +351,14 @@ export class Partition implements LogListener {
     this.isTruncating = true
     await work().finally(() => {
       this.isTruncating = false
+      this.changes.onStateChanged()
+      this.tiered?.remote.wake()
+      const { localStartOffset, logEndOffset } = this.log
+      this.#highWatermark = Math.max(Math.min(this.#highWatermark, logEndOffset), localStartOffset)
+      this.log.setHighWatermark(this.#highWatermark)
+      this.changes.readable.reset(this.#highWatermark, this.lastStableOffset)
+      this.#options.onRewritten?.()
     })
-    this.changes.onStateChanged()
-    this.tiered?.remote.wake()
-    const { localStartOffset, logEndOffset } = this.log
-    this.#highWatermark = Math.max(Math.min(this.#highWatermark, logEndOffset), localStartOffset)
-    this.log.setHighWatermark(this.#highWatermark)
-    this.changes.readable.reset(this.#highWatermark, this.lastStableOffset)
   }
 
   watch(limit: ReadLimit, watcher: PartitionWatcher): void {

@@ -31,7 +31,7 @@ import { deleteRecords } from './leader-writes.ts'
 import type { LedReplica, LedReplicas } from './led-replica.ts'
 import { type Found, Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
-import { isOnlyCopy } from './partition-state.ts'
+import { beforeElection, isOnlyCopy } from './partition-state.ts'
 import { appendOne, PendingAppends } from './pending-appends.ts'
 import { ReplicaProbe } from './probe.ts'
 import { PushSender } from './push/push-sender.ts'
@@ -300,7 +300,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   #onOpened(name: string, hosted: Hosted, log: PartitionLog): void {
     if (this.#hosted.get(name) !== hosted) return // deleted or moved away while it opened
-    hosted.partition = new Partition({
+    const opened: Partition = new Partition({
       topic: log.topic,
       partition: log.partition,
       localId: this.#options.localId,
@@ -318,8 +318,12 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       onFailing: (error) => this.#onFailing(name, hosted, error),
       hasMirroredGaps: () => hosted.config.wasMirrored && !hosted.config.cleanupPolicy.compact,
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),
+      onRewritten: () => {
+        if (hosted.image.leader === this.#options.localId) this.#applyAgain(opened, hosted)
+      },
       onFault: (error) => this.#options.logger.error({ partition: name, error }, 'request failed in a partition'),
     })
+    hosted.partition = opened
     this.#configure(hosted.partition, hosted)
     this.#changeRole(hosted.partition, hosted.image)
   }
@@ -337,16 +341,19 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const { localId } = this.#options
     partition.isThrottledAsLeader = isThrottledReplica(leaderThrottledReplicas, partition.partition, localId)
     partition.isThrottledAsFollower = isThrottledReplica(followerThrottledReplicas, partition.partition, localId)
-    if (this.#isStopped) return
-    this.#tiered.configure(partition, hosted, () => {
-      if (this.hosted(hosted.topic, partition.partition)?.partition !== partition || this.#isStopped) return
-      this.#changeRole(partition, hosted.image)
-      this.#options.onReplicaChange?.(hosted)
-    })
+    if (!this.#isStopped) this.#tiered.configure(partition, hosted, () => this.#applyAgain(partition, hosted))
+  }
+
+  /** For a replica whose election had to wait. */
+  #applyAgain(partition: Partition, hosted: Hosted): void {
+    if (this.hosted(hosted.topic, partition.partition)?.partition !== partition || this.#isStopped) return
+    this.#changeRole(partition, hosted.image)
+    this.#options.onReplicaChange?.(hosted)
   }
 
   #changeRole(partition: Partition, latest: PartitionImage): void {
-    const image = partition.tiered?.roleOf(latest) ?? latest
+    const role = partition.tiered?.roleOf(latest) ?? latest
+    const image = partition.isTruncating && role.leader === this.#options.localId ? beforeElection(role) : role
     const wasLeader = partition.leadership !== undefined // also with a failed log
     const previousEpoch = partition.leaderEpoch
     const wasFailing = partition.leadership?.isFailing === true

@@ -39,6 +39,4 @@ export interface PartitionTiering {
    */
   end(onEnded: () => void): void
   close(): void
-  /** Resolves when the log is not being emptied. Never rejects. */
-  whenIdle(): Promise<void>
 }

@@ -1,7 +1,7 @@
 import { type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import type { LogStartState, PartitionLog, Restore, StartOver } from '../../log/index.ts'
-import { noLeader, type PartitionImage } from '../../metadata/index.ts'
+import type { PartitionImage } from '../../metadata/index.ts'
 import { type Clock, pauseUnlessAborted, type Timers, within } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type {
@@ -13,6 +13,7 @@ import type {
   UploadedHistory,
 } from '../../tiered/index.ts'
 import type { Partition } from '../partition.ts'
+import { beforeElection } from '../partition-state.ts'
 import type { PartitionTiering, StateLeader } from './partition-tiering.ts'
 import { TieringEnd } from './tiering-end.ts'
 
@@ -127,10 +128,6 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     this.remote.close()
   }
 
-  async whenIdle(): Promise<void> {
-    await this.#starting
-  }
-
   // Switching off
 
   get isEnding(): boolean {
@@ -205,14 +202,14 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     if (image.leader !== localId) this.#endTakeover()
     else if (!staysLeader && !this.#isTakeoverDone && !this.#isClosed) this.#maybeBeginTakeover(image)
     this.#isTakeoverDone = false
-    if (this.#takeover === undefined) return image
-    // The leader epoch begins where the restored log ends.
-    return { ...image, leader: noLeader, leaderEpoch: (image.leaderEpoch - 1) as LeaderEpoch }
+    return this.#takeover === undefined ? image : beforeElection(image)
   }
 
   #maybeBeginTakeover({ leaderRecoveryState }: PartitionImage): void {
     this.cancelStart()
     if (this.#takeover !== undefined || this.#partition.wasEmptied || this.isEnding) return
+    // The role is applied again after the truncation, when the log's end is known.
+    if (this.#partition.isTruncating && this.#starting === undefined) return
     const isInDoubt = this.#options.isInDoubt()
     const isLost = isInDoubt && this.log.logEndOffset === this.log.logStartOffset
     const isRequired = leaderRecoveryState === 'recovering' || isLost || this.#starting !== undefined

@@ -61,8 +61,8 @@ export class TieredReplicas {
       // A log that fails reports that itself.
       log.tiering.detachRemote(tieringGeneration).catch(() => {})
     }
-    // A new leader may have been waiting for the store. Its log may still be starting at a state.
-    if (before !== undefined) void before.whenIdle().then(applyRole)
+    // A new leader may have been waiting for the store.
+    if (before !== undefined) queueMicrotask(applyRole)
   }
 
   /** Undefined without a store. */

@@ -757,3 +757,25 @@ test('ReplicaManager rejects a conditional append until metadata.version says th
   ])
   expect(log.logEndOffset).toBe(0)
 })
+
+test.each(['ends', 'fails'])('a replica that is elected during a truncation leads when that %s', async (outcome) => {
+  const { manager, log, produce } = setUp()
+  const apply = (changes: Partial<PartitionImage>) => {
+    const { delta, image } = replicated(changes)
+    manager.applyDelta(delta, image)
+  }
+  log.logEndOffset = 27
+  apply({ leader: -1 as BrokerId })
+  await manager.whenOpened()
+  const partition = manager.hosted('orders', 0)!.partition!
+  const disk = Promise.withResolvers<void>()
+  const truncated = partition.rewriteLog(() => disk.promise.then(() => log.remove({ cause: 'divergence', offset: 22 })))
+  apply({ leaderEpoch: 1 as LeaderEpoch })
+  expect(partition.isLeader).toBe(false)
+  expect(await produce('abc')).toMatchObject({ ok: false, reason: 'not-leader-or-follower' })
+
+  if (outcome === 'ends') disk.resolve()
+  else disk.reject(new Error('a damaged batch'))
+  await truncated.catch(() => {})
+  expect(partition.leadership).toMatchObject({ epoch: 1, takeoverOffset: outcome === 'ends' ? 22 : 27 })
+})
