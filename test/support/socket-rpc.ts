@@ -62,7 +62,9 @@ function serve(connection: Connection, service: RpcService, onClosed: () => void
       if (kind === frameKinds.open) {
         const method = content.toString()
         if (method === 'Describe' || method === 'Ask' || method === 'Follow') call = method
-        else handlers = service.stream(method as StreamMethod, connection.stream(), connection.remote)
+        else if (method === 'Converse' || method === 'SendSnapshot')
+          handlers = service.stream(method, connection.stream(), connection.remote)
+        else connection.fail(new RpcError('unavailable', `No method ${method}`))
       } else if (kind === frameKinds.message && call !== undefined) {
         void service.call(call, content, connection.remote).then(
           (answer) => connection.send(frameKinds.message, answer),

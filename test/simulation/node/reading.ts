@@ -150,6 +150,7 @@ export async function readAll(
 ): Promise<number> {
   const position = { topic, partition, offset: 0 }
   const records: SeenRecord[] = []
+  let highWatermark = 0
   // A broker repeats the error of a failed download for a second.
   const patientUntilMs = reader.platform.clock.monotonic() + 1000
   for (;;) {
@@ -167,8 +168,10 @@ export async function readAll(
       throw new PropertyViolation('everything can be read', `${topic.name}-${partition}: error ${part.errorCode}`)
     }
     records.push(...part.records)
-    if (position.offset < part.highWatermark) continue
-    const { highWatermark, logStartOffset } = part
+    // A new leader may respond with a lower high watermark at first, as in Kafka.
+    highWatermark = Math.max(highWatermark, part.highWatermark)
+    if (position.offset < highWatermark) continue
+    const { logStartOffset } = part
     const kept = records.filter(({ offset }) => offset >= logStartOffset)
     reader.world.history.add({ kind: 'final-log', topic, partition, records: kept, logStartOffset, highWatermark })
     return highWatermark - logStartOffset - kept.length
