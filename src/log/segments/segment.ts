@@ -14,6 +14,7 @@ import {
   areFull,
   emptyIndexes,
   largestTimestampOf,
+  OffsetIndex,
   type SegmentIndexes,
   TimeIndex,
   type TimeIndexEntry,
@@ -421,11 +422,7 @@ export class Segment {
   /** Loads the index files, or rebuilds them from the log when they are missing or wrong. */
   async loadIndexes(): Promise<SegmentIndexes> {
     if (this.#indexes !== undefined) return this.#indexes
-    const { files } = this.#files.handles
-    const stored = await Promise.all([
-      files.readFile(this.#path('index'), maxIndexFileBytes),
-      files.readFile(this.#path('timeindex'), maxIndexFileBytes),
-    ])
+    const stored = await this.#readIndexFiles()
     if (this.#indexes !== undefined) return this.#indexes
     const checked = await checkedIndexes(this, this.#files.buffers, stored[0], stored[1])
     const { loaded, mustStore } =
@@ -450,14 +447,15 @@ export class Segment {
 
   /**
    * Call it if the file has no batch from `offset` on. True if the file was cut between two batches. Compaction leaves
-   * the same gap, but replaces the time index. So the stored index must name no later record, and must not be cut itself.
+   * the same gap, but replaces the indexes. So the stored ones must name no later record, and must not be cut themselves.
    */
   async hasLost(offset: Offset, endOffset: Offset = this.endOffset): Promise<boolean> {
     if (offset >= endOffset || endOffset === Number.POSITIVE_INFINITY) return false
-    const stored = await this.#files.handles.files.readFile(this.#path('timeindex'), maxIndexFileBytes)
-    if (stored === undefined) return false
-    if (stored.length % timeEntryBytes !== 0) return true
-    const { timestamp = -1, offset: lastOffset = -1 } = new TimeIndex(this.baseOffset, stored).last ?? {}
+    const [offsets, times] = await this.#readIndexFiles()
+    if (offset <= (new OffsetIndex(this.baseOffset, offsets).floor(endOffset)?.offset ?? -1)) return true
+    if (times === undefined) return false
+    if (times.length % timeEntryBytes !== 0) return true
+    const { timestamp = -1, offset: lastOffset = -1 } = new TimeIndex(this.baseOffset, times).last ?? {}
     const largest = Math.max(this.#largest?.timestamp ?? -1, this.#indexes?.times.last?.timestamp ?? -1)
     return timestamp < largest || offset <= lastOffset
   }
@@ -588,6 +586,11 @@ export class Segment {
 
   #damage(position: number, fault: string): DamagedSegmentError {
     return new DamagedSegmentError(this.log.path, position, fault)
+  }
+
+  #readIndexFiles(): Promise<[offsets: Buffer | undefined, times: Buffer | undefined]> {
+    const read = (extension: string) => this.#files.handles.files.readFile(this.#path(extension), maxIndexFileBytes)
+    return Promise.all([read('index'), read('timeindex')])
   }
 
   #storeFile(extension: string, content: Buffer): Promise<void> {

@@ -596,6 +596,20 @@ test.each([
   },
 )
 
+test.each(['has one timestamp', 'has lost its time index'])(
+  'the offset index shows the cut of a segment that %s',
+  async (flaw) => {
+    await startInSync(undefined, { ...small, 'index.interval.bytes': 1 })
+    for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 }))
+    await simulation.run(logs.close())
+    host.disk.cutFile(firstLog, 4 * batchBytes)
+    if (flaw === 'has lost its time index') host.disk.loseFile(firstLog.replace(/log$/, 'timeindex'))
+    await start()
+    const options = { fetchOffset: 4, endOffset: 12, maxBytes: 1 << 20, minOneBatch: true, hasCopies: true }
+    await expect(simulation.run((async () => await log.read(options))())).rejects.toThrow('last batches are missing')
+  },
+)
+
 test('a recovery that rebuilds the leader epochs finds a segment that was cut between two batches', async () => {
   await startInSync()
   for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 + i }))
