@@ -28,8 +28,9 @@ const lose: Harm = ({ victim: { host } }, path) => {
 
 const harmed = new WeakMap<object, string[]>()
 
-/** The metadata log vouches for the cluster id, and the rest of a file for its version. Without that, a node must not guess. */
-function needOperator(path: string, other: string): boolean {
+/** True if `path` is the only witness of `other`, such as the metadata log of the cluster id, or a file of its own version line. */
+function vouchesFor(path: string, other: string): boolean {
+  if (path.endsWith('.txnsum')) return other === path.replace(/sum$/, 'index')
   if (path === other) return /(\.metadata|checkpoint|cleanshutdown)$/.test(path)
   return path.startsWith(metalogDirectory) && basename(other) === 'meta.properties'
 }
@@ -46,7 +47,7 @@ function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): 
     const segments = nemesis.chance(0.35) ? byKind.get('log') : undefined
     const path = nemesis.pick(segments ?? nemesis.pick([...byKind.values()]))
     const before = harmed.get(disk) ?? []
-    if (before.some((other) => needOperator(path, other) || needOperator(other, path))) continue
+    if (before.some((other) => vouchesFor(path, other) || vouchesFor(other, path))) continue
     harmed.set(disk, [...before, path])
     nemesis.tell(`${path} is hit`)
     harm(nemesis, path, sizeOf(path))
