@@ -9,7 +9,7 @@ import type { LogInCleaning } from './cleaning/compaction.ts'
 import { hasExpiredBelow, removeExpired } from './cleaning/retention.ts'
 import { findAborted, readWithAborted } from './committed-reads.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
-import type { StorageError } from './errors.ts'
+import { DamagedSegmentError, type StorageError } from './errors.ts'
 import { Flusher } from './flusher.ts'
 import type { SegmentReader } from './integrity/verify-segment.ts'
 import { journalKey } from './journal/format.ts'
@@ -627,14 +627,17 @@ export class LocalLog implements PartitionLog {
     if (state === 'closed') this.#store.discardFiles()
   }
 
-  /** As `withFiles`, but a failure of `work` takes the directory offline. */
+  /** As `withFiles`, but a failure of `work` takes the directory offline, unless it met a damaged batch. */
   async exclusive<T>(work: (store: SegmentStore) => Promise<T>, evenIfFull = false): Promise<T> {
     return await this.#mutex.run(async () => {
       if (!evenIfFull || !this.isReadable) this.#health.requireOnline()
       try {
         return await work(this.#store)
       } catch (error) {
-        throw this.#health.fail(error)
+        if (!(error instanceof DamagedSegmentError)) throw this.#health.fail(error)
+        // After half a truncation only a load makes the log's state match its files again.
+        if (this.#remover.recoveryPointCap >= 0) this.goOffline(error)
+        throw this.#reader.report(error)
       }
     })
   }

@@ -84,7 +84,7 @@ export class LogReader {
         if (found !== null)
           return found === undefined ? nothingRead : this.#result(this.#checked(options, active, found))
       } catch (error) {
-        throw this.#fault(error)
+        throw this.report(error)
       }
     }
     return this.#readFiles({ ...options, endOffset })
@@ -106,7 +106,7 @@ export class LogReader {
       } catch (error) {
         // A truncation, compaction or retention removed the file meanwhile, so read the current log.
         if (store.rewrites !== rewrites || fetchOffset < this.#log.localStartOffset) return this.read(options)
-        throw this.#fault(error)
+        throw this.report(error)
       }
       if (store.rewrites !== rewrites) {
         found?.release()
@@ -118,7 +118,7 @@ export class LogReader {
         try {
           return this.#result(this.#checked(options, segment, found))
         } catch (error) {
-          throw this.#fault(error)
+          throw this.report(error)
         }
       }
       // Retention may have removed segments meanwhile, which shifts the rest.
@@ -135,10 +135,11 @@ export class LogReader {
     const segment = store.segments[store.indexOf(offset)]
     if (segment === undefined || !log.isOnline) return
     const damage = await verifySegment(this.#environment, log, store, segment, readerOf?.(segment))
-    if (damage !== undefined) this.#fault(damage)
+    if (damage !== undefined) this.report(damage)
   }
 
-  #fault(error: unknown): unknown {
+  /** Reports an error of a read from a segment. Returns the error to throw. */
+  report(error: unknown): unknown {
     if (error instanceof DamagedSegmentError && !this.#reported?.has(error.message)) {
       this.#reported = (this.#reported ?? new Set<string>()).add(error.message)
       const { path: file, position, message } = error
@@ -204,7 +205,7 @@ export class LogReader {
       })
     } catch (error) {
       const isSegmentGone = segments.some((segment) => !store.segments.includes(segment))
-      if (store.rewrites === rewrites && !isSegmentGone) throw this.#fault(error)
+      if (store.rewrites === rewrites && !isSegmentGone) throw this.report(error)
       return await this.#search(endOffset, find)
     } finally {
       for (const segment of segments) store.touchIndexes(segment)

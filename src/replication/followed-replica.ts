@@ -221,8 +221,8 @@ export class FollowedReplica {
   onFault(error: unknown): void {
     this.delay()
     if (error instanceof StorageError) {
-      // A lack of file handles fails only this append.
-      if (!error.isOutOfFiles || !this.partition.log.isOnline) this.isOffline = true
+      // A lack of file handles fails only this append, and damage is being mended.
+      if (!this.partition.log.isOnline) this.isOffline = true
       return
     }
     const isDamage = error instanceof CorruptBatchError

@@ -9,7 +9,7 @@
  *   4. repair       A mend is tried again. Otherwise the log is cut before the damage, once it is outside ISR and ELR,
  *                   and copied from the leader.
  *
- * A replica that a load finds damaged is offline at once, and waits for 4.
+ * A replica that a load or a half-done truncation finds damaged is offline at once, and waits for 4.
  *
  * A move between directories copies bytes without checking them, so it neither finds damage nor stops for it:
  * - In 1 and 2 it goes on. After a mend it compares its copy again. If it ends first, the damage moves with the log.
@@ -117,7 +117,7 @@ export class DamageResponse {
 
   #quarantine(directory: LogDirectory, name: string, log: LocalLog, error: DamagedSegmentError): void {
     const { integrity, moves, listener, inTurn } = this.#options
-    if (listener()?.canSpare?.(log.topic, log.partition) !== true) return
+    if (log.isReadable && listener()?.canSpare?.(log.topic, log.partition) !== true) return
     const quarantine = async () => {
       if (directory.replicas.log(name) !== log || !directory.isOnline) return
       await moves.forget(name)

@@ -172,8 +172,11 @@ export class LogDirectory implements LogHost {
     if (cause === 'damaged') {
       this.marks.set(name, { doubt: 'damaged', damagedSegment })
       await this.marks.save()
-      // A replay of its journal entries would undo the repair.
-      await log.withoutCleaning(() => log.withFiles(() => log.withoutJournal(async () => log.goOffline(error))))
+      // A replay of its journal entries would undo the repair. A truncation that took the log offline has cancelled them.
+      const close = () => log.withFiles(() => log.withoutJournal(async () => log.goOffline(error)))
+      await log.withoutCleaning(close).catch((cause: unknown) => {
+        if (log.isOnline) throw cause
+      })
       if (this.#error !== undefined) throw this.#error
     }
     const hint = hintOf(log)

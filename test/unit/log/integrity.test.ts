@@ -671,3 +671,18 @@ test('marks of format 1 are read', async () => {
   await start()
   expect([logs.damageOf('orders', 0)?.endOffset, logs.isInDoubt('orders', 1)]).toEqual([1, true])
 })
+
+test.each([
+  ['before it changes a file', 3],
+  ['when it replays the producers', 0],
+])('a truncation that meets damage %s takes only its replica out of use', async (_, batch) => {
+  await startInSync(undefined, { ...small, 'index.interval.bytes': 1 })
+  await fill(12)
+  const magicByte = 16
+  host.disk.flipBit(firstLog, batch * batchBytes + magicByte)
+  await expect(simulation.run(log.remove({ cause: 'divergence', offset: 4 }))).rejects.toThrow('magic')
+  await simulation.runFor(100)
+  expect(quarantined).toMatchObject([{ endOffset: batch }])
+  await simulation.run(logs.repair('orders', 0, false))
+  expect(await simulation.run(openLog(logs, small))).toMatchObject({ isOnline: true, logEndOffset: batch })
+})
