@@ -7,6 +7,7 @@
  *         <offset>.start                                                      slices below it were deleted on purpose
  *         <slice>.abandoned                                                   the slice is of another history (history-check.ts)
  *     tiered/<cluster id>/store-<id>                                          store-marker.ts
+ *     tiered/<cluster id>/store-of-<broker id>                                node/tiering/store-watch.ts
  *     tiered/<cluster id>/deleted/<topic id>-<generation>                     deletion-marks.ts
  *
  * A listing is the only index. In reading order:

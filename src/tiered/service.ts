@@ -126,8 +126,9 @@ export interface TieredStorage {
   markDeleted(topicId: Uuid, generation: number): void
   /** Deletes the objects of all marked generations, and ten minutes later the marks. The active controller's node calls it. */
   emptyDeleted(deletions: Deletions): Promise<void>
-  /** Writes the marker that `TieredSettings.storeId` will name. */
+  /** Writes the marker that `TieredSettings.storeId` will name, or one that only other brokers look for. */
   markStore(id: string): Promise<void>
+  hasMarker(id: string): Promise<boolean>
   /** Rejects if the store lacks its marker, or fails. */
   checkStore(): Promise<void>
   /** A sentence that names the store and the marker, while the last check has found none. */

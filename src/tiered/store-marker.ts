@@ -27,10 +27,14 @@ export class StoreMarker {
     return this.#store.put(this.#keyOf(id), [])
   }
 
+  async has(id: string): Promise<boolean> {
+    return (await this.#store.get(this.#keyOf(id))) !== undefined
+  }
+
   /** Call it after the write or listing that is to be relied on. Rejects with `RemoteStorageError`. */
   async check(): Promise<void> {
     const id = this.#id()
-    const isMissing = id !== undefined && (await this.#store.get(this.#keyOf(id))) === undefined
+    const isMissing = id !== undefined && !(await this.has(id))
     this.problem = isMissing ? `${this.#store.url} is not this cluster's store: it lacks ${this.#keyOf(id)}` : undefined
     if (this.problem !== undefined) throw storeError(this.problem)
   }

@@ -58,6 +58,7 @@ export function createTieredStorage(options: TieredStorageOptions): TieredStorag
     markDeleted: (topicId, generation) => void marks.write({ topicId, generation }),
     emptyDeleted: (deletions) => marks.empty(deletions),
     markStore: (id) => marker.write(id),
+    hasMarker: (id) => marker.has(id),
     checkStore: () => marker.check(),
     get wrongStore() {
       return marker.problem

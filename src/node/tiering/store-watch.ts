@@ -8,9 +8,10 @@ import type { TieredStorage } from '../../tiered/index.ts'
 import { changeStoreNotes } from './store-notes.ts'
 
 interface Options {
-  readonly storage: Pick<TieredStorage, 'markStore' | 'checkStore' | 'wrongStore'>
+  readonly storage: Pick<TieredStorage, 'markStore' | 'hasMarker' | 'checkStore' | 'wrongStore'>
   readonly coordination: Pick<Coordination, 'image' | 'admin'>
-  readonly platform: Pick<Platform, 'timers' | 'random'>
+  readonly brokerId: number
+  readonly platform: Pick<Platform, 'clock' | 'timers' | 'random'>
   /** Those of all threads. */
   readonly replicas: () => Promise<readonly TieredReplicaInfo[]>
   readonly intervalMs: number
@@ -18,10 +19,15 @@ interface Options {
 }
 
 const firstPauseMs = 50
+/** After this time a leader marks a store that no other broker uses, so that the others report theirs. */
+const aloneMs = 3000
 
 /**
- * Marks the store when the first tiered partition has a leader, and then checks the marker in each interval. So a broker reports
+ * Marks the store when the first partition is tiered, and then checks the marker in each interval. So a broker reports
  * a wrong store even while its partitions are idle.
+ *
+ * One broker with an empty mount point must not make that the cluster's store. So each broker first writes an object with its
+ * id, and marks the store when it sees another broker's.
  */
 export class StoreWatch {
   readonly #options: Options
@@ -31,6 +37,8 @@ export class StoreWatch {
   #pauseMs = firstPauseMs
   /** An id that this broker has written to the store, until the controller has answered. It takes only the first. */
   #ownId: string | undefined
+  /** Since when this leader has seen no other broker in its store; monotonic. */
+  #aloneSinceMs: number | undefined
 
   constructor(options: Options) {
     this.#options = options
@@ -65,6 +73,7 @@ export class StoreWatch {
     const { storage, coordination, logger } = this.#options
     try {
       if (this.#isInUse && storeIdOf(coordination.image) === undefined) await this.#mark()
+      else this.#aloneSinceMs = undefined
       await storage.checkStore()
     } catch (error) {
       // The partitions report a store that fails, and an earlier release's controller refuses the id.
@@ -78,11 +87,31 @@ export class StoreWatch {
     const { storage, coordination, platform } = this.#options
     const replicas = await this.#options.replicas()
     // An earlier release has left no marker. Its uploads show whether this is the same store.
-    if (!replicas.some(({ isLeader }) => isLeader) || replicas.some(({ missesUploads }) => missesUploads)) return
+    if (replicas.some(({ missesUploads }) => missesUploads)) return
+    const isShared = await this.#isShared()
+    if (!replicas.some(({ isLeader }) => isShared || (isLeader && this.#mayMarkAlone()))) return
     const id = this.#ownId ?? platform.random.uuid()
     if (this.#ownId === undefined) await storage.markStore(id)
     this.#ownId = id
     await changeStoreNotes(coordination.admin, new Map([[storeIdKey, id]]))
     this.#ownId = undefined
+  }
+
+  get #otherIds(): number[] {
+    const ids = [...this.#options.coordination.image.cluster.brokers()].map(({ brokerId }) => brokerId)
+    return ids.filter((id) => id !== this.#options.brokerId)
+  }
+
+  /** True if another broker has written to this store. */
+  async #isShared(): Promise<boolean> {
+    const { storage, brokerId } = this.#options
+    if (this.#otherIds.length > 0) await storage.markStore(`of-${brokerId}`)
+    return (await Promise.all(this.#otherIds.map((id) => storage.hasMarker(`of-${id}`)))).includes(true)
+  }
+
+  #mayMarkAlone(): boolean {
+    const nowMs = this.#options.platform.clock.monotonic()
+    this.#aloneSinceMs ??= nowMs
+    return this.#otherIds.length === 0 || nowMs - this.#aloneSinceMs >= aloneMs
   }
 }

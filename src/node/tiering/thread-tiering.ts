@@ -119,15 +119,9 @@ export class ThreadTiering {
     const { config, logger, metrics } = this.#options
     const { storage } = this
     const intervalMs = config.values.remoteLogManagerTaskIntervalMs
-    this.#watch = new StoreWatch({ storage, coordination, platform: this.#platform, replicas, intervalMs, logger })
-    const deletions = new DeletedGenerations({
-      storage,
-      coordination,
-      brokerId: config.nodeId,
-      time: this.#platform,
-      delayMs: intervalMs,
-      logger,
-    })
+    const shared = { storage, coordination, brokerId: config.nodeId, logger }
+    this.#watch = new StoreWatch({ ...shared, platform: this.#platform, replicas, intervalMs })
+    const deletions = new DeletedGenerations({ ...shared, time: this.#platform, delayMs: intervalMs })
     this.#deletions = deletions
     metrics.reading('RemoteTopicDeleteOverdueMs', () => deletions.overdueMs)
     // Topics will be tiered without a request that could report the error.
