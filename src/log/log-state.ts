@@ -63,7 +63,8 @@ export class LogState {
     const { logEndOffset: upTo, highWatermark, cleanedOffset } = log
     const snapshots = await store.removeSnapshotsAbove(upTo)
     const { directory, segments } = store
-    const rebuilt = await replayProducers({ files, directory, segments, upTo, snapshots, highWatermark, cleanedOffset })
+    const replayed = { files, directory, segments, upTo, snapshots, highWatermark, cleanedOffset }
+    const rebuilt = await replayProducers({ ...replayed, verifyCrc: environment.isInCluster })
     this.#producers = rebuilt.producers
     store.noteSnapshot(rebuilt.snapshotOffset)
     this.#producers.expire(trustedNow(clock), environment.producerIdExpirationMs)

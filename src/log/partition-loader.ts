@@ -126,6 +126,7 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
     snapshots: snapshots.filter((offset) => offset <= intactOffset),
     highWatermark: options.highWatermark,
     cleanedOffset: options.cleanedOffset,
+    verifyCrc: environment.isInCluster,
   })
   const bases = new Set(segments.map((segment) => segment.baseOffset))
   await removeSnapshots(options, snapshots, (offset) => offset !== snapshotOffset && !bases.has(offset))

@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { Offset } from '../base/index.ts'
 import { type Files, replaceFile } from '../platform/index.ts'
+import type { BatchView } from '../protocol/index.ts'
 import { decodeProducerSnapshot, encodeProducerSnapshot } from './producer-snapshot.ts'
 import { ProducerState } from './producer-state.ts'
 import type { Segment } from './segments/segment.ts'
@@ -18,6 +19,8 @@ interface ReplayedLog {
   readonly highWatermark: Offset
   /** End of the last compaction; -1 if there was none. */
   readonly cleanedOffset: Offset
+  /** A flipped producer id would leave a transaction open for ever. Set where a damaged batch can be replaced. */
+  readonly verifyCrc: boolean
 }
 
 /**
@@ -42,13 +45,14 @@ export async function replayProducers(
     const aborted = segment.aborted.below(Math.min(snapshotOffset, segment.endOffset))
     if (segment.endOffset > snapshotOffset && segment.baseOffset < log.upTo) {
       const position = segment.baseOffset >= snapshotOffset ? 0 : await segment.positionOf(snapshotOffset)
-      await segment.scan(position, (view) => {
+      const replay = (view: BatchView) => {
         if (view.baseOffset >= log.upTo) return false
         const entry = producers.replay(view)
         if (entry !== undefined) aborted.append(entry)
         producers.transactions.settle(log.highWatermark)
         return true
-      })
+      }
+      await segment.scan(position, replay, { verifyCrc: log.verifyCrc })
     }
     segment.aborted = aborted
     await segment.storeAborted()

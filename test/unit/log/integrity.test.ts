@@ -20,6 +20,7 @@ import {
   appended,
   batchOf,
   directory,
+  idempotent,
   inCluster,
   type Keys,
   openLog,
@@ -685,4 +686,15 @@ test.each([
   expect(quarantined).toMatchObject([{ endOffset: batch }])
   await simulation.run(logs.repair('orders', 0, false))
   expect(await simulation.run(openLog(logs, small))).toMatchObject({ isOnline: true, logEndOffset: batch })
+})
+
+test('the producer state is not rebuilt from a batch with a flipped producer id', async () => {
+  await startInSync()
+  appended(log, batchOf(1, 'v', idempotent(7, 0, 0)))
+  await fill(2)
+  await simulation.run(logs.close())
+  host.disk.flipBit(firstLog, 44, 4)
+  for (const path of host.disk.filesUnder(directory)) if (path.endsWith('.snapshot')) host.disk.loseFile(path)
+  await start()
+  expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 0 })
 })
