@@ -7,8 +7,8 @@ export interface StateLeader {
   readonly leaderEpoch: LeaderEpoch
   /** -1 if the leader did not say. */
   readonly logStartOffset: Offset
-  /** True if the leader's record before `endOffset` is of `epoch`. Rejects if the leader does not say. */
-  hasRecordOf(epoch: LeaderEpoch, endOffset: Offset): Promise<boolean>
+  /** The leader's `PartitionLog.endOffsetForEpoch`. Rejects if the leader does not say. */
+  endOf(epoch: LeaderEpoch): Promise<{ readonly leaderEpoch: number; readonly endOffset: Offset }>
 }
 
 /** The tiering of one open replica, in one generation. `ReplicaTiering` implements it. */

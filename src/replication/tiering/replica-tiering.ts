@@ -15,6 +15,7 @@ import type {
 import type { Partition } from '../partition.ts'
 import { beforeElection } from '../partition-state.ts'
 import type { PartitionTiering, StateLeader } from './partition-tiering.ts'
+import { epochsFromLogStart } from './state-start.ts'
 import { TieringEnd } from './tiering-end.ts'
 
 interface ReplicaTieringOptions {
@@ -164,12 +165,15 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
     for await (const state of this.remote.states()) {
       if (!isWanted() || state.offset <= Math.max(logEndOffset, leader.logStartOffset)) break
       const lastEpoch = state.epochs.at(-1)?.epoch
-      if (lastEpoch === undefined || !(await leader.hasRecordOf(lastEpoch, state.offset))) continue
+      const end = lastEpoch === undefined ? undefined : await leader.endOf(lastEpoch)
+      if (end === undefined || end.leaderEpoch !== lastEpoch || end.endOffset < state.offset) continue
+      const isStartKnown = leader.logStartOffset >= 0
+      const epochs = isStartKnown ? await epochsFromLogStart(leader, state.epochs) : state.epochs
       if (!isWanted()) break
-      const logStartOffset = Math.max(state.logStartOffset, leader.logStartOffset, log.logStartOffset)
+      const logStartOffset = isStartKnown ? leader.logStartOffset : Math.max(state.logStartOffset, log.logStartOffset)
       this.#options.logger.info({ offset: state.offset, own: logEndOffset }, 'starting the log from tiered storage')
       const removal = { cause: 'start-over', offset: state.offset, isEligible: this.#partition.isEligible } as const
-      return await this.#start({ ...state, logStartOffset }, removal)
+      return await this.#start({ ...state, logStartOffset, epochs }, removal)
     }
     return false
   }
