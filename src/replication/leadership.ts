@@ -109,7 +109,9 @@ export class Leadership {
     this.deletionWatch.onFetch(fetch, highWatermark)
     if (fetch.fetchOffset > log.storedOffset) this.#options.onOvertaken?.()
     if (fetch.followsLogStart === true) this.#starts.note(fetch.replica, fetch.logStartOffset)
-    if (inSync.expand(fetch.replica, highWatermark, this.#mayJoinIsr)) this.#leader.requestIsr(inSync)
+    // As a leader, a follower with an earlier start would bring back deleted records.
+    const hasDeleted = fetch.logStartOffset >= log.logStartOffset
+    if (hasDeleted && inSync.expand(fetch.replica, highWatermark, this.#mayJoinIsr)) this.#leader.requestIsr(inSync)
     this.maybeCommit()
     this.checkProgress()
   }

@@ -32,11 +32,8 @@ function setUp(options: { minInSyncReplicas?: number; image?: PartitionImage } =
   const log = new FakeLog()
   const time = new ManualTime()
   const isrsWanted: WantedIsr[] = []
-  const fetchAs = (replica: BrokerId, fetchOffset: number) =>
-    partition.leadership!.onFollowerFetch(
-      { replica, brokerEpoch: -1, fetchOffset, logStartOffset: 0 },
-      time.monotonic(),
-    )
+  const fetchAs = (replica: BrokerId, fetchOffset: number, logStartOffset = 0) =>
+    partition.leadership!.onFollowerFetch({ replica, brokerEpoch: -1, fetchOffset, logStartOffset }, time.monotonic())
   const faults: unknown[] = []
   const partition = new Partition({
     topic: 'orders',
@@ -251,4 +248,16 @@ test.each([
     time.advance(500)
   }
   expect(partition.leadership!.isFailing).toBe(isFailing)
+})
+
+test('a follower joins the ISR only when it has deleted the records that the leader has deleted', async () => {
+  const follower = 2 as BrokerId
+  const { log, append, fetchAs, isrsWanted } = setUp({ image: image({ replicas: [self, follower] }) })
+  await append(0)
+  log.completeFlush()
+  await log.remove({ cause: 'delete-records', offset: 1 })
+  fetchAs(follower, log.logEndOffset)
+  expect(isrsWanted).toEqual([])
+  fetchAs(follower, log.logEndOffset, 1)
+  expect(isrsWanted).toMatchObject([{ isr: [self, follower] }])
 })
