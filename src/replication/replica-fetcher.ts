@@ -11,6 +11,10 @@ import { SilenceLimit } from './silence-limit.ts'
 
 type PartitionAnswer = FetchResponse['responses'][number]['partitions'][number]
 
+const outOfRangeErrors: ReadonlySet<number> = new Set([
+  ErrorCode.OFFSET_OUT_OF_RANGE,
+  ErrorCode.OFFSET_MOVED_TO_TIERED_STORAGE,
+])
 const fetchVersion = 17
 const listOffsetsVersion = 7
 /** A new partition may cut a long poll short, but not more often than this. */
@@ -203,7 +207,7 @@ export class ReplicaFetcher {
         const followed = this.#followed.get(topic, answer.partitionIndex)
         const offset = followed && this.#fetchOffsets.get(followed)
         if (offset === undefined || followed?.topicId !== topicId) continue
-        const isOutOfRange = answer.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE
+        const isOutOfRange = outOfRangeErrors.has(answer.errorCode)
         const work = isOutOfRange ? this.#onOutOfRange(followed, answer) : this.#apply(followed, answer, offset)
         if (work !== undefined) slow.push(work.catch((error: unknown) => this.#onPartitionFault(followed, error)))
       }

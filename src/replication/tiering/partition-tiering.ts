@@ -5,7 +5,6 @@ import type { TieredPartition, TieringStatus } from '../../tiered/index.ts'
 /** A follower's view of its leader, for a start at an uploaded state. */
 export interface StateLeader {
   readonly leaderEpoch: LeaderEpoch
-  /** -1 if the leader did not say. */
   readonly logStartOffset: Offset
   /** The leader's `PartitionLog.endOffsetForEpoch`. Rejects if the leader does not say. */
   endOf(epoch: LeaderEpoch): Promise<{ readonly leaderEpoch: number; readonly endOffset: Offset }>

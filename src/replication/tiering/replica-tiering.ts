@@ -167,13 +167,11 @@ export class ReplicaTiering implements PartitionTiering, TieredReplica {
       const lastEpoch = state.epochs.at(-1)?.epoch
       const end = lastEpoch === undefined ? undefined : await leader.endOf(lastEpoch)
       if (end === undefined || end.leaderEpoch !== lastEpoch || end.endOffset < state.offset) continue
-      const isStartKnown = leader.logStartOffset >= 0
-      const epochs = isStartKnown ? await epochsFromLogStart(leader, state.epochs) : state.epochs
+      const epochs = await epochsFromLogStart(leader, state.epochs)
       if (!isWanted()) break
-      const logStartOffset = isStartKnown ? leader.logStartOffset : Math.max(state.logStartOffset, log.logStartOffset)
       this.#options.logger.info({ offset: state.offset, own: logEndOffset }, 'starting the log from tiered storage')
       const removal = { cause: 'start-over', offset: state.offset, isEligible: this.#partition.isEligible } as const
-      return await this.#start({ ...state, logStartOffset, epochs }, removal)
+      return await this.#start({ ...state, logStartOffset: leader.logStartOffset, epochs }, removal)
     }
     return false
   }

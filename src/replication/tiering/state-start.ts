@@ -14,7 +14,7 @@ interface StateStart {
   readonly partition: Partition
   readonly tiered: PartitionTiering
   readonly leaderEpoch: LeaderEpoch
-  /** The leader's; -1 if it is unknown. */
+  /** The leader's. */
   readonly logStartOffset: Offset
   /** The leader no longer has the records at the follower's log end. */
   readonly isRequired: boolean
