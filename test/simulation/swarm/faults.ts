@@ -70,7 +70,8 @@ function flippingBits(port: number): Lasting {
 }
 
 export const nodeFaults: Readonly<Record<string, OwnFault>> = {
-  'wrong-clock': passing(wrongClock),
+  // Until two heartbeats have passed, the wrong time would confirm that of the next node.
+  'wrong-clock': (nemesis, server) => passing(wrongClock)(nemesis, server).then(() => nemesis.pass(1100, 1100)),
   'wrong-name': passing(wrongName),
   'no-descriptors': passing(noDescriptors),
   'replication-bit': passing(flippingBits(serverPort)),
