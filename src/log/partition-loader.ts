@@ -346,7 +346,7 @@ async function resumeActive(
     }
     active.resetIndexes()
     if (await active.scanUntilDamage(note)) {
-      active.noteLargestTimestamp()
+      active.noteEnd()
       if (active.indexNames.every((name) => names.includes(name))) active.noteIndexesStored()
       return
     }
@@ -354,15 +354,17 @@ async function resumeActive(
   }
   const { offsets, times } = await active.loadIndexes()
   let endOffset = active.baseOffset
+  let lastPosition = 0
   let largest: TimeIndexEntry = times.last ?? { timestamp: -1, offset: active.baseOffset }
   await active.scan(offsets.lastPosition, (view, position) => {
     checkEpoch(active, view, position)
     endOffset = view.lastOffset + 1
+    lastPosition = position
     const timestamp = largestTimestampOf(view)
     if (timestamp > largest.timestamp) largest = { timestamp, offset: view.lastOffset }
     return true
   })
-  active.resume(endOffset, largest)
+  active.resume(endOffset, largest, lastPosition)
 }
 
 function isSameEpochs(entries: readonly EpochEntry[], others: readonly EpochEntry[]): boolean {

@@ -55,7 +55,7 @@ export class CleanedSegment {
   /** Makes the log durable, but for its name. */
   async finish(): Promise<void> {
     await this.#flush()
-    this.segment.noteLargestTimestamp()
+    this.segment.noteEnd()
     // An earlier attempt may have left a longer file. If no batch remained, the file doesn't exist yet.
     await this.#file.truncate(this.#written)
     await this.#environment.scheduler.run('log', () => this.#file.sync())

@@ -46,7 +46,7 @@ export function recoverSegments(
       await environment.scheduler.run('log', async () => {
         await rewrite(environment, segment.log, found.unsyncedFrom, found.position)
         if (!isLast) {
-          segment.noteLargestTimestamp()
+          segment.noteEnd()
           await segment.storeIndexes()
         }
         await segment.syncAll()

@@ -208,7 +208,7 @@ export class SegmentStore {
     // Without an index file, the loss of the first segment would look like retention.
     if (this.#segments.length === 1 && this.#environment.isInCluster) old.createIndexFile()
     const next = this.#createSegment(baseOffset)
-    old.noteLargestTimestamp()
+    old.noteEnd()
     this.#rolled.push({ segment: old, snapshotOffset: baseOffset, snapshot })
     this.#activate(next)
     this.#changedNames++
@@ -265,7 +265,7 @@ export class SegmentStore {
 
   /** Stores indexes and producer state, so that a start needn't scan records. `sync` makes them durable. */
   async storeState(endOffset: Offset, snapshot: () => Buffer): Promise<void> {
-    this.active.noteLargestTimestamp()
+    this.active.noteEnd()
     if (await this.active.storeIndexes()) this.#changedNames++
     if (this.#snapshotOffset === endOffset) return
     for (const { segment } of this.#rolled) await segment.storeAborted()

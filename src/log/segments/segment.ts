@@ -79,6 +79,8 @@ export class Segment {
   /** The index files match the indexes in memory. */
   #areIndexesStored: boolean = false
   #bytesSinceEntry = 0
+  /** Position of the last batch; 0 if it is unknown. */
+  #lastPosition = 0
   /** The `segment.index.bytes` under which the indexes were found to have room; 0 after they have changed. */
   #roomyIndexBytes = 0
   /** The fields of `#largest`. Most appends change them, and an object for each would reach the old generation. */
@@ -181,17 +183,19 @@ export class Segment {
       this.#bytesSinceEntry = 0
     }
     this.#bytesSinceEntry += sizeBytes
+    this.#lastPosition = position
     this.#areIndexesStored = false
     this.endOffset = lastOffset + 1
   }
 
-  /** Adds the final entry of the time index: the segment's largest timestamp. No batch is noted after it. */
-  noteLargestTimestamp(): void {
+  /** Adds the final entries of the indexes: the largest timestamp, and the last batch, which `hasLost` looks for. */
+  noteEnd(): void {
     const largest = this.#largest
-    const { times } = this.#requireIndexes()
-    const { count } = times
+    const { offsets, times } = this.#requireIndexes()
+    const count = offsets.count + times.count
+    if (this.#lastPosition > offsets.lastPosition) offsets.append(this.endOffset - 1, this.#lastPosition)
     if (largest !== undefined && this.sizeBytes > 0) times.maybeAppend(largest.timestamp, largest.offset)
-    if (times.count > count) this.#areIndexesStored = false
+    if (offsets.count + times.count > count) this.#areIndexesStored = false
     this.#roomyIndexBytes = 0
   }
 
@@ -480,6 +484,7 @@ export class Segment {
     this.#indexes = emptyIndexes(this.baseOffset)
     this.#areIndexesStored = false
     this.#bytesSinceEntry = 0
+    this.#lastPosition = 0
     this.#largest = { timestamp: -1, offset: this.baseOffset }
     this.#firstTimestamp = undefined
     this.endOffset = this.baseOffset
@@ -496,7 +501,8 @@ export class Segment {
   }
 
   /** Makes this the active segment, with the results of a scan from the last index entry. */
-  resume(endOffset: Offset, largest: TimeIndexEntry): void {
+  resume(endOffset: Offset, largest: TimeIndexEntry, lastPosition: number): void {
+    this.#lastPosition = lastPosition
     this.endOffset = endOffset
     this.#largest = largest
     this.#isLargestUnconfirmed = true
@@ -529,13 +535,15 @@ export class Segment {
     offsets.truncateTo(endOffset)
     times.truncateTo(endOffset)
     let largest = times.last ?? { timestamp: -1, offset: this.baseOffset }
-    await this.scan(await checkedPosition(this, offsets, endOffset), (view) => {
+    let lastPosition = 0
+    await this.scan(await checkedPosition(this, offsets, endOffset), (view, at) => {
+      lastPosition = at
       const timestamp = largestTimestampOf(view)
       if (timestamp > largest.timestamp) largest = { timestamp, offset: view.lastOffset }
       return true
     })
     if (position === 0) this.#firstTimestamp = undefined
-    this.resume(endOffset, largest)
+    this.resume(endOffset, largest, lastPosition)
     return before - position
   }
 
@@ -605,7 +613,7 @@ export class Segment {
       rebuilt.noteBatch(view, position, { segmentIndexBytes: maxIndexFileBytes, indexIntervalBytes: 4096 })
     })
     rebuilt.sizeBytes = this.sizeBytes
-    rebuilt.noteLargestTimestamp()
+    rebuilt.noteEnd()
     const mustStore = isWhole && !(await rebuilt.hasLost(rebuilt.endOffset, this.endOffset))
     return { loaded: rebuilt.#requireIndexes(), mustStore }
   }

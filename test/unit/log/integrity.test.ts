@@ -600,7 +600,7 @@ test.each([
 test.each(['has one timestamp', 'has lost its time index'])(
   'the offset index shows the cut of a segment that %s',
   async (flaw) => {
-    await startInSync(undefined, { ...small, 'index.interval.bytes': 1 })
+    await startInSync(undefined, { ...small, 'index.interval.bytes': 100_000 })
     for (let i = 0; i < 12; i++) appended(log, batchOf(1, 'v'.repeat(1000), { timestamp: 1_735_689_600_000 }))
     await simulation.run(logs.close())
     host.disk.cutFile(firstLog, 4 * batchBytes)
