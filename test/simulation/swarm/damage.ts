@@ -47,6 +47,8 @@ function harmFiles(nemesis: ClusterNemesis, harm: Harm, isOfMetadata: boolean): 
     const segments = nemesis.chance(0.35) ? byKind.get('log') : undefined
     const path = nemesis.pick(segments ?? nemesis.pick([...byKind.values()]))
     const before = harmed.get(disk) ?? []
+    // A running node cannot reopen a directory with a damaged journal: that takes a start.
+    if (path.endsWith('.wal') && nemesis.victim.host.isUp) continue
     if (before.some((other) => vouchesFor(path, other) || vouchesFor(other, path))) continue
     harmed.set(disk, [...before, path])
     nemesis.tell(`${path} is hit`)
