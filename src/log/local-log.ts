@@ -472,7 +472,10 @@ export class LocalLog implements PartitionLog {
    */
   async whileCleaning<T>(work: (log: LogInCleaning) => Promise<T>): Promise<T | undefined> {
     if (!this.isOnline) return undefined
-    return await this.#cleaning.take((signal) => work(this.#inCleaning(signal)))
+    const cleaned = this.#cleaning.take((signal) => work(this.#inCleaning(signal)))
+    return await cleaned.catch((error: unknown) => {
+      throw error instanceof DamagedSegmentError ? this.#reader.report(error) : error
+    })
   }
 
   #inCleaning(signal: AbortSignal): LogInCleaning {

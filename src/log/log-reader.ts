@@ -2,7 +2,7 @@ import type { Offset } from '../base/index.ts'
 import { BatchView } from '../protocol/index.ts'
 import type { LogEnvironment } from './environment.ts'
 import { DamagedSegmentError, StorageError } from './errors.ts'
-import { epochFault, hasWrongEpoch, lostEndFault } from './integrity/segment-check.ts'
+import { epochFault, hasWrongEpoch } from './integrity/segment-check.ts'
 import { type SegmentReader, type VerifiedLog, verifySegment } from './integrity/verify-segment.ts'
 import type { LogHealth } from './log-health.ts'
 import type { Segment } from './segments/segment.ts'
@@ -101,8 +101,8 @@ export class LogReader {
       let found: SegmentRead | undefined
       try {
         found = await segment.read(fetchOffset, endOffset, maxBytes, minOneBatch)
-        if (found === undefined && options.hasCopies && (await segment.hasLost(fetchOffset)))
-          throw new DamagedSegmentError(segment.log.path, segment.sizeBytes, lostEndFault)
+        if (found === undefined && (options.hasCopies ?? this.#environment.isInCluster))
+          await segment.checkEnd(fetchOffset)
       } catch (error) {
         // A truncation, compaction or retention removed the file meanwhile, so read the current log.
         if (store.rewrites !== rewrites || fetchOffset < this.#log.localStartOffset) return this.read(options)

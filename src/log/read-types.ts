@@ -14,7 +14,7 @@ export interface ReadOptions {
   readonly isLocalOnly?: boolean
   /**
    * Another replica can mend damage. Then two faults that no CRC shows count as damage too: a leader epoch that contradicts the
-   * log's, and a segment that has lost its last batches.
+   * log's, and a segment that has lost its last batches. In a cluster the second is checked unless this is false.
    */
   readonly hasCopies?: boolean
 }

@@ -63,7 +63,7 @@ export interface CompactionResult {
  * Cleans one log in two passes. The first finds the last offset of each key in the dirty part, until memory is full.
  * The second rewrites every segment up to there through `BatchFilter`, and merges small neighbours.
  *
- * Throws the signal's reason if the log aborts it, and `CorruptBatchError` for a damaged batch. After any error the
+ * Throws the signal's reason if the log aborts it, and `DamagedSegmentError` for a damaged batch. After any error the
  * replaced segments are valid and the others are unchanged.
  */
 export async function compact(compaction: Compaction): Promise<CompactionResult> {
@@ -196,7 +196,11 @@ async function eachBatch(
   for (;;) {
     log.signal.throwIfAborted()
     const count = await reader.fill()
-    if (count === 0) return true
+    if (count === 0) {
+      // The compacted segment would have new indexes, and nothing would show the loss.
+      if (environment.isInCluster && from === 0) await segment.checkEnd(reader.nextOffset)
+      return true
+    }
     environment.probe.cleanerReadBytes.value += count
     await pace.io(count, log.signal)
     for (let view = reader.take(); view !== undefined; view = reader.take()) {

@@ -3,6 +3,7 @@ import type { ParsedConfig } from '../../config/index.ts'
 import { FileError, nextTurn, trustedNow } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { LogEnvironment } from '../environment.ts'
+import { DamagedSegmentError } from '../errors.ts'
 import type { LocalLog } from '../local-log.ts'
 import { CleanerPace } from './cleaner-pace.ts'
 import { type CleaningPlan, planCleaning } from './cleaning-plan.ts'
@@ -27,8 +28,8 @@ const plansPerTurn = 200
 /**
  * Cleans the logs of a node whose `cleanup.policy` has `compact`, one at a time, the dirtiest first.
  *
- * A log with a damaged batch is left alone until the next start, so that it doesn't keep others from being cleaned; one
- * whose disk did not answer, or had no room, is tried again.
+ * A log with damage that can't be mended is left alone until the next start, so that it doesn't keep others from being
+ * cleaned; one whose disk did not answer, or had no room, is tried again.
  */
 export class LogCleaner {
   readonly #environment: LogEnvironment
@@ -149,7 +150,8 @@ export class LogCleaner {
       return await log.whileCleaning(work)
     } catch (error) {
       const { topic, partition } = log
-      if (error instanceof FileError || !log.isOnline) {
+      const isBeingMended = error instanceof Error && error.cause instanceof DamagedSegmentError
+      if (error instanceof FileError || isBeingMended || !log.isOnline) {
         this.#logger.warn({ topic, partition, error: messageOf(error) }, 'log cannot be compacted now')
         return undefined
       }

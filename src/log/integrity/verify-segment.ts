@@ -56,6 +56,8 @@ export async function verifySegment(
         indexes?.visit(view, at)
       },
     })
+    if (found.fault === undefined && indexes !== undefined && environment.isInCluster)
+      await segment.checkEnd(found.endOffset)
     if (!isUnchanged()) return undefined
     if (found.fault !== undefined) return new DamagedSegmentError(segment.log.path, found.position, found.fault)
     const hasWrongIndex = indexes?.isSound === false
@@ -70,6 +72,7 @@ export async function verifySegment(
     return undefined
   } catch (error) {
     if (!isUnchanged() || isOutOfFiles(error)) return undefined
+    if (error instanceof DamagedSegmentError) return error
     if (!(error instanceof FileError)) throw error
     if (damageCodes.has(error.systemCode)) return new DamagedSegmentError(segment.log.path, position, error.systemCode)
     environment.logger.warn({ file: segment.log.path, error: error.message }, 'segment not verified')

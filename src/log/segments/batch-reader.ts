@@ -1,5 +1,6 @@
 import { assert, type Offset } from '../../base/index.ts'
-import { BatchView, batchHeaderBytes, CorruptBatchError, checkBatchShape } from '../../protocol/index.ts'
+import { BatchView, batchHeaderBytes, checkBatchShape } from '../../protocol/index.ts'
+import { DamagedSegmentError } from '../errors.ts'
 import type { PooledFile } from './handle-pool.ts'
 
 /** No broker takes batches of this size: a length that claims more is damage. */
@@ -10,7 +11,7 @@ const maxBatchBytes = 256 * 1024 * 1024
  *
  *     while (await reader.fill()) for (let batch = reader.take(); batch !== undefined; batch = reader.take()) ...
  *
- * Throws `CorruptBatchError` at a damaged batch.
+ * Throws `DamagedSegmentError` at a damaged batch.
  */
 export class BatchReader {
   readonly #file: PooledFile
@@ -40,6 +41,11 @@ export class BatchReader {
     this.#endOffset = options.offsets.endOffset
     this.#buffer = Buffer.allocUnsafeSlow(Math.max(batchHeaderBytes, options.bufferBytes))
     this.#view = new BatchView(this.#buffer)
+  }
+
+  /** The offset after the last batch that was taken. */
+  get nextOffset(): Offset {
+    return this.#nextOffset
   }
 
   /** Reads more, once `take` has no batch left. Returns the number of bytes read; 0 at the end. */
@@ -92,8 +98,8 @@ export class BatchReader {
     return view
   }
 
-  #damage(fault: string): CorruptBatchError {
+  #damage(fault: string): DamagedSegmentError {
     const position = this.#next - (this.#filled - this.#taken)
-    return new CorruptBatchError(`${this.#file.path} is damaged at byte ${position} (${fault})`)
+    return new DamagedSegmentError(this.#file.path, position, fault)
   }
 }

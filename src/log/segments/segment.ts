@@ -3,6 +3,7 @@ import { assert, type Offset } from '../../base/index.ts'
 import type { Clock } from '../../platform/index.ts'
 import { BatchView, batchHeaderBytes } from '../../protocol/index.ts'
 import { DamagedSegmentError } from '../errors.ts'
+import { lostEndFault } from '../integrity/segment-check.ts'
 import { type Remover, removeOwnFile, renameOwn } from '../own-files.ts'
 import { readAborted, writeAborted } from './aborted-file.ts'
 import { AbortedIndex } from './aborted-index.ts'
@@ -462,6 +463,11 @@ export class Segment {
     const { timestamp = -1, offset: lastOffset = -1 } = new TimeIndex(this.baseOffset, times).last ?? {}
     const largest = Math.max(this.#largest?.timestamp ?? -1, this.#indexes?.times.last?.timestamp ?? -1)
     return timestamp < largest || offset <= lastOffset
+  }
+
+  /** Throws `DamagedSegmentError` if `hasLost`. */
+  async checkEnd(offset: Offset): Promise<void> {
+    if (await this.hasLost(offset)) throw this.#damage(this.sizeBytes, lostEndFault)
   }
 
   /** Gives their memory back; they are stored. */

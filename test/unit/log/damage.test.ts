@@ -10,7 +10,18 @@ import {
 import { BatchView } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
 import { truncateTo } from '../../support/removals.ts'
-import { appended, batchOf, directory, inCluster, type Keys, openLog, openLogs, read, readAll } from './support.ts'
+import {
+  appended,
+  batchOf,
+  directory,
+  inCluster,
+  type Keys,
+  openLog,
+  openLogs,
+  read,
+  readAll,
+  topicConfig,
+} from './support.ts'
 
 let simulation: Simulation
 let host: SimulatedHost
@@ -166,4 +177,38 @@ test('a raised high watermark in its checkpoint is not believed, even by a singl
   host.disk.flipBit(`${directory}/replication-offset-checkpoint`, '0\n2\norders 0 1'.length, 2)
   await start({})
   expect([log.highWatermark, log.logEndOffset]).toEqual([0, 15])
+})
+
+describe('a closed segment', () => {
+  const compact = async () => {
+    const config = topicConfig({ ...topicKeys, 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0 })
+    logs.updateTopicConfigs(new Map([['orders', config]]), logs.partitions())
+    log.setHighWatermark(15)
+    await simulation.run(logs.clean())
+  }
+  const harm = async (work: () => void) => {
+    await simulation.run(logs.close())
+    work()
+    await start()
+    sources = [peer]
+  }
+
+  test.each([
+    ['the scrubber', () => simulation.run(logs.scrub())],
+    ['a compaction', compact],
+    ['any read', () => simulation.run(readAll(log)).catch(() => {})],
+  ])('that was cut between two batches is left to a repair when %s meets it', async (_, meet) => {
+    await harm(() => host.disk.cutFile(fileOf('log'), 4 * batchBytes))
+    await meet()
+    await simulation.runFor(100)
+    expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 4 })
+  })
+
+  test('with a flipped bit is compacted after its mend', async () => {
+    await harm(() => host.disk.flipBit(fileOf('log'), 100))
+    await compact()
+    await simulation.runFor(100)
+    await compact()
+    expect(await simulation.run(readAll(log))).toEqual(batches.slice(9))
+  })
 })
