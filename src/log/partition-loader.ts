@@ -253,8 +253,8 @@ async function checkNoneLost(
   epochs: EpochCache,
 ): Promise<void> {
   const { environment, directory, recoveryPoint, logStartOffset } = options
-  // Recovery finds a hole above the recovery point, unless it comes before the first segment.
-  const checkedBelow = Math.max(recoveryPoint, bases[0] ?? 0)
+  // Recovery finds a hole above the recovery point, unless it is in the compacted part or before the first segment.
+  const checkedBelow = Math.max(recoveryPoint, options.cleanedOffset, bases[0] ?? 0)
   const isInLog = (base: Offset) => base < checkedBelow && (bases.find((next) => next > base) ?? -1) > logStartOffset
   const lost = Math.min(...orphans.map((name) => Number.parseInt(name, 10)).filter(isInLog))
   if (lost === Number.POSITIVE_INFINITY) return

@@ -82,7 +82,7 @@ export async function rewrite(
 
 /** Checks every batch and fills the indexes, up to the last sound one. */
 async function recoverSegment(
-  { environment, config, recoveryPoint, checkFrom }: LoadOptions,
+  { environment, config, recoveryPoint, cleanedOffset, checkFrom }: LoadOptions,
   segment: Segment,
   next: Segment | undefined,
   epochs: EpochCache,
@@ -118,7 +118,8 @@ async function recoverSegment(
   }
   if (next === undefined || found.fault !== undefined) return { ...found, unsyncedFrom }
   // The stored index is the only witness, and is about to be replaced.
-  const mayMend = segment.baseOffset === checkFrom || (environment.isInCluster && next.baseOffset <= recoveryPoint)
+  const wasSynced = next.baseOffset <= Math.max(recoveryPoint, cleanedOffset)
+  const mayMend = segment.baseOffset === checkFrom || (environment.isInCluster && wasSynced)
   const hasLost = mayMend && (await segment.hasLost(found.endOffset, next.baseOffset))
   return { ...found, ...(hasLost && { fault: lostEndFault }), unsyncedFrom }
 }

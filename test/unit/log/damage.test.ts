@@ -7,7 +7,8 @@ import {
   type PartitionLog,
   StorageError,
 } from '../../../src/log/index.ts'
-import { BatchView } from '../../../src/protocol/index.ts'
+import type { LocalLog } from '../../../src/log/local-log.ts'
+import { BatchView, buildBatch } from '../../../src/protocol/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
 import { truncateTo } from '../../support/removals.ts'
 import {
@@ -211,4 +212,23 @@ describe('a closed segment', () => {
     await compact()
     expect(await simulation.run(readAll(log))).toEqual(batches.slice(9))
   })
+})
+
+test.each(['lost', 'cut'])('a compacted segment that is %s shows without the recovery points too', async (fate) => {
+  const config = { ...topicKeys, 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0 }
+  logs.updateTopicConfigs(new Map([['orders', topicConfig(config)]]), logs.partitions())
+  for (let i = 0; i < 20; i++)
+    appended(log, buildBatch({ records: [{ key: Buffer.from(`${i}`), value: batches[0]!, timestamp: firstMs }] }))
+  await simulation.run(log.flush())
+  log.setHighWatermark(log.logEndOffset)
+  await simulation.run(logs.clean())
+  const { baseOffset } = (log as LocalLog).segments.at(-3)!
+  host.kill()
+  host.restart()
+  host.disk.loseFile(`${directory}/recovery-point-offset-checkpoint`)
+  for (const path of host.disk.filesUnder(directory)) if (path.includes('sync-notes')) host.disk.loseFile(path)
+  if (fate === 'lost') host.disk.loseFile(fileOf('log', baseOffset))
+  else host.disk.cutFile(fileOf('log', baseOffset), 0)
+  await start()
+  expect(logs.damageOf('orders', 0)?.endOffset ?? log.logEndOffset).toBe(baseOffset)
 })
