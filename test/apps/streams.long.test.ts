@@ -2,7 +2,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { apis, ErrorCode } from '../../src/protocol/index.ts'
-import { SeededRandom } from '../simulation/raft-core/random.ts'
+import { Prng } from '../simulation/platform/prng.ts'
 import { ClusterProcesses } from '../support/cluster-processes.ts'
 import { until } from '../support/condition.ts'
 import { describeWithPeer } from '../support/peers.ts'
@@ -54,7 +54,7 @@ interface Run {
   readonly input: string
   readonly output: string
   readonly words: readonly string[]
-  readonly random: SeededRandom
+  readonly random: Prng
 }
 
 async function killApplication(run: Run): Promise<void> {
@@ -84,7 +84,7 @@ async function killBroker(run: Run): Promise<void> {
 }
 
 async function prepare(input: string, seed: number): Promise<Run> {
-  const random = new SeededRandom(seed)
+  const random = new Prng(seed)
   const output = `${input}-counts`
   const shape = { numPartitions: partitions.length, replicationFactor: 3, assignments: [], configs: [] }
   const request = { topics: [input, output].map((name) => ({ name, ...shape })), timeoutMs: 20_000 }

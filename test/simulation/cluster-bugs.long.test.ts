@@ -33,7 +33,7 @@ describe('the simulation of a cluster finds the bug when', { timeout }, () => {
 
   test('writes to ZooKeeper are not fenced', async () => {
     const install = () =>
-      replacing(FencedWriter, 'fence', { get: () => ({ type: 'check', path: '/controller_epoch', version: -1 }) })
+      replacing(FencedWriter, 'fence', () => ({ type: 'check', path: '/controller_epoch', version: -1 }))
     const bug = { install, property: 'only the newest controller writes' }
     await expectCaught(bug, 120, (seed) => runCluster({ seed, zookeeper: true, faults: [] }))
   })

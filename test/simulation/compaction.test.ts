@@ -77,7 +77,7 @@ describe('a replica that missed tombstones and transaction markers of a compacte
   })
 
   test("fails the simulation's comparison of replicas if it does not copy the log again", async () => {
-    onTestFinished(replacing(MissedDeletions, 'wouldMiss', { call: () => false }))
+    onTestFinished(replacing(MissedDeletions, 'wouldMiss', () => false))
     const { world, run, comeBack } = await afterLongAbsence()
     comeBack()
     await run(untilWhole(world))
@@ -87,9 +87,7 @@ describe('a replica that missed tombstones and transaction markers of a compacte
   test('finishes a slow copy of the log while the leader keeps compacting', async () => {
     const { world, run, commit, comeBack } = await afterLongAbsence(['replica.fetch.max.bytes=1'])
     let restarts = 0
-    const counting = replacing(MissedDeletions, 'wouldMiss', {
-      call: (wouldMiss, args) => wouldMiss(...args) && ++restarts > 0,
-    })
+    const counting = replacing(MissedDeletions, 'wouldMiss', (wouldMiss, args) => wouldMiss(...args) && ++restarts > 0)
     onTestFinished(counting)
     for (let i = 0; i < 20; i++) await commit()
     world.simulation.network.delay('n3', 'n1', 30)

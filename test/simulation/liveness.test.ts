@@ -139,33 +139,31 @@ describe('the simulation catches', { tags: 'long' }, () => {
       'a dead machine',
       'liveness',
       () =>
-        replacing(ClientSteering, 'apply', {
-          call: (apply, [order]) => (order.kind === 'notice' ? undefined : apply(order)),
-        }),
+        replacing(ClientSteering, 'apply', (apply, [order]) => (order.kind === 'notice' ? undefined : apply(order))),
     ],
     [
       'a batch that overtakes a refused one',
       'a dead machine',
       'order',
-      () => replacing(RefusedBatches, 'isOvertakenBy', { call: () => false }),
+      () => replacing(RefusedBatches, 'isOvertakenBy', () => false),
     ],
     [
       'a leader that waits for a slow follower',
       'a cut link',
       'liveness',
-      () => replacing(SlowFollowers, 'watch', { call: () => undefined }),
+      () => replacing(SlowFollowers, 'watch', () => undefined),
     ],
     [
       'an unreachable leader that stays',
       'a blocked client port',
       'liveness',
-      () => replacing(FollowerWatch, 'isUnreachable', { call: () => false }),
+      () => replacing(FollowerWatch, 'isUnreachable', () => false),
     ],
     [
       'an early shrink below a majority',
       'a blocked client port',
       'ISR',
-      () => replacing(InSyncReplicas, 'enoughCount', { call: () => 1 }),
+      () => replacing(InSyncReplicas, 'enoughCount', () => 1),
     ],
   ]
   test.for(bugs)('%s', async ([, fault, violation, install]) => {

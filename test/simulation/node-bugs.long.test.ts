@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { describe, test, vi } from 'vitest'
+import { describe, test } from 'vitest'
 import { groupBugs } from './consumer-groups/bugs.ts'
 import { actions, runModel } from './consumer-groups/model.ts'
 import { journalBugs } from './journal/bugs.ts'
@@ -22,15 +22,11 @@ describe('the simulation of a node finds the bug when', { timeout }, () => {
 })
 
 describe('the simulation of the write-ahead journal finds the bug when', { timeout }, () => {
-  test.for(Object.entries(journalBugs))('%s', async ([, { plant, property, wrapPlatform, ...workload }]) => {
-    const optionsOf = (seed: number) => ({ seed, crashAfter: crashPointOf(seed), ...workload })
-    const install = () => {
-      plant?.()
-      return () => void vi.restoreAllMocks()
-    }
+  test.for(Object.entries(journalBugs))('%s', async ([, { wrapPlatform, ...bug }]) => {
+    const optionsOf = (seed: number) => ({ seed, crashAfter: crashPointOf(seed), ...bug })
     const run = (seed: number) => runJournal({ ...optionsOf(seed), ...(wrapPlatform && { wrapPlatform }) })
     // The same run passes without the bug.
-    await runJournal(optionsOf(await expectCaught({ install, property }, 300, run)))
+    await runJournal(optionsOf(await expectCaught(bug, 300, run)))
   })
 })
 

@@ -141,9 +141,11 @@ describe.each([1, 0])('with replica.push.window=%i', (window) => {
   /** Both followers move their start to offset 4. Returns the ISR at each moment in which one empties its log. */
   async function raiseFollowerStarts(cluster: Cluster): Promise<string[]> {
     const isrs: string[] = []
-    const noting = replacing(LogRemover, 'empty', {
-      call: (empty, args) => isrs.push([...cluster.state().isr].sort().join()) && empty(...args),
-    })
+    const noting = replacing(
+      LogRemover,
+      'empty',
+      (empty, args) => isrs.push([...cluster.state().isr].sort().join()) && empty(...args),
+    )
     onTestFinished(noting)
     for (const id of [2, 3]) await cluster.replicaOn(id).log.remove({ cause: 'leader-log-start', offset: 4 })
     await cluster.sleep(4000)
@@ -219,13 +221,10 @@ describe.each([1, 0])('with replica.push.window=%i', (window) => {
 test('a leader whose appends keep failing gives the partition up', () =>
   withCluster({}, async (cluster) => {
     await cluster.createTopic('orders', 1, all)
-    const failing = replacing(LocalLog, 'appendAsLeader', {
-      call(append, args, log) {
-        if (log === cluster.replicaOn(1).log) throw new StorageError('EMFILE', '/data')
-        return append(...args)
-      },
+    using _failing = replacing(LocalLog, 'appendAsLeader', (append, args, log) => {
+      if (log === cluster.replicaOn(1).log) throw new StorageError('EMFILE', '/data')
+      return append(...args)
     })
-    onTestFinished(failing)
     for (let i = 0; i < 10; i++) {
       await expect(cluster.produce('orders', 0)).rejects.toThrow()
       await cluster.sleep(200)

@@ -7,9 +7,8 @@ import { InSyncReplicas } from '../../src/replication/in-sync-replicas.ts'
 import { FollowerWatch, Partition, ReplicaManager } from '../../src/replication/index.ts'
 import { PushReceiver } from '../../src/replication/push/push-receiver.ts'
 import { PushSender } from '../../src/replication/push/push-sender.ts'
-import { together } from './cluster/push-bugs.ts'
 import { type QuietCluster, SessionConsumer, startQuietCluster } from './cluster/quiet-cluster.ts'
-import { replacing } from './cluster/replacing.ts'
+import { replacing, together } from './cluster/replacing.ts'
 
 /** The window is 4 unless a test sets another, so that several responses are on their way. */
 async function withCluster<T>(
@@ -19,10 +18,6 @@ async function withCluster<T>(
   const settingsOf = (id: number) => ['replica.push.window=4', ...(options?.settingsOf?.(id) ?? [])]
   const cluster = await startQuietCluster({ ...options, settingsOf })
   return await cluster.simulation.run(work(cluster), { maxVirtualMs: 200_000 })
-}
-
-function disposable(takeBack: () => void): Disposable {
-  return { [Symbol.dispose]: takeBack }
 }
 
 function setSyncMs({ simulation }: QuietCluster, syncMs: number, hosts = ['n1', 'n2', 'n3']): void {
@@ -52,10 +47,8 @@ async function untilInSync(cluster: QuietCluster, count: number): Promise<void> 
 /** Counts the times that a leader wants to remove a follower for its lag. */
 function countShrinks() {
   const counted = { count: 0 }
-  const takeBack = replacing(InSyncReplicas, 'shrink', {
-    call: (shrink, args) => shrink(...args) && ++counted.count > 0,
-  })
-  return Object.assign(counted, disposable(takeBack))
+  const takeBack = replacing(InSyncReplicas, 'shrink', (shrink, args) => shrink(...args) && ++counted.count > 0)
+  return Object.assign(counted, { [Symbol.dispose]: takeBack })
 }
 
 test.each([
@@ -69,11 +62,9 @@ test.each([
     call: (r: Request) => unknown,
     [r]: [Request],
   ) => fetching.add(r.follower!.replica) && call(r)
-  using _push = disposable(
-    replacing(PushSender, 'request', { call: (request, [asked]) => pushed.add(asked.replicaId) && request(asked) }),
-  )
-  using _fetch = disposable(replacing(ReplicaManager, 'fetch', { call: noteFetch }))
-  using _part = disposable(replacing(ReplicaManager, 'openFetchPart', { call: noteFetch }))
+  using _push = replacing(PushSender, 'request', (request, [asked]) => pushed.add(asked.replicaId) && request(asked))
+  using _fetch = replacing(ReplicaManager, 'fetch', noteFetch)
+  using _part = replacing(ReplicaManager, 'openFetchPart', noteFetch)
   const settingsOf = (id: number) => [`replica.push.window=${each.windows[id - 1]}`, 'min.insync.replicas=3']
   await withCluster({ threads: each.threads, settingsOf }, async ({ createTopic, produce }) => {
     await createTopic('orders', 6, [1, 2, 3])
@@ -123,15 +114,11 @@ describe('with replica.lag.time.max.ms=300, the ISR keeps', () => {
   test('no such follower if its lag mark is renewed too early', async () => {
     // Only the log end of the previous report counts, as if each report renewed the mark.
     const lastEnds = new WeakMap<InSyncReplicas, number>()
-    using _bug = disposable(
-      replacing(InSyncReplicas, 'onFetch', {
-        call: (onFetch, [fetch, endOffset, nowMs], isr) => {
-          const hasReached = fetch.fetchOffset >= (lastEnds.get(isr) ?? 0)
-          lastEnds.set(isr, endOffset)
-          onFetch(fetch, endOffset, hasReached ? nowMs : 0)
-        },
-      }),
-    )
+    using _bug = replacing(InSyncReplicas, 'onFetch', (onFetch, [fetch, endOffset, nowMs], isr) => {
+      const hasReached = fetch.fetchOffset >= (lastEnds.get(isr) ?? 0)
+      lastEnds.set(isr, endOffset)
+      onFetch(fetch, endOffset, hasReached ? nowMs : 0)
+    })
     expect(await shrinksUnderLoad()).toBeGreaterThan(0)
   })
 
@@ -160,9 +147,7 @@ describe('a record of the old leader that arrives after the leader has changed',
       await admin.request(apis.AlterPartitionReassignments, 0, { topics: moves, timeoutMs: 5000 })
       for (const id of [next, follower]) simulation.network.delay(`n${old}`, `n${id}`, 200)
       let count = 0
-      using _ = disposable(
-        replacing(LocalLog, 'appendAsFollower', { call: (append, args) => ++count && append(...args) }),
-      )
+      using _ = replacing(LocalLog, 'appendAsFollower', (append, args) => ++count && append(...args))
       const records = buildBatch({ records: [{ key: null, value: Buffer.from('late'), timestamp: 0 }] })
       const topicData = [{ name: 'orders', partitionData: [{ index: 0, records }] }]
       const produced = await producer.request(apis.Produce, 9, { acks: 1, timeoutMs: 5000, topicData })
@@ -178,13 +163,9 @@ describe('a record of the old leader that arrives after the leader has changed',
   })
 
   test('is appended if responses to old subscriptions are applied', async () => {
-    using _bug = disposable(
-      together(
-        replacing(PushReceiver, 'unfollow', { call: () => undefined }),
-        replacing(Partition, 'appendFetched', {
-          call: (append, [, ...rest], partition) => append(partition.leaderEpoch, ...rest),
-        }),
-      ),
+    using _bug = together(
+      replacing(PushReceiver, 'unfollow', () => undefined),
+      replacing(Partition, 'appendFetched', (append, [, ...rest], partition) => append(partition.leaderEpoch, ...rest)),
     )
     expect(await lateAppendCount()).toBeGreaterThan(0)
   })
@@ -279,9 +260,7 @@ describe('on an idle partition', () => {
 /** Produces a record, and takes node 3's log offline, as the failure of another log in its directory does. */
 async function failThirdLog(cluster: QuietCluster): Promise<void> {
   const logs: LocalLog[] = []
-  using _ = disposable(
-    replacing(LocalLog, 'appendAsFollower', { call: (append, args, log) => logs.push(log) && append(...args) }),
-  )
+  using _ = replacing(LocalLog, 'appendAsFollower', (append, args, log) => logs.push(log) && append(...args))
   // The delay makes node 3 the last to append.
   cluster.simulation.network.delay('n1', 'n3', 20)
   await cluster.produce('orders', 0)
@@ -296,7 +275,7 @@ test.each([4, 0])('a follower whose log is offline stops asking for its records 
       await failThirdLog(cluster)
       await Promise.all([1, 2, 3].map(() => cluster.produce('orders', 0, Buffer.alloc(900))))
       let readCount = 0
-      using _ = disposable(replacing(LocalLog, 'read', { call: (read, args) => ++readCount && read(...args) }))
+      using _ = replacing(LocalLog, 'read', (read, args) => ++readCount && read(...args))
       await cluster.sleep(1000)
       expect(readCount).toBe(0)
     },
@@ -307,7 +286,7 @@ test('a follower that the leader refuses still shows that the leader is reachabl
   withCluster({}, async ({ client, createTopic }) => {
     await createTopic('orders', 1, [1])
     const heard: number[] = []
-    using _ = disposable(replacing(FollowerWatch, 'onFetch', { call: (_onFetch, [replica]) => heard.push(replica) }))
+    using _ = replacing(FollowerWatch, 'onFetch', (_onFetch, [replica]) => heard.push(replica))
     const { topicId } = await ordersOf({ client })
     const position = { fetchOffset: 0, lastFetchedEpoch: -1, logStartOffset: 0, maxReadOffset: 0 }
     const subscriptions = [{ id: 1, topicId, partition: 0, currentLeaderEpoch: 5, ...position }]
@@ -333,7 +312,7 @@ describe('with logins between the brokers', () => {
       await cluster.createTopic('orders', 1, [1, 2, 3])
       await produceSteadily(cluster, 5, 100)
       let closeCount = 0
-      using _ = disposable(replacing(PushSender, 'close', { call: (close) => ++closeCount && close() }))
+      using _ = replacing(PushSender, 'close', (close) => ++closeCount && close())
       expect(Math.max(...(await produceSteadily(cluster, 40, 100)))).toBeLessThan(30)
       expect(closeCount).toBe(0)
     }))
@@ -413,14 +392,10 @@ test('a follower that needs long to store a response keeps sending requests', ()
     // The first record of a partition needs several syncs in a row.
     setSyncMs(cluster, 600, ['n2'])
     const times = [cluster.simulation.nowMs]
-    using _ = disposable(
-      replacing(FollowerWatch, 'onFetch', {
-        call(original, [replica, maxWaitMs]) {
-          if (replica === 2) times.push(cluster.simulation.nowMs)
-          return original(replica, maxWaitMs)
-        },
-      }),
-    )
+    using _ = replacing(FollowerWatch, 'onFetch', (original, [replica, maxWaitMs]) => {
+      if (replica === 2) times.push(cluster.simulation.nowMs)
+      return original(replica, maxWaitMs)
+    })
     await cluster.produce('new', 0)
     times.push(cluster.simulation.nowMs)
     expect(times.at(-1)! - times[0]!).toBeGreaterThan(1500)

@@ -1,16 +1,12 @@
 import { expect, test } from 'vitest'
 import type { BrokerId } from '../../src/base/index.ts'
 import { findCredential, snapshotRecords } from '../../src/metadata/index.ts'
-import { KafkaClient } from '../../src/network/index.ts'
 import { credentialOf } from '../../src/node/first-users.ts'
-import { type NodeParts, startNode } from '../../src/node/index.ts'
 import { apis, ErrorCode, scramMechanisms } from '../../src/protocol/index.ts'
 import { aclOf, standardAuthorizer } from '../support/acls.ts'
-import { type ProduceError, produceBatch } from '../support/producing.ts'
-import { simulatedNode } from './node/server.ts'
-import { createSimulation } from './platform/index.ts'
+import type { ProduceError } from '../support/producing.ts'
+import { startQuietCluster } from './cluster/quiet-cluster.ts'
 
-const ids = [1, 2, 3]
 const limit = { timeoutMs: 20_000 }
 /** More than a leader keeps below its snapshot. */
 const fillerEntries = 1200
@@ -81,35 +77,19 @@ test('a running broker that missed changes takes them all from a snapshot', { ti
 
 /** Three nodes. Changes go through node 1, and the client stays connected to node 3. */
 async function startNodes() {
-  const simulation = createSimulation({ seed: 1, tracing: 'none' })
+  const settingsOf = () => [
+    'metadata.log.max.record.bytes.between.snapshots=2000',
+    'leader.imbalance.check.interval.seconds=1',
+    'offsets.topic.num.partitions=1',
+    'client.steering.enable=false', // or node 3 would close the client's connection while it is cut off
+    'offsets.topic.replication.factor=1',
+    `authorizer.class.name=${standardAuthorizer['authorizer.class.name']}`,
+    'allow.everyone.if.no.acl.found=true',
+  ]
+  const { simulation, nodes, parts, connect, produce } = await startQuietCluster({ settingsOf })
   const run = <T>(work: Promise<T>) => simulation.run(work, { maxVirtualMs: 60_000 })
-  const parts: NodeParts[] = []
-  const start = (id: number) => {
-    const { platform } = simulation.host(`n${id}`)
-    const overrides = [
-      `node.id=${id}`,
-      'log.dirs=/data',
-      `controller.quorum.voters=${ids.map((each) => `${each}@n${each}:9093`)}`,
-      `listeners=PLAINTEXT://n${id}:9092,CONTROLLER://n${id}:9093`,
-      'controller.listener.names=CONTROLLER',
-      'metadata.log.max.record.bytes.between.snapshots=2000',
-      'leader.imbalance.check.interval.seconds=1',
-      'offsets.topic.num.partitions=1',
-      'client.steering.enable=false', // or node 3 would close the client's connection while it is cut off
-      'offsets.topic.replication.factor=1',
-      `authorizer.class.name=${standardAuthorizer['authorizer.class.name']}`,
-      'allow.everyone.if.no.acl.found=true',
-    ]
-    return startNode({
-      ...simulatedNode(platform, overrides),
-      onAssembled: (assembled) => {
-        parts[id - 1] = assembled
-      },
-    })
-  }
-  const { admin } = (await run(Promise.all(ids.map(start))))[0]!
-  const { platform } = simulation.host('client')
-  const client = await run(KafkaClient.connect({ platform, host: 'n3', port: 9092, clientId: 'test', ...limit }))
+  const { admin } = nodes[0]!
+  const client = await run(connect(3))
   return {
     simulation,
     run,
@@ -126,9 +106,8 @@ async function startNodes() {
       expect(await run(admin.alterConfigs([request], limit))).toEqual([{ ok: true }])
     },
     produce(topic: string, bytes = 1) {
-      const records = [{ key: null, value: Buffer.alloc(bytes), timestamp: platform.clock.now() }]
       return run(
-        produceBatch(client, topic, 0, { records }).then(
+        produce(topic, 0, Buffer.alloc(bytes), client).then(
           (offset) => ({ offset }),
           ({ errorCode }: ProduceError) => ({ errorCode }),
         ),

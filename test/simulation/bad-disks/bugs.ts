@@ -5,7 +5,7 @@ import { SyncNotes } from '../../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'
 import { BufferedFile } from '../../../src/log/segments/buffered-file.ts'
 import { BatchSources, FullFollowers, Partition, ReplicaManager } from '../../../src/replication/index.ts'
-import { replacing } from '../cluster/replacing.ts'
+import { replacing, together } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 import type { BadDiskScenario } from './run.ts'
 
@@ -15,9 +15,9 @@ interface BadDiskBug extends PlantedBug {
 
 /** Changes the registrations that the controller gets. */
 export function registering(fields: object): () => void {
-  return replacing(ActiveController, 'ask', {
-    call: (ask, [kind, request]) => ask(kind, kind === 'registerBroker' ? { ...request, ...fields } : request),
-  })
+  return replacing(ActiveController, 'ask', (ask, [kind, request]) =>
+    ask(kind, kind === 'registerBroker' ? { ...request, ...fields } : request),
+  )
 }
 
 export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
@@ -30,25 +30,22 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
   'the last leader leads, and not the longest log': {
     scenario: 'allInDoubt',
     property: /^(acknowledged records are kept|a leader has all committed records)/,
-    install: () => replacing(PartitionRules, 'ranksLogs', { call: () => false }),
+    install: () => replacing(PartitionRules, 'ranksLogs', () => false),
   },
 
   'an eligible follower truncates committed records': {
     scenario: 'rollback',
     property: /dropped silently/,
-    install: () =>
-      replacing(Partition, 'applyImage', { call: (applyImage, [image]) => applyImage({ ...image, elr: [] }) }),
+    install: () => replacing(Partition, 'applyImage', (applyImage, [image]) => applyImage({ ...image, elr: [] })),
   },
 
   'a follower does not save the committed records that it truncates': {
     scenario: 'rollback',
     property: /dropped silently/,
     install: () =>
-      replacing(LocalLog, 'remove', {
-        call: (remove, [removal], log) => {
-          if (removal.cause === 'divergence') log.setHighWatermark(Math.min(log.highWatermark, removal.offset))
-          return remove(removal)
-        },
+      replacing(LocalLog, 'remove', (remove, [removal], log) => {
+        if (removal.cause === 'divergence') log.setHighWatermark(Math.min(log.highWatermark, removal.offset))
+        return remove(removal)
       }),
   },
 
@@ -61,29 +58,24 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
   'a full follower does not ask for the log start of its leader': {
     scenario: 'fullFollower',
     property: /returns to the ISR/,
-    install: () => replacing(FullFollowers, 'followLogStarts', { call: () => {} }),
+    install: () => replacing(FullFollowers, 'followLogStarts', () => {}),
   },
 
   'a damaged replica is cut while it is in the ISR': {
     scenario: 'damageWhileRunning',
     property: 'no replica is cut in the ISR',
-    install: () => {
-      const restoreSources = replacing(BatchSources, 'of', { call: () => [] })
-      const restoreHosted = replacing(ReplicaManager, 'hosted', {
-        call: (hosted, [topic, partition]) => {
+    install: () =>
+      together(
+        replacing(BatchSources, 'of', () => []),
+        replacing(ReplicaManager, 'hosted', (hosted, [topic, partition]) => {
           const replica = hosted(topic, partition)
           // Its report would take it out of the ISR before the cut.
           if (replica?.partition?.hasFailed) return { ...replica, image: { ...replica.image, isr: [] } }
           if (replica?.failure === undefined) return replica
           const { image } = replica
           return { ...replica, image: { ...image, isr: [], leaderEpoch: image.leaderEpoch + 1 } }
-        },
-      })
-      return () => {
-        restoreSources()
-        restoreHosted()
-      }
-    },
+        }),
+      ),
   },
 }
 
@@ -91,43 +83,41 @@ export const oneDiskBugs: Readonly<Record<string, PlantedBug>> = {
   'marks are not stored before a log stops syncing': {
     property: /an intact replica has all its records/,
     install: () =>
-      replacing(ReplicaMarks, 'set', { call: (set, [name, marks]) => set(name, { ...marks, isUnsynced: undefined }) }),
+      replacing(ReplicaMarks, 'set', (set, [name, marks]) => set(name, { ...marks, isUnsynced: undefined })),
   },
   'doubt is stored only at a clean stop': {
     property: /doubt outlives a crash|an intact replica has all its records|a repaired replica is in doubt/,
-    install: () =>
-      replacing(ReplicaMarks, 'save', { call: async (save, [always]) => (always ? await save(true) : undefined) }),
+    install: () => replacing(ReplicaMarks, 'save', async (save, [always]) => (always ? await save(true) : undefined)),
   },
   'recovery trusts the page cache': {
     property: /a power loss (is no damage|takes no synced record)|damaged/,
     install: () =>
-      replacing(Object.getPrototypeOf(BufferedFile) as typeof BufferedFile, 'write', {
-        call: async (write, [chunks, position], file) =>
+      replacing(
+        Object.getPrototypeOf(BufferedFile) as typeof BufferedFile,
+        'write',
+        async (write, [chunks, position], file) =>
           file.path.endsWith('.log') && file.behindBytes === 0 ? undefined : await write(chunks, position),
-      }),
+      ),
   },
   'the scrubber passes over closed segments': {
     property: /is damaged at byte|an intact replica has all its records/,
     install: () =>
-      replacing(LocalLog, 'verify', {
-        call: async (verify, [baseOffset, readerOf], log) =>
-          readerOf !== undefined && baseOffset !== log.segments.at(-1)?.baseOffset
-            ? undefined
-            : await verify(baseOffset, readerOf),
-      }),
+      replacing(LocalLog, 'verify', async (verify, [baseOffset, readerOf], log) =>
+        readerOf !== undefined && baseOffset !== log.segments.at(-1)?.baseOffset
+          ? undefined
+          : await verify(baseOffset, readerOf),
+      ),
   },
   'syncs are not noted': {
     property: /damage is not cut/,
-    install: () => replacing(SyncNotes, 'note', { call: () => {} }),
+    install: () => replacing(SyncNotes, 'note', () => {}),
   },
   'notes outlive a truncation': {
     property: /a power loss is no damage|damaged/,
     install: () =>
-      replacing(SyncNotes, 'replaceBy', {
-        call: (_, [save], notes) => {
-          notes.close()
-          return save()
-        },
+      replacing(SyncNotes, 'replaceBy', (_, [save], notes) => {
+        notes.close()
+        return save()
       }),
   },
 }

@@ -8,7 +8,7 @@ import { InSyncReplicas } from '../../../src/replication/in-sync-replicas.ts'
 import { ReplicaManager } from '../../../src/replication/index.ts'
 import { Partition } from '../../../src/replication/partition.ts'
 import { bugs as nodeBugs } from '../node/bugs.ts'
-import { overriding } from '../node/overriding.ts'
+import { withLogs } from '../node/overriding.ts'
 import type { PlantedBug } from '../series.ts'
 import {
   aimed,
@@ -39,87 +39,76 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
 
   'the high watermark counts the committed ISR only': {
     property: 'the leader counts the whole ISR',
-    install: () => replacing(InSyncReplicas, 'maximal', { get: (isr) => isr.committed }),
+    install: () => replacing(InSyncReplicas, 'maximal', (isr) => isr.committed),
   },
 
   'min.insync.replicas counts replicas that are only asked for': {
     property: 'candidates have all that is committed',
     options: aimed(pauseFollowers, { separateRoles: true }),
-    install: () => replacing(InSyncReplicas, 'committed', { get: (isr) => isr.maximal }),
+    install: () => replacing(InSyncReplicas, 'committed', (isr) => isr.maximal),
   },
 
   'a follower joins the ISR without what is committed': {
     property: 'candidates have all that is committed',
     options: aimed(returnWithSlowDisk, { separateRoles: true }),
-    install: () =>
-      replacing(InSyncReplicas, 'expand', {
-        call: (expand, [replica, , mayJoin]) => expand(replica, 0, mayJoin),
-      }),
+    install: () => replacing(InSyncReplicas, 'expand', (expand, [replica, , mayJoin]) => expand(replica, 0, mayJoin)),
   },
 
   'a follower acknowledges more than it has': {
     property: 'candidates have all that is committed',
     install: () =>
-      replacing(InSyncReplicas, 'onFetch', {
-        call: (onFetch, [fetch, leaderEndOffset, nowMs]) =>
-          onFetch({ ...fetch, fetchOffset: Math.min(fetch.fetchOffset + 3, leaderEndOffset) }, leaderEndOffset, nowMs),
-      }),
+      replacing(InSyncReplicas, 'onFetch', (onFetch, [fetch, leaderEndOffset, nowMs]) =>
+        onFetch({ ...fetch, fetchOffset: Math.min(fetch.fetchOffset + 3, leaderEndOffset) }, leaderEndOffset, nowMs),
+      ),
   },
 
   'an answer does not wait for the high watermark': {
     property: /^(acknowledged records stay|idempotent producers go on)/,
     options: aimed(killLeaderThatIsAhead),
     install: () =>
-      replacing(Partition, 'waitFor', {
-        call: (waitFor, args) => (args[0] === 'committed' ? 'reached' : waitFor(...args)),
-      }),
+      replacing(Partition, 'waitFor', (waitFor, args) => (args[0] === 'committed' ? 'reached' : waitFor(...args))),
   },
 
   'a new leader gives its end before it knows it': {
     property: 'an end never goes back',
     options: { faults: ['power-loss-of-all', 'kill-two', 'kill'] },
-    install: () => replacing(Partition, 'isEndKnown', { get: () => true }),
+    install: () => replacing(Partition, 'isEndKnown', () => true),
   },
 
   'a follower does not say in which epoch its log ends': {
     property: /^(replicas are equal|everything goes on: .*(ISR|not all is committed))/,
     options: {
       ...aimed(killLeaderThatIsAhead),
-      openLogs: async (options) => {
-        const logs = await openLogManager(options)
-        return overriding(logs, {
-          getOrCreate: async (spec) => {
-            const log = await logs.getOrCreate(spec)
-            return new Proxy(log, {
-              get: (_, property) => {
-                const value: unknown = Reflect.get(log, property, log)
-                if (property === 'latestEpoch') return -1
-                return typeof value === 'function' ? value.bind(log) : value
-              },
-            })
-          },
-        })
-      },
+      openLogs: withLogs((logs) => ({
+        getOrCreate: async (spec) => {
+          const log = await logs.getOrCreate(spec)
+          return new Proxy(log, {
+            get: (_, property) => {
+              const value: unknown = Reflect.get(log, property, log)
+              if (property === 'latestEpoch') return -1
+              return typeof value === 'function' ? value.bind(log) : value
+            },
+          })
+        },
+      })),
     },
   },
 
   'a leader takes what a leader of another epoch was asked for': {
     property: 'watermarks rise',
     options: aimed(readFromRestartedLeader, { separateRoles: true }),
-    install: () => replacing(Partition, 'checkReplica', { call: (checkReplica) => checkReplica(-1) }),
+    install: () => replacing(Partition, 'checkReplica', (checkReplica) => checkReplica(-1)),
   },
 
   'replicas that lack records are elected': {
     property: 'candidates have all that is committed',
     options: aimed(killLeaderWhileFollowerLags, { separateRoles: true }),
     install: () =>
-      replacing(PartitionRules, 'change', {
-        call: (change, [topic, partition, target]) => {
-          const { isr } = target
-          if (isr === undefined || isr.includes(partition.leader)) return change(topic, partition, target)
-          const stays = (replica: BrokerId) => isr.includes(replica) || !partition.isr.includes(replica)
-          return change(topic, partition, { ...target, isr: partition.replicas.filter(stays) })
-        },
+      replacing(PartitionRules, 'change', (change, [topic, partition, target]) => {
+        const { isr } = target
+        if (isr === undefined || isr.includes(partition.leader)) return change(topic, partition, target)
+        const stays = (replica: BrokerId) => isr.includes(replica) || !partition.isr.includes(replica)
+        return change(topic, partition, { ...target, isr: partition.replicas.filter(stays) })
       }),
   },
 
@@ -139,13 +128,10 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
     property: 'a new topic is empty',
     options: {
       scenario: { hasChurn: true },
-      openLogs: async (options) => {
-        const logs = await openLogManager(options)
-        return overriding(logs, {
-          getOrCreate: async (spec) => logs.get(spec.topic, spec.partition) ?? (await logs.getOrCreate(spec)),
-          delete: () => Promise.resolve(),
-        })
-      },
+      openLogs: withLogs((logs) => ({
+        getOrCreate: async (spec) => logs.get(spec.topic, spec.partition) ?? (await logs.getOrCreate(spec)),
+        delete: () => Promise.resolve(),
+      })),
     },
   },
 
@@ -153,36 +139,32 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
     property: 'candidates have all that is committed',
     options: { scenario: { hasMoves: true } },
     install: () =>
-      replacing(PartitionRules, 'change', {
-        call: (change, [topic, partition, target]) => {
-          const { replicas, removingReplicas = [] } = target
-          if (replicas === undefined) return change(topic, partition, target)
-          const staying = replicas.filter((replica) => !removingReplicas.includes(replica))
-          const done = { replicas: staying, isr: staying, addingReplicas: [], removingReplicas: [] }
-          return change(topic, partition, { ...target, ...done })
-        },
+      replacing(PartitionRules, 'change', (change, [topic, partition, target]) => {
+        const { replicas, removingReplicas = [] } = target
+        if (replicas === undefined) return change(topic, partition, target)
+        const staying = replicas.filter((replica) => !removingReplicas.includes(replica))
+        const done = { replicas: staying, isr: staying, addingReplicas: [], removingReplicas: [] }
+        return change(topic, partition, { ...target, ...done })
       }),
   },
 
   'a broker keeps what moved to others while it was away': {
     property: /^everything goes on: .* is still at n/,
     options: aimed(moveAwayFromDeadBroker),
-    install: () => replacing(ReplicaManager, 'deleteStrays', { call: () => Promise.resolve() }),
+    install: () => replacing(ReplicaManager, 'deleteStrays', () => Promise.resolve()),
   },
 
   'a follower does not delete what its leader deleted': {
     property: /^everything goes on: .* begins at/,
     options: aimed(deleteAtIsolatedLeader),
-    install: () => replacing(FollowedReplica, 'followLogStart', { call: () => Promise.resolve() }),
+    install: () => replacing(FollowedReplica, 'followLogStart', () => Promise.resolve()),
   },
 
   'deleted records are not waited for at the followers': {
     property: 'deleted records stay away',
     options: aimed(deleteAtIsolatedLeader),
     install: () =>
-      replacing(InSyncReplicas, 'lowWatermark', {
-        call: (_lowWatermark, [localLogStartOffset]) => localLogStartOffset,
-      }),
+      replacing(InSyncReplicas, 'lowWatermark', (_lowWatermark, [localLogStartOffset]) => localLogStartOffset),
   },
 
   'an answer comes before the sync': {
@@ -197,22 +179,18 @@ export const clusterBugs: Readonly<Record<string, ClusterBug>> = {
 
 /** Messages come from the disks that vote. */
 function countingAnyDisk(): () => void {
-  return replacing(RaftCore, 'step', {
-    call: (step, [message], core) => {
-      const voter = core.membership.voters.find(({ id }) => id === message.from)
-      return step(voter === undefined ? message : { ...message, fromDirectoryId: voter.directoryId })
-    },
+  return replacing(RaftCore, 'step', (step, [message], core) => {
+    const voter = core.membership.voters.find(({ id }) => id === message.from)
+    return step(voter === undefined ? message : { ...message, fromDirectoryId: voter.directoryId })
   })
 }
 
 /** Copies of whoever follows count, with a vote or without. */
 function countingFollowers(): () => void {
   const { get } = Object.getOwnPropertyDescriptor(Followers.prototype, 'matchIndexes')!
-  return replacing(Followers, 'matchIndexes', {
-    get: (followers) => {
-      const { length } = get!.call(followers) as LogIndex[]
-      const all = [...followers.all.values()].map(({ matchIndex }) => matchIndex)
-      return all.sort((a, b) => b - a).slice(0, length)
-    },
+  return replacing(Followers, 'matchIndexes', (followers) => {
+    const { length } = get!.call(followers) as LogIndex[]
+    const all = [...followers.all.values()].map(({ matchIndex }) => matchIndex)
+    return all.sort((a, b) => b - a).slice(0, length)
   })
 }

@@ -188,7 +188,8 @@ export class ClusterNemesis {
         if (random.float() < 0.5) server.end(false)
         // It comes back by itself: the logs look for room, and a node that ended is started by its service manager.
         await this.#downFor(server)
-        await this.#untilUp(server)
+        await this.#until(() => server.isUp)
+        await sleep(this.world.timers, roomCheckMs)
         server.isExcused = false
         break
       case 'write-error':
@@ -231,7 +232,7 @@ export class ClusterNemesis {
    * may happen, but for another disk.
    */
   async #wipe(kind: ClusterFault, server: Server): Promise<void> {
-    const { watch, servers, random, history, timers } = this.world
+    const { watch, servers, random } = this.world
     const operator = this.#operator
     const isController = operator.looksAfter(server)
     if (kind === 'revote-wipe' && isController) operator.takeVote(server)
@@ -258,7 +259,7 @@ export class ClusterNemesis {
       disturbance = this.pass(500, 5000).then(() => this.setIsolated(other!, false))
     }
     await Promise.all([disturbance, this.#downFor(server)])
-    while (!watch.knowsOfWipe(server.host.name) && history.violation === undefined) await sleep(timers, lookMs)
+    await this.#until(() => watch.knowsOfWipe(server.host.name), Number.POSITIVE_INFINITY)
     operator.giveVote(server)
   }
 
@@ -318,27 +319,21 @@ export class ClusterNemesis {
     const { servers, simulation } = this.world
     const { network } = simulation
     const others = servers.map((each) => each.host.name).filter((name) => name !== host.name)
-    if (isIsolated) network.partition([host.name], others)
-    else {
-      for (const other of others) {
-        network.heal(host.name, other)
-        network.heal(other, host.name)
-      }
+    for (const other of others) {
+      network[isIsolated ? 'cut' : 'heal'](host.name, other)
+      network[isIsolated ? 'cut' : 'heal'](other, host.name)
     }
   }
 
   /** Waits until the cluster is whole and needs nothing of the node. False if that takes too long. */
   async untilSpare(server: Server): Promise<boolean> {
-    const { watch, servers, simulation, history, timers } = this.world
+    const { watch, servers } = this.world
     const isReady = () =>
       servers.every(({ isUp }) => isUp) &&
       watch.isWhole &&
       this.#operator.isSettledBut(server) &&
       watch.isSpare(server.host.name)
-    const startedMs = simulation.nowMs
-    while (!isReady() && history.violation === undefined && simulation.nowMs - startedMs < longestRecoveryMs) {
-      await sleep(timers, lookMs)
-    }
+    await this.#until(isReady)
     return isReady()
   }
 
@@ -359,21 +354,14 @@ export class ClusterNemesis {
     if (!server.host.isUp) server.start()
   }
 
-  async #untilUp(server: Server): Promise<void> {
-    const { simulation, history, timers } = this.world
-    const startedMs = simulation.nowMs
-    while (!server.isUp && history.violation === undefined && simulation.nowMs - startedMs < longestRecoveryMs) {
-      await sleep(timers, lookMs)
-    }
-    await sleep(timers, roomCheckMs)
+  untilWhole(mostMs = longestRecoveryMs): Promise<void> {
+    return this.#until(() => this.world.watch.isWhole, mostMs)
   }
 
-  async untilWhole(mostMs = longestRecoveryMs): Promise<void> {
-    const { simulation, watch, history, timers } = this.world
-    const startedMs = simulation.nowMs
-    while (!watch.isWhole && history.violation === undefined && simulation.nowMs - startedMs < mostMs) {
-      await sleep(timers, lookMs)
-    }
+  async #until(isDone: () => boolean, mostMs = longestRecoveryMs): Promise<void> {
+    const { simulation, history, timers } = this.world
+    const endMs = simulation.nowMs + mostMs
+    while (!isDone() && history.violation === undefined && simulation.nowMs < endMs) await sleep(timers, lookMs)
   }
 
   async pass(leastMs: number, mostMs: number): Promise<void> {

@@ -3,7 +3,7 @@ import { PushSender } from '../../../src/replication/push/push-sender.ts'
 import { Subscription } from '../../../src/replication/push/subscription.ts'
 import { aimed, killLeaderThatIsAhead } from './aimed-faults.ts'
 import type { ClusterBug } from './bugs.ts'
-import { replacing } from './replacing.ts'
+import { replacing, together } from './replacing.ts'
 
 /** Bugs of replication by push. `push.test.ts` has scripts for two more, which random faults seldom show. */
 export const pushBugs: Readonly<Record<string, ClusterBug>> = {
@@ -12,9 +12,7 @@ export const pushBugs: Readonly<Record<string, ClusterBug>> = {
     options: aimed(killLeaderThatIsAhead),
     install: () => {
       const { get } = Object.getOwnPropertyDescriptor(Subscription.prototype, 'progress')!
-      return replacing(Subscription, 'progress', {
-        get: (each) => ({ ...get!.call(each), fetchOffset: each.sentOffset }),
-      })
+      return replacing(Subscription, 'progress', (each) => ({ ...get!.call(each), fetchOffset: each.sentOffset }))
     },
   },
 
@@ -24,11 +22,10 @@ export const pushBugs: Readonly<Record<string, ClusterBug>> = {
       const pushed = new WeakSet<FollowedReplica>()
       let count = 0
       return together(
-        replacing(FollowedReplica, 'continuesAt', { call: (_continuesAt, _args, replica) => !!pushed.add(replica) }),
-        replacing(FollowedReplica, 'append', {
-          call: (append, args, replica) =>
-            pushed.has(replica) && args[0]?.length && ++count % 20 === 0 ? undefined : append(...args),
-        }),
+        replacing(FollowedReplica, 'continuesAt', (_continuesAt, _args, replica) => !!pushed.add(replica)),
+        replacing(FollowedReplica, 'append', (append, args, replica) =>
+          pushed.has(replica) && args[0]?.length && ++count % 20 === 0 ? undefined : append(...args),
+        ),
       )
     },
   },
@@ -36,14 +33,10 @@ export const pushBugs: Readonly<Record<string, ClusterBug>> = {
   'a new high watermark misses its list': {
     property: 'no partition off a list has news',
     install: () =>
-      replacing(PushSender, 'onChanged', {
-        call: (onChanged, [subscription, kind]) => kind === 'committed' || onChanged(subscription, kind),
-      }),
+      replacing(
+        PushSender,
+        'onChanged',
+        (onChanged, [subscription, kind]) => kind === 'committed' || onChanged(subscription, kind),
+      ),
   },
-}
-
-export function together(...takeBacks: (() => void)[]): () => void {
-  return () => {
-    for (const takeBack of takeBacks) takeBack()
-  }
 }

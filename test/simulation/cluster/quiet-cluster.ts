@@ -1,6 +1,6 @@
 import type { LeaderEpoch } from '../../../src/base/index.ts'
 import { KafkaClient } from '../../../src/network/index.ts'
-import { type RunningNode, startNode } from '../../../src/node/index.ts'
+import { type NodeParts, type RunningNode, startNode } from '../../../src/node/index.ts'
 import { loadDataThreads } from '../../../src/node/threads-loading.ts'
 import { type ObjectStore, type Platform, pause } from '../../../src/platform/index.ts'
 import { apis, ErrorCode, type FetchResponse } from '../../../src/protocol/index.ts'
@@ -31,6 +31,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const { threads = [1, 1, 1], threadDelayMs = 0, settingsOf = () => [], storeOf } = options
   await loadDataThreads()
   const simulation = createSimulation({ seed: options.seed ?? 1 })
+  const parts: NodeParts[] = []
   const start = (id: number): Promise<RunningNode> => {
     const host = simulation.host(`n${id}`)
     const platform = host.isUp ? host.platform : host.restart()
@@ -48,6 +49,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
     return startNode({
       ...shared,
       ...simulatedNode(platform, overrides),
+      onAssembled: (assembled) => Object.assign(parts, { [id - 1]: assembled }),
       dataThreads: {
         count: threads[id - 1]!,
         threads: inlineThreads(platform, { delayMs: () => threadDelayMs, shared }),
@@ -75,7 +77,7 @@ export async function startQuietCluster(options: QuietClusterOptions = {}) {
   const produce = (topic: string, partition: number, value = Buffer.from('tea'), through = client) =>
     produceBatch(through, topic, partition, { records: [{ key: null, value, timestamp: platform.clock.now() }] })
 
-  return { simulation, nodes, start, client, connect, sleep, createTopic, produce }
+  return { simulation, nodes, parts, start, client, connect, sleep, createTopic, produce }
 }
 
 /** A consumer with one fetch session over all partitions of its topics. Every batch has to be one record. */

@@ -1,36 +1,24 @@
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
-import { Client } from '../node/client.ts'
+import type { Client } from '../node/client.ts'
 import type { SimulatedTopic } from '../node/history.ts'
-import type { ClusterWorld } from './world.ts'
 
 const thinkMs = 800
 const highWatermark = -1
 const mostAtOnce = 40
 
 /** Deletes records from the start of partitions, some up to the high watermark. */
-export class RecordsDeleter {
-  readonly #client: Client
-  readonly #topics: readonly SimulatedTopic[]
-
-  constructor(world: ClusterWorld, name: string, topics: readonly SimulatedTopic[]) {
-    this.#client = new Client(world, name)
-    this.#topics = topics
-  }
-
-  async run(): Promise<void> {
-    const client = this.#client
-    const { random } = client.platform
-    const starts = new Map<SimulatedTopic, number>()
-    // After one such request, the ledger of deletions allows the partition any start.
-    const allShare = client.chance(0.3) ? 0.3 : 0
-    while (!client.world.isDraining) {
-      await client.think(thinkMs)
-      const topic = this.#topics[random.int(this.#topics.length)]!
-      const partition = random.int(topic.partitionCount)
-      const offset = client.chance(allShare) ? highWatermark : (starts.get(topic) ?? 0) + random.int(mostAtOnce)
-      const start = await deleteRecords(client, topic, partition, offset)
-      if (start !== undefined) starts.set(topic, Math.max(starts.get(topic) ?? 0, start))
-    }
+export async function keepDeleting(client: Client, topics: readonly SimulatedTopic[]): Promise<void> {
+  const { random } = client.platform
+  const starts = new Map<SimulatedTopic, number>()
+  // After one such request, the ledger of deletions allows the partition any start.
+  const allShare = client.chance(0.3) ? 0.3 : 0
+  while (!client.world.isDraining) {
+    await client.think(thinkMs)
+    const topic = topics[random.int(topics.length)]!
+    const partition = random.int(topic.partitionCount)
+    const offset = client.chance(allShare) ? highWatermark : (starts.get(topic) ?? 0) + random.int(mostAtOnce)
+    const start = await deleteRecords(client, topic, partition, offset)
+    if (start !== undefined) starts.set(topic, Math.max(starts.get(topic) ?? 0, start))
   }
 }
 

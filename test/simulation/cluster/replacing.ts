@@ -1,45 +1,29 @@
-type Methods<T> = { [K in keyof T]: T[K] extends (...args: never[]) => unknown ? K : never }[keyof T]
+/** A method's replacement gets the original and the arguments. A getter's gets only the object. */
+type Replacement<T, Member> = Member extends (...args: infer Args) => unknown
+  ? (original: Member, args: Args, target: T) => unknown
+  : (target: T) => Member
 
-/** Puts something else in place of a getter or a method of every object of a class, until it is taken back. */
+type Undo = (() => void) & Disposable
+
+/** Replaces a method or a getter in every object of a class. The result undoes that. */
 export function replacing<T extends object, K extends keyof T & string>(
-  type: { readonly prototype: T },
+  { prototype }: { readonly prototype: T },
   name: K,
-  by: K extends Methods<T>
-    ? {
-        readonly call: (
-          original: Extract<T[K], (...args: never[]) => unknown>,
-          args: ParametersOf<T[K]>,
-          target: T,
-        ) => unknown
-      }
-    : { readonly get: (target: T) => T[K] },
-): () => void {
-  const original = Object.getOwnPropertyDescriptor(type.prototype, name)!
-  const replacement = by as {
-    readonly call?: (original: unknown, args: unknown[], target: T) => unknown
-    readonly get?: (target: T) => unknown
+  by: NoInfer<[T[K]] extends [(...args: never[]) => unknown] ? Replacement<T, T[K]> : (target: T) => T[K]>,
+): Undo {
+  const original = Object.getOwnPropertyDescriptor(prototype, name)!
+  const replacement = by as (...args: unknown[]) => unknown
+  function replaced(this: T, ...args: unknown[]) {
+    return original.get === undefined ? replacement(original.value.bind(this), args, this) : replacement(this)
   }
-  Object.defineProperty(
-    type.prototype,
-    name,
-    replacement.call === undefined
-      ? {
-          configurable: true,
-          get(this: T) {
-            return replacement.get!(this)
-          },
-        }
-      : {
-          configurable: true,
-          writable: true,
-          value(this: T, ...args: unknown[]) {
-            return replacement.call!((original.value as (...args: unknown[]) => unknown).bind(this), args, this)
-          },
-        },
-  )
-  return () => {
-    Object.defineProperty(type.prototype, name, original)
-  }
+  Object.defineProperty(prototype, name, original.get === undefined ? { value: replaced } : { get: replaced })
+  return together(() => Object.defineProperty(prototype, name, original))
 }
 
-type ParametersOf<F> = F extends (...args: infer Args) => unknown ? Args : never
+/** Undoes several replacements at once. */
+export function together(...undos: (() => unknown)[]): Undo {
+  const undoAll = () => {
+    for (const undo of undos) undo()
+  }
+  return Object.assign(undoAll, { [Symbol.dispose]: undoAll })
+}

@@ -11,7 +11,7 @@ import { scheduleSettings } from '../schedules/workload.ts'
 import { queueSettings } from '../share/workload.ts'
 import { transactionSettings } from '../transactions/workload.ts'
 import { assembleCluster, type ClusterOptions, untilWhole } from './assembly.ts'
-import { lead, Mover } from './mover.ts'
+import { keepMoving, lead } from './mover.ts'
 import { ClusterNemesis } from './nemesis.ts'
 import { Operator } from './operator.ts'
 import {
@@ -113,7 +113,7 @@ async function play(
   const moverWorld = { ...world, isDraining: !scenario.hasMoves }
   const moves = setup.then((all) => {
     const places = all.flatMap(({ places = [] }) => places)
-    return new Mover(moverWorld, 'mover', places).run()
+    return keepMoving(new Client(moverWorld, 'mover'), places)
   })
   const nemesis = new ClusterNemesis(world, operator, { hosts: clientHosts, topics: records.topics, setup })
   const faults = Promise.all([nemesis.run(), zookeeper?.disturb(world)]).then(async () => {

@@ -23,8 +23,8 @@ import { ScheduleWorkload, schedulePartitions } from '../schedules/workload.ts'
 import { Ledger } from '../share/ledger.ts'
 import { Queue, queuePlaces } from '../share/workload.ts'
 import { createLedger, createTable, simulatedTransport, verifyTransactions } from '../transactions/workload.ts'
-import { EndWatcher } from './end-watcher.ts'
-import { RecordsDeleter } from './records-deleter.ts'
+import { watchEnds } from './end-watcher.ts'
+import { keepDeleting } from './records-deleter.ts'
 import type { ClusterWorld } from './world.ts'
 
 export interface Workload {
@@ -64,8 +64,8 @@ export class RecordsWorkload implements Workload {
         this.#committers.push(new OffsetCommitter(world, name, lasting[0]!, groupsPerCommitter))
         return this.#committers.at(-1)!
       }),
-      named('ends', (name) => new EndWatcher(world, name, lasting)),
-      ...(hasDeletions ? [named('deleter', (name) => new RecordsDeleter(world, name, erasable))] : []),
+      { name: 'ends', run: () => watchEnds(new Client(world, 'ends'), lasting) },
+      ...(hasDeletions ? [{ name: 'deleter', run: () => keepDeleting(new Client(world, 'deleter'), erasable) }] : []),
       ...(hasChurn ? [named('churn', (name) => new TopicChurn(world, name, (topic) => this.topics.push(topic)))] : []),
     ]
     return { clients, places: [...lasting.flatMap(placesOf), { topic: offsetsTopic, partition: 0 }] }

@@ -6,8 +6,7 @@ import type { PlantedBug } from '../series.ts'
 
 export const ignoresHolders: PlantedBug = {
   property: 'a partition has at most one owner',
-  install: () =>
-    replacing(ConsumerGroup, 'goalOf', { call: (goalOf, args) => ({ ...goalOf(...args), holderCount: () => 0 }) }),
+  install: () => replacing(ConsumerGroup, 'goalOf', (goalOf, args) => ({ ...goalOf(...args), holderCount: () => 0 })),
 }
 
 export const groupBugs: Readonly<Record<string, PlantedBug>> = {
@@ -15,22 +14,20 @@ export const groupBugs: Readonly<Record<string, PlantedBug>> = {
   'a heartbeat without a report counts as a release': {
     property: 'a partition has at most one owner',
     install: () =>
-      replacing(GroupChange, 'reconcile', {
-        call: (reconcile, [member, report]) => reconcile(member, { ...report, owned: report.owned ?? [] }),
-      }),
+      replacing(GroupChange, 'reconcile', (reconcile, [member, report]) =>
+        reconcile(member, { ...report, owned: report.owned ?? [] }),
+      ),
   },
   'loaded members get no session': {
     property: 'every partition is owned in the end',
-    install: () => replacing(ConsumerGroups, 'onLoaded', { call: () => {} }),
+    install: () => replacing(ConsumerGroups, 'onLoaded', () => {}),
   },
   "a member's records are skipped until the group's epoch is known": {
     property: 'a new coordinator finds the same group',
     install: () =>
-      replacing(ConsumerGroups, 'replay', {
-        call: (replay, [record], groups) => {
-          const { answers } = groups.describe(record.groupId, 0, { wallMs: 0, expiryMs: 0, monotonicMs: 0 })
-          if (record.part === 'epoch' || (answers[0]!.response as { ok: boolean }).ok) replay(record)
-        },
+      replacing(ConsumerGroups, 'replay', (replay, [record], groups) => {
+        const { answers } = groups.describe(record.groupId, 0, { wallMs: 0, expiryMs: 0, monotonicMs: 0 })
+        if (record.part === 'epoch' || (answers[0]!.response as { ok: boolean }).ok) replay(record)
       }),
   },
 }

@@ -6,7 +6,7 @@ import { SliceSink } from '../../../src/operations/backup/slice-sink.ts'
 import type { Chunk } from '../../../src/operations/mirror/batch-sink.ts'
 import { ShareGroupCopier } from '../../../src/operations/mirror/share-groups.ts'
 import { TargetLog } from '../../../src/operations/mirror/target-log.ts'
-import { replacing } from '../cluster/replacing.ts'
+import { replacing, together } from '../cluster/replacing.ts'
 import { places } from './workload.ts'
 
 interface CopyBug {
@@ -27,35 +27,26 @@ async function unconditional(log: TargetLog, chunks: readonly Chunk[]): Promise<
 export const copyBugs: Readonly<Record<string, CopyBug>> = {
   'an append does not name the end that it continues': {
     install: () =>
-      replacing(TargetLog, 'append', {
-        call: async (append, [chunks], log) => append(await unconditional(log, chunks)),
-      }),
+      replacing(TargetLog, 'append', async (append, [chunks], log) => append(await unconditional(log, chunks))),
     property: /^no partition stops/,
   },
   'a failed append passes for a gap': {
     install: () =>
-      replacing(TargetLog, 'append', {
-        call: async (append, [chunks], log) =>
-          (await append(await unconditional(log, chunks))).map(() => ({ ok: true })),
-      }),
+      replacing(TargetLog, 'append', async (append, [chunks], log) =>
+        (await append(await unconditional(log, chunks))).map(() => ({ ok: true })),
+      ),
     property: /^a copy is (a prefix|complete)/,
   },
   'a snapshot does not wait for its slices': {
-    install: () => {
-      const removals = [
-        replacing(SliceSink, 'flush', { call: async () => new Map() }),
-        replacing(RecordCopier, 'copy', {
-          call: async (copy, [topics, base, timeMs]) => {
-            const partitions = places.map(() => ({ generation: 0, startOffset: 0, endOffset: 0 }))
-            const saved = topics.map(({ name, topicId }) => ({ name, topicId, timeMs, settings: {}, partitions }))
-            return { ...(await copy(topics, base, timeMs)), saved, failed: new Map() }
-          },
+    install: () =>
+      together(
+        replacing(SliceSink, 'flush', async () => new Map()),
+        replacing(RecordCopier, 'copy', async (copy, [topics, base, timeMs]) => {
+          const partitions = places.map(() => ({ generation: 0, startOffset: 0, endOffset: 0 }))
+          const saved = topics.map(({ name, topicId }) => ({ name, topicId, timeMs, settings: {}, partitions }))
+          return { ...(await copy(topics, base, timeMs)), saved, failed: new Map() }
         }),
-      ]
-      return () => {
-        for (const remove of removals) remove()
-      }
-    },
+      ),
     property: /^a copy is complete/,
   },
 }
@@ -64,29 +55,27 @@ export const copyBugs: Readonly<Record<string, CopyBug>> = {
 export const backupBugs: Readonly<Record<string, CopyBug & { readonly firstSeed: number }>> = {
   'a topic that a snapshot did not select counts as deleted': {
     install: () =>
-      replacing(Archive, 'readSnapshot', {
-        call: async (read, [key]) => {
-          const snapshot = await read(key)
-          const { timeMs, topics } = snapshot
-          const guessed = topics.filter((topic) => topic.timeMs < timeMs).map((topic) => ({ ...topic, timeMs }))
-          return { ...snapshot, deletedTopics: [...snapshot.deletedTopics, ...guessed] }
-        },
+      replacing(Archive, 'readSnapshot', async (read, [key]) => {
+        const snapshot = await read(key)
+        const { timeMs, topics } = snapshot
+        const guessed = topics.filter((topic) => topic.timeMs < timeMs).map((topic) => ({ ...topic, timeMs }))
+        return { ...snapshot, deletedTopics: [...snapshot.deletedTopics, ...guessed] }
       }),
     firstSeed: 1,
     property: /^what was saved is restored/,
   },
   'share groups are left out without a word': {
-    install: () => replacing(ShareGroupCopier, 'copy', { call: async () => ({ copied: [], leftAlone: [] }) }),
+    install: () => replacing(ShareGroupCopier, 'copy', async () => ({ copied: [], leftAlone: [] })),
     firstSeed: 1,
     property: /^what was saved is restored/,
   },
   'a damaged slice stops its topic for good': {
-    install: () => replacing(SliceSink, 'beginGeneration', { call: () => undefined }),
+    install: () => replacing(SliceSink, 'beginGeneration', () => undefined),
     firstSeed: 2,
     property: /^backups go on/,
   },
   'the metrics do not count damage': {
-    install: () => replacing(Scrubber, 'problems', { get: () => [] }),
+    install: () => replacing(Scrubber, 'problems', () => []),
     firstSeed: 2,
     property: /^a job that is unwell says so/,
   },

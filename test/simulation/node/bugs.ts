@@ -1,7 +1,7 @@
 import { HandlePool, type LogManagerOptions, openLogManager, type PooledFile } from '../../../src/log/index.ts'
-import type { FileHandle, Files, OpenMode, Platform } from '../../../src/platform/index.ts'
+import type { FileHandle, Files, OpenMode } from '../../../src/platform/index.ts'
 import type { PlantedBug } from '../series.ts'
-import { overriding } from './overriding.ts'
+import { overriding, withFiles, withLogs } from './overriding.ts'
 import type { RunOptions } from './run.ts'
 
 /** What a wrong node would do: put between the real one and its parts, so that nothing in the node knows of it. */
@@ -16,50 +16,41 @@ const segmentFile = /\.log$/
 export const bugs: Readonly<Record<string, InjectedBug>> = {
   'an answer comes before the sync': {
     property: loss,
-    wrapPlatform: (platform) => withFiles(platform, (files) => overriding(files, withEarlySync(files))),
+    wrapPlatform: withFiles(withEarlySync),
   },
 
   "a partition's directory is not synced": {
     property: loss,
-    wrapPlatform: (platform) =>
-      withFiles(platform, (files) =>
-        overriding(files, {
-          syncDirectory: (path) => (partitionFolder.test(path) ? Promise.resolve() : files.syncDirectory(path)),
-        }),
-      ),
+    wrapPlatform: withFiles((files) => ({
+      syncDirectory: (path) => (partitionFolder.test(path) ? Promise.resolve() : files.syncDirectory(path)),
+    })),
   },
 
   'a compacted segment replaces others before it is synced': {
     // The torn segment is reported as damaged.
     property: 'everything can be read',
-    wrapPlatform: (platform) =>
-      withFiles(platform, (files) =>
-        overriding(files, {
-          openSync: (path, mode) => {
-            const handle = files.openSync(path, mode)
-            return path.endsWith('.cleaned') ? overriding(handle, { sync: () => Promise.resolve() }) : handle
-          },
-        }),
-      ),
+    wrapPlatform: withFiles((files) => ({
+      openSync: (path, mode) => {
+        const handle = files.openSync(path, mode)
+        return path.endsWith('.cleaned') ? overriding(handle, { sync: () => Promise.resolve() }) : handle
+      },
+    })),
   },
 
   'a duplicate is answered before its original is durable': {
     property: loss,
-    openLogs: async (options) => {
-      const logs = await openLogManager(options)
-      return overriding(logs, {
-        getOrCreate: async (spec) => {
-          const log = await logs.getOrCreate(spec)
-          return overriding(log, {
-            appendAsLeader: (records, appendOptions) => {
-              const result = log.appendAsLeader(records, appendOptions)
-              if (result instanceof Promise || !result.ok || !result.duplicate) return result
-              return { ...result, lastOffset: -1 } // nothing to wait for
-            },
-          })
-        },
-      })
-    },
+    openLogs: withLogs((logs) => ({
+      getOrCreate: async (spec) => {
+        const log = await logs.getOrCreate(spec)
+        return overriding(log, {
+          appendAsLeader: (records, appendOptions) => {
+            const result = log.appendAsLeader(records, appendOptions)
+            if (result instanceof Promise || !result.ok || !result.duplicate) return result
+            return { ...result, lastOffset: -1 } // nothing to wait for
+          },
+        })
+      },
+    })),
   },
 
   'a handle with unsynced bytes is evicted': {
@@ -67,10 +58,6 @@ export const bugs: Readonly<Record<string, InjectedBug>> = {
     openLogs: (options: LogManagerOptions) =>
       openLogManager({ ...options, handles: new CarelessPool(options.platform.files, { maxOpen: 2 }) }),
   },
-}
-
-function withFiles(platform: Platform, wrap: (files: Files) => Files): Platform {
-  return { ...platform, files: wrap(platform.files) }
 }
 
 /** Syncs of segments are told as done when they begin. */

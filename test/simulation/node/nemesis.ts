@@ -23,49 +23,34 @@ const eventsOfStart = 250
 export class Nemesis {
   readonly #world: World
   readonly #clientHosts: readonly string[]
-  #pull: (() => void) | undefined
-  #eventsLeft = 0
-  #acksLeft = 0
-  #overtakingLeft = 0
-  #callsLeft = 0
-  #callName: string | undefined
-  #isDue = false
+  /** The power goes after the event in which `cause` has come `left` more times. */
+  #trigger: { readonly cause: string; left: number; pull(): void } | undefined
   powerLosses = 0
 
   /** `clientHosts`: machines whose links may be cut. */
   constructor(world: World, clientHosts: readonly string[]) {
     this.#world = world
     this.#clientHosts = clientHosts
-    world.server.onFileCall = (name) => this.#onFileCall(name)
+    world.server.onFileCall = (name) => this.#count(name)
   }
 
   /** After each event of the simulation: pulls the trigger when it is due. */
   afterEvent(): void {
-    if (this.#pull === undefined) return
-    if (this.#eventsLeft > 0 && --this.#eventsLeft === 0) this.#isDue = true
-    if (!this.#isDue) return
-    const pull = this.#pull
-    this.#disarm()
-    pull()
+    this.#count('event')
+    const trigger = this.#trigger
+    if (trigger === undefined || trigger.left > 0) return
+    this.#trigger = undefined
+    trigger.pull()
   }
 
   /** A client got an acknowledgement. `isOvertaking`: one that came by a second way, before that of the first. */
   onAck(isOvertaking: boolean): void {
-    if (this.#acksLeft > 0 && --this.#acksLeft === 0) this.#isDue = true
-    if (isOvertaking && this.#overtakingLeft > 0 && --this.#overtakingLeft === 0) this.#isDue = true
+    this.#count('ack')
+    if (isOvertaking) this.#count('overtaking')
   }
 
-  #onFileCall(name: string): void {
-    if (name === this.#callName && this.#callsLeft > 0 && --this.#callsLeft === 0) this.#isDue = true
-  }
-
-  #disarm(): void {
-    this.#pull = undefined
-    this.#isDue = false
-    this.#eventsLeft = 0
-    this.#acksLeft = 0
-    this.#overtakingLeft = 0
-    this.#callsLeft = 0
+  #count(cause: string): void {
+    if (this.#trigger?.cause === cause) this.#trigger.left--
   }
 
   /** Crashes within the first start, then all rounds of the scenario. The node is up when it resolves. */
@@ -212,48 +197,25 @@ export class Nemesis {
   }
 
   /** Takes the power at a telling moment, and starts the node again. */
-  async #powerLoss(): Promise<void> {
+  #powerLoss(): Promise<void> {
     const { random } = this.#world
     const draw = random.float()
-    if (draw < 0.3) {
-      await this.#powerLossWhen(() => {
-        this.#acksLeft = 1 + random.int(60)
-      })
-    } else if (draw < 0.45) {
-      await this.#powerLossWhen(() => {
-        this.#overtakingLeft = 1 + random.int(3)
-      })
-    } else if (draw < 0.7) {
-      await this.#powerLossWhen(() => {
-        this.#callName = fileCalls[random.int(fileCalls.length)]!
-        this.#callsLeft = 1 + random.int(6)
-      })
-    } else {
-      await this.#powerLossWithin(3000)
-    }
+    if (draw < 0.3) return this.#powerLossWithin(60, 'ack')
+    if (draw < 0.45) return this.#powerLossWithin(3, 'overtaking')
+    return draw < 0.7 ? this.#powerLossWithin(6, fileCalls[random.int(fileCalls.length)]) : this.#powerLossWithin(3000)
   }
 
-  #powerLossWithin(events: number): Promise<void> {
-    const { random } = this.#world
-    return this.#powerLossWhen(() => {
-      this.#eventsLeft = 1 + random.int(events)
-    })
-  }
-
-  async #powerLossWhen(arm: () => void): Promise<void> {
-    const { server, timers } = this.#world
+  async #powerLossWithin(count: number, cause = 'event'): Promise<void> {
+    const { server, timers, random } = this.#world
     await new Promise<void>((resolve) => {
-      this.#pull = resolve
-      arm()
-      const deadline = timers.set(longestTriggerMs, () => {
-        this.#isDue = true
-      })
-      const pulled = this.#pull
-      this.#pull = () => {
+      const deadline = timers.set(longestTriggerMs, () => Object.assign(trigger, { left: 0 }))
+      const pull = () => {
         deadline.cancel()
         server.end(true)
-        pulled()
+        resolve()
       }
+      const trigger = { cause, left: 1 + random.int(count), pull }
+      this.#trigger = trigger
     })
     this.powerLosses++
     if (!server.host.isUp) server.start()

@@ -1,3 +1,6 @@
+import { type LogManager, type LogManagerOptions, openLogManager } from '../../../src/log/index.ts'
+import type { Files, Platform } from '../../../src/platform/index.ts'
+
 /** `target` with some of its methods replaced; the others run on `target` itself, private fields included. */
 export function overriding<T extends object>(target: T, overrides: Partial<T>): T {
   const bound = new Map<PropertyKey, unknown>()
@@ -14,4 +17,17 @@ export function overriding<T extends object>(target: T, overrides: Partial<T>): 
       return method
     },
   })
+}
+
+/** A `wrapPlatform` that replaces some calls to the file system. */
+export function withFiles(overrides: (files: Files) => Partial<Files>) {
+  return (platform: Platform): Platform => ({
+    ...platform,
+    files: overriding(platform.files, overrides(platform.files)),
+  })
+}
+
+/** An `openLogs` that replaces some calls to the log manager. */
+export function withLogs(overrides: (logs: LogManager) => Partial<LogManager>) {
+  return (options: LogManagerOptions) => openLogManager(options).then((logs) => overriding(logs, overrides(logs)))
 }

@@ -8,7 +8,7 @@ const allThreads = [0, 1, 2, 3]
 export const threadBugs: Readonly<Record<string, PlantedBug>> = {
   'a thread serves requests before it has the newest metadata': {
     property: 'topics stay as they were acknowledged',
-    install: () => replacing(StepGate, 'admit', { call: (_admit, [run]) => run() }),
+    install: () => replacing(StepGate, 'admit', (_admit, [run]) => run()),
   },
 
   "a thread's checkpoint replaces the lines of the other threads": {
@@ -53,11 +53,9 @@ export const threadBugs: Readonly<Record<string, PlantedBug>> = {
 function replacingFiles(
   changes: (own: DirectoryFiles, all: DirectoryFiles[], directory: SharedDirectory) => Partial<DirectoryFiles>,
 ): () => void {
-  return replacing(SharedDirectory, 'filesOf', {
-    call: (filesOf, [thread], directory) => {
-      const all = allThreads.map(filesOf)
-      return { ...all[thread], ...changes(all[thread]!, all, directory) }
-    },
+  return replacing(SharedDirectory, 'filesOf', (filesOf, [thread], directory) => {
+    const all = allThreads.map(filesOf)
+    return { ...all[thread], ...changes(all[thread]!, all, directory) }
   })
 }
 

@@ -5,7 +5,7 @@ export class Prng {
   #c: number
   #counter = 1
 
-  constructor(seed: number, purpose: string) {
+  constructor(seed: number, purpose = '') {
     // FNV-1a over the text, with a different start for each of the three words.
     const text = `${seed}/${purpose}`
     const words = [0x811c9dc5, 0x9e3779b9, 0x85ebca6b].map((start) => {
@@ -29,9 +29,18 @@ export class Prng {
     return sum >>> 0
   }
 
+  float(): number {
+    return this.next() / 2 ** 32
+  }
+
+  /** Uniform in 0 to `end` - 1. */
+  int(end: number): number {
+    return Math.floor(this.float() * end)
+  }
+
   /** Uniform whole number from `first` to `last`, both included; less than 2^32 apart. */
   between(first: number, last: number): number {
-    return first + Math.floor((this.next() / 2 ** 32) * (last - first + 1))
+    return first + this.int(last - first + 1)
   }
 
   pick<T>(values: readonly T[]): T {

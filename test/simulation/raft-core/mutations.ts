@@ -65,6 +65,10 @@ class TrustsWhatWasCommittedBefore extends RaftLog {
   }
 }
 
+function withLog(Log: typeof RaftLog, needs?: Mutation['needs']): () => Mutation {
+  return () => ({ ...(needs && { needs }), makeLog: (durable, commitIndex) => new Log(durable, commitIndex) })
+}
+
 const lost = /^Committed entry \d+ is missing/
 
 /** Bugs that real implementations had, put in from outside. */
@@ -103,22 +107,15 @@ export const mutations: Readonly<Record<string, PlantedBug & { make(): Mutation 
   },
   'an append cuts off the matching entries after it': {
     property: lost,
-    make: () => ({
-      makeLog: (durable, commitIndex) => new TruncatesMatchingSuffix(durable, commitIndex),
-    }),
+    make: withLog(TruncatesMatchingSuffix),
   },
   "an earlier term's entry is committed by counting": {
     property: /an entry of an earlier term by counting/,
-    make: () => ({
-      needs: 'elections',
-      makeLog: (durable, commitIndex) => new CommitsOldTerms(durable, commitIndex),
-    }),
+    make: withLog(CommitsOldTerms, 'elections'),
   },
   'a vote goes to a shorter log': {
     property: /was elected without committed entry/,
-    make: () => ({
-      makeLog: (durable, commitIndex) => new VotesForShorterLogs(durable, commitIndex),
-    }),
+    make: withLog(VotesForShorterLogs),
   },
   'a heartbeat commits what was not verified': {
     property: /was committed with term/,
@@ -138,31 +135,19 @@ export const mutations: Readonly<Record<string, PlantedBug & { make(): Mutation 
   },
   'a change of voters counts only when it is committed': {
     property: /goes by another membership/,
-    make: () => ({
-      needs: 'changes',
-      makeLog: (durable, commitIndex) => new FollowsCommittedMembership(durable, commitIndex),
-    }),
+    make: withLog(FollowsCommittedMembership, 'changes'),
   },
   'a change of voters stays when its entry is replaced': {
     property: /goes by another membership/,
-    make: () => ({
-      needs: 'changes',
-      makeLog: (durable, commitIndex) => new KeepsReplacedMembership(durable, commitIndex),
-    }),
+    make: withLog(KeepsReplacedMembership, 'changes'),
   },
   'a change of voters does not wait for the one before': {
     property: /changes of voters under way|without a vote$/,
-    make: () => ({
-      needs: 'changes',
-      makeLog: (durable, commitIndex) => new ForgetsChangeUnderWay(durable, commitIndex),
-    }),
+    make: withLog(ForgetsChangeUnderWay, 'changes'),
   },
   "a leader changes voters before its term's first entry is committed": {
     property: /changed the voters before it committed/,
-    make: () => ({
-      needs: 'changes',
-      makeLog: (durable, commitIndex) => new TrustsWhatWasCommittedBefore(durable, commitIndex),
-    }),
+    make: withLog(TrustsWhatWasCommittedBefore, 'changes'),
   },
   'a wiped voter goes on as the voter it was': {
     property: lost,

@@ -11,7 +11,7 @@ import {
   type Ready,
   type Term,
 } from '../../../src/raft/index.ts'
-import { SeededRandom } from './random.ts'
+import { Prng } from '../platform/prng.ts'
 
 const ticksPerSecond = 20
 
@@ -20,7 +20,7 @@ class QuietNode {
   readonly core: RaftCore
   readonly #durable: MemoryLog
 
-  constructor(id: number, voterIds: readonly number[], random: SeededRandom) {
+  constructor(id: number, voterIds: readonly number[], random: Prng) {
     const voters = voterIds.map((voter) => ({ id: voter as NodeId, directoryId: `disk${voter}` as Uuid }))
     const term = 0 as Term
     const index = 0 as LogIndex
@@ -50,7 +50,7 @@ class QuietNode {
 
 /** Virtual time without a fault: an entry each second, ticks of the nodes in any order. */
 export function runQuietly({ hours, seed }: { hours: number; seed: number }) {
-  const random = new SeededRandom(seed)
+  const random = new Prng(seed)
   const nodes = [1, 2, 3, 4].map((id) => new QuietNode(id, id === 4 ? [] : [1, 2, 3], random))
   const leaders = new Set<string>()
   let underWay: Message[] = []

@@ -16,9 +16,9 @@ import {
   type SnapshotChunk,
   type Term,
 } from '../../../src/raft/index.ts'
+import { Prng } from '../platform/prng.ts'
 import { Scheduler } from '../platform/scheduler.ts'
 import { Checker, InvariantViolation } from './checker.ts'
-import { SeededRandom } from './random.ts'
 
 /** Places where a known bug can be put in, to show that the checker finds it. */
 export interface Mutation {
@@ -134,7 +134,7 @@ function emptyDisk(directoryId: Uuid, membership: Membership): SimulatedDisk {
 /** N cores on a network, disks and clocks made of one seed. */
 export class Simulator {
   readonly #seed: number
-  readonly #random: SeededRandom
+  readonly #random: Prng
   /** Its microseconds stand for this simulator's units of time. */
   readonly #queue = new Scheduler('none')
   readonly #nodes: SimulatedNode[]
@@ -156,7 +156,7 @@ export class Simulator {
   constructor(seed: number, mutation: Mutation = {}) {
     this.#seed = seed
     this.#mutation = mutation
-    const random = new SeededRandom(seed)
+    const random = new Prng(seed)
     this.#random = random
     const changesOften = mutation.needs === 'changes'
     const electsOften = mutation.needs === 'elections'

@@ -6,20 +6,20 @@ import type { PlantedBug } from '../series.ts'
 
 export const scheduleBugs: Readonly<Record<string, PlantedBug>> = {
   'a tombstone overwrites a later record of its id': {
-    install: () => replacing(ScheduleLog, 'isUnsettled', { call: () => false }),
+    install: () => replacing(ScheduleLog, 'isUnsettled', () => false),
     property: /^exactly once/,
   },
   'records are delivered before their tombstones are replicated': {
     install: () =>
-      replacing(ScheduleLog, 'append', { call: async (append, args) => void append(...args).catch(() => undefined) }),
+      replacing(ScheduleLog, 'append', async (append, args) => void append(...args).catch(() => undefined)),
     property: /^exactly once/,
   },
   'the scheduler takes aborted records for committed ones': {
-    install: () => replacing(AbortedRanges, 'find', { call: () => undefined }),
+    install: () => replacing(AbortedRanges, 'find', () => undefined),
     property: /^(exactly once|everything goes on)/,
   },
   'a transaction takes along the records that are due soon': {
-    install: () => replacing(PendingRecords, 'takeDue', { call: (take, [nowMs]) => take(nowMs + 20) }),
+    install: () => replacing(PendingRecords, 'takeDue', (take, [nowMs]) => take(nowMs + 20)),
     property: /^never early/,
   },
 }

@@ -6,29 +6,25 @@ import { lockMs } from './ledger.ts'
 
 export const shareBugs: Readonly<Record<string, PlantedBug>> = {
   'one expired lock ends all others': {
-    install: () =>
-      replacing(SharePartition, 'expire', { call: (expire, [nowMs, rules]) => expire(nowMs + lockMs, rules) }),
+    install: () => replacing(SharePartition, 'expire', (expire, [nowMs, rules]) => expire(nowMs + lockMs, rules)),
     property: /^one holder/,
   },
   'a write stores only the start offset': {
-    install: () => replacing(SharePartition, 'beginWrite', { call: (begin) => ({ ...begin(), stateBatches: [] }) }),
+    install: () => replacing(SharePartition, 'beginWrite', (begin) => ({ ...begin(), stateBatches: [] })),
     property: /^(no delivery after the end|delivery counts rise)/,
   },
   'a release ignores the delivery limit': {
     install: () =>
-      replacing(SharePartition, 'acknowledge', {
-        call: (acknowledge, [member, acknowledgements, rules, deadlineMs]) =>
-          acknowledge(member, acknowledgements, { ...rules, deliveryCountLimit: 100 }, deadlineMs),
-      }),
+      replacing(SharePartition, 'acknowledge', (acknowledge, [member, acknowledgements, rules, deadlineMs]) =>
+        acknowledge(member, acknowledgements, { ...rules, deliveryCountLimit: 100 }, deadlineMs),
+      ),
     property: /^delivery limit/,
   },
   'a record is archived although its dead letter failed': {
     install: () =>
-      replacing(DeadLetters, 'write', {
-        call: async (write, [topic, source, ranges]) => {
-          const written = await write(topic, source, ranges)
-          return written.length > 0 ? written : ranges
-        },
+      replacing(DeadLetters, 'write', async (write, [topic, source, ranges]) => {
+        const written = await write(topic, source, ranges)
+        return written.length > 0 ? written : ranges
       }),
     property: /^every record is accepted or a dead letter/,
   },

@@ -68,32 +68,26 @@ export class Ledger {
   /** Watches all leaders, until the result is called. */
   install(): () => void {
     const restores = [
-      replacing(PartitionLeader, 'take', {
-        call: (take, [taker, { chunks, acquired }], leader) => {
-          if (leader.key.groupId !== groupId) return take(taker, { chunks, acquired })
-          const push = (records: AcquiredRecords) => {
-            this.#onDelivery(leader, taker.memberId, records)
-            return acquired.push(records)
-          }
-          const watched = new Proxy(acquired, {
-            get: (list, name) => (name === 'push' ? push : Reflect.get(list, name)),
-          })
-          return take(taker, { chunks, acquired: watched })
-        },
+      replacing(PartitionLeader, 'take', (take, [taker, { chunks, acquired }], leader) => {
+        if (leader.key.groupId !== groupId) return take(taker, { chunks, acquired })
+        const push = (records: AcquiredRecords) => {
+          this.#onDelivery(leader, taker.memberId, records)
+          return acquired.push(records)
+        }
+        const watched = new Proxy(acquired, {
+          get: (list, name) => (name === 'push' ? push : Reflect.get(list, name)),
+        })
+        return take(taker, { chunks, acquired: watched })
       }),
-      replacing(PartitionLeader, 'acknowledge', {
-        call: (acknowledge, [memberId, acknowledgements], leader) => {
-          const result = acknowledge(memberId, acknowledgements)
-          if (leader.key.groupId === groupId && (result instanceof Promise || result.ok))
-            this.#onAcknowledged(leader, memberId, acknowledgements, result)
-          return result
-        },
+      replacing(PartitionLeader, 'acknowledge', (acknowledge, [memberId, acknowledgements], leader) => {
+        const result = acknowledge(memberId, acknowledgements)
+        if (leader.key.groupId === groupId && (result instanceof Promise || result.ok))
+          this.#onAcknowledged(leader, memberId, acknowledgements, result)
+        return result
       }),
-      replacing(PartitionLeader, 'release', {
-        call: (release, [memberId], leader) => {
-          for (const lock of this.#locks.get(leader)?.values() ?? []) if (lock.memberId === memberId) lock.untilMs = 0
-          return release(memberId)
-        },
+      replacing(PartitionLeader, 'release', (release, [memberId], leader) => {
+        for (const lock of this.#locks.get(leader)?.values() ?? []) if (lock.memberId === memberId) lock.untilMs = 0
+        return release(memberId)
       }),
     ]
     return () => {

@@ -11,8 +11,7 @@ import { ReplicaTiering } from '../../../src/replication/tiering/replica-tiering
 import { nodeMessages } from '../../../src/rpc/message-codecs.ts'
 import { StoreMarker } from '../../../src/tiered/store-marker.ts'
 import { registering } from '../bad-disks/bugs.ts'
-import { together } from '../cluster/push-bugs.ts'
-import { replacing } from '../cluster/replacing.ts'
+import { replacing, together } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
 import type { Name } from './draw.ts'
 
@@ -30,8 +29,8 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
     seed: 58,
     install: () =>
       together(
-        replacing(NodeClock, 'compare', { call: () => undefined }),
-        replacing(NodeClock, 'trusted', { call: (_trusted, _args, clock) => clock.now() }),
+        replacing(NodeClock, 'compare', () => undefined),
+        replacing(NodeClock, 'trusted', (_trusted, _args, clock) => clock.now()),
       ),
   },
 
@@ -41,13 +40,12 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
     seed: 71,
     install: () =>
       together(
-        replacing(Partition, 'isEligible', { get: () => false }),
-        replacing(Leadership, 'recopyStep', {
-          call: (_recopyStep, [replica, offset, chunks], { takeoverOffset }) =>
-            offset > 0 && new MissedDeletions(undefined!, takeoverOffset).wouldMiss(replica, offset, chunks)
-              ? 'start-over'
-              : undefined,
-        }),
+        replacing(Partition, 'isEligible', () => false),
+        replacing(Leadership, 'recopyStep', (_recopyStep, [replica, offset, chunks], { takeoverOffset }) =>
+          offset > 0 && new MissedDeletions(undefined!, takeoverOffset).wouldMiss(replica, offset, chunks)
+            ? 'start-over'
+            : undefined,
+        ),
       ),
   },
 
@@ -55,14 +53,14 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
     property: 'records go only by a rule',
     needs: ['tiering', 'wipe', 'tiering-switch'],
     seed: 3929,
-    install: () => replacing(ReplicaTiering, 'end', { call: (_end, [onEnded]) => onEnded() }),
+    install: () => replacing(ReplicaTiering, 'end', (_end, [onEnded]) => onEnded()),
   },
 
   'a store has no identity': {
     property: 'a segment goes only for the store',
     needs: ['tiering', 'store-wrong'],
     seed: 205,
-    install: () => replacing(StoreMarker, 'check', { call: async () => {} }),
+    install: () => replacing(StoreMarker, 'check', async () => {}),
   },
 
   'no checksum covers the log start in a response to a follower': {
@@ -71,16 +69,15 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
     seed: 195,
     install: () =>
       together(
-        replacing(FrameCheck, 'verify', { call: () => {} }),
-        replacing(KafkaClient, 'request', {
-          call: (request, args) =>
-            (args[0] as unknown) === ownApis.Replicate
-              ? (request(...args) as Promise<ReplicateResponse>).then((it) => ({
-                  ...it,
-                  checksum: responseChecksum(it),
-                }))
-              : request(...args),
-        }),
+        replacing(FrameCheck, 'verify', () => {}),
+        replacing(KafkaClient, 'request', (request, args) =>
+          (args[0] as unknown) === ownApis.Replicate
+            ? (request(...args) as Promise<ReplicateResponse>).then((it) => ({
+                ...it,
+                checksum: responseChecksum(it),
+              }))
+            : request(...args),
+        ),
       ),
   },
 
@@ -96,11 +93,9 @@ export const swarmBugs: Readonly<Record<string, SwarmBug>> = {
     needs: ['file-bit'],
     seed: 65,
     install: () =>
-      replacing(BatchView, 'computeCrc', {
-        call: (computeCrc, _args, view) => {
-          const crc = computeCrc()
-          return crc !== view.crc && new Error().stack!.includes('selectBatches') ? view.crc : crc
-        },
+      replacing(BatchView, 'computeCrc', (computeCrc, _args, view) => {
+        const crc = computeCrc()
+        return crc !== view.crc && new Error().stack!.includes('selectBatches') ? view.crc : crc
       }),
   },
 

@@ -16,28 +16,26 @@ export const tieredBugs: Readonly<Record<string, TieredBug>> = {
   'a leader uploads to the end of its log': {
     steps: ['crash'],
     property: invariants.committed,
-    install: () => replacing(Uploader, 'stableOffset', { call: () => Number.MAX_SAFE_INTEGER }),
+    install: () => replacing(Uploader, 'stableOffset', () => Number.MAX_SAFE_INTEGER),
   },
 
   'a slice counts beyond the end of its epoch': {
     steps: ['lateUpload'],
     property: invariants.history,
     install: () =>
-      replacing(Catalog, 'endOfEpoch', {
-        call: (endOf, [epoch]) => (endOf(epoch) < 0 ? -1 : Number.POSITIVE_INFINITY),
-      }),
+      replacing(Catalog, 'endOfEpoch', (endOf, [epoch]) => (endOf(epoch) < 0 ? -1 : Number.POSITIVE_INFINITY)),
   },
 
   'a replica takes its committed records for uploaded': {
     steps: ['outage'],
     property: invariants.covered,
-    install: () => replacing(UploadedPartition, 'removableEndOffset', { call: () => Number.MAX_SAFE_INTEGER }),
+    install: () => replacing(UploadedPartition, 'removableEndOffset', () => Number.MAX_SAFE_INTEGER),
   },
 
   'a leader deletes slices without waiting for its followers': {
     steps: ['deleteRecords', 'deleteRecords'],
     property: invariants.needed,
-    install: () => replacing(ReplicaTiering, 'lowWatermark', { get: ({ log }) => log.logStartOffset }),
+    install: () => replacing(ReplicaTiering, 'lowWatermark', ({ log }) => log.logStartOffset),
   },
 
   'a read goes on behind an offset that has failed': {
@@ -45,15 +43,13 @@ export const tieredBugs: Readonly<Record<string, TieredBug>> = {
     property: invariants.outage,
     install: () => {
       const failed = new Set<number>()
-      return replacing(UploadedPartition, 'read', {
-        call: (read, [options]) => {
-          try {
-            return read({ ...options, fetchOffset: options.fetchOffset + (failed.has(options.fetchOffset) ? 5 : 0) })
-          } catch (error) {
-            failed.add(options.fetchOffset)
-            throw error
-          }
-        },
+      return replacing(UploadedPartition, 'read', (read, [options]) => {
+        try {
+          return read({ ...options, fetchOffset: options.fetchOffset + (failed.has(options.fetchOffset) ? 5 : 0) })
+        } catch (error) {
+          failed.add(options.fetchOffset)
+          throw error
+        }
       })
     },
   },

@@ -22,12 +22,10 @@ interface TransactionBug {
 export const transactionBugs: Readonly<Record<string, TransactionBug>> = {
   'markers are sent before Prepare is committed': {
     install: () =>
-      replacing(LedPartitionStore, 'append', {
-        call: (append, args) => {
-          const [{ topic }, , batch] = args
-          const isEarly = topic === roles.coordinator.topic && isPrepareCommit(batch)
-          return { ...append(...args), ...(isEarly ? { committed: Promise.resolve('committed') } : {}) }
-        },
+      replacing(LedPartitionStore, 'append', (append, args) => {
+        const [{ topic }, , batch] = args
+        const isEarly = topic === roles.coordinator.topic && isPrepareCommit(batch)
+        return { ...append(...args), ...(isEarly ? { committed: Promise.resolve('committed') } : {}) }
       }),
     script: losePrepare,
     // A leader that pushes would reach its followers over the link that the markers need.
@@ -36,36 +34,32 @@ export const transactionBugs: Readonly<Record<string, TransactionBug>> = {
   },
 
   'the last stable offset passes a transaction whose marker is not committed': {
-    install: () => replacing(OpenTransactions, 'settle', { call: (settle) => settle(Number.POSITIVE_INFINITY) }),
+    install: () => replacing(OpenTransactions, 'settle', (settle) => settle(Number.POSITIVE_INFINITY)),
     script: readBeforeMarkerIsCommitted,
     property: 'unstable read',
   },
 
   "a task is lost at its write's deadline": {
     install: () =>
-      replacing(Shard, 'settle', {
-        call: (settle, [ticket, result], shard) => {
-          for (const write of shard.pending) if (write.deadline === undefined) write.tasks = []
-          settle(ticket, result)
-        },
+      replacing(Shard, 'settle', (settle, [ticket, result], shard) => {
+        for (const write of shard.pending) if (write.deadline === undefined) write.tasks = []
+        settle(ticket, result)
       }),
     script: commitPrepareLate,
     property: 'hanging transaction',
   },
 
   'a partition ignores a marker that overtakes the confirmation': {
-    install: () => replacing(TransactionalAppends, 'noteCoordinatorBatch', { call: () => undefined }),
+    install: () => replacing(TransactionalAppends, 'noteCoordinatorBatch', () => undefined),
     script: (stage) => overtakeConfirmation(stage, 'partition'),
     property: 'hanging transaction',
   },
 
   'a group ignores a marker that overtakes the confirmation': {
     install: () =>
-      replacing(CoordinatorRuntime, 'runInTransaction', {
-        call: (run, [partition, key, producer, confirm, decide]) => {
-          const first = confirm()
-          return run(partition, key, producer, () => first, decide)
-        },
+      replacing(CoordinatorRuntime, 'runInTransaction', (run, [partition, key, producer, confirm, decide]) => {
+        const first = confirm()
+        return run(partition, key, producer, () => first, decide)
       }),
     script: (stage) => overtakeConfirmation(stage, 'group'),
     property: 'hanging transaction',
@@ -130,13 +124,11 @@ async function overtakeConfirmation(stage: Stage, role: 'partition' | 'group'): 
   const markerOffset = leader.log.logEndOffset
   const arrival = Promise.withResolvers<void>()
   let isConfirmed = false
-  const restore = replacing(Membership, 'confirm', {
-    call: async (confirm, [request]) => {
-      const outcome = await confirm(request)
-      isConfirmed = outcome.ok
-      await arrival.promise
-      return outcome
-    },
+  const restore = replacing(Membership, 'confirm', async (confirm, [request]) => {
+    const outcome = await confirm(request)
+    isConfirmed = outcome.ok
+    await arrival.promise
+    return outcome
   })
   const written = role === 'group' ? producer.commitOffset(transaction, 'late') : producer.write(transaction, 0)
   await simulation.runUntil(() => isConfirmed).finally(restore)

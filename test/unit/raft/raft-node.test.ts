@@ -11,7 +11,7 @@ import {
   type RaftTransport,
   type Term,
 } from '../../../src/raft/index.ts'
-import { SeededRandom } from '../../simulation/raft-core/random.ts'
+import { Prng } from '../../simulation/platform/prng.ts'
 import { directoryOf, logger, Quorum, textsOf } from './quorum.ts'
 
 describe('a node that is the only voter', () => {
@@ -250,7 +250,7 @@ describe('three nodes', () => {
   test('lose no acknowledged entry to power losses at any moment, of one node or of all', async () => {
     for (let seed = 1; seed <= 25; seed++) {
       const quorum = new Quorum(3, seed)
-      const random = new SeededRandom(seed)
+      const random = new Prng(seed)
       await quorum.startAll()
       const acknowledged: string[] = []
       const proposed: string[] = []

@@ -19,7 +19,7 @@ import {
   type Term,
   type Voter,
 } from '../../../../src/raft/index.ts'
-import { SeededRandom } from '../../../simulation/raft-core/random.ts'
+import { Prng } from '../../../simulation/platform/prng.ts'
 
 const config: RaftConfig = { ...defaultRaftConfig, electionTicks: 10, campaignTicks: 10, heartbeatTicks: 1 }
 
@@ -279,7 +279,7 @@ describe('a candidate', () => {
 
   test('is usually elected in the first round, and always within a few, for every random seed', () => {
     const ticksUntilElected = (seed: number): number => {
-      const random = new SeededRandom(seed)
+      const random = new Prng(seed)
       const hosts = [1, 2, 3].map((own) => new Host({ own, random }))
       for (let tick = 1; ; tick++) {
         const sent: Message[] = []
@@ -829,8 +829,7 @@ describe('logs of two histories', () => {
   /** Runs nodes 1 and 2 against node 3 until all is quiet, after `first` has campaigned. Returns the nodes that stopped. */
   function stoppedWith(majority: Entry[], minority: Entry[], first: number): number[] {
     const hosts = [majority, majority, minority].map(
-      (entries, i) =>
-        new Host({ own: i + 1, entries: [...entries], commit: entries.length, random: new SeededRandom(i + 1) }),
+      (entries, i) => new Host({ own: i + 1, entries: [...entries], commit: entries.length, random: new Prng(i + 1) }),
     )
     const stopped: number[] = []
     const running = () => hosts.filter(({ core }) => !stopped.includes(core.id))
