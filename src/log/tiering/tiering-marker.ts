@@ -91,8 +91,9 @@ export function loadedTiering(
 ): LoadedTiering | undefined {
   if (typeof marker === 'object') {
     // An older release loads the logs before it refuses the cluster, and stores their first segments as the log starts.
-    const isUnusable =
-      storedLogStart < 0 || storedLogStart === marker.localStartOffset || storedLogStart === foundOffset
+    // A start above the marker's local start is our own: the marker is not written for it.
+    const mayBeOfSegment = storedLogStart === marker.localStartOffset || storedLogStart === foundOffset
+    const isUnusable = storedLogStart < 0 || (mayBeOfSegment && storedLogStart <= marker.localStartOffset)
     const logStartOffset = isUnusable ? marker.logStartOffset : storedLogStart
     return { generation: marker.generation, logStartOffset, maxTimestamp: marker.maxTimestamp }
   }

@@ -269,6 +269,19 @@ describe('the log start of a tiered log', () => {
     }
   })
 
+  test('stays at a segment after it has passed the local start', async () => {
+    const { remote, run, open, fill } = node()
+    const { logs, log } = await open(keepsLittle)
+    await fill(log, 40)
+    remote.uploadedEndOffset = 40
+    for (const offset of [0, 32, 35]) {
+      await run(deleteBefore(log, offset))
+      await run(logs.enforceRetention())
+    }
+    await run(logs.close())
+    expect((await open(keepsLittle)).log.logStartOffset).toBe(35)
+  })
+
   test('stays if an earlier release has stored a segment that a crash kept from its removal', async () => {
     const { host, remote, run, open, fill, expectWhole } = node()
     const { logs, log } = await open(keepsLittle)
