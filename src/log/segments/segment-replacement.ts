@@ -35,8 +35,9 @@ export async function replaceSegments(
     renamed.push(...(await segment.renameToDeleted(segment === old[0] ? inheritedExtensions : [])))
   }
   await files.syncDirectory(directory)
-  await renameOwn(files, `${path}${swapSuffix}`, path)
+  // A torn index beside the segment would make its gaps look like lost batches. Beside the swap file, a start removes it.
   await cleaned.storeIndexes()
+  await renameOwn(files, `${path}${swapSuffix}`, path)
   await files.syncDirectory(directory)
   return renamed
 }

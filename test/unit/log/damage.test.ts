@@ -232,3 +232,25 @@ test.each(['lost', 'cut'])('a compacted segment that is %s shows without the rec
   await start()
   expect(logs.damageOf('orders', 0)?.endOffset ?? log.logEndOffset).toBe(baseOffset)
 })
+
+test('a kill at any step of a compaction leaves no segment that seems cut', async () => {
+  const config = topicConfig({ ...topicKeys, 'cleanup.policy': 'compact', 'min.cleanable.dirty.ratio': 0 })
+  for (let steps = 0, isDone = false; !isDone; steps++) {
+    simulation = createSimulation({ seed: steps })
+    host = simulation.host('a')
+    await start()
+    // Only the first batch of the first segment stays.
+    appended(log, buildBatch({ records: [{ key: Buffer.from('rare'), value: Buffer.alloc(1), timestamp: firstMs }] }))
+    for (let i = 0; i < 25; i++) appended(log, batchOf(1, 'v'.repeat(100)))
+    await simulation.run(log.flush())
+    log.setHighWatermark(26)
+    logs.updateTopicConfigs(new Map([['orders', config]]), logs.partitions())
+    void logs.clean().then(() => (isDone = true))
+    let left = steps
+    await simulation.runUntil(() => isDone || left-- === 0)
+    host.kill()
+    host.restart()
+    await start()
+    expect(await simulation.run(readAll(log))).not.toEqual([])
+  }
+})
