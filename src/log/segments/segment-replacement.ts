@@ -35,7 +35,7 @@ export async function replaceSegments(
     renamed.push(...(await segment.renameToDeleted(segment === old[0] ? inheritedExtensions : [])))
   }
   await files.syncDirectory(directory)
-  // A torn index beside the segment would make its gaps look like lost batches. Beside the swap file, a start removes it.
+  // A start removes the indexes beside a swap file, so a crash leaves no torn one.
   await cleaned.storeIndexes()
   await renameOwn(files, `${path}${swapSuffix}`, path)
   await files.syncDirectory(directory)

@@ -19,7 +19,6 @@ import {
   type SegmentIndexes,
   TimeIndex,
   type TimeIndexEntry,
-  timeEntryBytes,
 } from './indexes.ts'
 import type { ReadBuffers } from './read-buffers.ts'
 import { firstReadBytes, type SegmentRead, selectBatches } from './select-batches.ts'
@@ -452,17 +451,16 @@ export class Segment {
 
   /**
    * Call it if the file has no batch from `offset` on. True if the file was cut between two batches. Compaction leaves
-   * the same gap, but replaces the indexes. So the stored ones must name no later record, and must not be cut themselves.
+   * the same gap, but replaces the indexes. So a loss is a later record in a stored index.
    */
   async hasLost(offset: Offset, endOffset: Offset = this.endOffset): Promise<boolean> {
     if (offset >= endOffset || endOffset === Number.POSITIVE_INFINITY) return false
     const [offsets, times] = await this.#readIndexFiles()
-    if (offset <= (new OffsetIndex(this.baseOffset, offsets).floor(endOffset)?.offset ?? -1)) return true
-    if (times === undefined) return false
-    if (times.length % timeEntryBytes !== 0) return true
-    const { timestamp = -1, offset: lastOffset = -1 } = new TimeIndex(this.baseOffset, times).last ?? {}
-    const largest = Math.max(this.#largest?.timestamp ?? -1, this.#indexes?.times.last?.timestamp ?? -1)
-    return timestamp < largest || offset <= lastOffset
+    const entries = [
+      new OffsetIndex(this.baseOffset, offsets).floor(endOffset),
+      new TimeIndex(this.baseOffset, times).last,
+    ]
+    return entries.some((entry) => entry !== undefined && entry.offset >= offset)
   }
 
   /** Throws `DamagedSegmentError` if `hasLost`. */
