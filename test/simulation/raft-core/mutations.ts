@@ -6,6 +6,7 @@ import {
   RaftLog,
   type Term,
 } from '../../../src/raft/index.ts'
+import { getOrMake } from '../checkers/checker.ts'
 import type { PlantedBug } from '../series.ts'
 import type { Mutation } from './simulator.ts'
 
@@ -33,10 +34,13 @@ class VotesForShorterLogs extends RaftLog {
 }
 
 class FollowsCommittedMembership extends RaftLog {
+  /** The core takes a new object for a change, and would be ready without end. */
+  readonly #decoded = new Map<number, Membership>()
+
   override get membership(): Membership {
     for (let index = this.commitIndex; index >= this.firstIndex; index--) {
       const { type, data } = this.entries(index, index as LogIndex, 0)[0]!
-      if (type === 'config') return decodeMembership(data)
+      if (type === 'config') return getOrMake(this.#decoded, index, () => decodeMembership(data))
     }
     return this.snapshot.membership
   }
