@@ -74,11 +74,11 @@ async function loadSegments(options: LoadOptions, opened: Segment[]): Promise<Lo
   const epochs = new EpochCache()
   const storedEpochs = await readSoundEpochs(options)
   epochs.load(storedEpochs)
-  const { names, wasCompacting } = await removeLeftovers(options)
+  const names = await removeLeftovers(options)
   const marker = names.includes(tieringMarkerFile) ? await loadMarker(options) : undefined
   const sound = marker === 'damaged' ? undefined : marker
   const localOptions = { ...options, logStartOffset: Math.max(options.logStartOffset, sound?.localStartOffset ?? -1) }
-  let segments = await findSegments(localOptions, names, wasCompacting ? undefined : epochs)
+  let segments = await findSegments(localOptions, names, epochs)
   opened.push(...segments)
   const foundOffset = baseOffsetsIn(names)[0] ?? -1
   let tiering =
@@ -183,19 +183,18 @@ function areNamesDurable({ recoveryPoint }: LoadOptions, segments: readonly Segm
 }
 
 /** Removes the unfinished files of an earlier run. Returns the names of all other files. */
-async function removeLeftovers({ environment, directory }: LoadOptions) {
+async function removeLeftovers({ environment, directory }: LoadOptions): Promise<string[]> {
   const { files } = environment.platform
   let entries = (await files.list(directory)) ?? []
   await checkPartitionEntries(environment, directory, entries)
-  const wasCompacting = await finishReplacements(environment, directory, entries)
-  if (wasCompacting) entries = (await files.list(directory)) ?? []
+  if (await finishReplacements(environment, directory, entries)) entries = (await files.list(directory)) ?? []
   const names: string[] = []
   for (const { name, kind, isLink } of entries) {
     if (kind !== 'file') continue
     if (!isLeftoverFile(name)) names.push(name)
     else if (isLink !== true) await removeOwnFile(environment, join(directory, name))
   }
-  return { names, wasCompacting }
+  return names
 }
 
 function baseOffsetsIn(names: readonly string[]): Offset[] {
@@ -203,22 +202,15 @@ function baseOffsetsIn(names: readonly string[]): Offset[] {
   return bases.sort((a, b) => a - b)
 }
 
-/**
- * The segments that the folder holds, without those that lie below the log start. Lost ones are looked for only if
- * `epochs` is given.
- */
-async function findSegments(
-  options: LoadOptions,
-  names: readonly string[],
-  epochs: EpochCache | undefined,
-): Promise<Segment[]> {
+/** The segments that the folder holds, without those that lie below the log start. */
+async function findSegments(options: LoadOptions, names: readonly string[], epochs: EpochCache): Promise<Segment[]> {
   const { environment, directory } = options
   const { files, clock } = environment.platform
   const bases = baseOffsetsIn(names)
   // A crash came between the removal of a segment's log and that of its indexes.
   const indexes = names.filter((name) => /^\d{20}\.(index|timeindex|txnindex)$/.test(name))
   const orphans = indexes.filter((name) => !bases.includes(Number.parseInt(name, 10)))
-  if (epochs !== undefined) await checkNoneLost(options, bases, orphans, epochs)
+  await checkNoneLost(options, bases, orphans, epochs)
   // In a cluster a segment has an index file before its records are acknowledged.
   const lostNewest = orphans.map((name) => Number.parseInt(name, 10)).filter((base) => base > (bases.at(-1) ?? -1))
   if (lostNewest.length > 0) await options.doubt('files-missing', Math.min(...lostNewest))

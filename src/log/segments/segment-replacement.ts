@@ -61,7 +61,11 @@ export async function finishReplacements(
     const baseOffset = Number.parseInt(name, 10)
     const path = join(directory, name)
     const endOffset = await endOf(environment, path, baseOffset)
-    const replaced = new Set(bases.filter((base) => base > baseOffset && base < endOffset)).add(baseOffset)
+    // A segment without a remaining batch may lie beyond that end. Its indexes alone would pass for a lost segment.
+    const isHalfRenamed = (base: Offset) =>
+      names.includes(segmentFileName(base, 'log.deleted')) && !names.includes(segmentFileName(base, 'log'))
+    const isReplaced = (base: Offset) => base > baseOffset && (base < endOffset || isHalfRenamed(base))
+    const replaced = new Set(bases.filter(isReplaced)).add(baseOffset)
     for (const base of replaced) {
       for (const extension of segmentExtensions) {
         if (inheritedExtensions.includes(extension) && base === baseOffset) continue

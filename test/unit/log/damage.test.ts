@@ -254,3 +254,12 @@ test('a kill at any step of a compaction leaves no segment that seems cut', asyn
     expect(await simulation.run(readAll(log))).not.toEqual([])
   }
 })
+
+test('a lost segment shows although a compaction of a later one was interrupted', async () => {
+  for (let i = 0; i < 20; i++) appended(log, batchOf(1, 'v'.repeat(100)))
+  await simulation.run(logs.close())
+  await simulation.run(host.platform.files.rename(fileOf('log', 20), fileOf('log.swap', 20)))
+  host.disk.loseFile(fileOf('log', 10))
+  await start()
+  expect(logs.damageOf('orders', 0)).toMatchObject({ endOffset: 10 })
+})
