@@ -1,10 +1,20 @@
-/** An operator, or a job that cleans up old files, has removed small files from the log directories of all nodes. */
+/** An operator, or a job that cleans up old files, has removed or emptied small files in the log directories of all nodes. */
 import { describe, expect, test } from 'vitest'
 import { executeRepair, planRepair } from '../../src/log/index.ts'
 import { silentLogger } from '../../src/telemetry/index.ts'
 import { HandRunCluster } from './cluster/hand-run-cluster.ts'
 
-async function clusterWithout(pattern: RegExp, end: 'stop' | 'kill', brokerIds: readonly number[]) {
+const idFile = '/data/orders-0/partition.metadata'
+const checkpoints = /-checkpoint$|sync-notes/
+const checkpointsAndIntegrity = /-checkpoint$|sync-notes|-integrity$/
+
+/** `idText` replaces `partition.metadata`. Undefined removes it. */
+async function clusterWithout(
+  pattern: RegExp,
+  idText: string | undefined,
+  end: 'stop' | 'kill',
+  brokerIds: readonly number[],
+) {
   const cluster = await HandRunCluster.start({ brokerIds })
   await cluster.createTopic('orders')
   const { topicId } = cluster.parts.coordination.image.topics.byName('orders')!
@@ -12,6 +22,12 @@ async function clusterWithout(pattern: RegExp, end: 'stop' | 'kill', brokerIds: 
   for (const id of cluster.ids) {
     const { disk } = cluster.host(id)
     for (const path of disk.filesUnder('/data')) if (pattern.test(path)) disk.loseFile(path)
+    if (idText === undefined) disk.loseFile(idFile)
+    else {
+      const file = disk.file('write', idFile, false)
+      disk.cutFile(idFile, 0)
+      disk.write(file, idFile, [Buffer.from(idText)], 0)
+    }
   }
   return { cluster, topicId }
 }
@@ -22,9 +38,18 @@ const segmentsOn = (cluster: HandRunCluster, id: number) =>
     .disk.filesUnder('/data')
     .filter((path) => /orders-0.*\.log$/.test(path))
 
-describe.each([[[1, 2, 3]], [[1]]])('nodes %j without checkpoints and partition.metadata', (ids) => {
+const cases: [ids: number[], fault: string, idText: string | undefined][] = [
+  [[1, 2, 3], 'missing', undefined],
+  [[1], 'missing', undefined],
+  [[1], 'empty', ''],
+  [[1], 'cut short', 'version: 0\ntopic_id: AAAA'],
+  [[1], 'a blank line', '\n'],
+  [[1], 'all zeros', '\0'.repeat(44)],
+]
+
+describe.each(cases)('nodes %j without checkpoints, whose partition.metadata is %s,', (ids, _, idText) => {
   test.each(['stop', 'kill'] as const)('after a %s keep their logs, which a repair brings back', async (end) => {
-    const { cluster, topicId } = await clusterWithout(/-checkpoint$|sync-notes|partition\.metadata$/, end, ids)
+    const { cluster, topicId } = await clusterWithout(checkpoints, idText, end, ids)
     for (let start = 0; start < 2; start++) {
       await cluster.serve(ids)
       await cluster.stop(ids)
@@ -42,8 +67,14 @@ describe.each([[[1, 2, 3]], [[1]]])('nodes %j without checkpoints and partition.
   })
 
   test('keep their records in cut-records if nothing else shows that they were synced', async () => {
-    const { cluster } = await clusterWithout(/-checkpoint$|sync-notes|partition\.metadata$|-integrity$/, 'kill', ids)
+    const { cluster } = await clusterWithout(checkpointsAndIntegrity, idText, 'kill', ids)
     await cluster.serve(ids)
     for (const id of ids) expect(segmentsOn(cluster, id)).toEqual([expect.stringContaining('/data/cut-records/')])
   })
+})
+
+test('a log whose partition.metadata is all spaces stays in place, since no crash leaves such a file', async () => {
+  const { cluster } = await clusterWithout(checkpointsAndIntegrity, ' '.repeat(44), 'kill', [1])
+  await cluster.serve([1])
+  expect(segmentsOn(cluster, 1)).toEqual(['/data/orders-0/00000000000000000000.log'])
 })

@@ -14,7 +14,7 @@ import { countingDown } from '../probe.ts'
 import { ProducerState } from '../producers/producer-state.ts'
 import type { FolderRemover } from '../removal/folder-remover.ts'
 import { PartitionFiles } from '../segments/partition-files.ts'
-import { partitionMetadataFile, readPartitionMetadata } from './checkpoint-files.ts'
+import { readPartitionMetadata } from './checkpoint-files.ts'
 import { findOwnDirectories } from './foreign-entries.ts'
 import { type CheckpointedOffsets, type KnownOffsets, knownOffsetsOf } from './known-offsets.ts'
 import type { DoubtReason, ReplicaMarks } from './replica-marks.ts'
@@ -174,12 +174,11 @@ export class Loader {
       // An earlier start that found the file missing has removed the marker of the clean shutdown.
       const wasRefused = marks.get(name).doubt === 'damaged'
       if (hasLog && (isClean || hint.recoveryPoint > 0 || hint.hasLostMarks === true || wasRefused)) {
-        throw new StorageError(`Directory ${directory} has a log but no partition.metadata`, directory)
+        throw new StorageError(`Directory ${directory} has a log but no partition.metadata with a topic id`, directory)
       }
       // No sync is known to have covered the folder.
       await doubt('files-missing', 0)
-      const isTorn = (await files.stat(join(directory, partitionMetadataFile))) !== undefined
-      return await (hasLog && !isTorn ? host.remover.keepUnidentified(name) : host.remover.removeUnsynced(name))
+      return await host.remover.keepUnidentified(name)
     }
     const { topicId: markedId = topicId, damagedSegment: checkFrom } = marks.get(name)
     if (markedId !== topicId) marks.doubt(name, 'files-missing')

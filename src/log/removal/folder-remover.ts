@@ -81,8 +81,8 @@ export class FolderRemover {
   }
 
   /**
-   * Moves a folder with records but no `partition.metadata` to `cut-records/`. A power loss may have taken that file before
-   * the first sync, or somebody has removed it together with the checkpoints.
+   * Moves a folder without a topic id to `cut-records/`, or removes it if it has no records. A power loss may have taken or
+   * torn `partition.metadata` before the first sync, or somebody has removed or emptied it together with the checkpoints.
    */
   async keepUnidentified(name: string): Promise<void> {
     const path = join(this.#directory.path, name)
@@ -92,7 +92,7 @@ export class FolderRemover {
     if (stats.every((stat) => !stat?.sizeBytes)) return await this.removeUnsynced(name)
     await this.#environment.handles.whenClosedIn(path)
     const keptIn = await cutPartition(this.#environment, path, undefined, 'truncated')
-    this.#logger.warn({ partition: name, keptIn }, 'log without partition.metadata moved away')
+    this.#logger.warn({ partition: name, keptIn }, 'log without a topic id moved away')
   }
 
   /** Cuts a damaged log after its last sound batch, and keeps the rest in `cut-records/`. */
