@@ -1,15 +1,20 @@
 /** The consumer group and the share group of a data fixture, for releases that have them. */
+import type { Uuid } from '../../src/base/index.ts'
 import type { KafkaClient } from '../../src/network/index.ts'
-import { apis, ErrorCode, resourceTypes } from '../../src/protocol/index.ts'
+import { apis, ErrorCode, jobOutcomes, resourceTypes } from '../../src/protocol/index.ts'
 import { until } from './condition.ts'
-import { ShareMember } from './share-member.ts'
+import { batchesFor, ShareMember } from './share-member.ts'
 
 const consumerGroup = 'shipping'
 const shareGroup = 'packers'
 const settingsResource = { resourceType: resourceTypes.group, resourceName: shareGroup }
 const subscribedTopicNames = ['orders']
+export const fixtureRetryDelayMs = 60_000
 
-/** Each group gets a member. The share group has a setting, and records that are accepted, released and rejected. */
+/**
+ * Each group gets a member. The share group has a setting, and records that are accepted, released and rejected.
+ * From 0.5 on, the released record is stored as a retry.
+ */
 export async function writeNewGroups(client: KafkaClient): Promise<void> {
   const configs = [{ name: 'share.auto.offset.reset', configOperation: 0, value: 'earliest' }]
   await client.request(apis.IncrementalAlterConfigs, 1, {
@@ -23,9 +28,28 @@ export async function writeNewGroups(client: KafkaClient): Promise<void> {
     (await client.request(apis.ShareGroupHeartbeat, 1, { ...member, groupId: shareGroup })).assignment
       ?.topicPartitions[0]
   await until(async () => (await assigned()) !== undefined, 'the share group has partitions')
-  const worker = new ShareMember(client, shareGroup, member.memberId, (await assigned())!.topicId)
+  const { topicId } = (await assigned())!
+  const worker = new ShareMember(client, shareGroup, member.memberId, topicId)
   await worker.fetch({ maxWaitMs: 20_000 })
-  await worker.acknowledge((['accept', 'release', 'reject'] as const).entries(), { closes: true })
+  const job = { outcome: jobOutcomes.retry.id, delayMs: fixtureRetryDelayMs }
+  const acknowledgementBatches = [
+    ...batchesFor([[0, 'accept']]),
+    ...batchesFor([[1, 'release']]).map((batch) => ({ ...batch, job })),
+    ...batchesFor([[2, 'reject']]),
+  ]
+  await client.request(apis.ShareAcknowledge, 2, {
+    groupId: shareGroup,
+    memberId: member.memberId,
+    shareSessionEpoch: -1,
+    topics: [{ topicId, partitions: [{ partitionIndex: 0, acknowledgementBatches }] }],
+  })
+}
+
+/** The retries that the share group has stored. Call it once the share state is loaded. It fences the partition's leader. */
+export async function storedRetriesOf(client: KafkaClient, topicId: Uuid) {
+  const topics = [{ topicId, partitions: [{ partition: 0, leaderEpoch: 1000 }] }]
+  const { results } = await client.request(apis.ReadShareGroupState, 0, { groupId: shareGroup, topics })
+  return results[0]!.partitions[0]!.stateBatches.flatMap(({ retry }) => retry ?? [])
 }
 
 /** Empty if the broker has no such groups. Call it once the group coordinator is loaded. */

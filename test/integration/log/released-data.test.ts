@@ -13,6 +13,7 @@ import {
   hasSchemas,
   registryOf,
 } from '../../support/data-fixtures.ts'
+import { fixtureRetryDelayMs, storedRetriesOf } from '../../support/fixture-groups.ts'
 import { freePorts } from '../../support/free-ports.ts'
 import { connect } from '../../support/kafka-connection.ts'
 import { setPassword, tryLogin } from '../../support/logins.ts'
@@ -70,6 +71,21 @@ test('release 0.5.0 serves a data directory with a history, and leaves its set-a
   expect(await straysIn(fixture.path)).toMatchObject([
     { topic: 'lost', partition: 0, sizeBytes: expect.any(Number), note },
   ])
+})
+
+test.each([
+  ['this version', undefined, fixtureRetryDelayMs],
+  ['release 0.5.0, which skips the delay,', '73794730', -1],
+] as const)('%s reads a stored retry', async (_, release, delayMs) => {
+  await using fixture = await copyDataFixture('history')
+  await using broker = await BrokerProcess.start({
+    ...fixture.options,
+    ...(release && { checkout: await releasedCheckout(release) }),
+  })
+  const client = await connect(broker.bootstrapServers)
+  const { topicId } = (await contentsOf(client)).topics.find(({ name }) => name === 'orders')!
+  const retries = await storedRetriesOf(client, topicId).finally(() => client.close())
+  expect(retries).toEqual([{ sequence: 1, deliveries: 1, attempts: 1, dueMs: expect.any(Number), delayMs }])
 })
 
 test('release 0.2.0 refuses a data directory with the new groups as newer', async () => {
