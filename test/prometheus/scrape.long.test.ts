@@ -19,7 +19,11 @@ const dashboardFolder = process.env.ROOKERY_DASHBOARDS
 
 const manual = readFileSync(join(root, 'docs/reference/dashboards.md'), 'utf8')
 const emptyPanels = manual.split('\n## ').find((section) => section.startsWith('Empty panels'))!
-const absentMetrics: readonly string[] = emptyPanels.match(/(?<=`)[a-z]+(?:_[a-z]+)+(?=`)/g) ?? []
+const metricsColumn = emptyPanels
+  .split('\n')
+  .map((row) => row.split('|')[2] ?? '')
+  .join()
+const absentMetrics: readonly string[] = metricsColumn.match(/(?<=`)[a-z]+(?:_[a-z]+)+(?=`)/g) ?? []
 
 interface Rule {
   readonly type: 'alerting' | 'recording'
