@@ -5,8 +5,8 @@ import { closeSync, existsSync, mkdirSync, openSync, readFileSync, renameSync, r
 import { join } from 'node:path'
 
 const root = join(import.meta.dirname, '../..')
-/** A step that takes longer hangs. */
-const maxStepMs = 30 * 60_000
+/** A step that takes longer hangs. The floods need about 20 minutes of processor time, and may get half a core. */
+const maxStepMs = 60 * 60_000
 
 export interface Step {
   readonly name: string
@@ -21,6 +21,8 @@ export interface LongRunOptions {
   readonly required: readonly Step[]
   /** Each runs once too, and then again and again until the time is up. */
   readonly explorations: readonly Step[]
+  /** No step runs a second time, so the run may end before the time is up. */
+  readonly isOnce: boolean
   readonly budgetMs: number
   readonly resume: boolean
   readonly jobs: number
@@ -47,7 +49,8 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
   const hasFailed = ({ name }: Step) => results[name]?.replay !== undefined
   const steps = [...required, ...explorations]
   const isDue = (step: Step) => results[step.name] === undefined || hasFailed(step)
-  const queue = [...steps.filter(isDue), ...explorations.filter((step) => !isDue(step))]
+  const repeated = options.isOnce ? [] : explorations
+  const queue = [...steps.filter(isDue), ...repeated.filter((step) => !isDue(step))]
   const commit = execFileSync('git', ['describe', '--always', '--dirty'], { cwd: root, encoding: 'utf8' }).trim()
   const endMs = performance.now() + options.budgetMs
   mkdirSync(directory, { recursive: true })
@@ -65,7 +68,7 @@ export async function runLong(options: LongRunOptions): Promise<{ failed: number
       if (hasPassed) {
         results[step.name] = { commit, seed }
         rmSync(outputPath)
-        if (explorations.includes(step)) queue.push(step)
+        if (repeated.includes(step)) queue.push(step)
       } else {
         results[step.name] = { commit, seed, replay: step.replay(seed, readFileSync(outputPath, 'utf8')) }
         print(`  output: ${outputPath}\n  replay: ${results[step.name]!.replay}`)

@@ -21,12 +21,16 @@ const threadedFiles = testFilesMatching([
   'integration/**/{data-threads,transactions,access,tls-listeners}',
 ])
 
+/** These start first, so that no job is still busy with one of them when the others have ended. */
+const slowestFile = /\/(?:floods|windows|cluster-bugs|node-bugs|storage-bugs|client-faults|chaos|comparison-guide)\./
+
 /** The tests that the gate leaves out. */
 export function requiredSteps(): Step[] {
   const whole = new Set([...longFiles, ...seededFiles])
   const tagged = filesWith(/\btags: 'long'/).filter((path) => !whole.has(path))
+  const slowestFirst = longFiles.toSorted((a, b) => Number(slowestFile.test(b)) - Number(slowestFile.test(a)))
   return [
-    ...longFiles.map((path) => testStep(path, [path])),
+    ...slowestFirst.map((path) => testStep(path, [path])),
     ...tagged.map((path) => testStep(path, [path, '--tags-filter=long'])),
     testStep('three data threads', ['ROOKERY_TEST_THREADS=3', ...threadedFiles]),
   ]

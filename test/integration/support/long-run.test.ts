@@ -20,6 +20,7 @@ function runsIn(directory: string) {
     runLong({
       required: required.map(step),
       explorations: explorations.map(step),
+      isOnce: false,
       budgetMs: 60_000,
       resume: false,
       jobs: 1,
@@ -54,6 +55,13 @@ test('explorations repeat with later seeds until the run is interrupted', async 
   expect(await run(['once'], ['a', 'b'], { signal: interrupted.signal, print })).toEqual({ failed: 0, left: 0 })
   expect(started.map(([name]) => name)).toEqual(['once', 'a', 'b', 'a', 'b'])
   expect(started[3]![1]).toBeGreaterThan(started[1]![1])
+})
+
+test('a run with --once ends when every step has run', async () => {
+  await using folder = await temporaryFolder()
+  const { started, run } = runsIn(folder.path)
+  expect(await run(['required'], ['a', 'b'], { isOnce: true })).toEqual({ failed: 0, left: 0 })
+  expect(started.map(([name]) => name)).toEqual(['required', 'a', 'b'])
 })
 
 test('a resumed run whose steps have all passed goes on exploring', async () => {
