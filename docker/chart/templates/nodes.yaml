@@ -162,7 +162,8 @@ spec:
                     for round in `seq 27`; do
                       rookery health --rolling --wait 10 && exit
                       # An uninstall removes the Service, and leaves no pod to wait for. A failure of DNS has another code.
-                      node -e 'dns.lookup(process.argv[1], (error) => process.exit(error?.code === "ENOTFOUND" ? 0 : 1))' {{ .name }}.$POD_NAMESPACE.svc && exit
+                      # With the Service's absolute name, the cluster's DNS needs no upstream server to answer.
+                      node -e 'dns.lookup(process.argv[1], (error) => process.exit(error?.code === "ENOTFOUND" ? 0 : 1))' `hostname -d`. && exit
                     done
                     exit 1
           volumeMounts:
