@@ -88,6 +88,20 @@ describe.runIf(host)('on a Docker engine', { timeout }, () => {
     await untilPrints(`logs ${second}`, /http listener not opened.*"serving"/s)
   })
 
+  test("bench measures another container, as the image's user and with a read-only root", async () => {
+    await docker('network create rookery-test')
+    onTestFinished(async () => void (await docker('network rm rookery-test')), timeout)
+    const advertised = '-e ROOKERY_ADVERTISED_LISTENERS=PLAINTEXT://kafka:9092'
+    const id = await runContainer('--network rookery-test --network-alias kafka', advertised, 'rookery')
+    await docker(`exec ${id} rookery health --wait 300`)
+    const bench = 'bench -b kafka:9092 --rate 100 --duration 3s --partitions 2 --processes 2 --json'
+    const result = JSON.parse(await docker(`run --rm --read-only --network rookery-test rookery ${bench}`))
+    expect(result).toMatchObject({ error: null, processes: 2, records: { failed: 0, lost: 0, duplicated: 0 } })
+    expect(result.records.acknowledged).toBeGreaterThanOrEqual(300)
+    expect(result.steps.at(-1)).toMatchObject({ targetRate: 100, endToEndMs: { p99: expect.any(Number) } })
+    expect(await docker(`exec ${id} rookery topics list`)).not.toContain('rookery-bench')
+  })
+
   test.each(publicServices)('the image replaces $image in a public compose file', async (service) => {
     const variables = Object.entries(service.environment).map(([name, value]) => `-e ${name}=${value}`)
     const volume = service.volume === undefined ? [] : [`-v ${service.volume}`]
@@ -155,8 +169,8 @@ describe.runIf(host)('on a Docker engine', { timeout }, () => {
 
   test('Prometheus in compose scrapes all three nodes', async ({ skip }) => {
     const compose = composeOf('compose-three.yaml -f docker/compose-prometheus.yaml')
-    const pulled = await attempt(`${compose} pull prometheus`)
-    skip(pulled.exitCode !== 0, "the engine cannot pull Prometheus's image")
+    const pulled = await attempt(`${compose} pull --policy missing prometheus`)
+    skip(pulled.exitCode !== 0, "the engine lacks Prometheus's image, and cannot pull it")
     await docker(manualLines('compose-prometheus')[0]!.replace('compose', 'compose --project-name rookery-test'))
     const upCount = async () => {
       const response = await fetch(`http://127.0.0.1:9090/api/v1/query?query=${encodeURIComponent('sum(up)')}`)
