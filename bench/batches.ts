@@ -9,11 +9,13 @@ import { inTurn, Samples } from './side-by-side.ts'
 import { Brokers } from './throughput/brokers.ts'
 import { rows } from './throughput/rows.ts'
 import { Side } from './throughput/side.ts'
+import { consumerLimits } from './throughput/workloads.ts'
 
 /**
  * batches: the processor time that one batch costs, on a RAM disk, beside the floor (floor/sink.ts).
  *
  * A rate varies by half with the disk. This figure is steadier, so judge a change of the append path by it.
+ * The row of old records has no floor. One consumer reads 1 GB again and again, of which the tail cache has nearly nothing.
  * With `--against`, that build takes part, and a row that costs a twentieth more than there makes the exit code 1.
  *
  * Numbers: medians of the runs. "CPU" is that of all threads, with the kernel's work. "loop" is that of the event loop's thread.
@@ -22,24 +24,23 @@ import { Side } from './throughput/side.ts'
 export async function batches(options: BenchOptions, directory: string, results: Results): Promise<void> {
   if (!hasThreadTimes) throw new UsageError("batches needs Linux's /proc")
   const { against, runs, seconds = 1, profile: profileDirectory } = options
-  const all = rows.flatMap(({ name, floor }) => (floor === undefined ? [] : { name, ...floor }))
   const names = chosenRows(
-    all.map(({ name }) => name),
+    batchRows.map(({ name }) => name),
     options.rows,
   )
   const common = { directory, profileDirectory, hasTls: false, kafkaJars: () => '' }
   const before = against === undefined ? undefined : oldBuildOf({ against, directory })
   const samples = new Samples(['CPU us/batch', 'loop us/batch', 'batches/s'])
-  for (const { name: row, partitions, produce } of all.filter(({ name }) => names.includes(name))) {
+  for (const { name: row, hasFloor, measure } of batchRows.filter(({ name }) => names.includes(name))) {
     await using own = new Brokers(common)
     await using old = new Brokers({ ...common, ...before })
     const sides = new Map([['Rookery', new Side('Rookery', 'sync', await own.get('Rookery', 1), own)]])
     if (before !== undefined) sides.set('before', new Side('Rookery', 'sync', await old.get('Rookery', 1), old))
-    sides.set('floor', new Side('Floor', 'sync', await own.get('Floor', 1), own))
-    for (const side of sides.values()) await measure(side, partitions, produce, warmUpSeconds)
+    if (hasFloor) sides.set('floor', new Side('Floor', 'sync', await own.get('Floor', 1), own))
+    for (const side of sides.values()) await measure(side, warmUpSeconds)
     for (let run = 0; run < runs; run++) {
       for (const [name, side] of inTurn([...sides], run)) {
-        samples.add(row, name, await measure(side, partitions, produce, seconds))
+        samples.add(row, name, await measure(side, seconds))
       }
     }
   }
@@ -54,8 +55,31 @@ export async function batches(options: BenchOptions, directory: string, results:
   }
 }
 
-const warmUpSeconds = 2
+/** V8 optimizes by the count of calls, which rises slowly with large batches. */
+const warmUpSeconds = 5
 const maxChange = 1.05
+const oldBatchBytes = 16 * 1024
+
+interface BatchRow {
+  readonly name: string
+  readonly hasFloor: boolean
+  measure(side: Side, seconds: number): Promise<ReturnType<typeof figuresOf>>
+}
+
+const batchRows: readonly BatchRow[] = [
+  ...rows.flatMap(({ name, floor }): BatchRow[] =>
+    floor === undefined
+      ? []
+      : [
+          {
+            name,
+            hasFloor: true,
+            measure: (side, seconds) => measureAppends(side, floor.partitions, floor.produce, seconds),
+          },
+        ],
+  ),
+  { name: 'old records in 16 KiB batches', hasFloor: false, measure: measureReads },
+]
 
 /** The folder for the data, unless `--dir` names one. */
 export function ramDisk(): string {
@@ -64,7 +88,7 @@ export function ramDisk(): string {
 }
 
 /** Counts from before the first request until the broker is idle again, so that work which it defers counts too. */
-async function measure(side: Side, partitions: number, produce: ProduceLoad, seconds: number) {
+async function measureAppends(side: Side, partitions: number, produce: ProduceLoad, seconds: number) {
   const { pid } = side.broker.nodes[0]!
   const topic = await side.topic(partitions)
   const meter = meterThreads(pid)
@@ -76,10 +100,25 @@ async function measure(side: Side, partitions: number, produce: ProduceLoad, sec
   await side.confirm(topic, records, produce.recordBytes)
   await side.settle()
   const recordsPerBatch = encodeBatch(produce).records
-  const usPerBatch = (cpuSeconds: number) => (cpuSeconds * 1e6 * recordsPerBatch) / records
+  const rate = measured.produced.records / recordsPerBatch / measured.seconds
+  return figuresOf(used, pid, records / recordsPerBatch, rate)
+}
+
+async function measureReads(side: Side, seconds: number) {
+  const { pid } = side.broker.nodes[0]!
+  const { target, endOffsets } = await side.backlog(4, 1e9, oldBatchBytes)
+  const meter = meterThreads(pid)
+  const fetch = { ...consumerLimits, mode: 'loop', endOffsets } as const
+  const { measured } = await new Load({ ...target, fetch, warmUpMs: 0, measureMs: seconds * 1000 }).run()
+  const batchCount = measured.fetched.bytes / oldBatchBytes
+  return figuresOf(meter(), pid, batchCount, batchCount / measured.seconds)
+}
+
+/** `used` has the processor time of each thread, in seconds. */
+function figuresOf(used: ReadonlyMap<string, number>, pid: number, batchCount: number, rate: number) {
   return {
-    'CPU us/batch': usPerBatch([...used.values()].reduce((sum, each) => sum + each, 0)),
-    'loop us/batch': usPerBatch(used.get(String(pid))!),
-    'batches/s': measured.produced.records / recordsPerBatch / measured.seconds,
+    'CPU us/batch': ([...used.values()].reduce((sum, each) => sum + each, 0) * 1e6) / batchCount,
+    'loop us/batch': (used.get(String(pid))! * 1e6) / batchCount,
+    'batches/s': rate,
   }
 }

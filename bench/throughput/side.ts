@@ -60,12 +60,12 @@ export class Side {
   }
 
   /** A second topic with `sizeBytes` of records, to fetch from. */
-  async backlog(partitions: number, sizeBytes: number): Promise<Topic> {
+  async backlog(partitions: number, sizeBytes: number, batchBytes = 2 ** 17): Promise<Topic> {
     if (this.#backlog !== undefined) return this.#backlog
     const topic = await this.#create(partitions)
     const produce = {
       recordBytes: 100,
-      batchBytes: 2 ** 17,
+      batchBytes,
       acks: -1,
       connections: 4,
       inFlight: 5,

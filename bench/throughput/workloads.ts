@@ -15,7 +15,7 @@ export type Workload = (side: Side, seconds: number) => Promise<Figures>
 const leadInSeconds = 0.2
 
 /** The defaults of the Java consumer. */
-const consumerLimits = { connections: 1, maxBytes: 50 * 2 ** 20, partitionMaxBytes: 2 ** 20 }
+export const consumerLimits = { connections: 1, maxBytes: 50 * 2 ** 20, partitionMaxBytes: 2 ** 20 }
 
 export type RunnableLoad = Pick<Load, 'run'>
 
