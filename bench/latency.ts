@@ -18,8 +18,6 @@ const figures = ['p50 ms', 'p99 ms'] as const
 type Figures = Record<(typeof figures)[number], number>
 
 const partitions = 12
-/** Node's timers fire up to this late, and Java's hardly at all. */
-const timerMs = 1
 /** As long as the command's own warm-up. */
 const maxLeadInSeconds = 5
 
@@ -29,8 +27,8 @@ const maxLeadInSeconds = 5
  * Workload: keyed records of 1 KiB at a fixed rate, on one node. The command takes turns with one Java producer that has
  * `linger.ms=0`, and one Java consumer that does not commit meanwhile. Both count from a record's scheduled moment.
  *
- * To compare: two medians agree if they differ by no more than the noise, which is the wider range of one client's runs,
- * plus 1 ms for Node's timer. Otherwise the exit code is 1.
+ * To compare: two medians agree if they differ by no more than the noise, which is the wider range of one client's runs.
+ * Otherwise the exit code is 1.
  */
 export async function latency(options: LatencyOptions): Promise<void> {
   const { runs, rate, results } = options
@@ -54,7 +52,7 @@ export async function latency(options: LatencyOptions): Promise<void> {
       for (const each of figures) {
         const [own, other] = clients.map(([client]) => samples.median(name, client, each))
         const noiseMs = Math.max(...clients.map(([client]) => samples.range(name, client, each)))
-        const agrees = Math.abs(own! - other!) <= noiseMs + timerMs
+        const agrees = Math.abs(own! - other!) <= noiseMs
         const verdict = `${name}, ${each}: ${figure(own!)} against Java's ${figure(other!)}, with a noise of ${figure(noiseMs)}: they ${agrees ? 'agree' : 'DIFFER'}`
         console.log(verdict)
         results.note(verdict)

@@ -88,6 +88,20 @@ test('a stall of the benchmark itself counts for every record that was due meanw
   expect(isSteady).toBe(false)
 })
 
+test('the wait for the next tick of the timer does not count as latency', async () => {
+  /** The median latency of a load whose timers fire `lateMs` late. */
+  async function latencyWith(lateMs: number): Promise<number> {
+    const { bench, nodes } = await startStage([1])
+    const { timers } = nodes.simulation.host('client').platform
+    const set = timers.set.bind(timers)
+    timers.set = (delayMs, ...rest) => set(delayMs + lateMs, ...rest)
+    return (await bench()).steps[1]!.ackMs!.p50
+  }
+  const onTime = await latencyWith(0)
+  expect(Math.abs((await latencyWith(0.9)) - onTime)).toBeLessThan(0.4)
+  expect((await latencyWith(5)) - onTime).toBeGreaterThan(3.5)
+})
+
 test('the search adds processes while they are the limit, and says when they still are', async () => {
   const { bench, connect } = await startStage([1])
   /** A process that cannot send more than 10 records a second. */

@@ -61,6 +61,8 @@ interface Schedule {
   /** Every nth record is timed. */
   readonly stride: number
   readonly maxBacklog: number
+  /** By `slotOf`: the part of a timed record's wait for its send that does not count. */
+  readonly excusedMs: Float32Array
   durationMs: number
   /** Records that are still unsent at this time stay so. */
   deadlineMs: number
@@ -81,6 +83,8 @@ const maxTimedPerSecond = 20_000
 const commitIntervalMs = 100
 const transactionTimeoutMs = 60_000
 const maxPauseMs = 20
+/** Node's timers tick in milliseconds. A record that waits for the next tick is not delayed by the cluster. */
+const timerTickMs = 1
 
 /** Writes records on a schedule, and reads them back. For transactions, the cluster must have `read_committed`. */
 export class Load {
@@ -148,6 +152,7 @@ export class Load {
       maxBacklog: Math.ceil(
         Math.min(trialBacklog, maxBacklogRecords, maxBacklogBytes / this.#spec.settings.recordBytes),
       ),
+      excusedMs: new Float32Array(maxBacklogRecords),
       durationMs,
       deadlineMs: startMs + durationMs + (isTrial ? maxSteadyLatencyMs : this.#cluster.timeoutMs),
       sentCount: 0,
@@ -237,12 +242,16 @@ export class Load {
     const { clock, timers } = this.#cluster.platform
     const { startMs, intervalMs } = schedule
     while (this.#isSending(schedule) && this.#nowMs() < endMs) {
-      const dueCount = Math.min(plannedCount(schedule), Math.floor((this.#nowMs() - startMs) / intervalMs) + 1)
+      const elapsedMs = this.#nowMs() - startMs
+      const dueCount = Math.min(plannedCount(schedule), Math.floor(elapsedMs / intervalMs) + 1)
       const backlog = schedule.sentCount - schedule.receivedCount - schedule.failedCount
       const room = Math.min(schedule.maxBacklog - backlog, this.#maxSentCount - this.#ledger.issuedCount)
       const count = Math.min(dueCount - schedule.sentCount, room, maxBurstRecords)
       const timestamp = clock.now()
       for (let i = 0; i < count; i++, schedule.sentCount++) {
+        const index = schedule.sentCount
+        if (index % schedule.stride === 0)
+          schedule.excusedMs[slotOf(schedule, index)] = Math.min(timerTickMs, elapsedMs - index * intervalMs)
         const number = this.#ledger.issue()
         send(this.#workload.record(number, timestamp), number)
       }
@@ -314,8 +323,14 @@ function plannedCount({ durationMs, intervalMs }: Schedule): number {
   return Math.max(1, Math.round(durationMs / intervalMs))
 }
 
-function scheduledMs({ startMs, intervalMs }: Schedule, index: number): number {
-  return startMs + index * intervalMs
+/** The moment from which the latency of a timed record counts. */
+function scheduledMs(schedule: Schedule, index: number): number {
+  return schedule.startMs + index * schedule.intervalMs + schedule.excusedMs[slotOf(schedule, index)]!
+}
+
+/** A record whose slot was used again is seconds late, so another record's fraction of a millisecond does no harm. */
+function slotOf({ stride, excusedMs }: Schedule, index: number): number {
+  return (index / stride) % excusedMs.length
 }
 
 /** In the order of `partitions`. */
