@@ -37,10 +37,10 @@ export async function batches(options: BenchOptions, directory: string, results:
     const sides = new Map([['Rookery', new Side('Rookery', 'sync', await own.get('Rookery', 1), own)]])
     if (before !== undefined) sides.set('before', new Side('Rookery', 'sync', await old.get('Rookery', 1), old))
     if (hasFloor) sides.set('floor', new Side('Floor', 'sync', await own.get('Floor', 1), own))
-    for (const side of sides.values()) await measure(side, warmUpSeconds)
-    for (let run = 0; run < runs; run++) {
+    for (let run = -warmUpRuns; run < runs; run++) {
       for (const [name, side] of inTurn([...sides], run)) {
-        samples.add(row, name, await measure(side, seconds))
+        const figures = await measure(side, seconds)
+        if (run >= 0) samples.add(row, name, figures)
       }
     }
   }
@@ -55,8 +55,8 @@ export async function batches(options: BenchOptions, directory: string, results:
   }
 }
 
-/** V8 optimizes by the count of calls, which rises slowly with large batches. */
-const warmUpSeconds = 5
+/** The warm-up takes turns too. After one long warm-up for each side, the cost still fell from run to run, most for the first side. */
+const warmUpRuns = 7
 const maxChange = 1.05
 const oldBatchBytes = 16 * 1024
 
