@@ -3,7 +3,7 @@
  *
  *     npm run docs
  */
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readApplicationCells } from '../bench/applications/cells.ts'
@@ -11,8 +11,6 @@ import { applicationTables } from '../bench/applications/tables.ts'
 import { storedTargetsTable } from '../bench/clients/figures.ts'
 import { filesOf, summaryIn } from '../bench/compare/outputs.ts'
 import { tablesOf } from '../bench/compare/report.ts'
-import { readCoresRows } from '../bench/cores/stored-rows.ts'
-import { coresTables } from '../bench/cores/tables.ts'
 import { readServiceRun, serviceTable } from '../bench/service/table.ts'
 import { readCells } from '../bench/throughput/cells.ts'
 import { throughputTable } from '../bench/throughput/tables.ts'
@@ -34,9 +32,10 @@ const speed = {
 
 /** Whole files, by their path from the root. */
 export function generatedFiles(): Record<string, string> {
-  const charted = existsSync(stored('failover-kill')) ? summaryIn(stored('failover-kill')) : clients
+  const charted = summaryIn(stored('failover-kill'))
   return {
     'bench/results/failover-applications/report.md': filesOf(clients)['report.md'],
+    'bench/results/failover-kill/report.md': filesOf(charted)['report.md'],
     'docs/images/failover.svg': filesOf(charted)['phases.svg'],
   }
 }
@@ -57,7 +56,6 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
   },
   'docs/reference/benchmarks.md': {
     ...speedTables('applications', 'service', 'rates'),
-    cores,
     client: () => storedTargetsTable(join(import.meta.dirname, '../bench/results/clients.json')),
     clients: () => `${tablesOf(clients).machine}\n\n${tablesOf(clients).applications}\n`,
   },
@@ -94,10 +92,6 @@ export function withGeneratedParts(document: string, text: string): string {
 
 function speedTables(...names: (keyof typeof speed)[]): Record<string, () => string> {
   return Object.fromEntries(names.map((name) => [name, () => `${speed[name]}\n`]))
-}
-
-function cores(): string {
-  return `${coresTables(readCoresRows(stored('cores.json')))}\n`
 }
 
 /** A table of the members of an interface in `src/embedding/`, each with its doc comment. */
