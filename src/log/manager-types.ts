@@ -52,7 +52,7 @@ export interface LogDamage extends TopicPartition {
   /** Leader epoch and end offset of the last sound batch; -1 and 0 if there is none. */
   readonly leaderEpoch: LeaderEpoch
   readonly endOffset: Offset
-  /** As it was last known. It may be above `endOffset`. */
+  /** As it was last known, and at least 1 if no part of the log can be read. It may be above `endOffset`. */
   readonly highWatermark: Offset
 }
 

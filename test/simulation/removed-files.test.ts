@@ -1,10 +1,13 @@
 /** An operator, or a job that cleans up old files, has removed or emptied small files in the log directories of all nodes. */
 import { describe, expect, test } from 'vitest'
+import type { Uuid } from '../../src/base/index.ts'
 import { executeRepair, planRepair } from '../../src/log/index.ts'
+import { noLeader } from '../../src/metadata/index.ts'
 import { silentLogger } from '../../src/telemetry/index.ts'
 import { HandRunCluster } from './cluster/hand-run-cluster.ts'
 
 const idFile = '/data/orders-0/partition.metadata'
+const segmentFile = '/data/orders-0/00000000000000000000.log'
 const checkpoints = /-checkpoint$|sync-notes/
 const checkpointsAndIntegrity = /-checkpoint$|sync-notes|-integrity$/
 
@@ -38,14 +41,22 @@ const segmentsOn = (cluster: HandRunCluster, id: number) =>
     .disk.filesUnder('/data')
     .filter((path) => /orders-0.*\.log$/.test(path))
 
-const cases: [ids: number[], fault: string, idText: string | undefined][] = [
-  [[1, 2, 3], 'missing', undefined],
-  [[1], 'missing', undefined],
-  [[1], 'empty', ''],
-  [[1], 'cut short', 'version: 0\ntopic_id: AAAA'],
-  [[1], 'a blank line', '\n'],
-  [[1], 'all zeros', '\0'.repeat(44)],
+async function repair(cluster: HandRunCluster, id: number, topicId: Uuid) {
+  const platform = cluster.host(id).restart()
+  const plan = await cluster.simulation.run(planRepair(platform.files, '/data', ['orders-0']))
+  expect(plan.partitions).toMatchObject([{ action: 'none' }])
+  const choices = { topicIds: new Map([['orders', topicId]]) }
+  await cluster.simulation.run(executeRepair({ platform, logger: silentLogger }, '/data', ['orders-0'], choices))
+}
+
+const faults: [fault: string, idText: string | undefined][] = [
+  ['missing', undefined],
+  ['empty', ''],
+  ['cut short', 'version: 0\ntopic_id: AAAA'],
+  ['a blank line', '\n'],
+  ['all zeros', '\0'.repeat(44)],
 ]
+const cases = [[1], [1, 2, 3]].flatMap((ids) => faults.map((fault) => [ids, ...fault] as const))
 
 describe.each(cases)('nodes %j without checkpoints, whose partition.metadata is %s,', (ids, _, idText) => {
   test.each(['stop', 'kill'] as const)('after a %s keep their logs, which a repair brings back', async (end) => {
@@ -53,15 +64,12 @@ describe.each(cases)('nodes %j without checkpoints, whose partition.metadata is 
     for (let start = 0; start < 2; start++) {
       await cluster.serve(ids)
       await cluster.stop(ids)
-      for (const id of ids) expect(segmentsOn(cluster, id)).toEqual(['/data/orders-0/00000000000000000000.log'])
+      for (const id of ids) expect(segmentsOn(cluster, id)).toHaveLength(1)
     }
-    for (const id of ids) {
-      const platform = cluster.host(id).restart()
-      const plan = await cluster.simulation.run(planRepair(platform.files, '/data', ['orders-0']))
-      expect(plan.partitions).toMatchObject([{ action: 'none' }])
-      const choices = { topicIds: new Map([['orders', topicId]]) }
-      await cluster.simulation.run(executeRepair({ platform, logger: silentLogger }, '/data', ['orders-0'], choices))
-    }
+    // A follower may have moved its log to cut-records before the controller heard that the leader is damaged too.
+    const holders = ids.filter((id) => segmentsOn(cluster, id)[0] === segmentFile)
+    expect(holders).not.toEqual([])
+    for (const id of holders) await repair(cluster, id, topicId)
     await cluster.serve(ids)
     expect(await cluster.produce('orders')).toBe(1)
   })
@@ -76,5 +84,17 @@ describe.each(cases)('nodes %j without checkpoints, whose partition.metadata is 
 test('a log whose partition.metadata is all spaces stays in place, since no crash leaves such a file', async () => {
   const { cluster } = await clusterWithout(checkpointsAndIntegrity, ' '.repeat(44), 'kill', [1])
   await cluster.serve([1])
-  expect(segmentsOn(cluster, 1)).toEqual(['/data/orders-0/00000000000000000000.log'])
+  expect(segmentsOn(cluster, 1)).toEqual([segmentFile])
+})
+
+test('an empty replica does not lead while the other logs lack their topic id and their high watermark', async () => {
+  const { cluster, topicId } = await clusterWithout(checkpoints, undefined, 'kill', [1, 2, 3])
+  const { disk } = cluster.host(3)
+  for (const path of disk.filesUnder('/data/orders-0')) disk.loseFile(path)
+  await cluster.serve([1, 2, 3])
+  expect(cluster.partition('orders').leader).toBe(noLeader)
+  await cluster.stop([1, 2, 3])
+  await repair(cluster, [1, 2].find((id) => segmentsOn(cluster, id)[0] === segmentFile)!, topicId)
+  await cluster.serve([1, 2, 3])
+  expect(await cluster.produce('orders')).toBe(1)
 })

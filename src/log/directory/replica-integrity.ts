@@ -165,8 +165,10 @@ export class ReplicaIntegrity {
     const fault = this.#faultyIn(name, 'damaged')?.replicas.fault(name)
     if (fault === undefined) return undefined
     const { error, topicId, offsets } = fault
-    const { leaderEpoch = -1 as LeaderEpoch, endOffset = 0 } = soundEndOf(error) ?? {}
-    const highWatermark = Math.max(0, offsets.highWatermark)
+    const end = soundEndOf(error)
+    const { leaderEpoch = -1 as LeaderEpoch, endOffset = 0 } = end ?? {}
+    // The checkpoint may be lost or late. A log that can't be read at all must not lose an election to an empty log.
+    const highWatermark = Math.max(end === undefined ? 1 : 0, offsets.highWatermark)
     return { ...parsePartitionName(name)!, topicId, error, leaderEpoch, endOffset, highWatermark }
   }
 
