@@ -35,7 +35,7 @@ storageClass: ""
 # Spreads the pods over zones, and makes a pod's zone its broker.rack. Needs Kubernetes 1.35, which tells a pod its zone.
 zones: false
 
-# Further settings of all nodes, such as `log.retention.hours: 24`.
+# Further settings of all nodes, such as `log.retention.hours: 24`. In a value, Kubernetes expands $(NAME), and turns $$ into $.
 settings: {}
 
 tls:
@@ -46,7 +46,8 @@ tls:
 
 logins:
   # A Secret with admin-password and node-password, for the super users `admin` and `node`. Turns on SCRAM-SHA-512 and ACLs.
-  # Commands in a pod log in as `admin`.
+  # Commands in a pod log in as `admin`. Use passwords without double quotes, backslashes, commas and white space.
+  # The users are created once, so a password that changes only in the Secret locks the pods out.
   secret: ""
 
 # Clients outside of Kubernetes. Each broker gets a Service of its own. {id} stands for its node id.
@@ -83,7 +84,7 @@ serviceAccountName: ""
 nodeSelector: {}
 tolerations: []
 
-# OpenShift assigns the three ids itself: set them to null there.
+# OpenShift assigns the three ids itself: set them to "" there.
 podSecurityContext:
   runAsNonRoot: true
   runAsUser: 10001

@@ -8,9 +8,24 @@ import { describeWithPeer } from '../support/peers.ts'
 import { runPeer } from '../support/programs.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
+const chart = join(checkout, 'docker/chart')
+
+/** The chart `shop`, which depends on this one and has its values in its own values.yaml. */
+async function parentChart(values: object) {
+  const folder = await temporaryFolder()
+  await cp(chart, join(folder.path, 'charts/rookery'), { recursive: true })
+  const dependencies = [{ name: 'rookery', version: '*', condition: 'rookery.enabled' }]
+  const files = {
+    'Chart.yaml': { apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies },
+    'values.yaml': { global: { region: 'north' }, rookery: { enabled: true, ...values } },
+  }
+  for (const [name, content] of Object.entries(files)) await writeFile(join(folder.path, name), stringify(content))
+  return folder
+}
+
 describeWithPeer('helm', 'the Helm chart', (helm) => {
   const template = (values: object, ...flags: string[]) => {
-    const args = ['template', 'rookery', join(checkout, 'docker/chart'), '--namespace', namespace]
+    const args = ['template', 'rookery', chart, '--namespace', namespace]
     return runPeer(helm, [...args, '--kube-version=1.35.0', '--values=-', ...flags], { input: JSON.stringify(values) })
   }
   async function render(values: object) {
@@ -100,15 +115,8 @@ describeWithPeer('helm', 'the Helm chart', (helm) => {
     [{ nameOverride: 'rookery' }, 'shop-rookery'],
     [{ fullnameOverride: 'kafka', logins: { secret: 'logins' }, podMonitor: { enabled: true } }, 'kafka'],
   ])('as a dependency with %j has the name %s', async (values, name) => {
-    await using folder = await temporaryFolder()
-    await cp(join(checkout, 'docker/chart'), join(folder.path, 'charts/rookery'), { recursive: true })
-    const dependencies = [{ name: 'rookery', version: '*', condition: 'rookery.enabled' }]
-    await writeFile(
-      join(folder.path, 'Chart.yaml'),
-      stringify({ apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies }),
-    )
-    const input = JSON.stringify({ rookery: { enabled: true, ...values } })
-    const { exitCode, stdout, output } = await runPeer(helm, ['template', 'shop', folder.path, '--values=-'], { input })
+    await using shop = await parentChart(values)
+    const { exitCode, stdout, output } = await runPeer(helm, ['template', 'shop', shop.path])
     expect(exitCode, output).toBe(0)
     const objects = parseAllDocuments(stdout).map((document) => document.toJS())
     for (const { metadata } of objects) {
@@ -122,6 +130,26 @@ describeWithPeer('helm', 'the Helm chart', (helm) => {
     // Neither may differ from the first release's: Kubernetes refuses the change.
     expect(spec.selector).toEqual({ matchLabels: { app: name } })
     expect(spec.volumeClaimTemplates[0].metadata).toEqual({ name: 'data' })
+  })
+
+  test('keeps its labels valid if Flux appends a revision to its version', async () => {
+    await using folder = await temporaryFolder()
+    await runPeer(helm, ['package', chart, '--version=1.0.0+3f2a', '--destination', folder.path])
+    const { stdout } = await runPeer(helm, ['template', join(folder.path, 'rookery-1.0.0+3f2a.tgz')])
+    expect(new Set(stdout.match(/(?<=helm.sh\/chart: ).*/g))).toEqual(new Set(['rookery-1.0.0_3f2a']))
+  })
+
+  test('lets a parent chart leave the ids to OpenShift', async () => {
+    await using shop = await parentChart({ podSecurityContext: { runAsUser: '', runAsGroup: '', fsGroup: '' } })
+    const { stdout } = await runPeer(helm, ['template', 'shop', shop.path])
+    expect(stdout).toContain('runAsNonRoot: true')
+    expect(stdout).not.toMatch(/(runAsUser|runAsGroup|fsGroup):/)
+  })
+
+  test("keeps large numbers whole, up to Kafka's largest", async () => {
+    const input = 'settings: { log.retention.bytes: 107374182400, log.retention.ms: 9223372036854775807 }'
+    const { stdout } = await runPeer(helm, ['template', chart, '--values=-'], { input })
+    expect(stdout.match(/(?<=_RETENTION_\w+\s+value: ").*(?=")/g)).toEqual(['107374182400', '9223372036854775807'])
   })
 
   test('needs none of the values that were added after its first release', async () => {

@@ -10,10 +10,11 @@ app.kubernetes.io/name: {{ .Chart.Name }}
 app.kubernetes.io/instance: {{ quote .Release.Name }}
 {{- end -}}
 
+{{/* Flux appends +REVISION to the version, and a label can't have a plus sign. */}}
 {{- define "rookery.labels" -}}
 {{ include "rookery.podLabels" . }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
+helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- end -}}
 
 {{/* The StatefulSets, as a JSON array. Brokers come last. */}}
@@ -107,8 +108,9 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- $derived := list "node.id" "advertised.listeners" ($values.zones | ternary "broker.rack" "") ($values.console.secret | empty | ternary "" "http.password") -}}
 {{- range $key, $value := $values.settings -}}
   {{- if or (hasKey $own $key) (has $key $derived) }}{{ fail (printf "settings has %s, which the chart sets itself: remove it" $key) }}{{ end -}}
-  {{- /* Helm reads a number as a float, and would write a large one with an exponent. */ -}}
-  {{- $_ := set $defaults $key (kindIs "float64" $value | ternary (toJson $value) $value) -}}
+  {{- /* Helm reads a number as a float, and would write a large one with an exponent. Kafka's largest is rounded up. */ -}}
+  {{- $number := toJson $value | replace "9223372036854776000" "9223372036854775807" -}}
+  {{- $_ := set $defaults $key (kindIs "float64" $value | ternary $number $value) -}}
 {{- end -}}
 {{- range $key, $value := mergeOverwrite $defaults $own }}
 - name: ROOKERY_{{ $key | replace "_" "__" | replace "-" "___" | replace "." "_" | upper }}
@@ -159,8 +161,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- define "rookery.pod" -}}
 # The variables of a Service named rookery-... look like settings.
 enableServiceLinks: false
+{{- /* An empty string removes a field too, because Helm 4.2 ignores a null in the values of a parent chart. */}}
+{{- $context := dict }}
+{{- range $key, $value := .Values.podSecurityContext }}
+  {{- if toString $value }}{{ $_ := set $context $key $value }}{{ end }}
+{{- end }}
 securityContext:
-  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+  {{- toYaml $context | nindent 2 }}
 {{- range $key := list "imagePullSecrets" "serviceAccountName" "nodeSelector" "tolerations" }}
 {{- with get $.Values $key }}
 {{ dict $key . | toYaml }}
