@@ -51,14 +51,19 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: node:24-trixie
+      image: node:24-bookworm
       # The system tier mounts small disks and makes network namespaces. An init process reaps killed nodes.
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade tests run released commits
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The runner's user owns the checkout. Tests clone it, and git then checks the path of .git.
+      - run: git config --global --add safe.directory '*'
+      - uses: actions/setup-go@v5 # Debian's Go is too old
+        with:
+          go-version-file: test/apps/franz-go/go.mod
+          cache: false
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

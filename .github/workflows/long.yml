@@ -6,7 +6,7 @@ on:
   workflow_dispatch:
     inputs:
       minutes:
-        description: Time budget in minutes, at most 300
+        description: Time budget in minutes, at most 270
         type: number
         default: 180
 
@@ -19,14 +19,19 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 355
     container:
-      image: node:24-trixie
+      image: node:24-bookworm
       # The tests mount small disks and make network namespaces. An init process reaps killed nodes.
       options: --privileged --init
     steps:
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0 # the upgrade tests run released commits
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      # The runner's user owns the checkout. Tests clone it, and git then checks the path of .git.
+      - run: git config --global --add safe.directory '*'
+      - uses: actions/setup-go@v5 # Debian's Go is too old
+        with:
+          go-version-file: test/apps/franz-go/go.mod
+          cache: false
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none
@@ -35,7 +40,7 @@ jobs:
         env:
           MINUTES: ${{ inputs.minutes || 180 }}
       - uses: actions/upload-artifact@v4
-        if: failure()
+        if: failure() || cancelled() # a job that exceeds its time counts as cancelled
         with:
           name: failed-steps
           path: long-run

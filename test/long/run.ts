@@ -6,7 +6,7 @@ import { join } from 'node:path'
 
 const root = join(import.meta.dirname, '../..')
 /** A step that takes longer hangs. The floods need about 20 minutes of processor time, and may get half a core. */
-const maxStepMs = 60 * 60_000
+export const maxStepMs = 60 * 60_000
 
 export interface Step {
   readonly name: string
