@@ -34,14 +34,15 @@ function defaultListeners(settings: ReadonlyMap<string, Setting>): Record<string
   const advertised = aboveFile(settings.get('advertised.listeners'))
   // Bitnami's image is reached from other containers by default, the other images from the host.
   const isBitnami = [...settings.values()].some(({ place }) => place.startsWith('KAFKA_CFG_'))
+  // An empty host is every address, of IPv4 and IPv6.
   const defaults = {
-    listeners: 'PLAINTEXT://0.0.0.0:9092',
+    listeners: 'PLAINTEXT://:9092',
     'advertised.listeners': isBitnami ? 'PLAINTEXT://:9092' : 'PLAINTEXT://localhost:9092',
   }
   // Rookery's own variables replace only their key, so that `-p 19092:9092` needs one variable.
   const isPlaintext = (endpoint: string) => /^PLAINTEXT:/i.test(endpoint)
   if (advertised && (advertised.place.startsWith('KAFKA_') || !elementsOf(advertised).every(isPlaintext))) {
-    defaults.listeners = advertised.text.replace(/:\/\/[^,]{0,255}:/g, '://0.0.0.0:')
+    defaults.listeners = advertised.text.replace(/:\/\/[^,]{0,255}:/g, '://:')
   }
   if (listeners && (listeners.place.startsWith('KAFKA_') || !elementsOf(listeners).some(isPlaintext))) {
     defaults['advertised.listeners'] = listeners.text.replace(/:\/\/(0\.0\.0\.0|\[::\]):/g, '://:')

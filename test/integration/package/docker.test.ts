@@ -84,7 +84,7 @@ describe('the image', () => {
 
   test('has settings, a start and a health check that Rookery takes', () => {
     const { listeners, logDirs } = configOf({})
-    expect(listeners).toMatchObject([{ host: '0.0.0.0', port: 9092, advertisedHost: 'localhost' }])
+    expect(listeners).toMatchObject([{ host: '::', port: 9092, advertisedHost: 'localhost' }])
     expect(logDirs).toEqual(['/var/lib/rookery/data'])
     expect(configOf({}).values).toMatchObject({ httpPort: 9644, httpHost: '::' })
     const [program, ...args] = healthCheck()

@@ -93,19 +93,19 @@ describe('the image', () => {
     parseConfig({ env: { ROOKERY_IMAGE_LOG_DIRS: '/data', ...env }, file, hostName: 'box' })
 
   test.each<[Variables, string]>([
-    [{}, '0.0.0.0:9092 as localhost:9092'],
-    [{ KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://kafka:29092' }, '0.0.0.0:29092 as kafka:29092'],
+    [{}, ':::9092 as localhost:9092'],
+    [{ KAFKA_ADVERTISED_LISTENERS: 'PLAINTEXT://kafka:29092' }, ':::29092 as kafka:29092'],
     [
       {
         KAFKA_ADVERTISED_LISTENERS: 'A://a:1, B://[::1]:2',
         KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: 'A:PLAINTEXT,B:PLAINTEXT',
       },
-      '0.0.0.0:1 as a:1, 0.0.0.0:2 as ::1:2',
+      ':::1 as a:1, :::2 as ::1:2',
     ],
     [{ KAFKA_LISTENERS: 'PLAINTEXT://kafka:1' }, 'kafka:1 as kafka:1'],
     [{ KAFKA_LISTENERS: 'PLAINTEXT://0.0.0.0:1' }, '0.0.0.0:1 as null:1'],
-    [{ KAFKA_CFG_ZOOKEEPER_CONNECT: 'zk:2181' }, '0.0.0.0:9092 as null:9092'],
-    [{ ROOKERY_ADVERTISED_LISTENERS: 'PLAINTEXT://localhost:19092' }, '0.0.0.0:9092 as localhost:19092'],
+    [{ KAFKA_CFG_ZOOKEEPER_CONNECT: 'zk:2181' }, ':::9092 as null:9092'],
+    [{ ROOKERY_ADVERTISED_LISTENERS: 'PLAINTEXT://localhost:19092' }, ':::9092 as localhost:19092'],
     [{ ROOKERY_LISTENERS: 'PLAINTEXT://0.0.0.0:1' }, '0.0.0.0:1 as localhost:9092'],
   ])('with %o listens on %s', (env, expected) => {
     const shown = inImage(env).listeners.map(
