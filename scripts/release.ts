@@ -55,7 +55,12 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
     throw error
   }
   git('tag', '--annotate', '--message', version, tag)
-  console.log(`\n${tag} is packed and tagged. \`git push --follow-tags\` publishes both packages and the image.`)
+  if ('repository' in manifest) {
+    console.log(`\n${tag} is packed and tagged. \`git push --follow-tags\` publishes both packages and the image.`)
+  } else {
+    console.log(`\n${tag} is packed and tagged. Don't push it: the workflow needs "repository" in package.json.`)
+    console.log(`Commit that field, run \`git tag --delete ${tag}\`, and release again.`)
+  }
   console.log('\nBefore the first release, the owner must set:')
   for (const field of ownerFields) if (!(field in manifest)) console.log(`  "${field}" in package.json`)
   console.log("  the variables, the secret and npm's trusted publishers that .github/workflows/release.yml names")

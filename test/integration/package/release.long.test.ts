@@ -56,6 +56,15 @@ test('a release packs and tags the next version, and publishes nothing', async (
   expect(writes).toEqual([])
 })
 
+test('a release without a repository is repeated as its message says', async () => {
+  const { shell, release } = await repository()
+  const { stdout } = await release()
+  expect(stdout).not.toContain('git push')
+  await shell(`npm pkg set repository=github:owner/sample; git commit -am second; ${/git tag [^`]+/.exec(stdout)}`)
+  expect((await release()).stdout).toContain('v0.10.0 is packed and tagged. `git push')
+  expect(await shell('git show v0.10.0:package.json')).toContain('owner/sample')
+})
+
 test('the release script keeps the version if package.json and the changelog already name it', async () => {
   const { shell, release } = await repository()
   await shell('echo "## 0.9.1" > CHANGELOG.md; git commit -am second')
