@@ -17,8 +17,7 @@ export const describeClientQuotas = defineApi({
       matches(request, entity),
     )
     const entries = [...Map.groupBy(found, ({ entity }) => quotaEntityKey(entity)).values()].map((quotas) => ({
-      // By type, as Kafka lists them: client-id before user.
-      entity: quotas[0]!.entity.toSorted((left, right) => (left.entityType < right.entityType ? -1 : 1)),
+      entity: sortedByType(quotas[0]!.entity),
       values: quotas.map(({ key, value }) => ({ key, value: value! })),
     }))
     return { body: { errorCode: ErrorCode.NONE, errorMessage: '', entries } }
@@ -37,12 +36,18 @@ export const alterClientQuotas = defineApi({
     }))
     const options = { timeoutMs: services.config.values.requestTimeoutMs, validateOnly }
     const results = await services.coordination.admin.alterClientQuotas(requests, options)
-    return { body: { entries: entries.map(({ entity }, i) => ({ ...outcomeFieldsOf(results[i]!), entity })) } }
+    const outcomes = entries.map(({ entity }, i) => ({ ...outcomeFieldsOf(results[i]!), entity: sortedByType(entity) }))
+    return { body: { entries: outcomes } }
   },
   errorResponse: ({ entries }, errorCode) => ({
     entries: entries.map(({ entity }) => ({ ...errorFieldsOf(errorCode), entity })),
   }),
 })
+
+/** Kafka lists client-id before user. */
+function sortedByType(entity: QuotaEntity): QuotaEntity {
+  return entity.toSorted((left, right) => (left.entityType < right.entityType ? -1 : 1))
+}
 
 type Filter = MessageType<typeof apis.DescribeClientQuotas.request>
 

@@ -60,12 +60,15 @@ test('a revocation stops a connected producer, and the log says how to allow it'
   expect(node.complaints()).toMatchObject([{ message: 'access denied', fields: { host: '127.0.0.1', advice } }])
 })
 
-test('the parts of a quota entity are described in the order of Kafka', async () => {
+test('the parts of a quota entity are listed in the order of Kafka', async () => {
   await using node = await startLoggedBroker({ config })
   const client = await clientOf(node.broker)
-  await setQuota(client, { user: 'app', 'client-id': 'batch' }, { consumer_byte_rate: 1 })
-  const { entries } = await client.request(apis.DescribeClientQuotas, 1, { components: [], strict: false })
-  expect(entries![0]!.entity.map(({ entityType }) => entityType)).toEqual(['client-id', 'user'])
+  const entry = quotaEntry({ user: 'app', 'client-id': 'batch' }, { consumer_byte_rate: 1 })
+  const altered = await client.request(apis.AlterClientQuotas, 1, { entries: [entry], validateOnly: false })
+  const described = await client.request(apis.DescribeClientQuotas, 1, { components: [], strict: false })
+  for (const { entries } of [described, altered]) {
+    expect(entries![0]!.entity.map(({ entityType }) => entityType)).toEqual(['client-id', 'user'])
+  }
 })
 
 test('the log names who changed ACLs, quotas and users', async () => {
