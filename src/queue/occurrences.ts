@@ -17,14 +17,16 @@ export class Occurrences {
 
   isSuperseded(job: Job, { facts, deliveryCount }: Delivery): boolean {
     if (facts === undefined) return false
-    this.#startMs ??= facts.nowMs
+    // A time that was noted while the broker's clock was ahead would skip every occurrence after the correction.
+    const notAfterNow = (ms: number | undefined) => Math.min(ms ?? facts.nowMs, facts.nowMs)
+    this.#startMs = notAfterNow(this.#startMs)
     const next = job.header(jobHeaders.nextAt)
     if (next === undefined || deliveryCount > 1) return false
     const missed = job.header(jobHeaders.missed)
     // A job that was declared with `headers.repeat` piles up only while no worker runs.
     if (missed !== 'skip') return missed === undefined && Number(next) <= this.#startMs
     const name = `${job.topic} ${job.id}`
-    const noticedMs = this.#noticedMs.get(name) ?? facts.nowMs
+    const noticedMs = notAfterNow(this.#noticedMs.get(name))
     const isSuperseded = Number(next) <= noticedMs
     if (this.#noticedMs.size >= maxIds) this.#noticedMs.clear()
     if (isSuperseded) this.#noticedMs.set(name, noticedMs)
