@@ -86,8 +86,8 @@ export function ambiguityOf(expression: string): string | undefined {
       `Spring runs this when both day fields match, and cron when either does. Write +${weekday} for both, or leave out the seconds for either`,
     )
   }
-  // A ? or a year is Quartz's style. The count after # and a step after / are no days.
-  if ((monthDay === '?' || fields.length === 7) && /(?:^|[,+-])\d/.test(weekday)) {
+  // A ? or a year is Quartz's style. The count after # and a step after / are no days, but */2 starts at day 1.
+  if ((monthDay === '?' || fields.length === 7) && /(?:^|[,+-])\d|\*\/[2-7]/.test(weekday)) {
     return refusal('Quartz counts Sunday as 1, and Spring counts Monday as 1. Write the days by name, such as MON')
   }
   return undefined

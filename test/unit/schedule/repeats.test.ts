@@ -28,6 +28,7 @@ test.each([
   ['0 0 9 ? * 2', 'Write the days by name'],
   ['0 0 9 ? * MON,3-5', 'Write the days by name'],
   ['0 0 9 ? * 6#3', 'Write the days by name'],
+  ['0 0 9 ? * */2', 'Write the days by name'],
   ['0 0 9 * * 6L 2030', 'Write the days by name'],
 ])('%s means different days in different dialects', (expression, advice) => {
   expect(ambiguityOf(expression)).toContain(advice)
