@@ -123,7 +123,9 @@ export async function scanFailed(scan: TopicScan, topic: string) {
 }
 
 export function previewOf({ value }: Pick<FetchedRecord, 'value'>): string {
-  return value === null ? '' : value.toString('utf8', 0, previewBytes) + (value.length > previewBytes ? '…' : '')
+  const text = value?.toString('utf8', 0, previewBytes) ?? ''
+  // The cut may fall inside a character.
+  return value !== null && value.length > previewBytes ? `${text.replace(/\ufffd$/, '')}…` : text
 }
 
 export function headerOf({ headers }: FetchedRecord, name: string): string | undefined {
