@@ -35,7 +35,9 @@ export class History {
   /** Returns the samples of a series, ending with this one. An unknown value adds none. */
   add(key: string, value: number | null): readonly Sample[] {
     const now = this.#clock.now()
-    const earlier = (this.#series.get(key) ?? []).filter(([timestamp]) => now - timestamp <= maxAgeMs)
+    // A sample from a clock that was ahead would stay the last one until its time has come.
+    const isRecent = ([timestamp]: Sample) => timestamp <= now && now - timestamp <= maxAgeMs
+    const earlier = (this.#series.get(key) ?? []).filter(isRecent)
     if (value === null) return earlier
     const samples = [...earlier, [now, value] as const]
     const last = earlier.at(-1)

@@ -36,3 +36,15 @@ test('the present rate is not one from an earlier visit', () => {
     0,
   ])
 })
+
+test("the console's rates go on after a clock that was ahead is corrected", () => {
+  let [nowMs, aheadMs] = [0, 86_400_000]
+  const history = new History({ now: () => nowMs + aheadMs, monotonic: () => nowMs })
+  const add = (total: number) => {
+    nowMs += 4000
+    return history.addTotal('a', total).map(([, rate]) => rate)
+  }
+  expect([add(0), add(40)].at(-1)).toEqual([10])
+  aheadMs = 0
+  expect([add(44), add(52)].at(-1)).toEqual([1, 2])
+})
