@@ -106,6 +106,22 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await expectNoMarkup()
   })
 
+  test.each(['home', 'cluster'])('no node is shown as up by an old answer when the call %s fails', async (name) => {
+    await page.goto(url)
+    await shows(/is healthy .* Brokers up 1 of 1 .* Node 1 \S+ Up/)
+    await page.route(`**/api/${name}`, (route) => route.abort())
+    onTestFinished(() => page.unrouteAll())
+    await shows(/health is not known .* Brokers up – of 1 .* Node 1 Unknown/)
+  })
+
+  test('no node is shown as up by the metadata of a controller that has lost its quorum', async () => {
+    const answer = await callConsole(url, 'home')
+    await page.route('**/api/home', (route) => route.fulfill({ json: { ...answer, isBroker: false, isReady: false } }))
+    onTestFinished(() => page.unrouteAll())
+    await page.goto(url)
+    await shows(/Node 1 is not ready .*Brokers up – of 1 .* Node 1 Unknown/)
+  })
+
   test('markup in a cause, a warning and a problem stays text, and a problem shows beside the queues', async () => {
     onTestFinished(() => page.unrouteAll({ behavior: 'wait' }))
     const alter = (name: string, change: (answer: object) => object) =>
@@ -153,6 +169,28 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await inspect('done-jobs')
   })
 
+  test('dead letters that cannot be read do not pass for none', async () => {
+    const answer = await callConsole(url, 'queue', { group: 'mailers' })
+    // A leader that has just started has counted no failure.
+    const topics = answer.topics.map((each) => ({ ...each, failed: null, progress: { ...each.progress, failed: 0 } }))
+    await page.route('**/api/queue', (route) => route.fulfill({ json: { ...answer, topics, failedJobs: [] } }))
+    onTestFinished(() => page.unrouteAll())
+    await page.goto(`${url}#/queue?group=mailers&tab=failed`)
+    await page.reload()
+    await shows('The failed jobs cannot all be listed here')
+  })
+
+  test('a page that does not find its files says so', async () => {
+    await page.route('**/assets/*', (route) => route.fulfill({ status: 404 }))
+    onTestFinished(() => page.unrouteAll())
+    await page.goto(url)
+    await shows('must end in a slash', page.locator('body'))
+    await page.unrouteAll()
+    await page.reload()
+    await shows('Home')
+    expect(await page.getByText('must end in a slash').isVisible()).toBe(false)
+  })
+
   test('markup in a group, an id and a value stays text', async () => {
     await using queue = await openQueue(target('markup'))
     await queue.add(Buffer.from(hostile), { id: hostile })
@@ -172,6 +210,18 @@ describeWithPeer('chromium', 'the first page and the queues in a browser', () =>
     await button('Cancel markup-0@1').click()
     await shows(`markup-0@1 · ${hostile} ${hostile} This job will not run`, dialog())
     await expectNoMarkup()
+  })
+
+  test('without a majority, the figures and the causes agree with the table of nodes', { tags: 'long' }, async () => {
+    await using cluster = await startCluster({ nodes: 3 })
+    await page.goto(await cluster.console())
+    await cluster.node(3).kill()
+    await shows(/Node 3 is down .*Brokers up 2 of 3/)
+    // No controller is left to fence this node, so the metadata goes on calling it up.
+    await cluster.node(2).kill()
+    await shows(/Node 1 \S+ Up .* Node 2 \S+ Down .* Node 3 Down/, table('Nodes'))
+    await shows(/majority .* Node 2 cannot be reached .* Node 3 is down .* Brokers up 1 of 3/)
+    await inspect('home-no-majority')
   })
 
   test('a value of min.insync.replicas that stops writes needs a second click', { tags: 'long' }, async () => {

@@ -593,7 +593,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await link('Cluster').click()
     await shows(/majority.*Controller None/)
     await link('Home').click()
-    await shows(/Home .*majority.* Brokers up .* Node 1 \S+ Up/)
+    await shows(/Home .*majority.* Brokers up 1 of 3 .* Node 1 \S+ Up/)
   }, 240_000)
 
   test('the first page of a controller has the health, the brokers and its memory', async () => {

@@ -3,7 +3,6 @@ import {
   type Cluster,
   type ClusterDescription,
   type ConfigEntry,
-  connectionFaultText,
   describeCluster,
   describeConfigs,
   describeLogDirs,
@@ -118,7 +117,7 @@ async function surveyDisks(client: Cluster): Promise<Disks> {
       }))
     } catch (error) {
       if (!(error instanceof RookeryError)) throw error
-      problems.push(`The disks of node ${brokerId} are missing: ${connectionFaultText(error)}`)
+      problems.push(`The disks of node ${brokerId} are missing: ${error.message}`)
       return []
     }
   }

@@ -211,15 +211,22 @@ export function conditionCause({ summary, isCritical, advice }: ReportedConditio
 
 /** The trouble that only asking the other nodes shows. */
 export function probedCauses(
-  { quorumFault, downNodes, nodesWithoutVote, overloadedLeader, partitions }: ClusterDescription,
+  { quorumFault, nodes, downNodes, nodesWithoutVote, overloadedLeader, partitions }: ClusterDescription,
   image: MetadataImage,
 ): Cause[] {
   const causes: Cause[] = []
   if (quorumFault !== null) {
     causes.push({ summary: quorumFault, isCritical: true, advice: sentences(quorumAdvice), topics: [] })
   }
-  // A voter that is also a broker is reported when it is fenced.
-  for (const id of downNodes.filter((each) => image.cluster.broker(each as BrokerId) === undefined)) {
+  // `metadataCauses` reports the fenced brokers. Without a majority, a dead broker is never fenced.
+  const isFenced = (id: number) => image.cluster.broker(id as BrokerId)?.fenced === true
+  const unreachable = nodes.filter(({ id, fault }) => fault !== null && !isFenced(id))
+  for (const { id, host, port } of unreachable) {
+    const advice = [`Start node ${id}. If it is running, check that the other nodes can connect to ${host}:${port}.`]
+    causes.push({ summary: `Node ${id} cannot be reached`, isCritical: true, advice, topics: [] })
+  }
+  for (const id of downNodes) {
+    if (isFenced(id) || unreachable.some((node) => node.id === id)) continue
     const advice = [`Start node ${id}. If its machine is lost, \`rookery quorum remove-voter ${id}\` removes its vote.`]
     causes.push({
       summary: `Node ${id} is down: the metadata quorum lacks a voter`,

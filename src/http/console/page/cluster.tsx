@@ -29,7 +29,7 @@ export function ClusterScreen() {
             <Facts
               facts={{
                 Controller: cluster.controllerId === null ? 'None' : `Node ${cluster.controllerId}`,
-                'Brokers up': cluster.nodes.filter(({ fault }) => fault === null).length,
+                'Brokers up': nodeStatesOf(cluster).filter(({ isUp }) => isUp).length,
                 Topics: numberText(cluster.partitions.topics),
                 Partitions: numberText(cluster.partitions.partitions),
                 'On disk': sizeText(bytesOf(directories)),

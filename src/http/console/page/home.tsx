@@ -5,7 +5,7 @@ import { type Answers, type Polled, usePolled } from './calls.ts'
 import { TrafficCharts } from './chart.tsx'
 import { numberText, rateText, sizeText } from './format.ts'
 import { groupLink, lagCell } from './groups.tsx'
-import { bytesOf, Nodes, nodeStatesOf } from './nodes.tsx'
+import { bytesOf, type NodeState, Nodes, nodeStatesOf } from './nodes.tsx'
 import { Facts, Heading, Loaded, Problem } from './parts.tsx'
 import { marksOf, QueueName } from './queues.tsx'
 import { Table } from './table.tsx'
@@ -21,14 +21,15 @@ export function HomeScreen() {
   const isBroker = home.data?.isBroker === true
   const cluster = usePolled('cluster', {}, { isDue: isBroker })
   const disks = usePolled('disks', {}, { isDue: isBroker, ...inTurn })
-  const directories = disks.data?.directories
+  const directories = currentOf(disks)?.directories
+  const states = statesOf(home, cluster)
   return (
     <>
       <Heading title="Home" />
-      <Health home={home} trouble={trouble} cluster={cluster} disks={disks} />
+      <Health home={home} trouble={trouble} cluster={cluster} disks={disks} states={states} />
       {home.data && (
         <>
-          <Figures {...home.data} diskBytes={bytesOf(directories)} />
+          <Figures {...home.data} states={states} diskBytes={bytesOf(directories)} />
           {isBroker && <TrafficCharts />}
           <div class="panels">
             {isBroker && (
@@ -39,11 +40,7 @@ export function HomeScreen() {
               </>
             )}
             <Panel title="Nodes" more="Cluster details" href={link('cluster')}>
-              <Nodes
-                states={cluster.data && !cluster.error ? nodeStatesOf(cluster.data) : home.data.brokers}
-                directories={directories}
-                isBrief
-              />
+              <Nodes states={states} directories={directories} isBrief />
             </Panel>
           </div>
           {!isBroker && (
@@ -59,9 +56,31 @@ export function HomeScreen() {
 
 type Checks = { readonly [Name in 'home' | 'trouble' | 'cluster' | 'disks']: Polled<Answers[Name]> }
 
+/** The last answer, unless a later call has failed. */
+function currentOf<T>({ data, error }: Polled<T>): T | undefined {
+  return error === undefined ? data : undefined
+}
+
+/** The verdict, the count of brokers and the table of nodes all go by these states, so that they agree. */
+function statesOf(home: Checks['home'], cluster: Checks['cluster']): NodeState[] {
+  if (home.data === undefined) return []
+  const { brokers, isReady, warnings } = home.data
+  const probed = home.error === undefined ? currentOf(cluster) : undefined
+  if (probed !== undefined) {
+    // The metadata is polled more often, so it may be the first to know that a broker is down.
+    const isFenced = (id: number) => brokers.some((broker) => broker.id === id && !broker.isUp)
+    return nodeStatesOf(probed).map((state) => (isFenced(state.id) ? { ...state, isUp: false } : state))
+  }
+  // Metadata stands still without a controller. The node is then not ready, or has a warning if it is only a broker.
+  const isCurrent = isReady && warnings.length === 0 && (home.error ?? cluster.error) === undefined
+  return brokers.map(({ id, isUp }) => ({ id, isUp: isUp && !isCurrent ? null : isUp }))
+}
+
 /** Calls the cluster healthy only when every check has answered. */
-function Health({ home, trouble, cluster, disks }: Checks) {
-  const causes = [...(trouble.data ?? []), ...(cluster.data?.causes ?? []), ...(disks.data?.causes ?? [])]
+function Health({ home, trouble, cluster, disks, states }: Checks & { states: readonly NodeState[] }) {
+  const causes = [currentOf(trouble), currentOf(cluster)?.causes, currentOf(disks)?.causes].flatMap(
+    (each) => each ?? [],
+  )
   const checks = home.data?.isBroker === false ? [home, trouble] : [home, trouble, cluster, disks]
   const gaps = [...new Set([...checks.flatMap(({ error }) => error ?? []), ...(disks.data?.problems ?? [])])].join('. ')
   if (causes.length > 0) {
@@ -80,6 +99,10 @@ function Health({ home, trouble, cluster, disks }: Checks) {
   if (!isReady) return <Verdict tone="bad" title={`Node ${nodeId} is not ready`} text={warnings.join('. ')} />
   if (warnings.length > 0)
     return <Verdict tone="warn" title={`Node ${nodeId} needs attention`} text={warnings.join('. ')} />
+  // The checks answer at different times, so a cause can be gone before its node is seen again.
+  const down = states.find(({ isUp }) => !isUp)
+  if (down !== undefined)
+    return <Verdict tone="warn" title={`Node ${down.id} is down`} text="It is being checked again." />
   return isBroker ? (
     <Verdict
       tone="good"
@@ -104,14 +127,17 @@ function Verdict({ tone, title, text }: { tone: 'good' | 'warn' | 'bad' | 'plain
   )
 }
 
-function Figures({ brokers, budgetRatio, diskBytes, ...home }: Answers['home'] & { diskBytes: number | null }) {
-  const upCount = brokers.filter(({ isUp }) => isUp).length
+type FiguresProps = Answers['home'] & { readonly states: readonly NodeState[]; readonly diskBytes: number | null }
+
+function Figures({ brokers, states, budgetRatio, diskBytes, ...home }: FiguresProps) {
+  const own = states.filter((state) => brokers.some(({ id }) => id === state.id))
+  const upCount = own.some(({ isUp }) => isUp === null) ? null : own.filter(({ isUp }) => isUp).length
   return (
     <Facts
       facts={{
         'Brokers up': (
-          <span class={upCount < brokers.length ? 'bad' : undefined}>
-            {upCount} of {brokers.length}
+          <span class={upCount !== null && upCount < brokers.length ? 'bad' : undefined}>
+            {numberText(upCount)} of {brokers.length}
           </span>
         ),
         Topics: numberText(home.topicCount),

@@ -7,9 +7,10 @@ import { type Column, Table } from './table.tsx'
 
 type Directory = Answers['disks']['directories'][number]
 
-interface NodeState {
+export interface NodeState {
   readonly id: number
-  readonly isUp: boolean
+  /** Null if it is not known. */
+  readonly isUp: boolean | null
   /** Missing unless the node is a broker that clients are told of. */
   readonly node?: ClusterDescription['nodes'][number] | undefined
 }
@@ -53,8 +54,9 @@ export function Nodes({ states, directories = [], isBrief }: NodesProps) {
       value: ({ isUp }) => Number(isUp),
       cell: ({ isUp, node }) => (
         <>
-          <Badge tone={isUp ? 'good' : 'bad'}>{isUp ? 'Up' : 'Down'}</Badge>
-          <small>{node?.fault}</small>
+          {isUp === null ? <Badge>Unknown</Badge> : <Badge tone={isUp ? 'good' : 'bad'}>{isUp ? 'Up' : 'Down'}</Badge>}
+          {/* The second sentence is advice for the command line. */}
+          <small>{node?.fault?.split('. ')[0]}</small>
         </>
       ),
     },

@@ -341,8 +341,8 @@ function JobId({ id }: { id: string }) {
 }
 
 /** An empty list must not pass for an empty queue. */
-function emptyText({ topics }: Queue, state: JobState): string {
-  const isEmpty = countOf(topics, state) === 0 && !isLowerBound(topics, state)
+function emptyText({ topics }: Queue, state: Exclude<JobState, 'done'>): string {
+  const isEmpty = topics.every((counts) => counts[state] === 0) && !isLowerBound(topics, state)
   if (!isEmpty) return `The ${state} jobs cannot all be listed here.`
   return state === 'failed' ? 'No job has failed.' : `No job is ${state}.`
 }

@@ -1,14 +1,15 @@
+import { sortedBy } from '../api/order.ts'
 import type { Cause } from '../api/trouble.ts'
 import { link } from './address.ts'
 import { briefList, counted } from './format.ts'
 import { Prose } from './parts.tsx'
 import { Table } from './table.tsx'
 
-/** A card for each cause, with what to do. */
+/** A card for each cause, with what to do. Those that make clients fail come first. */
 export function Trouble({ causes }: { causes: readonly Cause[] }) {
   return (
     <>
-      {causes.map(({ summary, isCritical, advice, topics }) => (
+      {sortedBy(causes, ({ isCritical }) => Number(isCritical), true).map(({ summary, isCritical, advice, topics }) => (
         // The title stays while the counts change, so an open list stays open.
         <article key={summary.split(':')[0]} class={`card padded stack cause ${isCritical ? 'critical' : ''}`}>
           <h2>{summary}</h2>

@@ -76,6 +76,7 @@ test('the console groups unreadable partitions by their error, and names a silen
   const failed = ['a-b-0', 'a-b-1'].map((partition) => ({ partition, errorName: 'KAFKA_STORAGE_ERROR' }))
   const description = {
     quorumFault: null,
+    nodes: [],
     downNodes: [3, 7],
     nodesWithoutVote: [2],
     overloadedLeader: { id: 1, leads: 6, partitions: 6 },
@@ -90,6 +91,17 @@ test('the console groups unreadable partitions by their error, and names a silen
       topics: [{ name: 'a-b', partitions: [0, 1] }],
     },
   ])
+})
+
+test('the console has one cause for a broker that is down and not fenced', () => {
+  const summariesOf = (faults: (string | null)[], downNodes: number[]) => {
+    const nodes = faults.map((fault, index) => ({ id: index + 1, fault }))
+    const rest = { quorumFault: null, nodesWithoutVote: [], overloadedLeader: null, partitions: { failed: [] } }
+    return probedCauses({ ...rest, nodes, downNodes } as never, imageOf({ 3: down }, {})).map(({ summary }) => summary)
+  }
+  expect(summariesOf([null, 'refused', 'refused'], [])).toEqual(['Node 2 cannot be reached'])
+  expect(summariesOf([null, 'refused'], [2, 3])).toEqual(['Node 2 cannot be reached'])
+  expect(summariesOf([null, null], [2, 3])).toEqual(['Node 2 is down: the metadata quorum lacks a voter'])
 })
 
 test('the console warns of a disk with less than 15% free', () => {
