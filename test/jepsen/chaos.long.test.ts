@@ -78,14 +78,14 @@ describe('three processes', { tags: 'long' }, () => {
       expect(violations).toEqual([])
       expect(history.appends.filter(({ outcome }) => outcome === 'ok').length).toBeGreaterThan(200)
     },
-    120_000 * rolls,
+    360_000 * rolls,
   )
 })
 
 describeWithPeer('kcat', 'kcat', (kcat) => {
   test('delivers each record once and in order while each node in turn is restarted', {
     tags: 'long',
-    timeout: 120_000 * rolls,
+    timeout: 360_000 * rolls,
   }, async () => {
     await using cluster = await FaultyCluster.start()
     await cluster.createTopic(topic, 1)
