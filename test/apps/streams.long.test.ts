@@ -39,7 +39,7 @@ describeWithPeer('all-apps', 'Kafka Streams with exactly_once_v2 on three nodes'
 
   test.for(seeds)(
     'counts exactly through a kill of the application and of a broker, seed %i',
-    { timeout: 3 * patienceMs },
+    { timeout: 5 * patienceMs },
     async (seed) => {
       const first = await prepare(`application-${seed}`, 2 * seed)
       const second = await prepare(`broker-${seed}`, 2 * seed + 1)
@@ -110,9 +110,17 @@ function followCounts({ output }: Run): App {
   return followCommitted(cluster.bootstrapServers, output, '%k %s %p\n')
 }
 
+/** Waits as long as the output of `watched` grows. On a starved machine, a transaction holds only a few records. */
+async function whileGrowing(app: App, watched: App, isDone: () => boolean, what: string): Promise<void> {
+  while (!isDone()) {
+    const { length } = watched.stdout
+    await app.until(() => isDone() || watched.stdout.length > length, what, patienceMs)
+  }
+}
+
 async function untilKillPoint({ random }: Run, app: App): Promise<void> {
   const step = 1000 + random.int(holdAtStep - 1500)
-  await app.until(({ stdout }) => stdout.length >= step, `step ${step}`, patienceMs)
+  await whileGrowing(app, app, () => app.stdout.length >= step, `step ${step}`)
   // Steps happen only between commits. The delay lets the kill fall inside a commit too.
   await delay(random.int(commitIntervalMs))
 }
@@ -120,7 +128,7 @@ async function untilKillPoint({ random }: Run, app: App): Promise<void> {
 /** Expects the counts 1, 2, ... n for a word that occurs n times, each once and in order. */
 async function expectExactCounts({ words }: Run, app: App, reader: App): Promise<void> {
   const hasEnded = () => endWords.every((word) => reader.stdout.includes(`${word} ${partitions.length} `))
-  await app.until(() => hasEnded() && reader.stdout.endsWith('\n'), 'the last line is counted', patienceMs)
+  await whileGrowing(app, reader, () => hasEnded() && reader.stdout.endsWith('\n'), 'the last line is counted')
   const updates = reader.lines().map((line) => line.split(' '))
   const ended = new Set(updates.filter(([word]) => endWords.includes(word!)).map(([, , partition]) => partition))
   expect(ended.size).toBe(partitions.length)
