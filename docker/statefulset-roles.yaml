@@ -28,6 +28,20 @@ spec:
     matchLabels:
       app: rookery-broker
 ---
+# Kubernetes refuses a change of the values that are fixed at the install. Argo CD then applies nothing else.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rookery-rookery-quorum
+  labels:
+    app.kubernetes.io/name: rookery
+    app.kubernetes.io/instance: "rookery"
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+immutable: true
+data:
+  quorum: PLAINTEXT 1@rookery-controller-0.rookery-controller:9093,2@rookery-controller-1.rookery-controller:9093,3@rookery-controller-2.rookery-controller:9093
+---
 apiVersion: v1
 kind: Service
 metadata:

@@ -14,6 +14,20 @@ spec:
     matchLabels:
       app: rookery
 ---
+# Kubernetes refuses a change of the values that are fixed at the install. Argo CD then applies nothing else.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: rookery-rookery-quorum
+  labels:
+    app.kubernetes.io/name: rookery
+    app.kubernetes.io/instance: "rookery"
+  annotations:
+    argocd.argoproj.io/sync-wave: "-1"
+immutable: true
+data:
+  quorum: PLAINTEXT 1@rookery-0.rookery:9093,2@rookery-1.rookery:9093,3@rookery-2.rookery:9093
+---
 apiVersion: v1
 kind: Service
 metadata:

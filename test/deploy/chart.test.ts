@@ -119,6 +119,13 @@ describe.runIf(kubeconfig)('the Helm chart in Kubernetes', () => {
     const refused = await attempt(upgrade('--set brokers.count=5,controllers.count=5'))
     expect(refused.stderr).toContain('fixed at the install')
     expect((await attempt(upgrade('--set nameOverride=kafka'))).stderr).toContain('Set fullnameOverride=rookery')
+    // As Argo CD does: render without `lookup`, and apply the first wave.
+    const firstWave = async (values: string) => {
+      const rendered = await run(`helm template rookery docker/chart --show-only templates/quorum.yaml --set ${values}`)
+      return await attempt('kubectl apply --dry-run=server --filename -', rendered)
+    }
+    expect((await firstWave('brokers.count=4')).exitCode).toBe(0)
+    expect((await firstWave('controllers.separate=true')).stderr).toContain('field is immutable')
 
     await enlargeVolumes()
     await expectService('larger volumes')

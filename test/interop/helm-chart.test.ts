@@ -62,6 +62,25 @@ describeWithPeer('helm', 'the Helm chart', (helm) => {
     expect(configs[3]!.quorumVoters).toEqual(configs[0]!.quorumVoters)
   })
 
+  test('has an immutable object that changes with each value that is fixed at the install, and with no other', async () => {
+    const guardOf = async (values: object) => (await render(values)).ofKind('ConfigMap').find((each) => each.immutable)
+    const installed = await guardOf({})
+    expect(Number(installed.metadata.annotations['argocd.argoproj.io/sync-wave'])).toBeLessThan(0)
+    expect(await guardOf({ image: 'rookery:next', brokers: { count: 5, storage: '50Gi' } })).toEqual(installed)
+    for (const values of [
+      { controllers: { separate: true } },
+      { controllers: { count: 1 } },
+      { nameOverride: 'kafka' },
+      { fullnameOverride: 'kafka' },
+      { tls: { secret: 'tls' } },
+      { logins: { secret: 'logins' } },
+    ]) {
+      const changed = await guardOf(values)
+      expect(changed.metadata).toEqual(installed.metadata)
+      expect(changed.data, JSON.stringify(values)).not.toEqual(installed.data)
+    }
+  })
+
   test('runs a single node, with settings of the user', async () => {
     const settings = { 'log.retention.ms': 86_400_000, 'auto.create.topics.enable': false }
     const [config] = await podConfigs(
@@ -120,7 +139,7 @@ describeWithPeer('helm', 'the Helm chart', (helm) => {
     expect(exitCode, output).toBe(0)
     const objects = parseAllDocuments(stdout).map((document) => document.toJS())
     for (const { metadata } of objects) {
-      expect(metadata.name).toMatch(new RegExp(`^${name}(-bootstrap|-client|-test)?$`))
+      expect(metadata.name).toMatch(new RegExp(`^(${name}(-bootstrap|-client|-test)?|shop-rookery-quorum)$`))
       expect(metadata.labels).toMatchObject({
         'app.kubernetes.io/name': 'rookery',
         'app.kubernetes.io/instance': 'shop',

@@ -46,6 +46,11 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- end -}}
 {{- end -}}
 
+{{/* The values that are fixed at the install. Upgrades compare this text, so its form must never change. */}}
+{{- define "rookery.quorum" -}}
+{{ include "rookery.protocol" . }} {{ include "rookery.voters" . }}
+{{- end -}}
+
 {{/* The variables with the settings of one StatefulSet. Takes `root` and `set`. */}}
 {{- define "rookery.settings" -}}
 {{- $values := .root.Values -}}

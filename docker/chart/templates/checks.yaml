@@ -33,7 +33,7 @@
     {{- fail (printf "external.port=%v: with NodePort the brokers' ports must lie in external.nodePortRange=%s, such as 30094" $external.port $range) -}}
   {{- end -}}
 {{- end -}}
-{{- /* These guards need `lookup`, which finds nothing under Argo CD and `helm template`. */ -}}
+{{- /* These guards need `lookup`, which finds nothing under Argo CD and `helm template`. There quorum.yaml refuses. */ -}}
 {{- $installed := dig "metadata" "annotations" "rookery/quorum" "" (lookup "v1" "Service" .Release.Namespace (print $name "-bootstrap")) -}}
 {{- if and .Release.IsUpgrade (not $installed) -}}
   {{- range (lookup "v1" "Service" .Release.Namespace "").items -}}
@@ -44,7 +44,7 @@
     {{- end -}}
   {{- end -}}
 {{- end -}}
-{{- $wanted := print (include "rookery.protocol" .) " " (include "rookery.voters" .) -}}
+{{- $wanted := include "rookery.quorum" . -}}
 {{- if and $installed (ne $installed $wanted) -}}
   {{- fail (printf "controllers, tls and logins are fixed at the install. The cluster has '%s', and these values give '%s'" $installed $wanted) -}}
 {{- end -}}

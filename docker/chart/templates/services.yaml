@@ -33,7 +33,7 @@ metadata:
     {{- include "rookery.labels" $ | nindent 4 }}
   annotations:
     # The chart refuses an upgrade that would change it.
-    rookery/quorum: {{ include "rookery.protocol" . }} {{ include "rookery.voters" . }}
+    rookery/quorum: {{ include "rookery.quorum" . }}
 spec:
   selector:
     app: {{ $brokers.name }}

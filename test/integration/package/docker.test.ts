@@ -181,7 +181,13 @@ describe('statefulset.yaml', () => {
 
   test('is well-formed, starts all pods at once and as a user that is not root', () => {
     expect(errors).toEqual([])
-    expect(objects.map(({ kind }) => kind)).toEqual(['PodDisruptionBudget', 'Service', 'Service', 'StatefulSet'])
+    expect(objects.map(({ kind }) => kind)).toEqual([
+      'PodDisruptionBudget',
+      'ConfigMap',
+      'Service',
+      'Service',
+      'StatefulSet',
+    ])
     expectSafe(set)
   })
 
@@ -259,6 +265,7 @@ describe('statefulset-roles.yaml', () => {
     const kinds = [
       'PodDisruptionBudget',
       'PodDisruptionBudget',
+      'ConfigMap',
       'Service',
       'Service',
       'Service',
