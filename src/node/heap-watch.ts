@@ -4,6 +4,7 @@ import {
   type HeapBudgetOptions,
   type HeapKind,
   heapKinds,
+  type Timer,
   type Timers,
   type TopClient,
 } from '../platform/index.ts'
@@ -32,7 +33,7 @@ export class HeapWatch {
   readonly #options: HeapWatchOptions
   readonly #lines: RepeatedLines
   #reported: { readonly client: TopClient; readonly atMs: number } | undefined
-  #isCheckDue: boolean = false
+  #checkTimer: Timer | undefined
 
   constructor(options: HeapWatchOptions) {
     this.#options = options
@@ -67,6 +68,10 @@ export class HeapWatch {
     return [{ kind: 'low-memory', message, detail, isCritical: false }]
   }
 
+  stop(): void {
+    this.#checkTimer?.cancel()
+  }
+
   get #reportedClient(): TopClient | undefined {
     const reported = this.#reported
     return reported && this.#options.clock.monotonic() - reported.atMs < reportLifeMs ? reported.client : undefined
@@ -78,14 +83,12 @@ export class HeapWatch {
       metrics.counter(`StateRefusals,kind=${kind}`).value++
       if (this.#lines.admits(kind)) logger.warn({ kind, reason: refusal }, 'new state refused')
     }
-    if (this.#isCheckDue) return
-    this.#isCheckDue = true
-    timers.set(checkDelayMs, () => this.#check())
+    this.#checkTimer ??= timers.set(checkDelayMs, () => this.#check())
   }
 
   #check(): void {
     const { logger, report } = this.#options
-    this.#isCheckDue = false
+    this.#checkTimer = undefined
     const { topClient } = this.budget
     if (topClient !== undefined) report?.(topClient)
     const [condition] = this.conditions()

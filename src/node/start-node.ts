@@ -308,6 +308,7 @@ class Node implements RunningNode {
     const { platform } = this.#options
     const httpListener = await this.#options.openConsole?.(this)
     if (httpListener !== undefined) this.#stops.push(() => httpListener.close())
+    this.#stops.push(async () => this.#heap.stop())
     this.#stops.push(async () => this.#certificates.stop())
     await this.#certificates.start()
     this.#certificates.report(this.metrics)
