@@ -6,15 +6,18 @@ import {
   parseBootstrapServers,
   type QuorumDescription,
   type QuorumMember,
+  RequestRefusedError,
   removeVoter,
 } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { noteFixedVoters } from '../fixed-voters.ts'
 import { note, show, table } from '../output.ts'
 
 const registrationWaitMs = 5000
+const reachPauseMs = 500
 
 /** Shows the quorum's voters, its leader and each node's progress. */
 export async function status(options: ClusterCommandOptions): Promise<void> {
@@ -66,10 +69,26 @@ export async function add(id: number, options: AddVoterOptions): Promise<void> {
       }
       await removeVoter(cluster, { id, directoryId: present.directoryId ?? zeroUuid })
     }
-    await addVoter(cluster, { id, directoryId }, address)
+    await addOnceReached(cluster, { id, directoryId }, address)
     await show(options, { id, directoryId, ...address }, () => `Voter ${id} added, at ${addressText(address)}\n`)
     if (present === undefined) await noteFixedVoters(cluster)
   })
+}
+
+/** The leader tries the address first. The name of a node that was just replaced may still resolve to its old machine. */
+async function addOnceReached(...args: Parameters<typeof addVoter>): Promise<void> {
+  const [{ platform, timeoutMs }, { id }, address] = args
+  const endMs = platform.clock.monotonic() + timeoutMs
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await addVoter(...args)
+    } catch (error) {
+      const isUnreached = error instanceof RequestRefusedError && error.errorCode === ErrorCode.REQUEST_TIMED_OUT
+      if (!isUnreached || platform.clock.monotonic() >= endMs) throw error
+      if (attempt === 1) note(`rookery: The leader has not reached node ${id} at ${addressText(address)}; trying again`)
+      await pause(platform.timers, reachPauseMs)
+    }
+  }
 }
 
 export interface RemoveVoterOptions extends ClusterCommandOptions {

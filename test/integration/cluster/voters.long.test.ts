@@ -1,12 +1,15 @@
 import { mkdir, writeFile } from 'node:fs/promises'
+import { connect, createServer } from 'node:net'
 import { join } from 'node:path'
-import { describe, expect, test } from 'vitest'
+import { pipeline } from 'node:stream'
+import { describe, expect, onTestFinished, test } from 'vitest'
 import type { QuorumDescription } from '../../../src/client/admin/cluster-description.ts'
 import { apis } from '../../../src/protocol/index.ts'
 import { ClusterProcesses } from '../../support/cluster-processes.ts'
 import { ClusterWorkload } from '../../support/cluster-workload.ts'
 import { until } from '../../support/condition.ts'
-import { rookery } from '../../support/rookery-process.ts'
+import { freePorts } from '../../support/free-ports.ts'
+import { RookeryProcess, rookery } from '../../support/rookery-process.ts'
 
 const topic = 'orders'
 const partitionCount = 3
@@ -115,6 +118,26 @@ describe('voters that change', () => {
     // Its vote counts: with it alone the other two can lose one.
     await cluster.node(1).kill()
     await until(async () => [2, 3].includes((await quorumOf(cluster, 2)).leaderId), 'one of the others leads')
+  })
+
+  test('add-voter waits for a node whose name still leads to an old address', async () => {
+    await using cluster = await ClusterProcesses.prepare({ bootstrapIds: [1], config })
+    await cluster.launch(1).whenServing()
+    const [port] = await freePorts(1)
+    const advertised = `PLAINTEXT://${cluster.address(2)},CONTROLLER://127.0.0.1:${port}`
+    await cluster.launch(2, { 'advertised.listeners': advertised }).whenServing()
+    const args = ['quorum', 'add-voter', '2', '-b', cluster.address(1)]
+    const refused = await rookery([...args, '--timeout', '3'])
+    expect([refused.code, refused.stderr]).toEqual([1, expect.stringContaining('Node 2 does not respond')])
+
+    const adding = new RookeryProcess(args)
+    await adding.untilSays('trying again')
+    const forwarder = createServer((socket) =>
+      pipeline(socket, connect(cluster.ports[1]!.controller, '127.0.0.1'), socket, () => undefined),
+    )
+    onTestFinished(() => void forwarder.close())
+    forwarder.listen(port, '127.0.0.1')
+    expect(await adding.finished).toMatchObject({ code: 0, stdout: expect.stringContaining('Voter 2 added') })
   })
 
   test('joins by itself where it is to', async () => {
