@@ -27,7 +27,8 @@ const slowestFile = /\/(?:floods|windows|cluster-bugs|node-bugs|storage-bugs|cli
 /** The tests that the gate leaves out. */
 export function requiredSteps(): Step[] {
   const whole = new Set([...longFiles, ...seededFiles])
-  const tagged = filesWith(/\btags: 'long'/).filter((path) => !whole.has(path))
+  // The install matrix has its tag outside the test file that imports it.
+  const tagged = filesWith(/\btags: 'long'|\/package\/matrix\.ts'/).filter((path) => !whole.has(path))
   const slowestFirst = longFiles.toSorted((a, b) => Number(slowestFile.test(b)) - Number(slowestFile.test(a)))
   return [
     ...slowestFirst.map((path) => testStep(path, [path])),
