@@ -1,6 +1,6 @@
 import { addressText, nearestOf, partitionName, type TopicPartition, UsageError, unlessAborted } from '../base/index.ts'
 import { type ClientSecurity, FrameError, KafkaClientError } from '../network/index.ts'
-import { type ClientPlatform, pause, type Time, within } from '../platform/index.ts'
+import { type ClientPlatform, NetworkError, pause, type Time, within } from '../platform/index.ts'
 import { apis, ErrorCode, errorName, type MetadataResponse } from '../protocol/index.ts'
 import { AwakeTime } from './awake-time.ts'
 import { BrokerConnection, type ConnectionOptions, defaultClientId } from './connection.ts'
@@ -95,7 +95,7 @@ export class Cluster {
   readonly #told = new Set<string>()
   /** Addresses at which a broker has answered. */
   readonly #reached = new Set<string>()
-  /** Addresses whose last attempt to connect has used up `attemptMs`. The next one gets the whole timeout. */
+  /** Addresses whose last attempt to connect has timed out. The next one gets the whole timeout instead of `attemptMs`. */
   readonly #slow = new Set<string>()
   /** The rank of each address that has answered with old metadata. The latest has the highest. */
   readonly #staleRanks = new Map<string, number>()
@@ -525,20 +525,16 @@ export class Cluster {
       this.#brokers.clear()
       metadata = await this.askAny(ask, silenceMs)
     }
-    if (metadata.errorCode !== ErrorCode.NONE) {
-      throw new RequestRefusedError(
-        'Metadata',
-        ErrorCode.LEADER_NOT_AVAILABLE,
-        `The broker answers ${errorName(metadata.errorCode)}`,
-      )
-    }
     if (!this.#learn(metadata, names === null)) this.askOthersFirst()
     return metadata
   }
 
-  /** Returns false if the answer is older than the cache. */
+  /** Returns false if the answer is older than the cache. A refusal of the whole request throws a retriable error. */
   #learn(metadata: MetadataResponse, isComplete: boolean): boolean {
-    if (metadata.errorCode !== ErrorCode.NONE) return false
+    if (metadata.errorCode !== ErrorCode.NONE) {
+      const reason = `The broker answers ${errorName(metadata.errorCode)}`
+      throw new RequestRefusedError('Metadata', ErrorCode.LEADER_NOT_AVAILABLE, reason)
+    }
     this.#clusterId = metadata.clusterId
     const isFresh = this.#topics.learn(metadata, isComplete)
     // An old answer may lack a leader that the cache names.
@@ -595,7 +591,6 @@ export class Cluster {
   async #connect(address: Address, signal: AbortSignal): Promise<BrokerConnection> {
     if (this.#isClosed) throw new ClusterUnreachableError('The client is closed', { retriable: false })
     const key = addressText(address)
-    const startMs = this.platform.clock.monotonic()
     const isBrief = this.isPatient && this.#reached.size > 0 && !this.#slow.has(key)
     const connection = await BrokerConnection.connect({
       signal,
@@ -610,7 +605,7 @@ export class Cluster {
       ...(isBrief && { connectTimeoutMs: this.attemptMs }),
       ...this.#overridesFor?.(address),
     }).catch((error: unknown) => {
-      if (this.platform.clock.monotonic() - startMs > this.attemptMs * 0.9) this.#slow.add(key)
+      if (isTimeout(error)) this.#slow.add(key)
       if (error instanceof SecurityError && this.isPatient) {
         // Settings that have worked are not wrong. A broker may not have loaded its users yet, or the token service is down.
         error.mayPass ||= error.step === 'login' ? this.#reached.size > 0 : this.#reached.has(key)
@@ -621,6 +616,12 @@ export class Cluster {
     this.#slow.delete(key)
     return connection
   }
+}
+
+function isTimeout(error: unknown): boolean {
+  return error instanceof NetworkError
+    ? error.systemCode === 'ETIMEDOUT'
+    : error instanceof KafkaClientError && error.isTimeout
 }
 
 function askMetadata(connection: BrokerConnection, names: readonly string[] | null, create: boolean) {

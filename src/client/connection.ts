@@ -23,7 +23,7 @@ export interface ConnectionOptions {
   readonly host: string
   readonly port: number
   readonly timeoutMs: number
-  /** Replaces `timeoutMs` for connecting, and for asking which versions the broker serves. */
+  /** Replaces `timeoutMs` for connecting, for the login, and for asking which versions the broker serves. */
   readonly connectTimeoutMs?: number
   readonly security?: ClientSecurity | undefined
   /** Ends the attempt to connect, or closes the connection at once. */
@@ -66,10 +66,10 @@ export class BrokerConnection {
     const { platform, awake: time = platform, onSilent } = given
     const receivedBytes = () => client?.receivedBytes ?? 0
     const silence = new Silence({ clock: platform.clock, time, receivedBytes, onSilent })
+    const timeoutMs = given.connectTimeoutMs ?? given.timeoutMs
     try {
-      client = await KafkaClient.connect({ ...options, requestTimers: silence })
+      client = await KafkaClient.connect({ ...options, loginTimeoutMs: timeoutMs, requestTimers: silence })
       // Only version 0 is understood by every broker, and it has all the fields needed here.
-      const timeoutMs = given.connectTimeoutMs ?? given.timeoutMs
       const { errorCode, apiKeys } = await client.request(apis.ApiVersions, 0, {}, { timeoutMs })
       expectNoError(`${addressText(options)} did not report its API versions`, errorCode)
       const served = new Map(apiKeys.map((each) => [each.apiKey, { min: each.minVersion, max: each.maxVersion }]))

@@ -15,6 +15,13 @@ export class FrameError extends RookeryError {
 /** An outbound request got no answer: the connection failed or closed, the time was up, or the answer made no sense. */
 export class KafkaClientError extends RookeryError {
   readonly code = 'KAFKA_CLIENT_FAILED'
+  /** The connection was closed because a request's time was up. */
+  readonly isTimeout: boolean
+
+  constructor(message: string, options?: { cause?: unknown; isTimeout?: boolean }) {
+    super(message, options)
+    this.isTimeout = options?.isTimeout === true
+  }
 }
 
 /** An outbound connection could not log in. */

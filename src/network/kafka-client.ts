@@ -45,6 +45,8 @@ export interface KafkaClientOptions {
   readonly timeoutMs: number
   /** Replaces `timeoutMs` for connecting. */
   readonly connectTimeoutMs?: number
+  /** Replaces `timeoutMs` for each request of the first login. */
+  readonly loginTimeoutMs?: number
   /** Replaces the platform's timers for the timeouts of requests. */
   readonly requestTimers?: Pick<Timers, 'set'> | undefined
   readonly security?: ClientSecurity | undefined
@@ -98,7 +100,7 @@ export class KafkaClient {
     const abandon = () => client.abandon('The connection was given up')
     if (signal?.aborted) abandon()
     else signal?.addEventListener('abort', abandon)
-    if (options.security?.login !== undefined) await client.#logIn(options.security.login)
+    if (options.security?.login !== undefined) await client.#logIn(options.loginTimeoutMs ?? options.timeoutMs)
     if (options.expects !== undefined) await client.#identify(options.expects, timeoutMs)
     return client
   }
@@ -113,7 +115,7 @@ export class KafkaClient {
     socket.start({
       onData: (chunk) => this.#onData(chunk),
       onClose: (error) =>
-        this.#fail(error === undefined ? 'The broker closed the connection' : messageOf(error), error),
+        this.#fail(error === undefined ? 'The broker closed the connection' : messageOf(error), { cause: error }),
     })
   }
 
@@ -212,10 +214,9 @@ export class KafkaClient {
   }
 
   /** A failure closes the connection. */
-  async #logIn(credentials: SaslCredentials): Promise<void> {
-    const { platform, host, port } = this.#options
-    // The broker answers in order, so a renewal may wait behind a long poll.
-    const timeoutMs = this.#options.timeoutMs + Math.max(0, ...this.#pending.map((pending) => pending.timeoutMs))
+  async #logIn(timeoutMs: number): Promise<void> {
+    const { platform, host, port, security } = this.#options
+    const credentials = security!.login!
     const request: KafkaClient['request'] = (api, version, body) => this.#request(api, version, body, timeoutMs)
     try {
       const lifetimeMs = await logIn({ address: `${host}:${port}`, random: platform.random, request }, credentials)
@@ -241,7 +242,9 @@ export class KafkaClient {
       this.#held = undefined
       for (const send of held) send()
     }
-    this.#logIn(this.#options.security!.login!).then(release, release)
+    // The broker answers in order, so a renewal may wait behind a long poll.
+    const timeoutMs = this.#options.timeoutMs + Math.max(0, ...this.#pending.map((pending) => pending.timeoutMs))
+    this.#logIn(timeoutMs).then(release, release)
     return held
   }
 
@@ -265,9 +268,8 @@ export class KafkaClient {
     reject: Pending['reject'],
   ): void {
     const { platform, requestTimers = platform.timers } = this.#options
-    const timer = Number.isFinite(timeoutMs)
-      ? requestTimers.set(timeoutMs, () => this.#fail(`No response to ${api.name} within ${timeoutMs} ms`))
-      : undefined
+    const giveUp = () => this.#fail(`No response to ${api.name} within ${timeoutMs} ms`, { isTimeout: true })
+    const timer = Number.isFinite(timeoutMs) ? requestTimers.set(timeoutMs, giveUp) : undefined
     this.#pending.push({
       api,
       version,
@@ -302,7 +304,7 @@ export class KafkaClient {
       this.#reader.push(chunk)
       for (let frame = this.#reader.next(); frame !== undefined; frame = this.#reader.next()) this.#onFrame(frame)
     } catch (error) {
-      this.#fail(`The broker's response cannot be read: ${messageOf(error)}`, error)
+      this.#fail(`The broker's response cannot be read: ${messageOf(error)}`, { cause: error })
     }
   }
 
@@ -325,10 +327,10 @@ export class KafkaClient {
     pending.resolve(response)
   }
 
-  #fail(message: string, cause?: unknown): void {
+  #fail(message: string, details?: { cause?: unknown; isTimeout?: boolean }): void {
     if (this.#fault !== undefined) return
     const { host, port } = this.#options
-    this.#fault = new KafkaClientError(`${host}:${port}: ${message}`, { cause })
+    this.#fault = new KafkaClientError(`${host}:${port}: ${message}`, details)
     this.#rejectAll(this.#fault)
     this.#socket.destroy()
   }

@@ -15,6 +15,8 @@ import type { TopicListing, TopicOptions } from './admin-types.ts'
 import { topicProblems } from './options.ts'
 
 const optionNames = ['partitions', 'replicationFactor', 'config'] satisfies (keyof TopicOptions)[]
+const lateText =
+  'The controller has the topic, but a broker does not list it yet. Call createTopic again to wait longer'
 
 export async function createTopic(cluster: Cluster, name: string, options: TopicOptions = {}): Promise<boolean> {
   requireValid([...topicProblems(name), ...optionProblems(options)])
@@ -33,7 +35,8 @@ export async function createTopic(cluster: Cluster, name: string, options: Topic
       isCreated ||= await create()
       // The broker that the next call asks may learn of the topic later than the controller, and much later if it is busy.
       const [topic] = (await cluster.refresh([name])).topics
-      expectNoError(`Topic ${name}`, topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
+      const errorCode = topic?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+      expectNoError(`Topic ${name}`, errorCode, errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION ? lateText : null)
       return isCreated
     } catch (error) {
       await retryState.wait(error, { topicExists: true })

@@ -335,11 +335,10 @@ export class Producer {
     // A coordinator refuses the id of another cluster.
     if (this.#transaction !== undefined || this.#ownIdentity === notIdempotent) return
     const known = [...this.#topics.values()].filter(({ metadata }) => metadata !== undefined)
-    const { errorCode, clusterId, topics } = await this.#cluster.refreshAt(
+    const { clusterId, topics } = await this.#cluster.refreshAt(
       connection,
       known.map(({ name }) => name),
     )
-    if (errorCode !== ErrorCode.NONE) throw new RequestRefusedError('Metadata', ErrorCode.LEADER_NOT_AVAILABLE)
     const isOtherCluster = (this.#clusterId ?? clusterId) !== clusterId
     this.#clusterId = clusterId
     for (const topic of known) {

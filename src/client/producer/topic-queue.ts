@@ -155,7 +155,7 @@ export async function knownOrCreated(
   } catch (unknown) {
     if (!(unknown instanceof UnknownTopicError)) throw unknown
     const endMs = cluster.awake.clock.monotonic() + cluster.timeoutMs
-    for (;;) {
+    for (let isCreating = false; ; ) {
       try {
         return { topic: await cluster.topic(name, { create: true }), isCreated: true }
       } catch (error) {
@@ -163,8 +163,9 @@ export async function knownOrCreated(
           error instanceof RequestRefusedError && error.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
         if (!isStillUnknown) throw error
       }
-      const mayWait = cluster.isPatient && cluster.awake.clock.monotonic() < endMs
-      if (!mayWait || !(await createsTopics(cluster))) throw unknown
+      if (!cluster.isPatient || cluster.awake.clock.monotonic() >= endMs) throw unknown
+      isCreating ||= await createsTopics(cluster)
+      if (!isCreating) throw unknown
     }
   }
 }

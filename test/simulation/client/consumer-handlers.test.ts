@@ -223,6 +223,20 @@ describe('stop', () => {
     expect([await values('invoices'), await committed()]).toEqual([[7], [1]])
   })
 
+  test('by a handler that awaits close() ends after 30 s, and the signal says why', async () => {
+    const { simulation, run, send, start, committed } = await consumerStage()
+    await send(1)
+    let reason: unknown
+    const { client, consumer } = await start('a', {}, async (_, { signal }) => {
+      signal.addEventListener('abort', () => (reason = signal.reason))
+      await client.close()
+    })
+    const startMs = simulation.nowMs
+    await run(consumer.done)
+    expect(simulation.nowMs - startMs).toBeCloseTo(30_000, -3)
+    expect([`${reason}`, await committed()]).toEqual([expect.stringContaining('must not await stop() or close()'), [0]])
+  })
+
   test('by a signal during the start rejects consume, and leaves nothing running', async () => {
     const { simulation, connect, run } = await consumerStage()
     const client = await connect('a')

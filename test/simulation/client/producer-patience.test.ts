@@ -1,10 +1,12 @@
 /** The time limits of rookery/client beside a blocking application, a quota, a proxy, a busy broker and a new cluster. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
+import { connectCluster } from '../../../src/client/index.ts'
 import { KafkaClient, KafkaClientError } from '../../../src/network/index.ts'
 import { apis, ErrorCode, encodeRequest } from '../../../src/protocol/index.ts'
 import { connectOn } from '../../../src/public-client/client.ts'
 import { openQueueOn } from '../../../src/queue/queue.ts'
 import { numbers, outcomeOf } from '../../support/send-outcomes.ts'
+import { HandRunCluster } from '../cluster/hand-run-cluster.ts'
 import { setQuota } from './hardships.ts'
 import { intercept, refusal, startScene, topic } from './producer-scene.ts'
 
@@ -140,6 +142,38 @@ describe('after a proxy has dropped all connections silently', () => {
   })
 })
 
+describe('a new connection that stays silent', () => {
+  const jaas = 'org.apache.kafka.common.security.plain.PlainLoginModule required user_billing="secret";'
+  const settings = [
+    'listeners=PLAINTEXT://n1:9092,CONTROLLER://n1:9093,USERS://n1:9094',
+    'listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT',
+    'sasl.enabled.mechanisms=PLAIN',
+    `listener.name.users.plain.sasl.jaas.config=${jaas}`,
+  ]
+  const sasl = { mechanism: 'PLAIN', username: 'billing', password: 'secret' } as const
+
+  test.each([
+    ['the TCP handshake', 'ETIMEDOUT', { bootstrapServers: 'n1:9092' }],
+    ['ApiVersions', 'No response to ApiVersions', { bootstrapServers: 'n1:9092' }],
+    ['the login', 'No response to SaslHandshake', { bootstrapServers: 'n1:9094', sasl }],
+  ])('in %s is given up after a third of timeoutMs, and the next one gets all of it', async (_, fault, options) => {
+    const { simulation } = await HandRunCluster.start({ brokerIds: [1], settings })
+    const { platform } = simulation.host('client')
+    const cluster = await simulation.run(connectCluster(platform, options, 'billing'))
+    await simulation.run(cluster.refresh([]))
+    if (fault === 'ETIMEDOUT') simulation.network.cut('client', 'n1')
+    const connect = platform.network.connect.bind(platform.network)
+    using _spy = vi
+      .spyOn(platform.network, 'connect')
+      .mockImplementation((to) => connect(to).finally(() => simulation.network.dropSilently('client')))
+    for (const limitMs of [10_000, 30_000]) {
+      const startMs = simulation.nowMs
+      await expect(simulation.run(cluster.connectAlone(1))).rejects.toThrow(fault)
+      expect(simulation.nowMs - startMs).toBeCloseTo(limitMs, -2)
+    }
+  })
+})
+
 describe('connect', () => {
   const connectTo = ({ simulation }: Scene, bootstrapServers: string, signal?: AbortSignal) =>
     outcomeOf(connectOn(simulation.host('late').platform, { bootstrapServers, signal }))
@@ -191,6 +225,25 @@ describe('a broker that is busy or hosted', () => {
     hideTopic(scene, 'new', 12_000)
     const calling = call === 'send' ? scene.kafka.send('new', { value: 1 }) : scene.kafka.createTopic('new')
     expect(await timed(scene, outcomeOf(calling))).toEqual(['ok', 12])
+  })
+
+  test('createTopic says that the topic exists, if it does not show within timeoutMs', async () => {
+    const scene = await startScene(1, { timeoutMs: 2000 })
+    hideTopic(scene, 'new', 3000)
+    await expect(scene.run(scene.kafka.createTopic('new'))).rejects.toMatchObject({
+      code: 'UNKNOWN_TOPIC_OR_PARTITION',
+      message: expect.stringContaining('The controller has the topic'),
+    })
+    expect(await scene.run(scene.kafka.createTopic('new'))).toBe(false)
+  })
+
+  test("a send that waits for a new topic reads the broker's settings once", async () => {
+    const scene = await startScene(1)
+    let count = 0
+    intercept(apis.DescribeConfigs, (_, pass) => pass().finally(() => count++))
+    hideTopic(scene, 'new', 17_000)
+    await scene.run(scene.kafka.send('new', { value: 1 }))
+    expect(count).toBe(1)
   })
 
   test.each(['UNKNOWN_TOPIC_OR_PARTITION', 'KAFKA_STORAGE_ERROR'] as const)(
