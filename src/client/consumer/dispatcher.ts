@@ -224,16 +224,18 @@ export class Dispatcher {
     const { maxWaitMs = 0 } = this.#handling
     const batch = partition.filling ?? { records: [], sizeBytes: 0, timer: undefined, isDue: maxWaitMs === 0 }
     const { records } = batch
-    const isFull = () => records.length >= maxRecords || batch.sizeBytes >= windowBytes
-    this.#fillingBytes -= batch.sizeBytes
-    while (!isFull()) {
+    let { sizeBytes } = batch
+    this.#fillingBytes -= sizeBytes
+    while (records.length < maxRecords && sizeBytes < windowBytes) {
       const next = feed.nextRecord()
       if (next === undefined) break
       records.push(next)
-      batch.sizeBytes += feed.recordBytes
+      sizeBytes += feed.recordBytes
     }
     if (records.length === 0) return false
-    if (batch.isDue || isFull() || feed.isExhausted || this.#fillingBytes + batch.sizeBytes > maxFillingBytes) {
+    batch.sizeBytes = sizeBytes
+    const isFull = records.length >= maxRecords || sizeBytes >= windowBytes
+    if (batch.isDue || isFull || feed.isExhausted || this.#fillingBytes + batch.sizeBytes > maxFillingBytes) {
       batch.timer?.cancel()
       partition.filling = undefined
       partition.window.add({ input: records, attemptCount: 0, outputs: undefined }, undefined, batch.sizeBytes, feed)
