@@ -303,14 +303,21 @@ export async function discard(topics: readonly string[], options: DiscardOptions
       rows.length === 0 ? `No set-aside logs on ${places}\n` : table(columns, rows),
     )
     const keptCount = rows.filter(({ isChosen }) => !isChosen).length
-    if (keptCount > 0) {
+    const damagedCount = rows.filter(({ state, isChosen }) => state === 'damaged' && !isChosen).length
+    if (damagedCount > 0) {
+      const subject = counted(damagedCount, 'log has', 'logs have')
+      note(
+        `${subject} damaged records that the cluster lacks. No refill reads them, and --accept-loss deletes them for good`,
+      )
+    }
+    if (keptCount > damagedCount) {
       const refilling = rows.some(({ state }) => state === 'expired')
         ? `The cluster has deleted the oldest records of expired logs. ${refillInto}`
         : rows.some(({ kind, isChosen }) => kind === 'cut-records' && !isChosen)
           ? refillInto
           : '`rookery strays refill`'
       const ways = `${refilling} brings them back, and --accept-loss deletes them for good`
-      note(`${counted(keptCount, 'log')} may be the last copy of records. ${ways}`)
+      note(`${counted(keptCount - damagedCount, 'log')} may be the last copy of records. ${ways}`)
     }
     if (!executed && keptCount < rows.length) note('Nothing was changed; --execute deletes the logs')
     for (const text of unseen) note(text)

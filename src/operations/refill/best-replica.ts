@@ -53,6 +53,8 @@ export class BestReplica {
   readonly tieringGeneration: number
   /** The first offset that a replica has on its disk. */
   readonly localStartOffset: Offset
+  /** Unreadable bytes follow the last batch, and nothing tells which offsets they had. */
+  readonly hasUnreadableEnd: boolean
   /** Sentences about the ends of replicas that are not used: records of another history, or unreadable bytes. */
   readonly unusedEnds: readonly string[]
   /** The best one first. */
@@ -92,9 +94,9 @@ export class BestReplica {
         return `${own} that the leader of epoch ${this.leaderEpoch} did not have. They are not refilled`
       })
     // Below `knownEndOffset` they are a loss, which `read` reports.
-    const isTorn = best.isTorn && best.endOffset >= Math.max(this.endOffset, this.knownEndOffset)
+    this.hasUnreadableEnd = best.isTorn && best.endOffset >= Math.max(this.endOffset, this.knownEndOffset)
     const torn = `${locationOf(best.log)} has unreadable bytes from offset ${this.endOffset} on, as a crash leaves them`
-    this.unusedEnds = isTorn ? [...divergences, torn] : divergences
+    this.unusedEnds = this.hasUnreadableEnd ? [...divergences, torn] : divergences
   }
 
   /** The directory that gives the history. */

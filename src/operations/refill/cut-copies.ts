@@ -12,12 +12,14 @@ import type { DescribedTopic } from '../mirror/source-topics.ts'
 import { TargetLog } from '../mirror/target-log.ts'
 import { mirrorSettingsOf } from '../mirror/target-topics.ts'
 import { BestReplica } from './best-replica.ts'
+import { comparedBytes, hasOffsets } from './damaged-records.ts'
 import type { FoundLog } from './found-logs.ts'
 
-/** 'present': the cluster has its records. 'expired': it has deleted the oldest of them. 'missing': it lacks some. */
-export type Presence = 'present' | 'expired' | 'missing'
-
-const comparedBytes = 1024 * 1024
+/**
+ * 'present': the cluster has its records. 'damaged': it has the readable ones, and lacks some that are damaged.
+ * 'expired': it has deleted the oldest of them. 'missing': it lacks some.
+ */
+export type Presence = 'present' | 'damaged' | 'expired' | 'missing'
 
 /** Earlier releases cut damaged logs without their topic id. Such a copy takes the id of the topic that has its name. */
 export function withLiveTopicId(log: FoundLog, described: readonly DescribedTopic[]): FoundLog {
@@ -67,7 +69,7 @@ export async function presenceOf(
   )
   const found: Presence[] = []
   for (const topic of holders) found.push(await target.retrying(() => presenceIn(target, topic, copy)))
-  return (['present', 'expired'] as const).find((presence) => found.includes(presence)) ?? 'missing'
+  return (['present', 'damaged', 'expired'] as const).find((presence) => found.includes(presence)) ?? 'missing'
 }
 
 async function presenceIn(target: Cluster, topic: DescribedTopic, copy: BestReplica): Promise<Presence> {
@@ -86,24 +88,30 @@ async function presenceIn(target: Cluster, topic: DescribedTopic, copy: BestRepl
   // Two replicas that have a batch from the same leader also agree on the records before it. Equal records alone do not
   // show that: a producer may have sent its last batch to the next leader too, where it got the same offset.
   if (topic.topicId === copy.log.topicId && live.leaderEpoch === ours.leaderEpoch) return 'present'
-  return (await hasEveryBatch(target, topic.name, copy)) ? 'present' : 'missing'
+  return await compareBatches(target, topic, copy)
 }
 
-/** Compares the copy's readable records. Transaction markers hold none. */
-async function hasEveryBatch(target: Cluster, topic: string, copy: BestReplica): Promise<boolean> {
+/** Compares all records of the copy. Transaction markers hold none. */
+async function compareBatches(target: Cluster, topic: DescribedTopic, copy: BestReplica): Promise<Presence> {
+  const place = { topic: topic.name, partition: copy.log.partition }
+  let presence: Presence = 'present'
   let fetched = noBytes
   for await (const batch of copy.read(copy.startOffset)) {
-    if (!('bytes' in batch)) continue
+    if (!('bytes' in batch)) {
+      // In the original topic, other records may have taken these offsets.
+      if (topic.topicId === copy.log.topicId || !(await hasOffsets(target, place, batch))) presence = 'damaged'
+      continue
+    }
     const ours = new BatchView(batch.bytes)
     if (ours.isControl || ours.recordCount === 0) continue
     while (fetched.length > 0 && new BatchView(fetched).lastOffset < ours.baseOffset) {
       fetched = fetched.subarray(new BatchView(fetched).sizeBytes)
     }
     if (fetched.length === 0) {
-      const position = { topic, partition: copy.log.partition, fetchOffset: ours.baseOffset }
+      const position = { ...place, fetchOffset: ours.baseOffset }
       fetched = wholeBatchesOf(await recordsAt(target, position, comparedBytes), ours.baseOffset).bytes
     }
-    if (fetched.length === 0 || !isSameBatch(ours, new BatchView(fetched), false)) return false
+    if (fetched.length === 0 || !isSameBatch(ours, new BatchView(fetched), false)) return 'missing'
   }
-  return true
+  return presence
 }

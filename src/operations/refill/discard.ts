@@ -1,11 +1,12 @@
 import { UsageError } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { isInternalTopic } from '../../config/index.ts'
+import { isInternalTopic, refillSourceOf } from '../../config/index.ts'
 import { describeTopics, selectorOf } from '../mirror/source-topics.ts'
 import { groupIdsOf } from './coordinator-state.ts'
 import { type Presence, presenceOf, withLiveTopicId } from './cut-copies.ts'
+import { lacksDamagedRecords } from './damaged-records.ts'
 import type { FoundLog } from './found-logs.ts'
-import { planRefill } from './plan.ts'
+import { planRefill, type TopicPlan } from './plan.ts'
 
 interface Discard {
   readonly log: FoundLog
@@ -35,15 +36,19 @@ export async function planDiscard({ target, logs, topics, topicId, acceptsLoss }
   if (unknown !== undefined) throw new UsageError(`There is no set-aside log of a topic ${unknown}`)
   if (topicId !== undefined && selected.length === 0) throw new UsageError(`--topic-id ${topicId}: no log has this id`)
   const plan = target && (await planRefill({ target, logs: strays, topics: [] }))
-  const keyOf = ({ brokerId, path }: FoundLog) => `${brokerId} ${path}`
-  const refilled = new Map(
-    plan?.topics
-      .filter(({ state }) => state === 'present')
-      .flatMap(({ logs, hasExpired }) => logs.map((log) => [keyOf(log), hasExpired ? 'expired' : 'present'] as const)),
-  )
+  const needsAll = selected.some(({ topic }) => isInternalTopic(topic))
+  const refilled = new Map<string, Presence>()
+  for (const topic of plan?.topics ?? []) {
+    if (target === undefined || topic.state !== 'present' || !(needsAll || isSelected(topic.formerName))) continue
+    for (const [partition, logs] of Map.groupBy(topic.logs, (log) => log.partition)) {
+      const presence = await presenceOfPartition(target, topic, partition)
+      for (const log of logs) refilled.set(keyOf(log), presence)
+    }
+  }
   // A later refill needs the groups and transactions of the internal topics.
   const hasGroups = plan !== undefined && groupIdsOf(plan.groups).length === 0
-  const isAllPresent = hasGroups && strays.every((log) => isInternalTopic(log.topic) || refilled.has(keyOf(log)))
+  const isRefilled = (log: FoundLog) => refilled.has(keyOf(log)) && refilled.get(keyOf(log)) !== 'damaged'
+  const isAllPresent = hasGroups && strays.every((log) => isInternalTopic(log.topic) || isRefilled(log))
   const internalState = isAllPresent ? 'present' : 'missing'
   const discards: Discard[] = []
   for (const log of selected) {
@@ -52,4 +57,15 @@ export async function planDiscard({ target, logs, topics, topicId, acceptsLoss }
     discards.push({ log, state, isChosen: state === 'present' || acceptsLoss })
   }
   return discards
+}
+
+/** For a topic that reaches as far as its set-aside logs. Only a refill can have left out records before that end. */
+async function presenceOfPartition(target: Cluster, topic: TopicPlan, partition: number): Promise<Presence> {
+  if (topic.hasExpired) return 'expired'
+  if (refillSourceOf(topic.existing!.own) === undefined) return 'present'
+  return (await lacksDamagedRecords(target, topic.name, topic.replicas.get(partition)!)) ? 'damaged' : 'present'
+}
+
+function keyOf({ brokerId, path }: FoundLog): string {
+  return `${brokerId} ${path}`
 }

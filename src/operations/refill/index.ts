@@ -7,7 +7,7 @@
  *   plan.ts            compares each topic with the cluster's; changes nothing
  *   refill.ts          writes, as a restore does; coordinator-state.ts reads groups and transactions from the internal topics
  *   cut-copies.ts      the rules for copies in `cut-records/`, which are only the end of a log
- *   discard.ts         chooses the logs that may be deleted
+ *   discard.ts         chooses the logs that may be deleted; damaged-records.ts finds what a refill has skipped
  *
  * Invariants:
  * - A partition gets the history of its newest leader epoch. A longer copy of an older epoch adds nothing to it.

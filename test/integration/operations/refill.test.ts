@@ -314,6 +314,49 @@ test('a discard keeps a log whose first records the cluster has deleted since th
   expect(await contents(target, 'orders-old')).toBe('0a,1b,')
 })
 
+test.each([
+  ['a whole log', `orders-0.${'a'.repeat(32)}-stray`],
+  ['cut records', 'cut-records/20260101T000000000Z-repaired/orders-0'],
+])('a discard keeps %s whose damaged records a refill has skipped', async (_kind, name) => {
+  const whole = await formerDirectory({ topics: ['orders'] }, (broker) => write(broker, 'abc'))
+  const storage = await newFolder()
+  const target = await started({ storage })
+  await cp(join(whole, 'orders-0'), join(storage, name), { recursive: true })
+  const segment = join(storage, name, `${'0'.repeat(20)}.log`)
+  const bytes = await readFile(segment)
+  bytes[(2 * bytes.length) / 3 - 2]! ^= 1
+  await writeFile(segment, bytes)
+  await succeeds(target, 'strays refill orders --into rest --skip-damaged --execute')
+  expect(await contents(target, 'rest')).toBe('0a,2c,')
+  expect(await rookery(target, 'strays discard --execute')).toMatchObject({
+    code: 1,
+    stdout: expect.stringMatching(/damaged +kept/),
+    stderr: expect.stringContaining('--accept-loss'),
+  })
+
+  // The damage no longer matters once another copy has given the cluster those records.
+  await succeeds(target, 'topics delete rest --yes')
+  await succeeds(target, `strays refill --dir ${whole} --execute`)
+  expect(await succeeds(target, 'strays discard --execute')).toMatch(/present +deleted/)
+})
+
+test('a discard keeps a refilled log whose end cannot be read', async () => {
+  const storage = await newFolder()
+  const target = await started({ storage })
+  const batches = [...'abc'].map((value) => buildBatch({ records: [{ timestamp: 1, value: Buffer.from(value) }] }))
+  const name = `orders-0.${'a'.repeat(32)}-stray`
+  await writePartition(storage, name, batches)
+  const segment = join(storage, name, `${'0'.repeat(20)}.log`)
+  const bytes = await readFile(segment)
+  // A wrong length hides the intact batch behind it.
+  bytes[bytes.length / 3 + 9]! ^= 1
+  await writeFile(segment, bytes)
+  await succeeds(target, 'strays refill --skip-damaged --execute')
+  expect(await contents(target)).toBe('0a,')
+  expect((await rookery(target, 'strays discard --execute')).stdout).toMatch(/damaged +kept/)
+  expect(await succeeds(target, 'strays discard --accept-loss --execute')).toMatch(/damaged +deleted/)
+})
+
 test('all that an earlier release left in cut-records is listed, and only what the partition lacks raises the alert', async () => {
   const storage = await formerDirectory({ topics: ['orders'] }, (broker) => write(broker, 'abc'))
   const own = await readFile(join(storage, 'orders-0', `${'0'.repeat(20)}.log`))
