@@ -1,3 +1,11 @@
+/**
+ * The metadata that a rescued quorum or a refilled topic starts with.
+ *
+ * A rescue elects nobody: it writes the ISR, and `election-table.ts` elects from that ISR once the brokers register. It cannot
+ * ask the table whom to put there, because it runs on a stopped node, where no broker reports its log. So it goes by
+ * `Standing` alone. If no trusted replica survives, the operator has given up the lost brokers' records, and one survivor may
+ * become the ISR without a comparison of logs. The rescue's plan lists those partitions as behind.
+ */
 import { crc32 } from 'node:zlib'
 import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerId, Uuid } from '../base/index.ts'
 import {
