@@ -24,7 +24,8 @@
  *   longest   The longest sound log on a running broker.
  *               complete   no other replica can have acknowledged records that it lacks
  *               doubtful   another may have. An unreadable log always may, because its length is unknown. A damaged log may
- *                          if it is longer, counting the records behind its damage, or if the damage hides its end
+ *                          if it is longer, counting the records behind its damage, or if the damage hides its end.
+ *                          `report-codec.ts` says how long the damaged log of an older broker counts
  *               none       there is no such log
  *
  * `longest-log.ts` compares the logs. For a partition that waits, `rookery doctor` and the console show the row's reason,

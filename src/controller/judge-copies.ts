@@ -2,7 +2,7 @@
 import { assert, type BrokerId, type LeaderEpoch } from '../base/index.ts'
 import { isTrusted, type Membership, type PartitionImage, type ReportedLog, standingOf } from '../metadata/index.ts'
 import { type ElectionFacts, type Outcome, outcomeOf } from './election-table.ts'
-import { type Candidate, longestLog, mayHoldMore } from './longest-log.ts'
+import { type Candidate, longestLog, mayHoldMore, soundPartOf } from './longest-log.ts'
 
 /** A partition's replicas, as the change that is being decided leaves them. */
 export interface Copies {
@@ -79,23 +79,20 @@ function compareLogs(copies: Copies): Comparison {
   if (due.length > 0) return { ...uncompared, reports: 'due', brokerIds: due }
 
   const logs = new Map(replicas.flatMap((id) => seenLog(partition, id, logOf(id))))
-  const sound = [...logs].flatMap(([brokerId, log]): Candidate[] =>
-    log.state === 'sound' ? [{ brokerId, log, mayLead: mayLead(brokerId) }] : [],
-  )
-  const ofAll = longestLog(partition, sound)
-  const best = ofAll?.mayLead
-    ? ofAll
-    : longestLog(
-        partition,
-        sound.filter((each) => each.mayLead),
-      )
+  const candidates = [...logs].flatMap(([brokerId, log]): Candidate[] => {
+    if (log.state === 'damaged') return [{ brokerId, log: soundPartOf(partition, log), mayLead: false }]
+    return 'epochs' in log ? [{ brokerId, log, mayLead: log.state === 'sound' && mayLead(brokerId) }] : []
+  })
+  const ofAll = longestLog(partition, candidates)
+  const electable = candidates.filter((each) => each.mayLead)
+  const best = ofAll?.mayLead && !copies.unclean ? ofAll : longestLog(partition, electable)
   const faulty = [...logs].filter(
-    ([id, log]) => log.state !== 'sound' && (!best || mayHoldMore(partition, id, log, best)),
+    ([id, log]) => log.state !== 'sound' && (!best || id === ofAll?.brokerId || mayHoldMore(partition, id, log, best)),
   )
   const longest = best === undefined ? 'none' : faulty.length > 0 ? 'doubtful' : 'complete'
   // A broker may have stopped since it reported the longest log.
   const away = replicas.filter((id) =>
-    logs.has(id) ? id === ofAll?.brokerId && !mayLead(id) : copies.isRegistered(id),
+    logs.has(id) ? id === ofAll?.brokerId && logs.get(id)?.state === 'sound' && !mayLead(id) : copies.isRegistered(id),
   )
   if (away.length > 0) return { reports: 'partial', longest, longestId: best?.brokerId, brokerIds: away }
   return { reports: 'all', longest, longestId: best?.brokerId, brokerIds: faulty.map(([id]) => id) }
@@ -109,5 +106,6 @@ function seenLog(partition: PartitionImage, id: BrokerId, log: ReportedLog | und
   const wrong = log.epochs.find(({ epoch }) => epoch > partition.leaderEpoch)
   if (wrong === undefined) return [[id, log]]
   const epochs = { soundEpoch: -1 as LeaderEpoch, lastEpoch: -1 as LeaderEpoch }
-  return [[id, { state: 'damaged', soundEndOffset: wrong.startOffset, endOffset: log.endOffset, ...epochs }]]
+  const { endOffset, highWatermark } = log
+  return [[id, { state: 'damaged', soundEndOffset: wrong.startOffset, endOffset, highWatermark, ...epochs }]]
 }

@@ -1,11 +1,11 @@
-import type { BrokerId, LeaderEpoch } from '../base/index.ts'
-import type { PartitionImage, ReadableLog, ReportedLog } from '../metadata/index.ts'
+import type { BrokerId, LeaderEpoch, Offset } from '../base/index.ts'
+import type { DamagedLog, PartitionImage, ReadableLog, ReportedLog } from '../metadata/index.ts'
 
-/** A sound log in an election by length. */
+/** A sound log, or the sound part of a damaged one, in an election by length. */
 export interface Candidate {
   readonly brokerId: BrokerId
   readonly log: ReadableLog
-  /** Its broker is running. */
+  /** Its log is sound, and its broker is running. */
   readonly mayLead: boolean
 }
 
@@ -28,21 +28,37 @@ export function longestLog(partition: PartitionImage, candidates: readonly Candi
   }, first)
 }
 
-/** True if a log that cannot lead would beat `longest` if it were sound, or if its length is unknown. */
+/** The batches before the damage. They cannot lead, but they can show that another log's tail was never committed. */
+export function soundPartOf(partition: PartitionImage, log: DamagedLog): ReadableLog {
+  return { ...logEndingAt(partition, log.soundEndOffset, log.soundEpoch), highWatermark: log.highWatermark }
+}
+
+/** True if the records behind a log's damage would make it beat `longest`, or if its length is unknown. */
 export function mayHoldMore(
   partition: PartitionImage,
   brokerId: BrokerId,
   log: ReportedLog,
   longest: Candidate,
 ): boolean {
-  if (!('endOffset' in log) || log.endOffset === undefined) return true
-  const { endOffset } = log
-  const epoch = log.state === 'damaged' ? log.lastEpoch : lastEpochOf(log)
+  if (log.state === 'unreadable') return true
+  if (log.state !== 'damaged') return false
+  if (log.endOffset === undefined) return true
+  // Committed records count whatever their epoch is.
+  if (Math.min(log.highWatermark, log.endOffset) > longest.log.endOffset) return true
+  if (log.endOffset <= log.soundEndOffset) return false
+  const whole = { brokerId, log: logEndingAt(partition, log.endOffset, log.lastEpoch), mayLead: false }
+  return longestLog(partition, [longest, whole]) !== longest
+}
+
+function logEndingAt(partition: PartitionImage, endOffset: Offset, epoch: LeaderEpoch): ReadableLog {
   // No checksum covers a batch's epoch. Without a likely one, the offsets decide.
-  const isLikely = epoch !== undefined && epoch >= 0 && epoch <= partition.leaderEpoch
-  const epochs = isLikely ? [{ epoch, startOffset: endOffset - 1 }] : []
-  const asIfSound = { state: 'sound', endOffset, highWatermark: 0, epochs } as const
-  return longestLog(partition, [longest, { brokerId, log: asIfSound, mayLead: false }]) !== longest
+  const isLikely = epoch >= 0 && epoch <= partition.leaderEpoch
+  return {
+    state: 'sound',
+    endOffset,
+    highWatermark: 0,
+    epochs: isLikely ? [{ epoch, startOffset: endOffset - 1 }] : [],
+  }
 }
 
 function compareLength(a: ReadableLog, b: ReadableLog): number {

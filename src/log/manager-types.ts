@@ -53,6 +53,8 @@ export interface LogDamage extends TopicPartition {
   /** Leader epoch and end offset of the last sound batch; -1 and 0 if there is none. */
   readonly leaderEpoch: LeaderEpoch
   readonly endOffset: Offset
+  /** As it was last known; 0 if its checkpoint is lost. It may be above `endOffset`. */
+  readonly highWatermark: Offset
   /** False if not even the place of the damage is known, so that a repair would keep nothing. */
   readonly isReadable: boolean
   /** The end of its last batch behind the damage. Undefined if damage hides the end. */

@@ -84,7 +84,7 @@ export {
   tieredStorageVersion,
   transactionVersion,
 } from './records.ts'
-export type { ReadableLog, ReplicaReport, ReportedLog } from './reported-log.ts'
+export type { DamagedLog, ReadableLog, ReplicaReport, ReportedLog } from './reported-log.ts'
 export { retentionResource } from './retention-notes.ts'
 export { findCredential, findQuota } from './security.ts'
 export { imageOfSnapshot, snapshotDelta, snapshotRecords } from './snapshot.ts'

@@ -4,8 +4,8 @@ import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 export type ReportedLog =
   | ReadableLog
   | DamagedLog
-  /** No part of the log can be read. Its length is unknown, whatever its checkpoints say. */
-  | { readonly state: 'unreadable' }
+  /** No part of the log can be read. Its length is unknown, whatever its checkpoint `highWatermark` says. */
+  | { readonly state: 'unreadable'; readonly highWatermark: Offset }
   /** The log cannot be opened or written now, for example because its disk has failed. It has lost nothing. */
   | { readonly state: 'offline' }
   /** The log has a leader epoch that the metadata has not reached, so the metadata was restored from a copy. */
@@ -26,12 +26,14 @@ export interface ReadableLog {
 }
 
 /** A log that can be read up to some damage. The records behind the damage may well be intact. */
-interface DamagedLog {
+export interface DamagedLog {
   readonly state: 'damaged'
   /** End of the last batch before the damage; exclusive. */
   readonly soundEndOffset: Offset
   /** Leader epoch of that batch; -1 if it is unknown. */
   readonly soundEpoch: LeaderEpoch
+  /** From its checkpoint, which may be late or lost. The records below it were committed. */
+  readonly highWatermark: Offset
   /** End of the last batch behind the damage. Undefined if the log's length is unknown. */
   readonly endOffset: Offset | undefined
   /** Leader epoch of that batch; -1 if it is unknown. */

@@ -19,12 +19,13 @@ export function logReport(log: PartitionLog, state: ReadableLog['state']): Reada
   return { state, endOffset: log.logEndOffset, highWatermark: log.highWatermark, epochs }
 }
 
-export function damageReport({ isReadable, leaderEpoch, endOffset, formerEnd }: LogDamage): ReportedLog {
-  if (!isReadable) return { state: 'unreadable' }
+export function damageReport({ isReadable, leaderEpoch, endOffset, highWatermark, formerEnd }: LogDamage): ReportedLog {
+  if (!isReadable) return { state: 'unreadable', highWatermark }
   return {
     state: 'damaged',
     soundEndOffset: endOffset,
     soundEpoch: leaderEpoch,
+    highWatermark,
     endOffset: formerEnd?.endOffset,
     lastEpoch: formerEnd?.leaderEpoch ?? (-1 as LeaderEpoch),
   }

@@ -164,11 +164,21 @@ export class ReplicaIntegrity {
   damageOf(name: string): LogDamage | undefined {
     const fault = this.#faultyIn(name, 'damaged')?.replicas.fault(name)
     if (fault === undefined) return undefined
-    const { error, topicId, formerEnd } = fault
+    const { error, topicId, offsets, formerEnd } = fault
     const end = soundEndOf(error)
     const { leaderEpoch = -1 as LeaderEpoch, endOffset = 0 } = end ?? {}
     const isReadable = end !== undefined
-    return { ...parsePartitionName(name)!, topicId, error, leaderEpoch, endOffset, isReadable, formerEnd }
+    const highWatermark = Math.max(0, offsets.highWatermark)
+    return {
+      ...parsePartitionName(name)!,
+      topicId,
+      error,
+      leaderEpoch,
+      endOffset,
+      highWatermark,
+      isReadable,
+      formerEnd,
+    }
   }
 
   /** The scrubber has checked an open replica in a pass that began at `scrubbedMs`. `saveMarks` stores that. */

@@ -108,8 +108,8 @@ describe('whatever happens to a cluster', () => {
   test('no automatic election gives up acknowledged records that a sound, damaged or unreadable log still has', () => {
     let electionsByLength = 0
     fc.assert(
-      fc.property(fc.integer({ min: 1, max: 2 }), fc.subarray([1, 2, 3]), events, (minInSync, oldIds, list) => {
-        const cluster = new ReportingCluster(minInSync, oldIds)
+      fc.property(fc.integer({ min: 1, max: 2 }), events, (minInSync, list) => {
+        const cluster = new ReportingCluster(minInSync)
         for (const event of list) cluster.happen(event)
         expect(cluster.losses).toEqual([])
         electionsByLength += cluster.electionsByLength

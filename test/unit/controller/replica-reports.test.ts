@@ -41,13 +41,14 @@ function damaged(soundEndOffset: number, endOffset?: number, lastEpoch = 0): Rep
     state: 'damaged',
     soundEndOffset,
     soundEpoch: 0 as LeaderEpoch,
+    highWatermark: 0,
     endOffset,
     lastEpoch: lastEpoch as LeaderEpoch,
   }
 }
 
 const committed = (endOffset: number) => log(endOffset, { 0: 0 }, { highWatermark: endOffset })
-const unreadable = { state: 'unreadable' } as const
+const unreadable = { state: 'unreadable', highWatermark: 0 } as const
 const inDoubt = { replicasInDoubt: [{ topic: 'orders', partition: 0 }] }
 
 /** One partition on brokers 1, 2 and 3, led by 1. */

@@ -8,10 +8,20 @@ const place = { topicId: uuid(1), partition: 0, leaderEpoch: 7 as LeaderEpoch }
 const epoch = 3 as LeaderEpoch
 const end = { endOffset: 9, highWatermark: 4, epochs: [{ epoch, startOffset: 2 }] }
 const nothing = { endOffset: 0, highWatermark: 0, epochs: [] }
-const highest = Number.MAX_SAFE_INTEGER
-const damaged = { state: 'damaged', soundEndOffset: 5, soundEpoch: epoch, lastEpoch: -1 as LeaderEpoch } as const
+const damaged = {
+  state: 'damaged',
+  soundEndOffset: 5,
+  soundEpoch: epoch,
+  highWatermark: 7,
+  lastEpoch: -1 as LeaderEpoch,
+} as const
 const oldDamaged = { state: 'damaged', endOffset: 5, epochs: [{ epoch, startOffset: 4 }] } as const
-const fromStart = { state: 'damaged', soundEndOffset: 0, soundEpoch: -1 as LeaderEpoch, lastEpoch: epoch } as const
+const fromStart = {
+  state: 'damaged',
+  soundEndOffset: 0,
+  soundEpoch: -1 as LeaderEpoch,
+  lastEpoch: -1 as LeaderEpoch,
+} as const
 
 describe.each<[ReportedLog, object]>([
   [
@@ -28,17 +38,20 @@ describe.each<[ReportedLog, object]>([
   ],
   [
     { ...damaged, endOffset: 9 },
-    { ...oldDamaged, highWatermark: 9 },
+    { ...oldDamaged, highWatermark: 7 },
   ],
   [
     { ...damaged, endOffset: undefined },
-    { ...oldDamaged, highWatermark: highest },
+    { ...oldDamaged, highWatermark: 7 },
   ],
   [
-    { ...fromStart, endOffset: 9 },
-    { ...nothing, state: 'damaged', highWatermark: 9 },
+    { ...fromStart, highWatermark: 0, endOffset: 9, lastEpoch: epoch },
+    { ...nothing, state: 'damaged' },
   ],
-  [{ state: 'unreadable' }, { ...nothing, state: 'damaged', highWatermark: highest }],
+  [
+    { state: 'unreadable', highWatermark: 4 },
+    { ...nothing, state: 'damaged', highWatermark: 4 },
+  ],
   [{ state: 'offline' }, { ...nothing, state: 'offline' }],
   [
     { state: 'newer-than-metadata', newestEpoch: epoch },
@@ -53,7 +66,7 @@ describe.each<[ReportedLog, object]>([
   })
 
   test('reaches a controller of release 0.6 in its codes', () => {
-    const { meaning: _meaning, lastEpoch: _lastEpoch, ...seen } = encoded
+    const { meaning: _meaning, lastEndOffset: _lastEndOffset, lastEpoch: _lastEpoch, ...seen } = encoded
     expect(seen).toEqual({ ...place, ...codes })
   })
 })
@@ -68,11 +81,21 @@ test.each<[object, ReportedLog]>([
     { state: 'ahead', ...end },
   ],
   [
-    { ...oldDamaged, highWatermark: 9 },
-    { ...damaged, endOffset: undefined },
+    { ...oldDamaged, highWatermark: 7 },
+    { ...damaged, endOffset: 7 },
   ],
-  [{ ...nothing, state: 'damaged', highWatermark: 1 }, { state: 'unreadable' }],
-  [{ ...nothing, state: 'damaged', highWatermark: 800 }, { state: 'unreadable' }],
+  [
+    { ...oldDamaged, highWatermark: 2 },
+    { ...damaged, highWatermark: 2, endOffset: 5 },
+  ],
+  [
+    { ...nothing, state: 'damaged', highWatermark: 1 },
+    { ...fromStart, highWatermark: 1, endOffset: 1 },
+  ],
+  [
+    { ...nothing, state: 'damaged', highWatermark: 800 },
+    { ...fromStart, highWatermark: 800, endOffset: 800 },
+  ],
   [{ ...nothing, state: 'offline' }, { state: 'offline' }],
   [
     { ...nothing, state: 'offline', epochs: [{ epoch, startOffset: 0 }] },

@@ -48,22 +48,11 @@ class Replica {
       )
       return { state: 'sound', endOffset: records.length, highWatermark, epochs }
     }
-    if (damage.at === 'everywhere') return { state: 'unreadable' }
+    if (damage.at === 'everywhere') return { state: 'unreadable', highWatermark }
     const soundEpoch = records[damage.at - 1]?.epoch ?? (-1 as LeaderEpoch)
     const lastEpoch = (damage.knowsLength ? records.at(-1)?.epoch : undefined) ?? (-1 as LeaderEpoch)
     const endOffset = damage.knowsLength ? records.length : undefined
-    return { state: 'damaged', soundEndOffset: damage.at, soundEpoch, endOffset, lastEpoch }
-  }
-
-  /** The report that release 0.6 sends. */
-  get oldReport() {
-    const { log, highWatermark } = this
-    if (log.state === 'unreadable') {
-      return { state: 'damaged', endOffset: 0, highWatermark: Math.max(1, highWatermark), epochs: [] }
-    }
-    if (log.state !== 'damaged') return log
-    const epochs = log.soundEpoch < 0 ? [] : [{ epoch: log.soundEpoch, startOffset: log.soundEndOffset - 1 }]
-    return { state: 'damaged', endOffset: log.soundEndOffset, highWatermark, epochs }
+    return { state: 'damaged', soundEndOffset: damage.at, soundEpoch, highWatermark, endOffset, lastEpoch }
   }
 }
 
@@ -76,14 +65,11 @@ export class ReportingCluster {
   readonly losses: string[] = []
   electionsByLength = 0
   readonly #known = new ReplicaReports()
-  readonly #oldIds: readonly number[]
 
-  /** The brokers `oldIds` are of release 0.6. */
-  constructor(minInSyncReplicas: number, oldIds: readonly number[]) {
+  constructor(minInSyncReplicas: number) {
     const brokers = [1, 2, 3].map((each) => ({ ...registration(each), logDirs: [uuid(100 + each)] }))
     const topic = topicRecords('orders', uuid(1), [[1, 2, 3]])
     this.image = imageOf(...clusterRecords(minInSyncReplicas), ...brokers, ...topic)
-    this.#oldIds = oldIds
     this.minInSyncReplicas = minInSyncReplicas
   }
 
@@ -156,9 +142,7 @@ export class ReportingCluster {
     const own = this.replicas.get(reporter)!
     if (!own.isUp || leader !== noLeader) return
     const place = { topicId: uuid(1), partition: 0, leaderEpoch }
-    const report = this.#oldIds.includes(reporter)
-      ? { ...place, ...own.oldReport }
-      : encodeReport({ ...place, ...own.log })
+    const report = encodeReport({ ...place, ...own.log })
     const request = { ...this.#runOf(reporter), reports: [report] }
     const decide = metadataRequests.reportReplicas.decide(
       request as never,
