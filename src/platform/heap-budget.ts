@@ -45,8 +45,6 @@ const takeoverShare = 0.5
 const openShare = 0.7
 const reserveShare = 0.08
 const fitShare = 0.82
-/** This much garbage fits beside a full budget. */
-const garbageShare = 0.03
 const dayMs = 86_400_000
 
 /** The size of one owner's state, such as a partition's. */
@@ -69,7 +67,6 @@ export interface TopClient {
 export interface HeapBudgetOptions {
   readonly memory: MemoryLimits
   readonly clock: Pick<Clock, 'monotonic'>
-  readonly collectGarbage?: () => void
   /** The node has peers, whose coordinators it may have to take over. */
   readonly isInCluster?: boolean
   /** `table` comes from `createHeapTable`, and is the same for all threads. */
@@ -96,8 +93,6 @@ export class HeapBudget {
   readonly #asked: FadingSums
   /** By client, by host and by kind: bytes granted from the reserve since it was last unused. */
   readonly #granted: FadingSums
-  /** This thread's state when a load last failed, or 0 if garbage was collected since. */
-  #bytesAtFailure: number = 0
 
   constructor(options: HeapBudgetOptions) {
     this.#options = options
@@ -200,11 +195,7 @@ export class HeapBudget {
     // it. And the heaps of several threads may exceed `processBytes`.
     const heapBytes =
       this.#usedBy(this.#index, 0) - this.#table[this.#index * rowLength + heapKinds.indexOf('producers')]!
-    if (heapBytes <= fitShare * threadBytes && this.#usedByAll(0) <= fitShare * totalBytes) {
-      this.#collectFailedLoads(heapBytes)
-      return
-    }
-    this.#bytesAtFailure = heapBytes
+    if (heapBytes <= fitShare * threadBytes && this.#usedByAll(0) <= fitShare * totalBytes) return
     const neededBytes = (this.#usedByAll(0) + remainingBytes) / openShare
     const heapMb = Math.ceil(neededBytes / 2 ** 28 + 0.1) * 256
     throw new HeapTooSmallError(
@@ -212,16 +203,6 @@ export class HeapBudget {
         `Give the node at least ${2 * heapMb} MB of memory, and a heap of ${heapMb} MB ` +
         `(NODE_OPTIONS=--max-old-space-size=${heapMb})`,
     )
-  }
-
-  /**
-   * The state of a failed load leaves the accounts at once, and the heap only with a later collection. If other loads
-   * took its room meanwhile, V8 would count both, and end the process.
-   */
-  #collectFailedLoads(heapBytes: number): void {
-    if (this.#bytesAtFailure - heapBytes <= garbageShare * this.#options.memory.threadBytes) return
-    this.#bytesAtFailure = 0
-    this.#options.collectGarbage?.()
   }
 
   get #threadCount(): number {

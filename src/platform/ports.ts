@@ -11,8 +11,6 @@ export interface Platform {
   readonly network: Network
   readonly offload: Offload
   readonly memory: MemoryLimits
-  /** Frees this thread's garbage now, and blocks meanwhile. A simulated machine has none. */
-  readonly collectGarbage?: () => void
 }
 
 /** The memory that is left for state, beside the code. `HeapBudget` divides it. */

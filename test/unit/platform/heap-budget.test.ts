@@ -75,21 +75,6 @@ describe('HeapBudget', () => {
     expect(() => budget.checkFit(400 * mb)).toThrow(/schemas, with 91 MB.*1536 MB of memory.*size=768/)
   })
 
-  test('the state of a failed load is collected once, before another load takes its room', () => {
-    let collections = 0
-    const budget = new HeapBudget({ memory, clock: { monotonic: () => 0 }, collectGarbage: () => collections++ })
-    const [loaded, failed] = [budget.open('groups'), budget.open('groups')]
-    loaded.set(60 * mb)
-    budget.checkFit()
-    failed.set(23 * mb)
-    expect(() => budget.checkFit()).toThrow('does not fit')
-    expect(collections).toBe(0)
-    failed.close()
-    budget.checkFit()
-    budget.checkFit()
-    expect(collections).toBe(1)
-  })
-
   test('state outside the heap is bounded by the memory of the container, and leaves the heap to others', () => {
     const { budget, flood } = setUp()
     budget.openOutside('schedules').set(150 * mb)
