@@ -91,7 +91,7 @@ test('three nodes lose all their metadata, and every record comes back at its of
   await runRunbook('check', cluster.bootstrapServers)
   expect((await rookeryInProcess('doctor', '-b', cluster.bootstrapServers)).stdout).toContain('rookery strays')
 
-  expect(await runRunbook('strays-list', cluster.bootstrapServers)).toMatch(/^orders-2 +3 .* formed-anew$/m)
+  expect(await runRunbook('strays-list', cluster.bootstrapServers)).toMatch(/^orders-2 +3 .* formed-anew +log +0$/m)
   await runRunbook('strays-refill', cluster.bootstrapServers)
   await runRunbook('strays-confirm', cluster.bootstrapServers)
   expect(await recordsOf('orders')).toEqual(records)
