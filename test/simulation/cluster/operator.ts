@@ -7,12 +7,15 @@ import { controllerPort, nodeIdOf } from './world.ts'
 type Quorum = DescribeQuorumResponse['topics'][number]['partitions'][number]
 
 const lookMs = 400
+const uncleanElection = 1
 
 /**
  * Whoever looks after the quorum. It is told which controllers are to vote, and makes it so: takes votes, also those of disks that
  * are gone, and gives them to the disk that a controller has now. Whatever fails is tried again, as people do.
+ * It also ends the one wait for an operator that the faults can cause: see `ClusterWatch.leaderlessWithGaps`.
  */
 export class Operator {
+  readonly #world: ClusterWorld
   readonly #client: Client
   readonly #controllers: readonly Server[]
   readonly #voteless = new Set<Server>()
@@ -25,6 +28,7 @@ export class Operator {
   changes = 0
 
   constructor(world: ClusterWorld, controllers: readonly Server[]) {
+    this.#world = world
     this.#client = new Client(world, 'operator')
     this.#controllers = controllers
     this.#quorumWatch = world.quorumWatch
@@ -64,13 +68,38 @@ export class Operator {
   }
 
   async run(): Promise<void> {
-    const { world } = this.#client
-    while (!world.isDraining || !this.#isSettled || this.#voteless.size > 0) {
+    const world = this.#world
+    const hasLeaderless = () => world.watch.leaderlessWithGaps().length > 0
+    while (!world.isDraining || !this.#isSettled || this.#voteless.size > 0 || hasLeaderless()) {
+      if (hasLeaderless()) await this.#endWaits()
       if (this.#isSettled) await this.#client.sleep(lookMs)
       else {
         await this.#client.think(lookMs)
         await this.#look()
       }
+    }
+  }
+
+  /**
+   * Runs the runbook's unclean election, but only where the controller asks for it and names just the damaged node. The other
+   * replicas have all acknowledged records, so the checkers excuse no loss.
+   */
+  async #endWaits(): Promise<void> {
+    const { watch, story, simulation } = this.#world
+    const response = await this.#client.request(apis.DescribeCluster, 2, {
+      includeClusterAuthorizedOperations: false,
+      includeFencedBrokers: false,
+      listsWaitingPartitions: true,
+    })
+    for (const { topic, partition, reason, brokerIds } of response?.waitingPartitions ?? []) {
+      if (reason !== 'records-at-risk' || !brokerIds.every((id) => watch.isDamaged(id))) continue
+      if (!watch.leaderlessWithGaps().some((each) => each.topic === topic && each.partition === partition)) continue
+      story.push(`${Math.round(simulation.nowMs)} ms: the operator runs an unclean election for ${topic}-${partition}`)
+      await this.#client.request(apis.ElectLeaders, 2, {
+        electionType: uncleanElection,
+        topicPartitions: [{ topic, partitions: [partition] }],
+        timeoutMs: 2000,
+      })
     }
   }
 

@@ -140,6 +140,25 @@ export class ClusterWatch {
     return this.#damaged !== undefined
   }
 
+  /**
+   * The partitions without a leader in which one damaged disk can cause a wait for an operator. After a crash, a replica
+   * is in doubt if its last batch follows a gap. So all replicas of a mirrored or compacted topic can be in doubt at once.
+   */
+  leaderlessWithGaps(): TopicPartition[] {
+    const image = this.#newest
+    if (image === undefined || !this.hasDamage) return []
+    return placesOf(image).flatMap(({ topic, partition: { partition, leader, leaderRecoveryState } }) => {
+      if (leader >= 0 || leaderRecoveryState !== 'recovering') return []
+      const configs = image.configs.of('topic', topic.name)
+      const mayHaveGaps = configs.has('mirror.source') || configs.get('cleanup.policy')?.includes('compact')
+      return mayHaveGaps ? [{ topic: topic.name, partition }] : []
+    })
+  }
+
+  isDamaged(brokerId: number): boolean {
+    return this.#damaged === nodeName(brokerId)
+  }
+
   /** The running replicas that may lead a partition of the topic. `isCurrent`: the node has the newest metadata. */
   candidatesOf(name: string) {
     const topic = this.#newest?.topics.byName(name)
