@@ -34,18 +34,20 @@ export class Disk implements AsyncDisposable {
   readonly #cleanUp = new AsyncDisposableStack()
   #volume!: Emulator
   #device = ''
+  #caps: Caps
 
   constructor(path: string, options: DiskOptions) {
     this.path = path
     this.#options = options
+    this.#caps = options.caps
   }
 
   async create(): Promise<void> {
-    const { programs, caps, gibibytes, fileSystem } = this.#options
+    const { programs, gibibytes, fileSystem } = this.#options
     const volumePath = `${this.path}.volume`
     await Promise.all([mkdir(this.path), mkdir(volumePath)])
     const args = [volumePath, String(gibibytes)]
-    this.#volume = this.#cleanUp.use(await Emulator.start(join(programs, 'volume'), args, this.#settingsOf(caps)))
+    this.#volume = this.#cleanUp.use(await Emulator.start(join(programs, 'volume'), args, this.#settings()))
     this.#cleanUp.defer(async () => void (await run('umount', '--lazy', volumePath)))
     this.#device = await run('losetup', '--find', '--show', '--direct-io=on', join(volumePath, 'disk'))
     // A device that is detached while it is open goes with its last user, however this process ends.
@@ -58,7 +60,13 @@ export class Disk implements AsyncDisposable {
   }
 
   setCaps(caps: Caps): void {
-    this.#volume.set(this.#settingsOf(caps))
+    this.#caps = caps
+    this.#volume.set(this.#settings())
+  }
+
+  /** Gets the memory for so many new megabytes now, so that a measurement doesn't pay for it. */
+  reserve(megabytes: number): Promise<void> {
+    return this.#volume.setAndWait(this.#settings(megabytes))
   }
 
   /** Empties the page cache of this disk. No file may be open. */
@@ -79,12 +87,13 @@ export class Disk implements AsyncDisposable {
 
   [Symbol.asyncDispose](): Promise<void> {
     // The unmount writes back whatever is dirty, and nobody measures that.
-    this.#volume?.set([1e4, 1e6, 0, 0])
+    this.#volume?.set([1e4, 1e6, 0, 0, 0])
     return this.#cleanUp.disposeAsync()
   }
 
-  #settingsOf(caps: Caps): number[] {
-    return [caps.megabytesPerSecond, caps.operationsPerSecond, caps.latencyMs, this.#options.hasBurst ? burstMs : 0]
+  #settings(reserveMegabytes = 0): number[] {
+    const { megabytesPerSecond, operationsPerSecond, latencyMs } = this.#caps
+    return [megabytesPerSecond, operationsPerSecond, latencyMs, this.#options.hasBurst ? burstMs : 0, reserveMegabytes]
   }
 
   /** The settings outlive the device's use, so they are put back for its next user. */

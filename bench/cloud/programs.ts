@@ -17,10 +17,8 @@ export class Emulator implements AsyncDisposable {
 
   static async start(program: string, args: readonly string[], settings: readonly number[]): Promise<Emulator> {
     const emulator = new Emulator(spawn(program, args, { stdio: ['pipe', 'pipe', 'inherit'] }))
-    emulator.set(settings)
-    const ready = once(emulator.#child.stdout!, 'data').then(() => true)
-    if (await Promise.race([ready, emulator.#ended.then(() => false)])) return emulator
-    throw new Error(`${program} ended at its start`)
+    await emulator.setAndWait(settings)
+    return emulator
   }
 
   private constructor(child: ChildProcess) {
@@ -30,6 +28,14 @@ export class Emulator implements AsyncDisposable {
 
   set(settings: readonly number[]): void {
     this.#child.stdin!.write(`${settings.join(' ')}\n`)
+  }
+
+  /** For settings that the program confirms with a line of output. */
+  async setAndWait(settings: readonly number[]): Promise<void> {
+    this.set(settings)
+    const confirmed = once(this.#child.stdout!, 'data').then(() => true)
+    if (await Promise.race([confirmed, this.#ended.then(() => false)])) return
+    throw new Error(`${this.#child.spawnfile} has ended`)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

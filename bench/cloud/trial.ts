@@ -10,6 +10,8 @@ import type { Layout, Testbed } from './testbed.ts'
 
 export const companyFigure = '% CPU of other programs'
 const isrShrinks = 'kafka_server_replicamanager_isrshrinkspersec_total'
+/** For the journal, the file system's own blocks and an application's records. */
+const extraMegabytes = 200
 
 export interface Case {
   readonly kind: Kind
@@ -58,6 +60,7 @@ export class Trial {
   async repeat(megabytes: number, measure: (index: number) => Promise<Run>): Promise<void> {
     for (let index = 0; this.#missingRuns > 0; index++) {
       if (index > 0 && !(await this.bed.hasRoomFor(megabytes))) return
+      await Promise.all(this.bed.disks.map((disk) => disk.reserve(megabytes + extraMegabytes)))
       this.report(await measure(index))
     }
   }

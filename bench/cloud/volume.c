@@ -2,7 +2,9 @@
 // An operation is at most 256 KiB. There is no volatile cache, so a flush is free.
 //
 // usage: volume MOUNTPOINT GIB
-// Each line of the standard input sets the caps: MB_PER_S OPERATIONS_PER_S LATENCY_MS BURST_MS. It ends with that input.
+// Each line of the standard input is MB_PER_S OPERATIONS_PER_S LATENCY_MS BURST_MS RESERVE_MB. It sets the caps. If RESERVE_MB
+// is above 0, a line of output tells when memory for so many new megabytes is ready. The program ends with its input.
+#define _GNU_SOURCE
 #define FUSE_USE_VERSION 35
 #include <fuse_lowlevel.h>
 #include <pthread.h>
@@ -18,6 +20,7 @@
 
 // The kernel sends at most MAX_REQUESTS at a time, so the queue never overflows.
 enum { MAX_REQUESTS = 1024, QUEUE_SLOTS = 4096, OPERATION_BYTES = 256 * 1024, DISK_INODE = 2 };
+enum { HUGE_PAGE_BYTES = 2 << 20 };
 static const double FOREVER = 1e6;
 
 // Times are in seconds.
@@ -26,6 +29,8 @@ typedef struct { fuse_req_t request; double due; off_t position; size_t size; bo
 
 static char *disk;
 static size_t diskBytes;
+// For each huge page of the disk.
+static bool *wasWritten;
 static pthread_t mainThread;
 
 // The lock guards everything below it.
@@ -36,6 +41,10 @@ static unsigned head, tail;
 static Caps caps;
 // The moments at which the requests so far have been paid for, under each cap.
 static double bytesPaidAt, operationsPaidAt;
+// Huge pages that were touched ahead of their use. In a virtual machine, the first touch of a gigabyte may take seconds
+// of processor time, which a real disk doesn't take from its machine.
+static char **reserve;
+static size_t reserveCount;
 
 static double now(void) {
   struct timespec time;
@@ -72,18 +81,56 @@ static void *replyWhenDue(void *unused) {
   return NULL;
 }
 
+static char *mapHugePages(size_t bytes) {
+  int flags = MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE;
+  char *memory = mmap(NULL, bytes + HUGE_PAGE_BYTES, PROT_READ | PROT_WRITE, flags, -1, 0);
+  if (memory == MAP_FAILED) perror("volume"), _exit(1);
+  memory += -(size_t)memory % HUGE_PAGE_BYTES;
+  madvise(memory, bytes, MADV_HUGEPAGE);
+  return memory;
+}
+
+static void fillReserve(double bytes) {
+  size_t wanted = (bytes < diskBytes ? bytes : diskBytes) / HUGE_PAGE_BYTES;
+  pthread_mutex_lock(&lock);
+  size_t missing = wanted > reserveCount ? wanted - reserveCount : 0;
+  pthread_mutex_unlock(&lock);
+  char *pages = mapHugePages(missing * HUGE_PAGE_BYTES);
+  memset(pages, 0, missing * HUGE_PAGE_BYTES);
+  pthread_mutex_lock(&lock);
+  for (size_t i = 0; i < missing; i++) reserve[reserveCount++] = pages + i * HUGE_PAGE_BYTES;
+  pthread_mutex_unlock(&lock);
+}
+
+// Moves a page of the reserve under each huge page that is written for the first time.
+static void useReserve(off_t position, size_t size) {
+  for (size_t page = position / HUGE_PAGE_BYTES; page * HUGE_PAGE_BYTES < position + size; page++) {
+    if (wasWritten[page]) continue;
+    wasWritten[page] = true;
+    pthread_mutex_lock(&lock);
+    char *spare = reserveCount > 0 ? reserve[--reserveCount] : NULL;
+    pthread_mutex_unlock(&lock);
+    if (spare) mremap(spare, HUGE_PAGE_BYTES, HUGE_PAGE_BYTES, MREMAP_MAYMOVE | MREMAP_FIXED, disk + page * HUGE_PAGE_BYTES);
+  }
+}
+
 // False at the end of the input.
-static bool readCaps(void) {
-  double megabytes, operations, latencyMs, burstMs;
-  if (scanf("%lf %lf %lf %lf", &megabytes, &operations, &latencyMs, &burstMs) != 4) return false;
+static bool readSettings(void) {
+  double megabytes, operations, latencyMs, burstMs, reserveMegabytes;
+  if (scanf("%lf %lf %lf %lf %lf", &megabytes, &operations, &latencyMs, &burstMs, &reserveMegabytes) != 5) return false;
   pthread_mutex_lock(&lock);
   caps = (Caps){megabytes * 1e6, operations, latencyMs / 1e3, burstMs / 1e3};
   pthread_mutex_unlock(&lock);
+  if (reserveMegabytes > 0) {
+    fillReserve(reserveMegabytes * 1e6);
+    puts("reserved");
+    fflush(stdout);
+  }
   return true;
 }
 
 static void *followInput(void *unused) {
-  while (readCaps()) {}
+  while (readSettings()) {}
   // The signal is repeated, because one that arrives just before the main thread's read does not interrupt that read.
   for (;; usleep(10000)) pthread_kill(mainThread, SIGTERM);
   return NULL;
@@ -117,16 +164,18 @@ static void onRead(fuse_req_t request, fuse_ino_t inode, size_t size, off_t posi
 
 static void onWrite(
   fuse_req_t request, fuse_ino_t inode, const char *data, size_t size, off_t position, struct fuse_file_info *file) {
+  useReserve(position, size);
   memcpy(disk + position, data, size);
   enqueue(request, position, size, false);
 }
 
 int main(int count, char **arguments) {
-  if (count != 3 || !readCaps()) return 2;
+  if (count != 3) return 2;
   diskBytes = atol(arguments[2]) << 30;
-  disk = mmap(NULL, diskBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  if (disk == MAP_FAILED) return perror("volume"), 1;
-  madvise(disk, diskBytes, MADV_HUGEPAGE);
+  disk = mapHugePages(diskBytes);
+  wasWritten = calloc(diskBytes / HUGE_PAGE_BYTES, sizeof *wasWritten);
+  reserve = calloc(diskBytes / HUGE_PAGE_BYTES, sizeof *reserve);
+  if (!readSettings()) return 2;
   // When memory is short, this process must not wait for the writeback that it serves itself.
   prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0);
 
