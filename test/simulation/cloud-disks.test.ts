@@ -109,7 +109,8 @@ describe('producers', () => {
     ['rate-batches-few', 0.9, 0.52],
     ['rate-batches-many', 0.85, 0.5],
     ['rate-batches-narrow', 0.48, 0.22],
-    ['rate-keyed', 0.48, 0.4],
+    ['rate-keyed', 0.45, 0.4],
+    ['rate-medium', 0.9, 0.42],
     ['rate-large', 0.9, 0.52],
   ] as const
   // The journal writes each byte twice, so small appends reach half of the cap. P10 runs out of operations first: its

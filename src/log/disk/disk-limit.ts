@@ -24,6 +24,12 @@ const limitMemoryMs = 10_000
 /** After a step that made operations scarce, the next one waits. The wait doubles each time. */
 const firstHoldMs = 2000
 const maxHoldMs = 30_000
+/** A disk that has been the limit for so many windows gets a trial of the journal, unless the journal was in use lately. */
+const limitWindowsBeforeTrial = 5
+const trialWindows = 2
+const trialIntervalMs = 60_000
+/** The journal is in use if it has this part of the disk's bytes. */
+const journalPart = 0.25
 
 /** The bytes per millisecond that a disk has moved in one window. */
 interface Rates {
@@ -37,6 +43,9 @@ interface Rates {
  * A journal entry writes its bytes twice, and a log's own sync costs operations. While a disk at its limit moves as many
  * bytes as it ever has, bytes are scarce, so smaller appends get a sync of their own. Once it stores less than the
  * journal would, operations have become scarce, and the size goes back up.
+ *
+ * Logs that sync themselves may run out of operations far below the cap on bytes. Only the journal's large writes show
+ * that cap, so the journal gets a short trial now and then.
  */
 export class DiskLimit {
   readonly #time: Time
@@ -55,6 +64,11 @@ export class DiskLimit {
   #peakRate = 0
   #holdMs = firstHoldMs
   #heldUntilMs = 0
+  #isShortOfOperations = false
+  /** Windows in a row in which the disk was the limit. */
+  #limitWindows = 0
+  #leftTrialWindows = 0
+  #journalUsedMs = Number.NEGATIVE_INFINITY
 
   constructor(tally: DiskTally, time: Time) {
     this.#time = time
@@ -74,7 +88,12 @@ export class DiskLimit {
 
   /** A log with this many new bytes should sync its own segment, in place of a journal entry. */
   get ownSyncBytes(): number {
-    return this.#ownSyncBytes
+    return this.#leftTrialWindows > 0 ? maxOwnSyncBytes : this.#ownSyncBytes
+  }
+
+  /** True if a log with less than `ownSyncBytes` must use the journal, even where its own sync would be as quick. */
+  get prefersJournal(): boolean {
+    return this.#leftTrialWindows > 0 || this.#isShortOfOperations
   }
 
   /** Call after the tally has the commit. `wasAlone`: no background work was ahead of it. */
@@ -109,8 +128,12 @@ export class DiskLimit {
     this.#peakRate = Math.max(this.#peakRate, Math.min(rates.all, last.all))
     const recentRate = Math.max(rates.all, last.all)
     if (this.#isLimit) this.#lastLimitMs = nowMs
+    else this.#isShortOfOperations = false
+    this.#planTrial(nowMs, rates)
+    if (this.#leftTrialWindows > 0) return
     if (recentRate >= fullPart * this.#peakRate && nowMs - this.#lastLimitMs < limitMemoryMs) {
-      if (nowMs >= this.#heldUntilMs) this.#ownSyncBytes = Math.max(minOwnSyncBytes, this.#ownSyncBytes / 4)
+      // The last step must have kept the disk full before the next one follows.
+      if (nowMs >= this.#heldUntilMs && rates.all >= fullPart * this.#peakRate) this.#lower()
     } else if (!this.#isLimit) {
       if (recentRate < sparePart * this.#peakRate && nowMs >= this.#heldUntilMs + maxHoldMs) this.#raise(nowMs)
     } else if (this.#ownSyncBytes === maxOwnSyncBytes) {
@@ -124,7 +147,25 @@ export class DiskLimit {
     }
   }
 
+  #planTrial(nowMs: number, { all, withoutJournal }: Rates): void {
+    this.#limitWindows = this.#isLimit ? this.#limitWindows + 1 : 0
+    if (this.#leftTrialWindows > 0) {
+      this.#leftTrialWindows--
+    } else if (this.#limitWindows >= limitWindowsBeforeTrial) {
+      const isJournalUsed = all - withoutJournal >= journalPart * all
+      if (!isJournalUsed && nowMs - this.#journalUsedMs < trialIntervalMs) return
+      if (!isJournalUsed) this.#leftTrialWindows = trialWindows
+      this.#journalUsedMs = nowMs
+    }
+  }
+
+  #lower(): void {
+    this.#ownSyncBytes = Math.max(minOwnSyncBytes, this.#ownSyncBytes / 4)
+    this.#isShortOfOperations = false
+  }
+
   #raise(nowMs: number): void {
+    this.#isShortOfOperations = this.#isLimit
     this.#ownSyncBytes = Math.min(maxOwnSyncBytes, 2 * this.#ownSyncBytes)
     // Steps in a row belong to one shortage.
     if (nowMs >= this.#heldUntilMs) this.#holdMs = this.#isLimit ? Math.min(maxHoldMs, 2 * this.#holdMs) : firstHoldMs

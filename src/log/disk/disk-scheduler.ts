@@ -98,6 +98,11 @@ export class DiskScheduler implements LogDisk {
     return this.#limit.ownSyncBytes
   }
 
+  /** See `DiskLimit.prefersJournal`. */
+  get prefersJournal(): boolean {
+    return this.#limit.prefersJournal
+  }
+
   get hasCommits(): boolean {
     return this.#depth.hasCommits(this.#options.platform.clock.monotonic())
   }

@@ -36,6 +36,8 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
   /** The segment whose name is durable, and its position up to which a sync or a durable entry covers it. */
   #durableSegment: Segment | undefined
   #durablePosition = 0
+  /** The bytes that the last sync covered, and no entry before it. */
+  #lastSyncBytes = 0
   /** The segment of the last entry, durable or not, and the position where that entry ends. */
   #enteredSegment: Segment | undefined
   #enteredPosition = 0
@@ -106,7 +108,9 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
 
   /** A sync has covered `segment` up to `position`, with its name and all segments before it. */
   noteSynced(segment: Segment, position: number): void {
-    this.#durablePosition = segment === this.#durableSegment ? Math.max(position, this.#durablePosition) : position
+    const isSame = segment === this.#durableSegment
+    this.#lastSyncBytes = isSame ? Math.max(0, position - this.#durablePosition) : 0
+    this.#durablePosition = isSame ? Math.max(position, this.#durablePosition) : position
     this.#durableSegment = segment
   }
 
@@ -158,8 +162,10 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
   #isCheaperDirectly(sizeBytes: number, needsSync: boolean, logCount: number): boolean {
     const { directSyncBytes, directWriteBytes } = this.#environment.journalLimits
     if (!needsSync) return sizeBytes >= directWriteBytes || logCount < minLogsPerUnsyncedCommit
-    if (sizeBytes >= this.#log.disk.ownSyncBytes) return true
-    if (logCount > fewLogs) return sizeBytes >= 8 * directSyncBytes
+    const { ownSyncBytes, prefersJournal } = this.#log.disk
+    // The first batch after a large sync is seldom alone. The others gather while it is synced, but not during a quick commit.
+    if (Math.max(sizeBytes, this.#lastSyncBytes) >= ownSyncBytes) return true
+    if (logCount > fewLogs || prefersJournal) return sizeBytes >= 8 * directSyncBytes
     // A sync must first write all that is behind. Appends pile up meanwhile, and would choose the next sync.
     return sizeBytes >= (this.#store.active.log.behindBytes > 0 ? 4 : 1) * directSyncBytes
   }

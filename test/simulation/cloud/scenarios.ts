@@ -97,6 +97,7 @@ const shortRetention = {
 
 const shapes = {
   large: { batchBytes: 128 * kib, width: 1, connections: 4 },
+  medium: { batchBytes: 80 * kib, width: 1, connections: 4 },
   few: { batchBytes: 16 * kib, width: 16, connections: 4 },
   many: { batchBytes: 16 * kib, width: 50, connections: 4 },
   narrow: { batchBytes: 16 * kib, width: 1, connections: 4 },
@@ -202,7 +203,8 @@ function rate(partitionCount: number, shape: BlastShape, measuredMs = 2000): Sce
     const cloud = await startCloud(options)
     await cloud.createTopic('live', partitionCount)
     const blast = new Blast(cloud, 'live', shape)
-    await cloud.simulation.runFor(measuredMs / 2)
+    // The node needs this long to learn whether the disk is short of bytes or of operations.
+    await cloud.simulation.runFor(4500)
     return { ...(await rateOf(cloud, blast, measuredMs)), errors: blast.errorCount }
   }
 }
@@ -286,6 +288,7 @@ export const scenarios = {
   'rate-batches-narrow': rate(16, shapes.narrow),
   'rate-keyed': rate(100, shapes.keyed, 4000),
   'rate-large': rate(16, shapes.large),
+  'rate-medium': rate(16, shapes.medium, 4000),
   'rate-regions': rateRegions,
   'changing-caps': changingCaps(32, { batchBytes: 16 * kib, width: 8, connections: 4 }),
   'steady-regions': steadyRegions(false),
