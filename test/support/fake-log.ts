@@ -9,6 +9,7 @@ export class FakeLog implements PartitionLog {
   readonly retentionHold = () => undefined
   readonly disk: LogDisk = {
     isLimit: false,
+    wasLimitLately: false,
     hasCommits: false,
     syncBytes: 1024 * 1024,
     turn: async () => ({ end: () => {} }),

@@ -82,6 +82,10 @@ export class DiskLimit {
     return this.#isLimit && this.#time.clock.monotonic() - this.#windowStartMs < 2 * (windowMs + this.#meanCommitMs)
   }
 
+  get wasLimitLately(): boolean {
+    return this.#time.clock.monotonic() - this.#lastLimitMs < limitMemoryMs
+  }
+
   get meanCommitMs(): number {
     return this.#meanCommitMs
   }
@@ -131,7 +135,7 @@ export class DiskLimit {
     else this.#isShortOfOperations = false
     this.#planTrial(nowMs, rates)
     if (this.#leftTrialWindows > 0) return
-    if (recentRate >= fullPart * this.#peakRate && nowMs - this.#lastLimitMs < limitMemoryMs) {
+    if (recentRate >= fullPart * this.#peakRate && this.wasLimitLately) {
       // The last step must have kept the disk full before the next one follows.
       if (nowMs >= this.#heldUntilMs && rates.all >= fullPart * this.#peakRate) this.#lower()
     } else if (!this.#isLimit) {

@@ -93,6 +93,10 @@ export class DiskScheduler implements LogDisk {
     return this.#limit.isLimit
   }
 
+  get wasLimitLately(): boolean {
+    return this.#limit.wasLimitLately
+  }
+
   /** See `DiskLimit.ownSyncBytes`. */
   get ownSyncBytes(): number {
     return this.#limit.ownSyncBytes

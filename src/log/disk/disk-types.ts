@@ -33,6 +33,8 @@ export interface DiskTurn {
 export interface LogDisk {
   /** True while producers wait for this disk, and could not go faster. */
   readonly isLimit: boolean
+  /** True if `isLimit` was, at some time in the last 10 s. */
+  readonly wasLimitLately: boolean
   /** True while producers use the disk. */
   readonly hasCommits: boolean
   /** A large write is synced each time that it has this many new bytes. */

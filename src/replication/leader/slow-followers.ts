@@ -1,4 +1,5 @@
 import type { BrokerId, Offset } from '../../base/index.ts'
+import type { LogDisk } from '../../log/index.ts'
 import type { Time, Timer } from '../../platform/index.ts'
 import type { InSyncReplicas } from './in-sync-replicas.ts'
 
@@ -7,7 +8,7 @@ export interface WatchedLeader {
   /** Undefined unless the replica leads. A new leader epoch has a new object. */
   readonly inSync: InSyncReplicas | undefined
   readonly highWatermark: Offset
-  readonly log: { readonly storedOffset: Offset }
+  readonly log: { readonly storedOffset: Offset; readonly disk: Pick<LogDisk, 'isLimit' | 'wasLimitLately'> }
   readonly isThrottledAsLeader: boolean
   readonly leadership?: { onStorageError(error: Error): void } | undefined
   minInSyncReplicas(): number
@@ -35,6 +36,8 @@ const tickMs = 250
 const halfDelayFactor = 3
 /** A leader that is behind all its followers for this many times the delay has a storage error at each tick. */
 const leaderDelayFactor = 1.5
+/** On full disks, a replica whose own compaction or catch-up is urgent may take this many times the delay. */
+const busyDelayFactor = 4
 const firstProbationMs = 5000
 const maxProbationMs = 300_000
 /** A removal is a repeat if it comes this soon after the last probation, or within twice that one's duration. */
@@ -47,6 +50,9 @@ const minRepeatWindowMs = 30_000
  * Only partitions with uncommitted records are examined. Time is counted in timer ticks, so a pause of this event
  * loop counts as one tick. A record counts once the leader has stored it, so a slow leader expels nobody (KAFKA-8733).
  * A leader that stays behind all its followers gives the partition up instead.
+ *
+ * Producers that fill the leader's disk fill the followers' disks too. A busy disk is not a sick one, so both delays are
+ * longer then. A disk that stalls is still reported by its own node, as early as always.
  *
  * Under light load a slow follower soon reaches the high watermark again. So it must keep up for a while before it returns,
  * and twice as long after each repeat. That is counted by broker.
@@ -130,7 +136,8 @@ export class SlowFollowers {
     }
     mark.ageMs += tickMs
     const isKnown = keepsMajority && inSync.below(mark.offset).every((replica) => this.#isStillSlow(replica))
-    if (!isKnown && mark.ageMs < this.#maxDelayMs * (keepsMajority ? 1 : halfDelayFactor)) return
+    const factor = Math.max(keepsMajority ? 1 : halfDelayFactor, log.disk.wasLimitLately ? busyDelayFactor : 1)
+    if (!isKnown && mark.ageMs < factor * this.#maxDelayMs) return
     const removed = inSync.shrinkEarly(mark.offset, enoughCount)
     if (inSync.wanted === undefined || removed.length > 0) this.#waiting.set(partition, undefined)
     if (removed.length === 0) return
@@ -151,7 +158,7 @@ export class SlowFollowers {
     else if (mark === undefined || mark.offset <= log.storedOffset) this.#behind.set(partition, { offset, ageMs: 0 })
     else {
       mark.ageMs += tickMs
-      if (mark.ageMs < leaderDelayFactor * this.#maxDelayMs) return
+      if (mark.ageMs < (log.disk.isLimit ? busyDelayFactor : leaderDelayFactor) * this.#maxDelayMs) return
       partition.leadership?.onStorageError(
         new Error(`It has not stored records that its followers have had for ${mark.ageMs} ms`),
       )

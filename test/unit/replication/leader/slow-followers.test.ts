@@ -19,7 +19,7 @@ function setUp({ replicaCount = 3, minIsr = 2 } = {}, shared?: { time: ManualTim
   const inSync = new InSyncReplicas(partitionImage(0, { replicas, isr: replicas }), self, 0, 0)
   const leader = {
     inSync,
-    log: { storedOffset: 0 },
+    log: { storedOffset: 0, disk: { isLimit: false, wasLimitLately: false } },
     isThrottledAsLeader: false,
     get highWatermark() {
       return inSync.offsetStoredBy(inSync.committed.length, leader.log.storedOffset)
@@ -56,6 +56,13 @@ test('a follower leaves the ISR when it lacks a record that a majority has had f
   expect(run(1200, [second])).toEqual([1, 2, 3])
   expect(run(50, [second])).toEqual([1, 2])
   expect(changes).toEqual([[third, true]])
+})
+
+test("a follower gets four seconds while producers fill the leader's disk", () => {
+  const { run, leader } = setUp()
+  leader.log.disk.wasLimitLately = true
+  expect(run(4200, [second])).toEqual([1, 2, 3])
+  expect(run(50, [second])).toEqual([1, 2])
 })
 
 test('a follower that is slow in one partition leaves the ISR of the next one sooner', () => {
