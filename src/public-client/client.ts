@@ -90,7 +90,12 @@ function clientOf(cluster: Cluster, options: ClientOptions, tuning: Tuning): Cli
     ...consumers.calls,
     send: sending.send,
     transaction: (work, transactionOptions) => sending.transaction(work, transactionOptions),
-    createTopic: (topic, topicOptions) => call(() => createTopic(cluster, topic, topicOptions)),
+    createTopic: (topic, topicOptions) =>
+      call(async () => {
+        const isCreated = await createTopic(cluster, topic, topicOptions)
+        sending.adoptCached(topic)
+        return isCreated
+      }),
     listTopics: () => call(() => listTopics(cluster)),
     deleteTopic: (topic) => call(() => deleteTopic(cluster, topic)),
     listGroups: () => call(() => listGroups(cluster)),

@@ -124,6 +124,11 @@ export class Producer {
     await this.#topicOf(topic).load()
   }
 
+  /** Takes over what the cluster's cache has of a topic. Call it when the topic may have been created again. */
+  adoptCached(topic: string): void {
+    this.#topics.get(topic)?.adoptCached()
+  }
+
   /**
    * Resolves when the record is acknowledged. The caller may change the record's bytes as soon as this returns. A promise
    * of a record keeps its place in the order of its topic.
@@ -258,7 +263,7 @@ export class Producer {
       if (settle !== undefined) {
         if (record === undefined || (topic.metadata !== undefined && !this.#hasRoom())) return
         // A partition that the metadata lacks may be new.
-        const mayBeNew = topic.loadedAtMs < call.calledAtMs && !this.#mayAdd(topic, record)
+        const mayBeNew = topic.askedAtMs < call.calledAtMs && !this.#mayAdd(topic, record)
         if (topic.metadata === undefined || mayBeNew) {
           this.#loadForWaiting(topic)
           return

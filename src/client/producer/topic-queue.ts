@@ -41,6 +41,8 @@ export class TopicQueue {
   metadata: TopicMetadata | undefined
   /** Monotonic start of the last `load` that has ended. */
   loadedAtMs = Number.NEGATIVE_INFINITY
+  /** The same, without a first `load` that the cluster's cache has served. */
+  askedAtMs = Number.NEGATIVE_INFINITY
   readonly #cluster: Cluster
   readonly #settings: TopicSettings
   readonly #queues: PartitionQueue[] = []
@@ -103,13 +105,15 @@ export class TopicQueue {
 
   async #load(): Promise<void> {
     const startMs = this.#settings.clock.monotonic()
+    const isKnown = this.metadata !== undefined
+    const asks = isKnown || this.#cluster.cachedTopic(this.name) === undefined
     try {
-      const isKnown = this.metadata !== undefined
       if (isKnown) await this.#cluster.refresh([this.name])
       const refreshed = isKnown ? this.#cluster.cachedTopic(this.name) : undefined
       this.#adopt(refreshed ?? (await this.#settings.findTopic(this.name)))
     } finally {
       this.loadedAtMs = startMs
+      if (asks) this.askedAtMs = startMs
       this.#loading = undefined
     }
   }

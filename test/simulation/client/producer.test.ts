@@ -1,7 +1,7 @@
 /** `send` and `transaction` of rookery/client under single faults. Most of them have broken another Kafka client. */
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { deleteTopics } from '../../../src/client/index.ts'
+import { createPartitions, deleteTopics } from '../../../src/client/index.ts'
 import { Producer } from '../../../src/client/producer/index.ts'
 import type { Client, Transaction } from '../../../src/client.ts'
 import { KafkaClientError } from '../../../src/network/index.ts'
@@ -21,6 +21,33 @@ async function trickle(kafka: Client, sleep: (ms: number) => Promise<void>, valu
   }
   return await Promise.all(outcomes)
 }
+
+describe('a topic whose partitions have changed', () => {
+  test('takes the first send to a partition that was added after createTopic', async () => {
+    const { kafka, run, inspect, simulation } = await startScene(1)
+    await run(createPartitions(await inspect(), [topic], 2))
+    await simulation.runFor(500)
+    expect(await run(kafka.send(topic, { value: 1, partition: 1 }))).toMatchObject({ partition: 1, offset: 0 })
+  })
+
+  test.each([
+    [1, 6],
+    [6, 1],
+  ])('places keys by the new count after this client has recreated it: %i, then %i', async (before, after) => {
+    const { kafka, run, connect } = await startScene(1)
+    const sendKeys = ({ send }: Pick<Client, 'send'>) =>
+      Promise.all(numbers(8).map(async (n) => (await send('keyed', { key: `k${n}`, value: n })).partition))
+    const placesBy = (client: Client) => run(sendKeys(client))
+    const placesInTransaction = () => run(kafka.transaction(sendKeys))
+    await run(kafka.createTopic('keyed', { partitions: before }))
+    await placesBy(kafka)
+    await placesInTransaction()
+    await run(kafka.deleteTopic('keyed'))
+    await run(kafka.createTopic('keyed', { partitions: after }))
+    const places = await placesBy(await connect())
+    expect([await placesBy(kafka), await placesInTransaction()]).toEqual([places, places])
+  })
+})
 
 describe('a failover', () => {
   test.each([1, 2, 3])('sends to all partitions go on within 2 s after machine %i has vanished', async (nodeId) => {
