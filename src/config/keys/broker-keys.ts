@@ -435,7 +435,7 @@ export const brokerKeys = declareKeys({
   replicaLagTimeMaxMs: long('replica.lag.time.max.ms', {
     default: 30_000,
     min: 1,
-    doc: 'A follower that has not caught up with its leader for this long leaves the in-sync replicas. One that delays a write leaves after 1 s if a majority and min.insync.replicas remain, and after 3 s if half do',
+    doc: 'A follower that has not caught up with its leader for this long leaves the in-sync replicas. One that delays a write leaves after 1 s if a majority and min.insync.replicas remain, and after 3 s if half do. While producers fill the disk of the leader, it gets 4 s',
   }),
   logIndexIntervalBytes: int('log.index.interval.bytes', {
     default: 4096,
