@@ -145,8 +145,8 @@ export class DiskLimit {
       this.#peakRate = recentRate
       this.#holdMs = firstHoldMs
       this.#heldUntilMs = 0
-    } else if (Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2) {
-      // The journal alone would store half of the peak.
+    } else if (this.#limitWindows > 1 && Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2) {
+      // The journal alone would store half of the peak. A single such window may come from a busy processor.
       this.#raise(nowMs)
     }
   }

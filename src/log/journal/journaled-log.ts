@@ -18,6 +18,11 @@ const maxBlockingWriteBytes = 64 * 1024
 /** A commit may wait behind a whole sync of a log. So a log syncs at the first size, and most urgently at the second. */
 const flushBytes = 2 * 1024 * 1024
 const urgentFlushBytes = 6 * 1024 * 1024
+/**
+ * The weight of a log's earlier syncs beside its last one. Keyed batches arrive at random, so one sync may be small by chance.
+ * A log that returned to the journal for that would stay there, because quick commits keep its entries small.
+ */
+const syncMemory = 0.8
 
 /**
  * One log's use of its directory's journal. For each commit it chooses between an entry and the log's own segment.
@@ -36,8 +41,8 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
   /** The segment whose name is durable, and its position up to which a sync or a durable entry covers it. */
   #durableSegment: Segment | undefined
   #durablePosition = 0
-  /** The bytes that the last sync covered, and no entry before it. */
-  #lastSyncBytes = 0
+  /** The bytes that recent syncs covered, and no entry before them. It rises at once, and falls by `syncMemory`. */
+  #recentSyncBytes = 0
   /** The segment of the last entry, durable or not, and the position where that entry ends. */
   #enteredSegment: Segment | undefined
   #enteredPosition = 0
@@ -109,7 +114,8 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
   /** A sync has covered `segment` up to `position`, with its name and all segments before it. */
   noteSynced(segment: Segment, position: number): void {
     const isSame = segment === this.#durableSegment
-    this.#lastSyncBytes = isSame ? Math.max(0, position - this.#durablePosition) : 0
+    const sizeBytes = isSame ? Math.max(0, position - this.#durablePosition) : 0
+    this.#recentSyncBytes = Math.max(sizeBytes, syncMemory * this.#recentSyncBytes + (1 - syncMemory) * sizeBytes)
     this.#durablePosition = isSame ? Math.max(position, this.#durablePosition) : position
     this.#durableSegment = segment
   }
@@ -164,7 +170,7 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
     if (!needsSync) return sizeBytes >= directWriteBytes || logCount < minLogsPerUnsyncedCommit
     const { ownSyncBytes, prefersJournal } = this.#log.disk
     // The first batch after a large sync is seldom alone. The others gather while it is synced, but not during a quick commit.
-    if (Math.max(sizeBytes, this.#lastSyncBytes) >= ownSyncBytes) return true
+    if (Math.max(sizeBytes, this.#recentSyncBytes) >= ownSyncBytes) return true
     if (logCount > fewLogs || prefersJournal) return sizeBytes >= 8 * directSyncBytes
     // A sync must first write all that is behind. Appends pile up meanwhile, and would choose the next sync.
     return sizeBytes >= (this.#store.active.log.behindBytes > 0 ? 4 : 1) * directSyncBytes
