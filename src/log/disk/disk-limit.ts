@@ -21,9 +21,11 @@ const fullPart = 0.8
 const sparePart = 0.25
 /** A busy processor hides the disk's queue now and then. So a disk counts as the limit for this long after it last was. */
 const limitMemoryMs = 10_000
-/** After a step that made operations scarce, the next one waits. The wait doubles each time. */
+/** The factor of each step of `ownSyncBytes`, and of the wait below. */
+const step = 4
+/** A step that makes operations scarce costs a third of the rate for 2 s. So the next one waits, and longer each time. */
 const firstHoldMs = 2000
-const maxHoldMs = 30_000
+const maxHoldMs = 40_000
 /** A disk that has been the limit for so many windows gets a trial of the journal, unless the journal was in use lately. */
 const limitWindowsBeforeTrial = 5
 const trialWindows = 2
@@ -141,10 +143,9 @@ export class DiskLimit {
     } else if (!this.#isLimit) {
       if (recentRate < sparePart * this.#peakRate && nowMs >= this.#heldUntilMs + maxHoldMs) this.#raise(nowMs)
     } else if (this.#ownSyncBytes === maxOwnSyncBytes) {
-      // Even the journal's large writes don't reach the peak, so the disk's cap on bytes has fallen.
+      // Even the journal's large writes don't reach the peak, so the disk's cap on bytes has fallen. Two windows may also
+      // be slow by chance, so the wait for the next step goes on.
       this.#peakRate = recentRate
-      this.#holdMs = firstHoldMs
-      this.#heldUntilMs = 0
     } else if (this.#limitWindows > 1 && Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2) {
       // The journal alone would store half of the peak. A single such window may come from a busy processor.
       this.#raise(nowMs)
@@ -164,15 +165,16 @@ export class DiskLimit {
   }
 
   #lower(): void {
-    this.#ownSyncBytes = Math.max(minOwnSyncBytes, this.#ownSyncBytes / 4)
+    this.#ownSyncBytes = Math.max(minOwnSyncBytes, this.#ownSyncBytes / step)
     this.#isShortOfOperations = false
   }
 
   #raise(nowMs: number): void {
     this.#isShortOfOperations = this.#isLimit
-    this.#ownSyncBytes = Math.min(maxOwnSyncBytes, 2 * this.#ownSyncBytes)
+    this.#ownSyncBytes = Math.min(maxOwnSyncBytes, step * this.#ownSyncBytes)
     // Steps in a row belong to one shortage.
-    if (nowMs >= this.#heldUntilMs) this.#holdMs = this.#isLimit ? Math.min(maxHoldMs, 2 * this.#holdMs) : firstHoldMs
+    if (nowMs >= this.#heldUntilMs)
+      this.#holdMs = this.#isLimit ? Math.min(maxHoldMs, step * this.#holdMs) : firstHoldMs
     this.#heldUntilMs = nowMs + (this.#isLimit ? this.#holdMs : 0)
   }
 }

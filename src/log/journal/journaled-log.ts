@@ -41,7 +41,7 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
   /** The segment whose name is durable, and its position up to which a sync or a durable entry covers it. */
   #durableSegment: Segment | undefined
   #durablePosition = 0
-  /** The bytes that recent syncs covered, and no entry before them. It rises at once, and falls by `syncMemory`. */
+  /** The size of the syncs since the last durable entry. It rises at once, and falls by `syncMemory`. */
   #recentSyncBytes = 0
   /** The segment of the last entry, durable or not, and the position where that entry ends. */
   #enteredSegment: Segment | undefined
@@ -149,6 +149,7 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
     if (needsSync) {
       commit.isAwaited ||= this.#log.isLive
       this.#durablePosition = active.sizeBytes
+      this.#recentSyncBytes = 0
       this.#promisedOffset = this.#log.logEndOffset
     }
     if (active.log.behindBytes >= maxBehindBytes && !active.log.isWriting) void this.#writeOrSync()
@@ -170,7 +171,7 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
     if (!needsSync) return sizeBytes >= directWriteBytes || logCount < minLogsPerUnsyncedCommit
     const { ownSyncBytes, prefersJournal } = this.#log.disk
     // The first batch after a large sync is seldom alone. The others gather while it is synced, but not during a quick commit.
-    if (Math.max(sizeBytes, this.#recentSyncBytes) >= ownSyncBytes) return true
+    if (Math.max(sizeBytes, prefersJournal ? 0 : this.#recentSyncBytes) >= ownSyncBytes) return true
     if (logCount > fewLogs || prefersJournal) return sizeBytes >= 8 * directSyncBytes
     // A sync must first write all that is behind. Appends pile up meanwhile, and would choose the next sync.
     return sizeBytes >= (this.#store.active.log.behindBytes > 0 ? 4 : 1) * directSyncBytes
