@@ -101,6 +101,16 @@ describe('the write-ahead journal that partitions share', () => {
     expect(metrics.counter('LogJournalBytes').value).toBe(0)
   })
 
+  test('is still bypassed after one small sync between large ones, and used again when the appends stay small', async () => {
+    await startWithJournal()
+    const journalBytesAfter = async (...texts: string[]) => {
+      for (const text of texts) await produce(text, logs.slice(0, 1))
+      return metrics.counter('LogJournalBytes').value
+    }
+    expect(await journalBytesAfter('x'.repeat(900_000), 'small', 'small')).toBe(0)
+    expect(await journalBytesAfter('small', 'small', 'small')).toBeGreaterThan(0)
+  })
+
   test('does no fsync for topics with a high flush.messages, yet their records survive a process kill', async () => {
     await startWithJournal({ 'flush.messages': 1_000_000 })
     await produce()
