@@ -5,7 +5,7 @@ import { SecurityError } from './security-faults.ts'
 
 export { ClientError }
 
-/** `cause`: the reason of the signal that has closed the client. */
+/** `cause`: the reason of the signal that has closed the client, or the fault with which closing has ended a call. */
 export function closedError(cause?: unknown): ClientError {
   return new ClientError('CLIENT_CLOSED', 'The client is closed', cause === undefined ? {} : { cause })
 }

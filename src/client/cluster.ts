@@ -105,6 +105,7 @@ export class Cluster {
   /** The broker that answered `any` or `askAny` last. */
   #lastUsed: { readonly address: Address; readonly connection: BrokerConnection } | undefined
   #clusterId: string | null = null
+  #metadataAnswers = 0
   #probeCount = 0
   #waits = true
   #isClosed = false
@@ -149,6 +150,11 @@ export class Cluster {
   /** As the last metadata told. Null before that, and if the broker has none. */
   get clusterId(): string | null {
     return this.#clusterId
+  }
+
+  /** The number of answers that have entered the cache of topics. */
+  get metadataAnswers(): number {
+    return this.#metadataAnswers
   }
 
   /** A connection to any broker. */
@@ -536,6 +542,7 @@ export class Cluster {
       throw new RequestRefusedError('Metadata', ErrorCode.LEADER_NOT_AVAILABLE, reason)
     }
     this.#clusterId = metadata.clusterId
+    this.#metadataAnswers++
     const isFresh = this.#topics.learn(metadata, isComplete)
     // An old answer may lack a leader that the cache names.
     if (isFresh) this.#brokers.clear()

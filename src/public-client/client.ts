@@ -48,11 +48,17 @@ function clientOf(cluster: Cluster, options: ClientOptions, tuning: Tuning): Cli
   let closing: Promise<void> | undefined
   /** The timers of `close`. Undefined once the client is closed. */
   let deadlines: Timer[] | undefined = []
+  /** The connections are closed, which fails the calls that are under way. */
+  let isCutOff = false
 
   /** Runs a call of the application, unless the client is closed. */
   const call = async <T>(work: () => Promise<T>): Promise<T> => {
     if (closing !== undefined) throw closedError()
-    return await work().catch((error: unknown) => Promise.reject(clientErrorOf(error)))
+    return await work().catch((error: unknown) => Promise.reject(isCutOff ? closedError(error) : clientErrorOf(error)))
+  }
+  const cutOff = () => {
+    isCutOff = true
+    cluster.close()
   }
   const shutDown = async () => {
     // Their handlers may still send.
@@ -61,7 +67,7 @@ function clientOf(cluster: Cluster, options: ClientOptions, tuning: Tuning): Cli
     options.signal?.removeEventListener('abort', abort)
     for (const timer of deadlines!) timer.cancel()
     deadlines = undefined
-    cluster.close()
+    cutOff()
   }
   const close: Client['close'] = async (closeOptions) => {
     // `process.on('SIGTERM', kafka.close)` passes a string, which has no timeout either.
@@ -83,19 +89,14 @@ function clientOf(cluster: Cluster, options: ClientOptions, tuning: Tuning): Cli
     void close()
     consumers.abandon()
     sending.abandon(closedError(options.signal?.reason))
-    cluster.close()
+    cutOff()
   }
   options.signal?.addEventListener('abort', abort)
   return {
     ...consumers.calls,
     send: sending.send,
     transaction: (work, transactionOptions) => sending.transaction(work, transactionOptions),
-    createTopic: (topic, topicOptions) =>
-      call(async () => {
-        const isCreated = await createTopic(cluster, topic, topicOptions)
-        sending.adoptCached(topic)
-        return isCreated
-      }),
+    createTopic: (topic, topicOptions) => call(() => createTopic(cluster, topic, topicOptions)),
     listTopics: () => call(() => listTopics(cluster)),
     deleteTopic: (topic) => call(() => deleteTopic(cluster, topic)),
     listGroups: () => call(() => listGroups(cluster)),

@@ -79,11 +79,6 @@ export class Sending {
     }
   }
 
-  /** See `Producer.adoptCached`. */
-  adoptCached(topic: string): void {
-    for (const each of [this.producer, ...this.#named.values(), ...this.#idlePrivate]) each.adoptCached(topic)
-  }
-
   /** Refuses further calls, and resolves when all sends and transactions have their results. */
   async close(): Promise<void> {
     this.#isClosed = true

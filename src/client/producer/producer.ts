@@ -124,11 +124,6 @@ export class Producer {
     await this.#topicOf(topic).load()
   }
 
-  /** Takes over what the cluster's cache has of a topic. Call it when the topic may have been created again. */
-  adoptCached(topic: string): void {
-    this.#topics.get(topic)?.adoptCached()
-  }
-
   /**
    * Resolves when the record is acknowledged. The caller may change the record's bytes as soon as this returns. A promise
    * of a record keeps its place in the order of its topic.
@@ -137,6 +132,7 @@ export class Producer {
     const result = new Promise<SentRecord>(captureSettle)
     const settle = capturedSettle
     const topic = this.#topicOf(topicName)
+    topic.followCache()
     if (record instanceof Promise || topic.waiting.length > 0 || !this.#mayAdd(topic, record)) {
       this.#addWaiting(topic, record, settle)
     } else {

@@ -49,6 +49,7 @@ export class TopicQueue {
   #loading: Promise<void> | undefined
   #stickyPartition: number
   #wasMissing = false
+  #seenAnswers = 0
 
   constructor(cluster: Cluster, name: string, settings: TopicSettings) {
     this.#cluster = cluster
@@ -90,6 +91,14 @@ export class TopicQueue {
   adoptCached(): void {
     const cached = this.#cluster.cachedTopic(this.name)
     if (cached !== undefined && this.metadata !== undefined) this.#adopt(cached)
+  }
+
+  /** As `adoptCached`, and cheap enough for every record. Another call of this client may have recreated the topic. */
+  followCache(): void {
+    const { metadataAnswers } = this.#cluster
+    if (metadataAnswers === this.#seenAnswers) return
+    this.#seenAnswers = metadataAnswers
+    this.adoptCached()
   }
 
   onReplaced(): void {

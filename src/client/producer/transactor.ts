@@ -50,11 +50,6 @@ export class Transactor {
     this.#isPrivate = transactionalId === undefined
   }
 
-  /** See `Producer.adoptCached`. */
-  adoptCached(topic: string): void {
-    this.#epoch?.producer.adoptCached(topic)
-  }
-
   /**
    * Commits when `work` has returned and its calls have succeeded, and otherwise aborts. Rejects with the exception of
    * `work`, or with a `ClientError` whose `mayBeStored` is true if the outcome of the commit is unknown.

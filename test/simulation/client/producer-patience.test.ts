@@ -368,6 +368,16 @@ describe.each(['a new cluster id', 'the same cluster id'])('in a new cluster wit
   })
 })
 
+test('close rejects the calls on topics and groups that are under way with CLIENT_CLOSED', async () => {
+  const { kafka, run, silence, simulation } = await startScene(1)
+  silence(1)
+  const calls = [kafka.listTopics(), kafka.createTopic('late'), kafka.groupOffsets('billing')]
+  const codes = Promise.all(calls.map((call) => call.catch((error) => error.code)))
+  await simulation.runFor(100)
+  await run(kafka.close())
+  expect(await run(codes)).toEqual(calls.map(() => 'CLIENT_CLOSED'))
+})
+
 describe('close with timeoutMs', () => {
   test('aborts the handler, rejects the sends, and ends 2 s later at most, while the cluster is away', async () => {
     const scene = await startScene(1)

@@ -47,6 +47,27 @@ describe('a topic whose partitions have changed', () => {
     const places = await placesBy(await connect())
     expect([await placesBy(kafka), await placesInTransaction()]).toEqual([places, places])
   })
+
+  test("places an exactlyOnce handler's keys by the new count after this client has recreated it", async () => {
+    const { kafka, run, simulation } = await startScene(1)
+    await run(kafka.createTopic('keyed', { partitions: 6 }))
+    const options = { group: 'copy', topics: topic, from: 'earliest', exactlyOnce: true } as const
+    const consumer = await run(
+      kafka.consume(options, (_, { send }) => {
+        for (const n of numbers(8)) send('keyed', { key: `k${n}`, value: n })
+      }),
+    )
+    const copyOne = async () => {
+      await run(kafka.send(topic, { value: 0 }))
+      await simulation.runFor(2000)
+      return (await run(kafka.groupOffsets('copy')))[0]!.lag
+    }
+    expect(await copyOne()).toBe(0)
+    await run(kafka.deleteTopic('keyed'))
+    await run(kafka.createTopic('keyed', { partitions: 1 }))
+    expect(await copyOne()).toBe(0)
+    await run(consumer.stop())
+  })
 })
 
 describe('a failover', () => {
