@@ -63,7 +63,7 @@ export function latencyAcrossChange(about: string, load: Application, change: Ch
 async function follow(
   trial: Trial,
   change: Change,
-  unit: string,
+  unit: 'MB/s' | 'ms p50',
   sample: () => Promise<number>,
   moreFigures: () => Figures = () => ({}),
 ): Promise<Run> {
@@ -73,12 +73,15 @@ async function follow(
     while (samples.length < count && !hasEnded(samples)) samples.push(await sample())
     return samples
   }
+  // Nodes and clients still get faster as their code is compiled, so the first level may be beaten.
+  const secondsToReturn = (samples: readonly number[], before: readonly number[]) =>
+    secondsToSettle(samples, levelOf(before), unit === 'MB/s' ? 'higher' : 'lower')
   const [{ before, changed, back }, { figures }] = await trial.watch(async () => {
     const before = await phase(levelSamples)
     change.apply(trial.bed)
     const changed = await phase(phaseSeconds)
     change.undo(trial.bed)
-    const back = await phase(phaseSeconds, (samples) => Number.isFinite(secondsToSettle(samples, levelOf(before))))
+    const back = await phase(phaseSeconds, (samples) => Number.isFinite(secondsToReturn(samples, before)))
     return { before, changed, back }
   })
   return {
@@ -87,7 +90,7 @@ async function follow(
       [`${unit} changed`]: levelOf(changed),
       [`${unit} back`]: levelOf(back),
       's to settle': secondsToSettle(changed, levelOf(changed)),
-      's to settle back': secondsToSettle(back, levelOf(before)),
+      's to settle back': secondsToReturn(back, before),
       ...moreFigures(),
       ...figures,
     },

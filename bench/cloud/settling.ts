@@ -11,11 +11,19 @@ export function levelOf(samples: readonly number[]): number {
   return mean(samples.slice(-levelSamples))
 }
 
-/** The first second from which the means of the next 5 s, and of the 5 s after them, are within 15 % of `level`. */
-export function secondsToSettle(samples: readonly number[], level: number): number {
+/**
+ * The first second from which the means of the next 5 s, and of the 5 s after them, are within 15 % of `level`. With
+ * `better`, any mean on that side of the level counts too.
+ */
+export function secondsToSettle(samples: readonly number[], level: number, better?: 'higher' | 'lower'): number {
   if (level === 0 || !Number.isFinite(level)) return Number.POSITIVE_INFINITY // Nothing got through.
   const half = levelSamples / 2
-  const isNear = (start: number) => Math.abs(mean(samples.slice(start, start + half)) - level) <= tolerance * level
+  const least = better === 'lower' ? 0 : (1 - tolerance) * level
+  const most = better === 'higher' ? Number.POSITIVE_INFINITY : (1 + tolerance) * level
+  const isNear = (start: number) => {
+    const value = mean(samples.slice(start, start + half))
+    return value >= least && value <= most
+  }
   for (let start = 0; start + levelSamples <= samples.length; start++) {
     if (isNear(start) && isNear(start + half)) return start
   }
