@@ -4,6 +4,8 @@ import { ReplicaMarks } from '../../../src/log/directory/replica-marks.ts'
 import { SyncNotes } from '../../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'
 import { BufferedFile } from '../../../src/log/segments/buffered-file.ts'
+import { KafkaClient } from '../../../src/network/index.ts'
+import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { BatchSources, FullFollowers, Partition, ReplicaManager } from '../../../src/replication/index.ts'
 import { replacing, together } from '../cluster/replacing.ts'
 import type { PlantedBug } from '../series.ts'
@@ -68,6 +70,12 @@ export const badDiskBugs: Readonly<Record<string, BadDiskBug>> = {
     install: () =>
       together(
         replacing(BatchSources, 'of', () => []),
+        // The leader would refuse the epoch below, and no replica is cut before its leader has answered.
+        replacing(KafkaClient, 'request', async (request, [api, ...rest]) =>
+          api === apis.OffsetForLeaderEpoch
+            ? { topics: [{ partitions: [{ errorCode: ErrorCode.NONE }] }] }
+            : await request(api, ...rest),
+        ),
         replacing(ReplicaManager, 'hosted', (hosted, [topic, partition]) => {
           const replica = hosted(topic, partition)
           // Its report would take it out of the ISR before the cut.
