@@ -22,7 +22,8 @@ function project(name: string, include: string[], isolate = true): TestProjectIn
   const globalSetup = /^(quick|simulation)/.test(name) ? [] : ['test/support/built-program.ts']
   const tags = [{ name: 'long', description: 'Runs in `npm run test:long`, and not in `.ci/run`' }]
   // Vite's module runner reads every import through a getter, which costs a simulation a quarter of its time.
-  const experimental = name === 'simulation' ? { viteModuleRunner: false, nodeLoader: false } : {}
+  // Node's own loader is slower to start, so it pays only where files share a process.
+  const experimental = isolate ? {} : { viteModuleRunner: false, nodeLoader: false }
   return { test: { name, include, isolate, setupFiles, globalSetup, tags, experimental, pool: 'forks', ...patience } }
 }
 
