@@ -226,6 +226,11 @@ export class Cluster {
     return this.#topics.get(name)
   }
 
+  /** The last metadata that an answer had, also after `forgetTopics`. */
+  lastKnownTopic(name: string): TopicMetadata | undefined {
+    return this.#topics.last(name)
+  }
+
   /** The error for an unknown topic. It suggests the most similar name. */
   async unknownTopic(name: string): Promise<UnknownTopicError> {
     const nearest = nearestOf(

@@ -254,6 +254,7 @@ export class Producer {
 
   /** Moves the waiting calls of a topic into batches, in their order. */
   #admit(topic: TopicQueue): void {
+    topic.followCache()
     for (let call = topic.waiting.front(); call !== undefined; call = topic.waiting.front()) {
       const { record, settle } = call
       if (settle !== undefined) {

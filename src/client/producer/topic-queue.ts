@@ -93,12 +93,14 @@ export class TopicQueue {
     if (cached !== undefined && this.metadata !== undefined) this.#adopt(cached)
   }
 
-  /** As `adoptCached`, and cheap enough for every record. Another call of this client may have recreated the topic. */
+  /** Takes over a newer answer, because another call may have recreated the topic. Cheap enough for every record. */
   followCache(): void {
     const { metadataAnswers } = this.#cluster
     if (metadataAnswers === this.#seenAnswers) return
     this.#seenAnswers = metadataAnswers
-    this.adoptCached()
+    // A retry of any call empties the cache, but its last entry is still newer than this one.
+    const last = this.#cluster.lastKnownTopic(this.name)
+    if (last !== undefined && this.metadata !== undefined && last !== this.metadata) this.#adopt(last)
   }
 
   onReplaced(): void {

@@ -3,6 +3,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createPartitions, deleteTopics } from '../../../src/client/index.ts'
 import { Producer } from '../../../src/client/producer/index.ts'
+import { partitionOfKey } from '../../../src/client/producer/partitioner.ts'
 import type { Client, Transaction } from '../../../src/client.ts'
 import { KafkaClientError } from '../../../src/network/index.ts'
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
@@ -50,7 +51,7 @@ describe('a topic whose partitions have changed', () => {
 
   test("places an exactlyOnce handler's keys by the new count after this client has recreated it", async () => {
     const { kafka, run, simulation } = await startScene(1)
-    await run(kafka.createTopic('keyed', { partitions: 6 }))
+    await run(kafka.createTopic('keyed', { partitions: 1 }))
     const options = { group: 'copy', topics: topic, from: 'earliest', exactlyOnce: true } as const
     const consumer = await run(
       kafka.consume(options, (_, { send }) => {
@@ -60,13 +61,31 @@ describe('a topic whose partitions have changed', () => {
     const copyOne = async () => {
       await run(kafka.send(topic, { value: 0 }))
       await simulation.runFor(2000)
-      return (await run(kafka.groupOffsets('copy')))[0]!.lag
     }
-    expect(await copyOne()).toBe(0)
+    await copyOne()
     await run(kafka.deleteTopic('keyed'))
-    await run(kafka.createTopic('keyed', { partitions: 1 }))
-    expect(await copyOne()).toBe(0)
+    await run(kafka.createTopic('keyed', { partitions: 6 }))
+    await copyOne()
     await run(consumer.stop())
+    const places = new Map<number, number>()
+    const reading = { group: 'check', topics: 'keyed', from: 'earliest' } as const
+    await run(kafka.consume(reading, ({ value, partition }) => void places.set(Number(`${value}`), partition)))
+    await simulation.runUntil(() => places.size === 8)
+    expect(numbers(8).map((n) => places.get(n))).toEqual(numbers(8).map((n) => partitionOfKey(Buffer.from(`k${n}`), 6)))
+  })
+
+  test('places keys by the new count although a retry of another call has emptied the cache', async () => {
+    const { kafka, run, inspect } = await startScene(1)
+    const cluster = await inspect()
+    const producer = new Producer(cluster)
+    const key = Buffer.from('k1')
+    await run(producer.send(topic, { key, value: null }))
+    await run(kafka.deleteTopic(topic))
+    await run(kafka.createTopic(topic, { partitions: 6 }))
+    await run(cluster.refresh([topic]))
+    cluster.forgetTopics()
+    expect(partitionOfKey(key, 6)).not.toBe(0)
+    expect((await run(producer.send(topic, { key, value: null }))).partition).toBe(partitionOfKey(key, 6))
   })
 })
 
