@@ -172,6 +172,8 @@ export class DiskLimit {
   #raise(nowMs: number): void {
     this.#isShortOfOperations = this.#isLimit
     this.#ownSyncBytes = Math.min(maxOwnSyncBytes, step * this.#ownSyncBytes)
+    // A shortage long after the last one may be chance.
+    if (nowMs >= this.#heldUntilMs + 2 * maxHoldMs) this.#holdMs = firstHoldMs
     // Steps in a row belong to one shortage.
     if (nowMs >= this.#heldUntilMs)
       this.#holdMs = this.#isLimit ? Math.min(maxHoldMs, step * this.#holdMs) : firstHoldMs

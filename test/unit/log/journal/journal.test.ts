@@ -101,7 +101,7 @@ describe('the write-ahead journal that partitions share', () => {
     expect(metrics.counter('LogJournalBytes').value).toBe(0)
   })
 
-  test('is still bypassed after one small sync between large ones, and used again when the appends stay small', async () => {
+  test('is still bypassed by the first small appends after a large one, and used again when they stay small', async () => {
     await startWithJournal()
     const journalBytesAfter = async (...texts: string[]) => {
       for (const text of texts) await produce(text, logs.slice(0, 1))

@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest'
+import { DiskLimit } from '../../../../src/log/disk/disk-limit.ts'
+import { DiskTally } from '../../../../src/log/disk/disk-tally.ts'
+
+const windowMs = 400
+
+/** A disk whose producers have filled it at 100 MB/s, so that its logs sync themselves from 32 KiB. */
+function fullDisk() {
+  let nowMs = 0
+  const tally = new DiskTally()
+  const limit = new DiskLimit(tally, { clock: { monotonic: () => nowMs }, timers: { defer() {} } } as never)
+  const kibibytes = () => limit.ownSyncBytes / 1024
+  /** Half of the bytes go to the journal while the size is at its largest. */
+  const pass = (count: number, megabytesPerSecond: number, isLimit = true) => {
+    for (let window = 0; window < count; window++) {
+      const bytes = megabytesPerSecond * 1000 * windowMs
+      tally.add('endedCommits', 10)
+      tally.add('commitMs', isLimit ? 1000 : 10)
+      tally.add('commitBytes', bytes)
+      tally.add('diskBytes', bytes)
+      tally.add('journalBytes', kibibytes() === 512 ? bytes / 2 : 0)
+      nowMs += windowMs
+      limit.onCommit(nowMs, 1, true)
+    }
+  }
+  /** The logs' own syncs reach only 30 MB/s, until the size is at its largest. */
+  const runShortOfOperations = () => {
+    while (kibibytes() < 512) pass(1, 30)
+  }
+  const secondsUntilNextTry = () => {
+    const startMs = nowMs
+    while (kibibytes() === 512) pass(1, 100)
+    return Math.round((nowMs - startMs) / 1000)
+  }
+  pass(12, 100) // The journal's first trial ends within these windows.
+  expect(kibibytes()).toBe(32)
+  return { kibibytes, pass, runShortOfOperations, secondsUntilNextTry }
+}
+
+test('a disk that is short of operations tries a smaller size after 8 s, after 32 s, and then every 40 s', () => {
+  const { runShortOfOperations, secondsUntilNextTry } = fullDisk()
+  const waits = [1, 2, 3, 4].map(() => {
+    runShortOfOperations()
+    return secondsUntilNextTry()
+  })
+  expect(waits).toEqual([8, 32, 40, 40])
+})
+
+test('two slow windows do not end the wait for the next try', () => {
+  const { pass, runShortOfOperations, secondsUntilNextTry } = fullDisk()
+  runShortOfOperations()
+  pass(3, 100)
+  pass(2, 70)
+  expect(secondsUntilNextTry()).toBe(6)
+})
+
+test('a shortage of operations that comes minutes after the last one has the shortest wait', () => {
+  const { pass, runShortOfOperations, secondsUntilNextTry } = fullDisk()
+  runShortOfOperations()
+  secondsUntilNextTry()
+  pass(240, 100)
+  runShortOfOperations()
+  expect(secondsUntilNextTry()).toBe(8)
+})
+
+test('one slow window at the limit, as a busy processor causes it, does not raise the size', () => {
+  const { kibibytes, pass } = fullDisk()
+  pass(2, 40, false)
+  pass(1, 40)
+  expect(kibibytes()).toBe(32)
+})
