@@ -47,7 +47,7 @@ describe('the cloud benchmark', () => {
     expect(secondsToSettle([...repeated(0, 7), ...repeated(100, 10)], 100)).toBe(7)
     expect(secondsToSettle([...repeated(100, 5), ...repeated(50, 20)], 100)).toBe(Infinity)
     expect(secondsToSettle(repeated(50, 10), 100, 'lower')).toBe(0)
-    expect(secondsToSettle(repeated(50, 10), 100, 'higher')).toBe(Infinity)
+    expect(secondsToSettle([...repeated(0, 5), ...repeated(200, 10)], 100, 'higher')).toBe(3)
   })
 
   test.each([
