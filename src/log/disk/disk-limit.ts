@@ -142,22 +142,28 @@ export class DiskLimit {
       if (nowMs >= this.#heldUntilMs && rates.all >= fullPart * this.#peakRate) this.#lower()
     } else if (!this.#isLimit) {
       if (recentRate < sparePart * this.#peakRate && nowMs >= this.#heldUntilMs + maxHoldMs) this.#raise(nowMs)
-    } else if (this.#ownSyncBytes === maxOwnSyncBytes) {
+    } else if (this.#limitWindows > 1 && this.#wouldJournalGain(rates, last)) {
+      // A single such window may come from a busy processor.
+      this.#raise(nowMs)
+    } else if (this.#limitWindows > 2 && this.#ownSyncBytes === maxOwnSyncBytes) {
       // Even the journal's large writes don't reach the peak, so the disk's cap on bytes has fallen. Two windows may also
       // be slow by chance, so the wait for the next step goes on.
       this.#peakRate = recentRate
-    } else if (this.#limitWindows > 1 && Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2) {
-      // The journal alone would store half of the peak. A single such window may come from a busy processor.
-      this.#raise(nowMs)
     }
   }
 
-  #planTrial(nowMs: number, { all, withoutJournal }: Rates): void {
+  /** The journal alone would store half of the peak. At the largest size, a few logs may still be syncing themselves. */
+  #wouldJournalGain(rates: Rates, last: Rates): boolean {
+    const hasAll = this.#ownSyncBytes === maxOwnSyncBytes && (this.#isShortOfOperations || usesJournal(rates))
+    return !hasAll && Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2
+  }
+
+  #planTrial(nowMs: number, rates: Rates): void {
     this.#limitWindows = this.#isLimit ? this.#limitWindows + 1 : 0
     if (this.#leftTrialWindows > 0) {
       this.#leftTrialWindows--
     } else if (this.#limitWindows >= limitWindowsBeforeTrial) {
-      const isJournalUsed = all - withoutJournal >= journalPart * all
+      const isJournalUsed = usesJournal(rates)
       if (!isJournalUsed && nowMs - this.#journalUsedMs < trialIntervalMs) return
       if (!isJournalUsed) this.#leftTrialWindows = trialWindows
       this.#journalUsedMs = nowMs
@@ -179,4 +185,8 @@ export class DiskLimit {
       this.#holdMs = this.#isLimit ? Math.min(maxHoldMs, step * this.#holdMs) : firstHoldMs
     this.#heldUntilMs = nowMs + (this.#isLimit ? this.#holdMs : 0)
   }
+}
+
+function usesJournal({ all, withoutJournal }: Rates): boolean {
+  return all - withoutJournal >= journalPart * all
 }

@@ -10,31 +10,39 @@ function fullDisk() {
   const tally = new DiskTally()
   const limit = new DiskLimit(tally, { clock: { monotonic: () => nowMs }, timers: { defer() {} } } as never)
   const kibibytes = () => limit.ownSyncBytes / 1024
-  /** Half of the bytes go to the journal while the size is at its largest. */
-  const pass = (count: number, megabytesPerSecond: number, isLimit = true) => {
+  /** Half of the bytes go to the journal while the size is at its largest, unless the logs are large enough to avoid it. */
+  const pass = (count: number, megabytesPerSecond: number, isLimit = true, areLogsLarge = false) => {
     for (let window = 0; window < count; window++) {
       const bytes = megabytesPerSecond * 1000 * windowMs
       tally.add('endedCommits', 10)
       tally.add('commitMs', isLimit ? 1000 : 10)
       tally.add('commitBytes', bytes)
       tally.add('diskBytes', bytes)
-      tally.add('journalBytes', kibibytes() === 512 ? bytes / 2 : 0)
+      tally.add('journalBytes', kibibytes() === 512 && (limit.prefersJournal || !areLogsLarge) ? bytes / 2 : 0)
       nowMs += windowMs
       limit.onCommit(nowMs, 1, true)
     }
   }
-  /** The logs' own syncs reach only 30 MB/s, until the size is at its largest. */
-  const runShortOfOperations = () => {
-    while (kibibytes() < 512) pass(1, 30)
-  }
-  const secondsUntilNextTry = () => {
+  const secondsUntil = (isDone: () => boolean, passOne: () => void) => {
     const startMs = nowMs
-    while (kibibytes() === 512) pass(1, 100)
+    while (!isDone() && nowMs < startMs + 600_000) passOne()
+    expect(isDone()).toBe(true)
     return Math.round((nowMs - startMs) / 1000)
   }
+  /** The logs' own syncs reach only 30 MB/s, until the size is at its largest. */
+  const runShortOfOperations = () =>
+    secondsUntil(
+      () => kibibytes() === 512,
+      () => pass(1, 30),
+    )
+  const secondsUntilNextTry = () =>
+    secondsUntil(
+      () => kibibytes() < 512,
+      () => pass(1, 100),
+    )
   pass(12, 100) // The journal's first trial ends within these windows.
   expect(kibibytes()).toBe(32)
-  return { kibibytes, pass, runShortOfOperations, secondsUntilNextTry }
+  return { limit, kibibytes, pass, secondsUntil, runShortOfOperations, secondsUntilNextTry }
 }
 
 test('a disk that is short of operations tries a smaller size after 8 s, after 32 s, and then every 40 s', () => {
@@ -68,4 +76,18 @@ test('one slow window at the limit, as a busy processor causes it, does not rais
   pass(2, 40, false)
   pass(1, 40)
   expect(kibibytes()).toBe(32)
+})
+
+test('after a pause of the producers, large logs that are short of operations return to the journal within a second', () => {
+  const { limit, pass, runShortOfOperations, secondsUntil } = fullDisk()
+  runShortOfOperations()
+  pass(5, 100)
+  pass(1, 10, false)
+  expect(limit.prefersJournal).toBe(false)
+  expect(
+    secondsUntil(
+      () => limit.prefersJournal,
+      () => pass(1, 30, true, true),
+    ),
+  ).toBe(1)
 })
