@@ -146,16 +146,19 @@ export class DiskLimit {
       // A single such window may come from a busy processor.
       this.#raise(nowMs)
     } else if (this.#limitWindows > 2 && this.#ownSyncBytes === maxOwnSyncBytes) {
-      // Even the journal's large writes don't reach the peak, so the disk's cap on bytes has fallen. Two windows may also
-      // be slow by chance, so the wait for the next step goes on.
+      // Even the journal's large writes don't reach the peak, so the disk's cap on bytes has fallen. The branch above needs
+      // one window less, so that it comes first. The windows may also be slow by chance, so the wait for the next step goes on.
       this.#peakRate = recentRate
     }
   }
 
-  /** The journal alone would store half of the peak. At the largest size, a few logs may still be syncing themselves. */
+  /**
+   * True if the logs store less than the journal alone would, which is half of the peak, and could use the journal more.
+   * Even at the largest size they can, because a few large logs sync themselves unless the journal is preferred.
+   */
   #wouldJournalGain(rates: Rates, last: Rates): boolean {
-    const hasAll = this.#ownSyncBytes === maxOwnSyncBytes && (this.#isShortOfOperations || usesJournal(rates))
-    return !hasAll && Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2
+    const isJournalTried = this.#ownSyncBytes === maxOwnSyncBytes && (this.#isShortOfOperations || usesJournal(rates))
+    return !isJournalTried && Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2
   }
 
   #planTrial(nowMs: number, rates: Rates): void {

@@ -3,6 +3,7 @@ import type { Timer } from '../../platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { type StorageError, storageErrorOf } from '../errors.ts'
+import { CheckpointPace, maxFilledPart } from './checkpoint-pace.ts'
 import { CommitBuilder, type CommitPosition, noCommit, padded } from './format.ts'
 import { JournalFile, removeJournalFiles } from './journal-file.ts'
 
@@ -11,8 +12,6 @@ const maxCommitBytes = 4 * 1024 * 1024
 const checkIntervalMs = 1000
 /** Age of a file's first entry at which the file is checkpointed, however small it is. */
 const maxEntryAgeMs = 30_000
-/** A checkpoint is most urgent when the other file has filled this much further than the checkpoint has come. */
-const urgentLag = 0.4
 
 /** Resolves with the bytes that it has synced. */
 export type CheckpointStep = () => Promise<number>
@@ -84,6 +83,7 @@ export class Journal {
   readonly #environment: LogEnvironment
   readonly #directory: string
   readonly #host: JournalHost
+  readonly #pace = new CheckpointPace()
   #builder: CommitBuilder | undefined
   /** Oldest first. Commits go to `#current`; the other one is being checkpointed, or is empty. */
   #files: JournalFile[] = []
@@ -221,8 +221,7 @@ export class Journal {
     const builder = this.#builder
     const waiting = this.#waiting
     this.#waiting = []
-    // A quarter more than the limit leaves time to switch files.
-    const hasSpace = this.#isUsable && this.#current!.position < 1.25 * this.#environment.journalLimits.maxFileBytes
+    const hasSpace = this.#isUsable && this.#filledPart < maxFilledPart
     const commit = new OpenCommit(this, hasSpace ? builder : undefined, waiting.length)
     for (const fence of this.#fences) {
       if (builder?.hasSpaceFor(fence.key, 0) !== true) break
@@ -358,6 +357,7 @@ export class Journal {
     if (this.#timer === undefined) this.#checkLater()
     await this.#committing
     await this.#checkpointLogs(this.#sealedMembers)
+    this.#pace.noteEnd(this.#filledPart)
     await sealed.close()
     const reused = await JournalFile.open(this.#environment.platform, this.#directory, this.#nextNumber(), sealed)
     this.#files = [next, reused]
@@ -394,11 +394,12 @@ export class Journal {
     if (this.#error !== undefined) throw this.#error
   }
 
-  /** A checkpoint must end before the other file is full. So it keeps pace with that file, and producers slow down evenly. */
   #urgencyAt(donePart: number): number {
-    if (!this.#isUsable || this.#isShortOfSpace) return 1
-    const filledPart = this.#current!.position / this.#environment.journalLimits.maxFileBytes
-    return filledPart >= 1 ? 1 : (filledPart - donePart) / urgentLag
+    return !this.#isUsable || this.#isShortOfSpace ? 1 : this.#pace.urgencyAt(this.#filledPart, donePart)
+  }
+
+  get #filledPart(): number {
+    return this.#current!.position / this.#environment.journalLimits.maxFileBytes
   }
 
   /** Takes the journal out of use, and removes its files. */
