@@ -37,14 +37,20 @@ export function testFilesOf(tier: Tier): string[] {
   return tier === tiers.long ? [...short, ...testFilesMatching(['**/*.long'])] : short
 }
 
-/** Mocks, spies, fake timers, and looks at the whole process: its memory, its modules, its environment. */
-const touchesProcess =
-  /\bvi\.(?!fn\b|waitFor\b|waitUntil\b)|\bprocess\.(?!roles\b|env\.ROOKERY_)|\bglobalThis\b|\.prototype\b|\bcreateRequire\b/
+/** What changes or measures the whole process. Spies don't count, because vitest restores them after each file. */
+const touchesProcess = [
+  /\bvi\.(?!fn\b|spyOn\b|restoreAllMocks\b|waitFor\b|waitUntil\b)/,
+  /\bprocess\.(?!roles\b|env\.ROOKERY_|hrtime\b|versions\b|ts')/,
+  /\bglobalThis\b|\.prototype\.\w+ = |\bcreateRequire\b/,
+  // Most warnings are given once in a process.
+  /\bemitWarning\b/,
+]
 
 /**
- * True if a test file can share a process with others, which saves loading the sources again. Only unit tests do, and
- * only those that neither change nor measure the process. So their order doesn't matter.
+ * True if a file of the quick tier can share a process with others, which saves loading and compiling the sources again.
+ * Such files neither change nor measure the process, so their order doesn't matter.
  */
 export function canShareProcess(path: string): boolean {
-  return path.startsWith('test/unit/') && !touchesProcess.test(readFileSync(join(root, path), 'utf8'))
+  const code = readFileSync(join(root, path), 'utf8')
+  return !touchesProcess.some((pattern) => pattern.test(code))
 }
