@@ -72,7 +72,9 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
     }
   })
 
-  test("the znodes equal those of Kafka 3.9, except for the listed differences, and Kafka's are left alone", async () => {
+  test("the znodes equal those of Kafka 3.9, except for the listed differences, and Kafka's are left alone", {
+    tags: 'long',
+  }, async () => {
     await using folder = await temporaryFolder()
     const [port = 0] = await freePorts(1)
     const file = join(folder.path, 'server.properties')

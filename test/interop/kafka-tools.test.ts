@@ -275,7 +275,7 @@ describeWithPeer('kafka-compiled', "Apache Kafka's console tools", (peer) => {
     expect((await Promise.all(described)).join('')).toMatch(/^\d+\s+0\s+-1\s+9\s/m)
   })
 
-  test('a producer and a consumer that run go on when the broker is reset', async () => {
+  test('a producer and a consumer that run go on when the broker is reset', { tags: 'long' }, async () => {
     await using emptied = await startLoggedBroker({ topics: ['reset'] })
     const start = (tool: string, ...args: string[]) => {
       const server = ['--bootstrap-server', emptied.bootstrapServers]

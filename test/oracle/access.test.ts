@@ -162,7 +162,7 @@ describeWithPeer('kafka-compiled', 'With the same ACLs and quotas, Rookery answe
     }
   })
 
-  test("the calls of kafbat's UI, AKHQ and Kafdrop get the same answers", async () => {
+  test("the calls of kafbat's UI, AKHQ and Kafdrop get the same answers", { tags: 'long' }, async () => {
     const program = join(import.meta.dirname, 'access/ConsoleCalls.java')
     const { exitCode, stdout, output } = await runPeer(peer, [
       program,

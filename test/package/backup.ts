@@ -21,9 +21,10 @@ setInterval(() => {}, 1000)`
 /** The packed package's broker, backup and restore. `project` returns undefined if it could not be installed. */
 export function describeInstalledBackup(project: () => string | undefined): void {
   describeWithPeer('seaweedfs', 'the installed package with a bucket', (weed) => {
-    test('restores a removed cluster: no open job is lost, and groups and schemas go on', { timeout: 240_000 }, async ({
-      skip,
-    }) => {
+    test('restores a removed cluster: no open job is lost, and groups and schemas go on', {
+      tags: 'long',
+      timeout: 240_000,
+    }, async ({ skip }) => {
       const cwd = project()
       if (cwd === undefined) return skip('npm cannot reach its registry')
       const sdk = join(cwd, 'node_modules/@aws-sdk')

@@ -6,7 +6,9 @@ import { until } from '../../support/condition.ts'
 import { produceBatch } from '../../support/producing.ts'
 import { releasedCheckout } from '../../support/released.ts'
 
-test('an old-release follower that missed a tombstone copies the whole log again from an upgraded leader', async () => {
+test('an old-release follower that missed a tombstone copies the whole log again from an upgraded leader', {
+  tags: 'long',
+}, async () => {
   const config = { 'log.cleaner.backoff.ms': 100, 'auto.leader.rebalance.enable': 'false' }
   await using cluster = await ClusterProcesses.start({ checkout: await releasedCheckout('240ef3c'), config })
   await cluster.upgrade(1)

@@ -34,6 +34,7 @@ async function floodGroups(client: KafkaClient): Promise<number> {
 }
 
 test('a flood of groups is refused and named, others go on, and the memory returns after a restart', {
+  tags: 'long',
   timeout: 300_000,
 }, async () => {
   await using folder = await temporaryFolder()

@@ -44,14 +44,17 @@ export function compareClients(pair: () => BrokerPair): void {
   })
 
   describe('kafkajs', () => {
-    test.each(Object.entries(kafkajsScripts))('%s', async (title, script) => {
-      const topic = `kafkajs-${title.replaceAll(/[^a-z]+/g, '-')}`
-      const [theirs, ours] = await both(async (port, transcript) => {
-        await using run = await KafkajsRun.start(port, topic, transcript)
-        await script(run)
+    for (const [title, script] of Object.entries(kafkajsScripts)) {
+      // kafkajs waits 5 s for each change of a group's offsets.
+      test(title, title === 'administers groups' ? { tags: 'long' } : {}, async () => {
+        const topic = `kafkajs-${title.replaceAll(/[^a-z]+/g, '-')}`
+        const [theirs, ours] = await both(async (port, transcript) => {
+          await using run = await KafkajsRun.start(port, topic, transcript)
+          await script(run)
+        })
+        expect(ours).toEqual(theirs)
       })
-      expect(ours).toEqual(theirs)
-    })
+    }
   })
 }
 
