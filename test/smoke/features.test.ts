@@ -1,5 +1,5 @@
-// Each feature once, through a real client. `smoke/kafkajs.test.ts` and `smoke/js-admins.test.ts` are in the quick tier
-// too: they cover topics, settings, compression, idempotence and consumer groups.
+// Each feature once, through a real client. `smoke/kafkajs.test.ts` and `smoke/platformatic.test.ts` are in the quick
+// tier too: they cover topics, settings, compression, idempotence and consumer groups.
 
 import { once } from 'node:events'
 import { Consumer, stringDeserializers } from '@platformatic/kafka'
