@@ -5,7 +5,7 @@ import { until } from '../../support/condition.ts'
 test.each([
   ['the controller', { nodeCount: 3 }],
   ['a broker without a vote', { nodeCount: 2, controllerCount: 1 }],
-])('with crash.detection.enable=false, %s is fenced only when its session ends', { tags: 'long' }, async (_, shape) => {
+])('with crash.detection.enable=false, %s is fenced only when its session ends', async (_, shape) => {
   await using cluster = await ClusterProcesses.start({ ...shape, config: { 'crash.detection.enable': 'false' } })
   let victim = 'controllerCount' in shape ? 2 : -1
   await until(async () => {
