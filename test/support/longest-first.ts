@@ -11,6 +11,7 @@ export class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rankOf = ({ project, moduleId }: TestSpecification) => {
       if (/\/(package|oracle)\.test\.ts$/.test(moduleId)) return -1 // the longest of all
+      // Smoke tests are small files that take seconds, so they start first within their project.
       return order.indexOf(project.name) - (moduleId.includes('/test/smoke/') ? 0.5 : 0)
     }
     return (await super.sort(files)).toSorted((a, b) => rankOf(a) - rankOf(b))

@@ -143,7 +143,7 @@ export class DiskLimit {
     } else if (!this.#isLimit) {
       if (recentRate < sparePart * this.#peakRate && nowMs >= this.#heldUntilMs + maxHoldMs) this.#raise(nowMs)
     } else if (this.#limitWindows > 1 && this.#wouldJournalGain(rates, last)) {
-      // A single such window may come from a busy processor.
+      // This takes two windows at the limit, because a single slow one may come from a busy processor.
       this.#raise(nowMs)
     } else if (this.#limitWindows > 2 && this.#ownSyncBytes === maxOwnSyncBytes) {
       // Even the journal's large writes don't reach the peak, so the disk's cap on bytes has fallen. The branch above needs
