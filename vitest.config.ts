@@ -15,6 +15,8 @@ const report = process.env.ROOKERY_TEST_REPORT
 const reporters = ['default', new SkippedTests()]
 const setupFiles = ['test/support/buffer-equality.ts', 'test/support/kafkajs-stop.ts']
 if (process.env.ROOKERY_TEST_THREADS) setupFiles.push('test/support/test-threads.ts')
+/** The tests have `await using`, which Vite must translate for Node 22. */
+const hasAwaitUsing = Number.parseInt(process.versions.node, 10) >= 24
 
 function project(name: string, include: string[], isolate = true): TestProjectInlineConfiguration {
   // What takes 3 s here takes ten times as long where four nodes share a processor that is busy already; only what hangs takes this long.
@@ -23,24 +25,27 @@ function project(name: string, include: string[], isolate = true): TestProjectIn
   const tags = [{ name: 'long', description: 'Runs in `npm run test:long`, and not in `.ci/run`' }]
   // Vite's module runner reads every import through a getter, which costs a simulation a quarter of its time.
   // Node's own loader is slower to start, so it pays only where files share a process.
-  const experimental = isolate ? {} : { viteModuleRunner: false, nodeLoader: false }
+  const experimental = isolate || !hasAwaitUsing ? {} : { viteModuleRunner: false, nodeLoader: false }
   return { test: { name, include, isolate, setupFiles, globalSetup, tags, experimental, pool: 'forks', ...patience } }
 }
 
-const { quick, ...slowTiers } = tiers
-const quickFiles = testFilesOf(quick)
+/** Isolation is a setting of a project, so a tier in which most files share a process has two projects. */
+function sharedAndIsolated(tier: 'quick' | 'integration' | 'interop'): TestProjectInlineConfiguration[] {
+  const files = testFilesOf(tiers[tier])
+  const isolated = files.filter((path) => !canShareProcess(path))
+  return [project(tier, files.filter(canShareProcess), false), project(`${tier}-isolated`, isolated)]
+}
 
 export default defineConfig({
   test: {
     projects: [
-      // Isolation is a setting of a project, so the quick tier has two.
-      project('quick', quickFiles.filter(canShareProcess), false),
-      project(
-        'quick-isolated',
-        quickFiles.filter((path) => !canShareProcess(path)),
-      ),
+      ...sharedAndIsolated('quick'),
       // Simulations share a process: loading and compiling the sources costs more than most of their files.
-      ...Object.entries(slowTiers).map(([name, tier]) => project(name, testFilesOf(tier), name !== 'simulation')),
+      project('simulation', testFilesOf(tiers.simulation), false),
+      ...sharedAndIsolated('integration'),
+      ...sharedAndIsolated('interop'),
+      project('system', testFilesOf(tiers.system)),
+      project('long', testFilesOf(tiers.long)),
     ],
     maxWorkers: 2,
     sequence: { sequencer: LongestFirst },

@@ -1,5 +1,5 @@
 /**
- * The tiers of the test suite. Each is a vitest project; CONTRIBUTING.md says what each needs.
+ * The tiers of the test suite. Each is one or two vitest projects; CONTRIBUTING.md says what each needs.
  *
  * A test file belongs to the tier of its directory, unless it is named `*.long.test.ts`.
  */
@@ -47,7 +47,7 @@ const touchesProcess = [
 ]
 
 /**
- * True if a file of the quick tier can share a process with others, which saves loading and compiling the sources again.
+ * True if a test file can share a process with others, which saves loading and compiling the sources again.
  * Such files neither change nor measure the process, so their order doesn't matter.
  */
 export function canShareProcess(path: string): boolean {

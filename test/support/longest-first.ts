@@ -1,7 +1,17 @@
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/** The projects in the order in which their files start. */
-const order = ['long', 'system', 'simulation', 'interop', 'integration', 'quick-isolated', 'quick']
+/** The projects in the order in which their files start. vitest reuses a process only for the next file of the same project. */
+const order = [
+  'long',
+  'system',
+  'simulation',
+  'interop-isolated',
+  'integration-isolated',
+  'interop',
+  'integration',
+  'quick-isolated',
+  'quick',
+]
 
 /**
  * Starts the tiers with the longest files first, so that all workers end together. In a fresh clone
