@@ -1,6 +1,7 @@
 import type { ClusterOptions } from '../client/index.ts'
 import { createRealPlatform, loadTlsIdentity, TlsError } from '../platform/index.ts'
 import { UsageError } from './exit.ts'
+import { note } from './output.ts'
 import { type Properties, readProperties } from './settings.ts'
 
 export interface TargetOptions {
@@ -18,7 +19,9 @@ export async function targetOf({ bootstrapServer, commandConfig, clientPropertie
   const real = createRealPlatform()
   const properties = clientProperties ?? (await readProperties(commandConfig || undefined))
   const settings = properties.size === 0 ? undefined : await parse(properties, commandConfig)
-  const given = bootstrapServer ?? settings?.bootstrapServers?.replace(/[\w-]+:\/\//g, '')
+  const inFile = settings?.bootstrapServers?.replace(/[\w-]+:\/\//g, '')
+  const given = bootstrapServer ?? inFile
+  if (inFile !== undefined && given !== inFile) warnOfVariable(given, inFile, commandConfig)
   const isInImage = given === undefined && Boolean(process.env.ROOKERY_IMAGE_LOG_DIRS)
   const own = isInImage ? (await import('./container-target.ts')).containerTarget(real.network) : undefined
   const addresses = given ?? own?.bootstrapServers ?? 'localhost:9092'
@@ -31,6 +34,13 @@ export async function targetOf({ bootstrapServer, commandConfig, clientPropertie
   } catch (error) {
     throw error instanceof TlsError ? new UsageError(error.message) : error
   }
+}
+
+/** A user who types `--command-config staging.properties` may have forgotten a variable that names production. */
+function warnOfVariable(address: string | undefined, inFile: string, file: string | undefined): void {
+  const { KAFKA_BOOTSTRAP_SERVERS, ROOKERY_COMMAND_CONFIG } = process.env
+  if (address !== KAFKA_BOOTSTRAP_SERVERS || file === undefined || file === ROOKERY_COMMAND_CONFIG) return
+  note(`Warning: using KAFKA_BOOTSTRAP_SERVERS=${address}, and not bootstrap.servers=${inFile} of ${file}`)
 }
 
 /** The parser is loaded late, because most commands run without client settings. */

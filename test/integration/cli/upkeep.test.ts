@@ -1,7 +1,7 @@
 import { lstat, mkdir, readFile, stat, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { Readable } from 'node:stream'
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { BrokerProcess } from '../../support/broker-process.ts'
@@ -263,6 +263,20 @@ describe('profiles', () => {
     expect(await topicsWith('--profile plain')).toContain('trimmed')
     expect(await topicsWith(`-b ${broker.bootstrapServers}`)).toContain('trimmed')
     for (const name of ['KAFKA_BOOTSTRAP_SERVERS', 'ROOKERY_PROFILE']) vi.stubEnv(name, undefined)
+  })
+
+  test("a command warns if KAFKA_BOOTSTRAP_SERVERS replaces the address in --command-config's file", async () => {
+    const file = join(folder.path, 'staging.properties')
+    onTestFinished(() => void vi.stubEnv('KAFKA_BOOTSTRAP_SERVERS', undefined))
+    await writeFile(file, `bootstrap.servers=${secured.bootstrapServers}\n`)
+    expect((await rookery(`topics list --command-config ${file} -b ${broker.bootstrapServers}`)).stderr).toBe('')
+    vi.stubEnv('KAFKA_BOOTSTRAP_SERVERS', broker.bootstrapServers)
+    expect(await rookery(`topics list --command-config ${file}`)).toMatchObject({
+      stdout: expect.stringContaining('trimmed'),
+      stderr: `Warning: using KAFKA_BOOTSTRAP_SERVERS=${broker.bootstrapServers}, and not bootstrap.servers=${secured.bootstrapServers} of ${file}\n`,
+    })
+    await writeFile(file, `bootstrap.servers=${broker.bootstrapServers}\n`)
+    expect((await rookery(`topics list --command-config ${file}`)).stderr).toBe('')
   })
 
   test('a change keeps the comments, the other keys and the symbolic link of a profile', async () => {
