@@ -25,7 +25,9 @@ export function addLog(program: Command): void {
     .action(async (path: string, options: VerifyOptions) => (await import('../commands/log.ts')).verify(path, options))
   log
     .command('repair')
-    .description("cut a stopped node's damaged logs after their last sound batch, and keep the rest in files")
+    .description(
+      "cut a stopped node's damaged logs after their last sound batch, and keep the rest in files; a plan without --execute",
+    )
     .argument('<path>', 'a directory of log.dirs, or a partition directory')
     .option('--execute', 'repair; without it, only show what would go')
     .option('--accept-loss', 'give up the records of lost or shortened segments, if no replica has them')

@@ -21,7 +21,11 @@ export function addStrays(program: Command): void {
     async (topics: string[], options: strayCommands.FindOptions) => (await load()).list(topics, options),
   )
   const refill = finding(
-    strays.command('refill').description('fill topics from set-aside or copied logs, with their offsets and groups'),
+    strays
+      .command('refill')
+      .description(
+        'fill topics from set-aside or copied logs, with their offsets and groups; a plan without --execute',
+      ),
   )
     .option('--topic-id <id>', 'the topic that is meant, if several had the same name')
     .option('--into <topic>', 'another name for the one topic that is refilled')
@@ -31,7 +35,11 @@ export function addStrays(program: Command): void {
     .option('--skip-damaged', 'pass over offsets that no copy has, and name them')
     .option('--execute', 'refill; without it, only show the plan. After an interruption, run the command again')
     .action(async (topics: string[], options: strayCommands.RefillOptions) => (await load()).refill(topics, options))
-  finding(strays.command('discard').description('delete set-aside logs whose records the cluster has'))
+  finding(
+    strays
+      .command('discard')
+      .description('delete set-aside logs whose records the cluster has; a plan without --execute'),
+  )
     .option('--topic-id <id>', 'the topic that is meant, if several had the same name')
     .option('--accept-loss', 'also delete logs whose records the cluster lacks')
     .option('--execute', 'delete; without it, only show what would go')

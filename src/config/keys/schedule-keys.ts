@@ -23,7 +23,7 @@ export const scheduleTopicKeys = {
     min: 1,
     max: 10_000_000,
     internal: true,
-    doc: 'A partition of a schedule topic with this many pending ids rejects new ones. An id takes about 70 bytes of memory on the leader',
+    doc: 'A partition of a schedule topic with this many pending ids rejects new ones. An id takes about 90 bytes of memory on the leader',
   }),
 }
 

@@ -159,7 +159,7 @@ export class ZooKeeperControlPlane implements ControlPlane {
     const target = { host: advertisedHost ?? 'localhost', port: advertisedPort ?? this.#listener.port }
     const isOpen = config.controllerTls === undefined && config.controllerLogin === undefined
     if (isOpen && config.listeners.some((each) => each.securityProtocol !== 'PLAINTEXT')) {
-      const advice = 'add an SSL listener and name it in controller.listener.names'
+      const advice = 'add a listener with client certificates or a login, and name it in controller.listener.names'
       logger.warn({ endpoint: addressText(target), advice }, 'controller endpoint has no authentication')
     }
     this.#peers = { ...services, target }
