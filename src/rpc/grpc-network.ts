@@ -190,7 +190,9 @@ class GrpcChannel implements RpcChannel {
   close(): void {
     this.#isClosed = true
     for (const call of this.#open) call.cancel()
-    this.#client.close()
+    // A call of this turn may have queued a connection attempt. gRPC makes it up to two turns later, even on a closed
+    // client, and then reconnects for ever. So the client is closed after that attempt has begun.
+    nativeTimers.setImmediate(() => nativeTimers.setImmediate(() => this.#client.close()))
   }
 
   #closedError(): RpcError {

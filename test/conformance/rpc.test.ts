@@ -1,5 +1,6 @@
-import { connect } from 'node:net'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { connect, type Socket } from 'node:net'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { createRealPlatform } from '../../src/platform/index.ts'
 import {
   loadGrpcNetwork,
@@ -179,6 +180,27 @@ describeWithPeer('openssl', 'messages between nodes, gRPC over TLS', () => {
 })
 
 test('garbage on the port of gRPC harms nobody else', async () => sendGarbage(await loadGrpcNetwork()))
+
+test.each(['new', 'disconnected'])('a %s gRPC channel closed right after a call keeps no connection', async (state) => {
+  const network = await loadGrpcNetwork()
+  const sockets: Socket[] = []
+  const onSocket = (message: unknown) => void sockets.push((message as { socket: Socket }).socket)
+  subscribe('net.client.socket', onSocket)
+  onTestFinished(() => void unsubscribe('net.client.socket', onSocket))
+  await serving(network, '127.0.0.1', echo, async (channel, { port }) => {
+    const closed = network.connect({ host: '127.0.0.1', port })
+    if (state === 'disconnected') {
+      const lost = await converse(closed, Buffer.from([1]), () => sockets.at(-1)!.destroy())
+      expect(lost).toBeInstanceOf(RpcError)
+    }
+    const call = closed.call('Ask', Buffer.from('?'), 60_000)
+    closed.close()
+    await expect(call).rejects.toMatchObject({ reason: 'cancelled' })
+    await channel.call('Ask', Buffer.from('?'), 60_000)
+    const connected = () => sockets.filter((socket) => !socket.destroyed && socket.remotePort === port)
+    await expect.poll(connected, { timeout: 10_000 }).toHaveLength(1)
+  })
+})
 
 const sendGarbage = (network: RpcNetwork) =>
   serving(network, '127.0.0.1', echo, async (channel, { port }) => {

@@ -34,6 +34,7 @@ export class SwitchedRpc implements RpcNetwork {
   readonly #options: SwitchedRpcOptions
   readonly #listeners = new Set<RpcListener>()
   readonly #channels = new Set<RpcChannel>()
+  #hasEnded = false
 
   constructor(options: SwitchedRpcOptions) {
     this.#options = options
@@ -59,6 +60,7 @@ export class SwitchedRpc implements RpcNetwork {
     let channel: RpcChannel | undefined
     /** Reconnects if the peer has restarted on another port. */
     const current = (): RpcChannel | undefined => {
+      if (this.#hasEnded) return undefined // a cut link may release a call after the node's death
       if (port === ports.get(host)) return channel
       if (channel !== undefined) drop(channel)
       port = ports.get(host)
@@ -81,6 +83,7 @@ export class SwitchedRpc implements RpcNetwork {
 
   /** Closes all streams and listeners, as the death of a process would. */
   async end(): Promise<void> {
+    this.#hasEnded = true
     for (const channel of this.#channels) channel.close()
     this.#channels.clear()
     await Promise.all([...this.#listeners].map((listener) => listener.close()))
