@@ -34,7 +34,6 @@ export class SwitchedRpc implements RpcNetwork {
   readonly #options: SwitchedRpcOptions
   readonly #listeners = new Set<RpcListener>()
   readonly #channels = new Set<RpcChannel>()
-  #hasEnded = false
 
   constructor(options: SwitchedRpcOptions) {
     this.#options = options
@@ -55,12 +54,12 @@ export class SwitchedRpc implements RpcNetwork {
   }
 
   connect({ host }: RpcTarget): RpcChannel {
-    const { network, ports } = this.#options
+    const { network, ports, turnstile } = this.#options
     let port: number | undefined
     let channel: RpcChannel | undefined
     /** Reconnects if the peer has restarted on another port. */
     const current = (): RpcChannel | undefined => {
-      if (this.#hasEnded) return undefined // a cut link may release a call after the node's death
+      if (turnstile.hasEnded) return undefined // a cut link may release a call after the node's death
       if (port === ports.get(host)) return channel
       if (channel !== undefined) drop(channel)
       port = ports.get(host)
@@ -83,7 +82,6 @@ export class SwitchedRpc implements RpcNetwork {
 
   /** Closes all streams and listeners, as the death of a process would. */
   async end(): Promise<void> {
-    this.#hasEnded = true
     for (const channel of this.#channels) channel.close()
     this.#channels.clear()
     await Promise.all([...this.#listeners].map((listener) => listener.close()))

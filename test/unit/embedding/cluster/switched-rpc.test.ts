@@ -6,11 +6,13 @@ import { createSimulation } from '../../../simulation/platform/index.ts'
 test('a killed node opens no channel when its cut link heals', async () => {
   const network = { listen: vi.fn(), connect: vi.fn(() => ({ call: vi.fn(), openStream: vi.fn(), close: vi.fn() })) }
   const { timers } = createSimulation({ seed: 1 }).host('a').platform
+  const turnstile = new Turnstile()
   const way = new Turnstile()
   const ports = new Map([['peer', 9093]])
-  const rpc = new SwitchedRpc({ network, timers, turnstile: new Turnstile(), wayTo: () => way, ports })
+  const rpc = new SwitchedRpc({ network, timers, turnstile, wayTo: () => way, ports })
   way.hold()
   rpc.connect({ host: 'peer', port: 1 }).openStream('Converse', { onMessage() {}, onClose() {} })
+  turnstile.end()
   await rpc.end()
   way.letGo()
   expect(network.connect).not.toHaveBeenCalled()
