@@ -48,6 +48,9 @@ interface Rates {
  *
  * Logs that sync themselves may run out of operations far below the cap on bytes. Only the journal's large writes show
  * that cap, so the journal gets a short trial now and then.
+ *
+ * Many small syncs also cost more processor time than the journal. So the size goes back up once the disk has stopped
+ * being the limit, and stays there unless the journal makes the disk the limit again.
  */
 export class DiskLimit {
   readonly #time: Time
@@ -56,6 +59,11 @@ export class DiskLimit {
   #windowStartMs: number
   #isLimit = false
   #lastLimitMs = Number.NEGATIVE_INFINITY
+  /** True if the last two windows at the limit were close together. One alone may have the first appends to a new topic. */
+  #isLimitConfirmed = false
+  /** The size goes back up after this long without a window at the limit. */
+  #calmMs = limitMemoryMs
+  #raisedInCalmMs = Number.NEGATIVE_INFINITY
   #meanCommitMs = 0
   #fastestMs = Number.POSITIVE_INFINITY
   /** The mean length of a turn of the event loop, which tells a busy processor from a busy disk. */
@@ -133,15 +141,17 @@ export class DiskLimit {
     // One window may have a burst that the disk allows only for a moment, or a pause of the process.
     this.#peakRate = Math.max(this.#peakRate, Math.min(rates.all, last.all))
     const recentRate = Math.max(rates.all, last.all)
-    if (this.#isLimit) this.#lastLimitMs = nowMs
+    if (this.#isLimit) this.#noteLimit(nowMs)
     else this.#isShortOfOperations = false
     this.#planTrial(nowMs, rates)
     if (this.#leftTrialWindows > 0) return
     if (recentRate >= fullPart * this.#peakRate && this.wasLimitLately) {
       // The last step must have kept the disk full before the next one follows.
-      if (nowMs >= this.#heldUntilMs && rates.all >= fullPart * this.#peakRate) this.#lower()
+      const isFull = this.#isLimitConfirmed && rates.all >= fullPart * this.#peakRate
+      if (isFull && nowMs >= this.#heldUntilMs) this.#lower()
     } else if (!this.#isLimit) {
       if (recentRate < sparePart * this.#peakRate && nowMs >= this.#heldUntilMs + maxHoldMs) this.#raise(nowMs)
+      else if (nowMs - this.#lastLimitMs >= this.#calmMs) this.#raiseInCalm(nowMs)
     } else if (this.#limitWindows > 1 && this.#wouldJournalGain(rates, last)) {
       // This takes two windows at the limit, because a single slow one may come from a busy processor.
       this.#raise(nowMs)
@@ -161,6 +171,13 @@ export class DiskLimit {
     return !isJournalTried && Math.max(rates.withoutJournal, last.withoutJournal) < this.#peakRate / 2
   }
 
+  #noteLimit(nowMs: number): void {
+    this.#isLimitConfirmed = this.wasLimitLately
+    // A limit right after a raise shows that the disk has no bytes to spare for the journal.
+    if (!this.#isLimitConfirmed) this.#calmMs = nowMs - this.#raisedInCalmMs < limitMemoryMs ? maxHoldMs : limitMemoryMs
+    this.#lastLimitMs = nowMs
+  }
+
   #planTrial(nowMs: number, rates: Rates): void {
     this.#limitWindows = this.#isLimit ? this.#limitWindows + 1 : 0
     if (this.#leftTrialWindows > 0) {
@@ -176,6 +193,12 @@ export class DiskLimit {
   #lower(): void {
     this.#ownSyncBytes = Math.max(minOwnSyncBytes, this.#ownSyncBytes / step)
     this.#isShortOfOperations = false
+  }
+
+  #raiseInCalm(nowMs: number): void {
+    if (this.#ownSyncBytes === maxOwnSyncBytes) return
+    this.#ownSyncBytes = Math.min(maxOwnSyncBytes, step * this.#ownSyncBytes)
+    this.#raisedInCalmMs = nowMs
   }
 
   #raise(nowMs: number): void {

@@ -4,8 +4,7 @@ import { DiskTally } from '../../../../src/log/disk/disk-tally.ts'
 
 const windowMs = 400
 
-/** A disk whose producers have filled it at 100 MB/s, so that its logs sync themselves from 32 KiB. */
-function fullDisk() {
+function newDisk() {
   let nowMs = 0
   const tally = new DiskTally()
   const limit = new DiskLimit(tally, { clock: { monotonic: () => nowMs }, timers: { defer() {} } } as never)
@@ -40,9 +39,15 @@ function fullDisk() {
       () => kibibytes() < 512,
       () => pass(1, 100),
     )
-  pass(12, 100) // The journal's first trial ends within these windows.
-  expect(kibibytes()).toBe(32)
   return { limit, kibibytes, pass, secondsUntil, runShortOfOperations, secondsUntilNextTry }
+}
+
+/** A disk whose producers have filled it at 100 MB/s, so that its logs sync themselves from 32 KiB. */
+function fullDisk() {
+  const disk = newDisk()
+  disk.pass(12, 100) // The journal's first trial ends within these windows.
+  expect(disk.kibibytes()).toBe(32)
+  return disk
 }
 
 test('a disk that is short of operations tries a smaller size after 8 s, after 32 s, and then every 40 s', () => {
@@ -90,4 +95,37 @@ test('after a pause of the producers, large logs that are short of operations re
       () => pass(1, 30, true, true),
     ),
   ).toBe(1)
+})
+
+test('one window at the limit, as the first appends to a new topic cause it, does not lower the size', () => {
+  const { kibibytes, pass } = newDisk()
+  pass(1, 30)
+  pass(5, 80, false)
+  expect(kibibytes()).toBe(512)
+})
+
+test('a disk that has not been the limit for 10 s returns to the journal, although its rate stays high', () => {
+  const { kibibytes, pass, secondsUntil } = fullDisk()
+  const seconds = secondsUntil(
+    () => kibibytes() === 512,
+    () => pass(1, 90, false),
+  )
+  expect(seconds).toBe(10)
+  pass(200, 100, false)
+  expect(kibibytes()).toBe(512)
+})
+
+test('if the journal makes the disk the limit again, the next return to the journal waits for 40 s', () => {
+  const { kibibytes, pass, secondsUntil, secondsUntilNextTry } = fullDisk()
+  const secondsUntilReturn = () =>
+    secondsUntil(
+      () => kibibytes() === 512,
+      () => pass(1, 90, false),
+    )
+  secondsUntilReturn()
+  expect(secondsUntilNextTry()).toBe(1)
+  expect(secondsUntilReturn()).toBe(40)
+  pass(100, 90, false)
+  secondsUntilNextTry()
+  expect(secondsUntilReturn()).toBe(10)
 })
