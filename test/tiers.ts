@@ -42,6 +42,8 @@ const touchesProcess = [
   /\bvi\.(?!fn\b|spyOn\b|restoreAllMocks\b|waitFor\b|waitUntil\b)/,
   /\bprocess\.(?!roles\b|env\.ROOKERY_|hrtime\b|versions\b|ts')/,
   /\bglobalThis\b|\.prototype\.\w+ = |\bcreateRequire\b/,
+  // A hook also sees the timers and promises that an earlier file has left.
+  /\bcreateHook\b/,
   // Most warnings are given once in a process.
   /\bemitWarning\b/,
 ]
