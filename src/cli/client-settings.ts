@@ -10,18 +10,24 @@ export interface TargetOptions {
   readonly commandConfig?: string | undefined
   /** The settings, if the caller has read them already. The file may be a pipe. */
   readonly clientProperties?: Properties
+  /** True if the user has typed `--command-config`, and `bootstrapServer` is from KAFKA_BOOTSTRAP_SERVERS. */
+  readonly mixesFileAndVariable?: boolean
 }
 
 export type Target = Pick<ClusterOptions, 'platform' | 'bootstrapServers' | 'clientId' | 'security'>
 
 /** Finds out where and how a command connects. Throws `ConfigError`, `UsageError`. */
-export async function targetOf({ bootstrapServer, commandConfig, clientProperties }: TargetOptions): Promise<Target> {
+export async function targetOf(options: TargetOptions): Promise<Target> {
+  const { bootstrapServer, commandConfig, clientProperties, mixesFileAndVariable } = options
   const real = createRealPlatform()
   const properties = clientProperties ?? (await readProperties(commandConfig || undefined))
   const settings = properties.size === 0 ? undefined : await parse(properties, commandConfig)
   const inFile = settings?.bootstrapServers?.replace(/[\w-]+:\/\//g, '')
   const given = bootstrapServer ?? inFile
-  if (inFile !== undefined && given !== inFile) warnOfVariable(given, inFile, commandConfig)
+  // A user who types `--command-config staging.properties` may have forgotten a variable that names production.
+  if (mixesFileAndVariable && inFile !== undefined && given !== inFile) {
+    note(`Warning: using KAFKA_BOOTSTRAP_SERVERS=${given}, and not bootstrap.servers=${inFile} of ${commandConfig}`)
+  }
   const isInImage = given === undefined && Boolean(process.env.ROOKERY_IMAGE_LOG_DIRS)
   const own = isInImage ? (await import('./container-target.ts')).containerTarget(real.network) : undefined
   const addresses = given ?? own?.bootstrapServers ?? 'localhost:9092'
@@ -34,13 +40,6 @@ export async function targetOf({ bootstrapServer, commandConfig, clientPropertie
   } catch (error) {
     throw error instanceof TlsError ? new UsageError(error.message) : error
   }
-}
-
-/** A user who types `--command-config staging.properties` may have forgotten a variable that names production. */
-function warnOfVariable(address: string | undefined, inFile: string, file: string | undefined): void {
-  const { KAFKA_BOOTSTRAP_SERVERS, ROOKERY_COMMAND_CONFIG } = process.env
-  if (address !== KAFKA_BOOTSTRAP_SERVERS || file === undefined || file === ROOKERY_COMMAND_CONFIG) return
-  note(`Warning: using KAFKA_BOOTSTRAP_SERVERS=${address}, and not bootstrap.servers=${inFile} of ${file}`)
 }
 
 /** The parser is loaded late, because most commands run without client settings. */

@@ -21,6 +21,10 @@ export function connected(command: Command, json = 'print JSON instead of a tabl
     .option('--json', json)
     .hook('preAction', async () => {
       const options = command.opts()
+      const isFileTyped = command.getOptionValueSource('commandConfig') === 'cli'
+      if (isFileTyped && command.getOptionValueSource('bootstrapServer') === 'env') {
+        command.setOptionValue('mixesFileAndVariable', true)
+      }
       if (options.profile === undefined && options.bootstrapServer !== undefined) return
       const { applyProfile } = await import('./profiles.ts')
       applyProfile(command)

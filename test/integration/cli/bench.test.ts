@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { startBroker } from '../../../src/index.ts'
+import { freePorts } from '../../support/free-ports.ts'
 import { rookeryInProcess } from '../../support/rookery-in-process.ts'
 import { RookeryProcess, rookery } from '../../support/rookery-process.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
@@ -32,8 +33,14 @@ const argsOf = (line: string) => [...line.split(' '), '--command-config', settin
 const run = (line: string) => rookeryInProcess(...argsOf(line))
 
 test('bench measures a secured broker, compares two runs, and deletes its topic also after Ctrl-C', async () => {
-  const first = await rookery(argsOf('bench --rate 50 --duration 1s --partitions 2 --json'))
+  const elsewhere = fileOf(
+    'other.properties',
+    readFileSync(settings, 'utf8').replace(/=.*/, `=127.0.0.1:${(await freePorts(1))[0]}`),
+  )
+  const args = [...'bench --rate 50 --duration 1s --partitions 2 --json --command-config'.split(' '), elsewhere]
+  const first = await rookery(args, { env: { KAFKA_BOOTSTRAP_SERVERS: broker.bootstrapServers } })
   expect(first.code, first.stderr).toBe(0)
+  expect(first.stderr.match(/Warning: using KAFKA_BOOTSTRAP_SERVERS/g), 'it warns once').toHaveLength(1)
   const result = JSON.parse(first.stdout)
   expect(result).toMatchObject({ error: null, records: { failed: 0, lost: 0, duplicated: 0 } })
   expect(result).toMatchObject({ bootstrapServers: broker.bootstrapServers, clusterId: broker.clusterId })

@@ -275,6 +275,7 @@ describe('profiles', () => {
       stdout: expect.stringContaining('trimmed'),
       stderr: `Warning: using KAFKA_BOOTSTRAP_SERVERS=${broker.bootstrapServers}, and not bootstrap.servers=${secured.bootstrapServers} of ${file}\n`,
     })
+    expect((await rookery(`topics list --command-config ${file} -b ${broker.bootstrapServers}`)).stderr).toBe('')
     await writeFile(file, `bootstrap.servers=${broker.bootstrapServers}\n`)
     expect((await rookery(`topics list --command-config ${file}`)).stderr).toBe('')
   })
