@@ -99,6 +99,7 @@ async function takeOver(
           `  2. Start node ${nodeId}.`,
           `  3. Stop each other surviving node, and run on it: rookery quorum rescue --config FILE --rejoin ${epoch} --execute`,
           '  4. Start those nodes. If `rookery cluster` then shows offline partitions, run: rookery leaders elect --unclean',
+          '     That election gives up the records that only the lost nodes had.',
           '  5. Only then start the replacements, with empty directories. Make each controller a voter: rookery quorum add-voter ID',
         ]
   await show(options, { nodeId, ...report, executed: execute, epoch }, () =>
