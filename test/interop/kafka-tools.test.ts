@@ -203,7 +203,9 @@ describeWithPeer('kafka-compiled', "Apache Kafka's console tools", (peer) => {
     expect(await run(offsets('--topic', 'near-limit'))).toBe('near-limit:0:1\n')
   })
 
-  test('two consumers share a group, and the tools show its members, offsets and states', async () => {
+  test('two consumers share a group, and the tools show its members, offsets and states', {
+    tags: 'long',
+  }, async () => {
     const member = () => startProgram(peer.command, [...peer.args, ...consumer('shared', '--group', 'pair')])
     const send = async (name: string) => {
       const client = await connect(node.bootstrapServers)

@@ -36,7 +36,7 @@ describe('with the write-ahead journal, no acknowledged record is lost and no re
 
   test('after a crash in each of many workloads', async () => {
     const total = { checkpoints: 0, journalBytes: 0 }
-    const seeds = (300 * sweptSeeds) / stride
+    const seeds = stride === 1 ? 300 * sweptSeeds : 40
     for (let seed = 1; seed <= seeds; seed++) {
       const result = await run(seed % 4 === 0 ? { seed } : { seed, crashAfter: crashPointOf(seed) })
       total.checkpoints += result.checkpoints

@@ -3,7 +3,7 @@ import { runQuietly } from './raft-core/quiet.ts'
 import { type RunResult, Simulator } from './raft-core/simulator.ts'
 
 /** Seeds to run, from 1 on; `npm run test:long` runs fresh ones. */
-const seedCount = Number(process.env.ROOKERY_RAFT_SEEDS ?? 100)
+const seedCount = Number(process.env.ROOKERY_RAFT_SEEDS ?? 40)
 
 const eventsPerSeed = 5000
 

@@ -8,6 +8,11 @@ if (!Number.isSafeInteger(firstSeed)) {
   throw new Error(`ROOKERY_FIRST_SEED=${process.env.ROOKERY_FIRST_SEED}: expected a whole number`)
 }
 
+/** The length of a series: `few` in `npm test` and `.ci/run`, and `many` when `ROOKERY_FIRST_SEED` is set. */
+export function seriesLength<T>(few: T, many: T): T {
+  return process.env.ROOKERY_FIRST_SEED === undefined ? few : many
+}
+
 /** `count` seeds in a row. A test that splits its series gives each part another `group`. */
 export function seedsOf(count: number, group = 0): number[] {
   return Array.from({ length: count }, (_, index) => firstSeed + group * count + index)

@@ -73,16 +73,19 @@ test('the options of startBroker are as they are shown', async () => {
   expect(await runFile('options.ts')).toMatch(/localhost:\d+ [\w-]{22} \/.*rookery-/)
 })
 
-test.each([
-  ['first.test.ts', 1],
-  ['orders.test.ts', 1],
-  ['extras.test.ts', 4],
-  ['security.test.ts', 1],
-  ['cluster.test.ts', 1],
-  ['queue.test.js', 1],
-])('the tests of %s pass', async (name, count) => {
-  await writeFile(join(folder.path, name), readmeExample(`file=${name}`, broker.bootstrapServers))
-  await runVitest(folder.path, [name], count)
+test('the example tests pass', async () => {
+  const names = [
+    'first.test.ts',
+    'orders.test.ts',
+    'extras.test.ts',
+    'security.test.ts',
+    'cluster.test.ts',
+    'queue.test.js',
+  ]
+  for (const name of names) {
+    await writeFile(join(folder.path, name), readmeExample(`file=${name}`, broker.bootstrapServers))
+  }
+  await runVitest(folder.path, names, 9)
 })
 
 test('the example of a broker for a whole run passes', async () => {

@@ -4,7 +4,7 @@ import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { buildBatch, type Codec } from '../../../src/protocol/index.ts'
 import { deleteBefore, truncateTo } from '../../support/removals.ts'
-import { seedsOf } from '../../support/seeds.ts'
+import { seedsOf, seriesLength } from '../../support/seeds.ts'
 import { directory, drawing, openLog, openLogs, readAll, recordsOf, replaceFiles } from '../../unit/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
@@ -245,7 +245,7 @@ async function check(log: PartitionLog, model: Model, droppedBeforeMs: number): 
 }
 
 describe('a log that is compacted through power losses', () => {
-  test.each(Array.from({ length: 10 }, (_, group) => group))(
+  test.each(Array.from({ length: seriesLength(4, 10) }, (_, group) => group))(
     'keeps the last record of every key (group %i of seeds)',
     { timeout },
     async (group) => {

@@ -3,7 +3,7 @@ import { type LeaderEpoch, type Offset, type Uuid, uuidFromBytes } from '../../.
 import { HandlePool, type LogManager, type PartitionLog } from '../../../src/log/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { BatchView } from '../../../src/protocol/index.ts'
-import { seedsOf } from '../../support/seeds.ts'
+import { seedsOf, seriesLength } from '../../support/seeds.ts'
 import { deleteRecords, type Model, observe, truncate } from '../../unit/log/log-model.ts'
 import {
   batchOf,
@@ -187,7 +187,7 @@ test('what a start after a kill found in the page cache outlives a power loss', 
 })
 
 describe('after a power loss at any moment', () => {
-  test.each(Array.from({ length: 20 }, (_, group) => group))(
+  test.each(Array.from({ length: seriesLength(6, 20) }, (_, group) => group))(
     'nothing told durable is lost (group %i of seeds)',
     async (group) => {
       for (const seed of seedsOf(10, group)) {

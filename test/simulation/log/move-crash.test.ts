@@ -4,7 +4,7 @@ import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import type { FileHandle, Files, Platform } from '../../../src/platform/index.ts'
 import { BatchView } from '../../../src/protocol/index.ts'
 import { deleteBefore } from '../../support/removals.ts'
-import { seedsOf } from '../../support/seeds.ts'
+import { seedsOf, seriesLength } from '../../support/seeds.ts'
 import { deleteRecords, type Model, observe, truncate } from '../../unit/log/log-model.ts'
 import {
   batchOf,
@@ -232,7 +232,7 @@ async function runSeed(seed: number, mutate = (platform: Platform) => platform):
 }
 
 describe('a log that is moved to and fro through crashes', () => {
-  test.each([0, 1, 2, 3, 4, 13])(
+  test.each(seriesLength([0, 13], [0, 1, 2, 3, 4, 13]))(
     'loses nothing that was told durable, and nothing that was deleted comes back (group %i of seeds)',
     { timeout },
     async (group) => {

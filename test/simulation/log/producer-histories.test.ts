@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import type { Offset } from '../../../src/base/index.ts'
 import type { LogManager, PartitionLog } from '../../../src/log/index.ts'
 import { deleteBefore, startOverAt, truncateTo } from '../../support/removals.ts'
+import { seedsOf, seriesLength } from '../../support/seeds.ts'
 import { appended, batchOf, drawing, idempotent, type Keys, openLog, openLogs } from '../../unit/log/support.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
@@ -137,7 +138,7 @@ class History {
 }
 
 test('what is known of a producer is its last batch, whatever takes records from the log', async () => {
-  for (let seed = 0; seed < 60; seed++) {
+  for (const seed of seedsOf(seriesLength(20, 60))) {
     await new History(seed).run().catch((error: unknown) => {
       throw new Error(`seed ${seed}`, { cause: error })
     })

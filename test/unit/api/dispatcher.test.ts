@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest'
 import { servedApis } from '../../../src/api/index.ts'
 import { CoordinationError } from '../../../src/control-plane/index.ts'
 import { apis, type MessageInput } from '../../../src/protocol/index.ts'
+import { seriesLength } from '../../support/seeds.ts'
 import { harness } from './harness.ts'
 
 /** int16 key | int16 version | int32 correlation id | client id "c" | body */
@@ -58,7 +59,7 @@ describe('hostile requests', () => {
         const answer = await handle(rawRequest(key, version, body))
         expect(answer === 'none' || 'close' in answer || answer.chunks.length > 0).toBe(true)
       }),
-      { numRuns: 3000 },
+      { numRuns: seriesLength(600, 3000) },
     )
   })
 
@@ -69,7 +70,7 @@ describe('hostile requests', () => {
         const answer = await handle(Buffer.from(bytes))
         expect(answer === 'none' || 'close' in answer || answer.chunks.length > 0).toBe(true)
       }),
-      { numRuns: 1000 },
+      { numRuns: seriesLength(300, 1000) },
     )
   })
 

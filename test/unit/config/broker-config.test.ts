@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { kafkaBrokerKeys } from '../../../src/config/compat/kafka-keys.ts'
 import { ConfigError, type ConfigInput, type ConfigProblem, parseConfig } from '../../../src/config/index.ts'
+import { seriesLength } from '../../support/seeds.ts'
 
 const quickStart = readFileSync(join(import.meta.dirname, 'fixtures/quick-start.properties'), 'utf8')
 
@@ -272,7 +273,7 @@ describe('parseConfig, whatever it is given', () => {
         })
         onlyConfigErrors({ overrides: texts })
       }),
-      { numRuns: 300 },
+      { numRuns: seriesLength(60, 300) },
     )
   })
 

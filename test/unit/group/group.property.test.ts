@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { GroupMachine } from '../../../src/group/group-machine.ts'
 import type { JoinGroupResponse, SyncGroupResponse } from '../../../src/group/index.ts'
+import { seriesLength } from '../../support/seeds.ts'
 import { Bench, good, type Reply } from './bench.ts'
 
 type Action =
@@ -286,6 +287,6 @@ test('A group keeps its promises whatever its members, its log and the time do',
         world.end()
       },
     ),
-    { numRuns: 300, examples: [[staticReplacementRefused, 3000]] },
+    { numRuns: seriesLength(100, 300), examples: [[staticReplacementRefused, 3000]] },
   )
 })

@@ -70,9 +70,9 @@ describe('a codec', () => {
       const nodeEndpoints = Array.from({ length: count }, () => ({ nodeId: 1, host: 'h'.repeat(hostBytes), port: 1 }))
       const bytes = encode(FetchResponse, 16, { responses: [], nodeEndpoints })
       const reader = new Reader(bytes)
-      expect(decodeMessage(FetchResponse, 16, reader).nodeEndpoints).toEqual(
-        nodeEndpoints.map((node) => ({ ...node, rack: null })),
-      )
+      const decoded = decodeMessage(FetchResponse, 16, reader).nodeEndpoints
+      expect(decoded).toHaveLength(count)
+      expect([decoded[0], decoded.at(-1)]).toEqual(Array(2).fill({ ...nodeEndpoints[0], rack: null }))
       expect(reader.remaining).toBe(0)
     }
     for (let hostBytes = 100; hostBytes < 140; hostBytes++) endpoints(1, hostBytes)

@@ -21,6 +21,7 @@ import {
   TransactionLogValue,
   Writer,
 } from '../../../../src/protocol/index.ts'
+import { seriesLength } from '../../../support/seeds.ts'
 import { arbitraryValue } from '../arbitrary-message.ts'
 
 const messages: Message[] = [
@@ -70,7 +71,7 @@ describe.each(messages)('$name', (message) => {
         deepStrictEqual(decodeMessage(message, version, reader), value)
         expect(reader.remaining).toBe(0)
       }),
-      { numRuns: 15 },
+      { numRuns: seriesLength(5, 15) },
     )
   })
 
@@ -78,11 +79,10 @@ describe.each(messages)('$name', (message) => {
     fc.assert(
       fc.property(arbitraryValue(message.fields, version), (value) => {
         const bytes = encode(message, version, value)
-        for (let length = 0; length < bytes.length; length++) {
-          expect(tryDecode(message, version, bytes.subarray(0, length)), `${length} of ${bytes.length}`).toBe(undefined)
-        }
+        const decodes = (length: number) => tryDecode(message, version, bytes.subarray(0, length)) !== undefined
+        expect([...bytes.keys()].filter(decodes), `lengths below ${bytes.length}`).toEqual([])
       }),
-      { numRuns: 2 },
+      { numRuns: seriesLength(1, 2) },
     )
   })
 
@@ -95,7 +95,7 @@ describe.each(messages)('$name', (message) => {
         tryDecode(message, version, bytes)
         tryDecode(message, version, Buffer.from(random))
       }),
-      { numRuns: 10 },
+      { numRuns: seriesLength(4, 10) },
     )
   })
 })

@@ -11,6 +11,7 @@ import {
   type Term,
 } from '../../../../src/raft/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
+import { seedsOf, seriesLength } from '../../../support/seeds.ts'
 import {
   contentOf,
   directory,
@@ -542,7 +543,7 @@ describe('RaftStorage over power losses', () => {
   }
 
   test('never loses what it persisted, and never refuses its own disk', async () => {
-    for (let seed = 1; seed <= 150; seed++) {
+    for (const seed of seedsOf(seriesLength(30, 150))) {
       const { simulation, host } = simulated(seed)
       const promised: Parameters<typeof work>[2] = { term: 0, vote: null, last: [0, 0] }
       for (let life = 0; life < 4; life++) {
