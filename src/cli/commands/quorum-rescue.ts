@@ -98,7 +98,7 @@ async function takeOver(
           '     Use the addresses of the replacements if they differ. A controller that listens on every address must name its own in advertised.listeners.',
           `  2. Start node ${nodeId}.`,
           `  3. Stop each other surviving node, and run on it: rookery quorum rescue --config FILE --rejoin ${epoch} --execute`,
-          '  4. Start those nodes, and wait until `rookery cluster` shows them all as up.',
+          '  4. Start those nodes, and wait until `rookery cluster` lists them all in its table of nodes.',
           '     If partitions are still offline then, run: rookery leaders elect --unclean',
           '     That election gives up the records that only the lost nodes had.',
           '  5. Only then start the replacements, with empty directories. Make each controller a voter: rookery quorum add-voter ID',

@@ -81,7 +81,7 @@ test('a stale voter is rescued, refuses the old majority, and grows back to thre
   const controllers = cluster.ports.map(({ controller }) => `127.0.0.1:${controller}`).join()
   expect(stdout).toContain(`Node 1 is the only voter now, in epoch ${epoch}`)
   expect(stdout).toContain(`controller.quorum.bootstrap.servers=${controllers}\n`)
-  expect(stdout).toMatch(/all as up\.\n.*leaders elect --unclean\n +That election gives up the records/)
+  expect(stdout).toMatch(/table of nodes\.\n.*leaders elect --unclean\n +That election gives up the records/)
   expect((await rescue(cluster, 1, '--execute')).stderr).toContain('already the only voter')
   expect((await rescue(cluster, 1, '--rejoin', `${epoch}`, '--execute')).code).toBe(2)
 
