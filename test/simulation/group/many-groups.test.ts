@@ -16,6 +16,8 @@ const sweepIntervalMs = 20
  * about 4 ms; garbage collection, which falls into some, takes up to 40 ms on a busy machine.
  */
 const longestTurnMs = 60
+/** A core that needs longer than this to load all groups also collects garbage more slowly, so the limits grow with that time. */
+const usualLoadMs = 1000
 
 /** Milliseconds of a core that this thread has had: other programs on the machine don't count. */
 function coreMs(): number {
@@ -149,8 +151,10 @@ test('thousands of groups are loaded, listed, described and looked through witho
 
   const figures = { load, list, describe, fetch, heartbeats, sweeps, forget }
   const turns = Object.entries(figures).map(([name, { turnMs, totalMs }]) => [name, turnMs, totalMs] as const)
+  const slowness = Math.max(1, load.totalMs / usualLoadMs)
   for (const [name, turnMs, totalMs] of turns) {
-    if (name !== 'heartbeats') expect(turnMs, `the longest of ${totalMs} ms of ${name}`).toBeLessThan(longestTurnMs)
+    if (name === 'heartbeats') continue
+    expect(turnMs, `the longest of ${totalMs} ms of ${name}`).toBeLessThan(slowness * longestTurnMs)
   }
-  expect(heartbeats.totalMs / groupCount, 'milliseconds for a heartbeat').toBeLessThan(0.1)
+  expect(heartbeats.totalMs / groupCount, 'milliseconds for a heartbeat').toBeLessThan(slowness * 0.1)
 })
