@@ -47,12 +47,13 @@ export function chartOf(summary: Summary): string {
     }
   }
   const runs = distinct(cells, (cell) => String(cell.runs))
+  const cores = [...new Set(summary.machines.map((machine) => /\d+ cores?/.exec(machine)?.[0] ?? machine))].join(', ')
   y += 30
   parts.push(
     text(
       margin,
       y,
-      `The median of ${runs} runs at commit ${summary.commits.join(', ')}, with a client that polls for the new leader.`,
+      `The median of ${runs} runs on ${cores} at commit ${summary.commits.join(', ')}, with a client that polls for the new leader.`,
       'fill="#666"',
     ),
   )
