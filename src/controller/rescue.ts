@@ -3,12 +3,14 @@
  *
  * A rescue elects nobody: it writes the ISR, and `election-table.ts` elects from that ISR once the brokers register. It cannot
  * ask the table whom to put there, because it runs on a stopped node, where no broker reports its log. So it goes by
- * `Standing` alone. If no trusted replica survives, the operator has given up the lost brokers' records, and one survivor may
- * become the ISR without a comparison of logs. The rescue's plan lists those partitions as behind.
+ * `Standing` alone. If no trusted replica survives, the operator has given up the lost brokers' records, and the rescue's plan
+ * lists the partition as behind. A single survivor then becomes the ISR. Among several, one becomes a placeholder, so that the
+ * table compares their logs. That needs `electsByLength`; without it, the first survivor leads.
  */
 import { crc32 } from 'node:zlib'
 import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerId, Uuid } from '../base/index.ts'
 import {
+  electsByLength,
   isTrusted,
   type MetadataImage,
   type MetadataRecord,
@@ -54,13 +56,16 @@ export function* rescuedRecords(image: MetadataImage, lost: ReadonlySet<number>)
       yield { ...record, fenced: true }
     } else if (record.type === 'Partition') {
       const partition = image.topics.byId(record.topicId)!.partitions[record.partition]!
-      const { isr } = survivorsOf(partition, lost)
+      const { isr, state } = survivorsOf(partition, lost)
+      const survivorCount = partition.replicas.filter((id) => !lost.has(id)).length
+      const comparesLogs = state === 'behind' && survivorCount > 1 && electsByLength(image)
       yield {
         ...record,
         isr,
         elr: partition.elr.filter((id) => !lost.has(id) && !isr.includes(id)),
         lastKnownElr: [],
         leader: noLeader,
+        leaderRecoveryState: comparesLogs ? 'recovering' : partition.leaderRecoveryState,
         leaderEpoch: (record.leaderEpoch + skippedEpochs) as LeaderEpoch,
         partitionEpoch: (record.partitionEpoch + skippedEpochs) as PartitionEpoch,
       }

@@ -29,10 +29,30 @@ function rescue(cluster: ClusterProcesses, id: number, ...args: string[]) {
   return rookeryInProcess('quorum', 'rescue', ...settings.flatMap((setting) => ['-o', setting]), ...args)
 }
 
+function controllersOf(cluster: ClusterProcesses) {
+  return cluster.ports.map(({ controller }) => `127.0.0.1:${controller}`).join()
+}
+
+function rescuedSettings(cluster: ClusterProcesses) {
+  return { 'controller.quorum.voters': '', 'controller.quorum.bootstrap.servers': controllersOf(cluster) }
+}
+
 async function succeeds(...args: string[]) {
   const { code, stdout, stderr } = await rookeryInProcess(...args)
   expect(code, stderr).toBe(0)
   return stdout
+}
+
+/** Each topic has one partition, on these brokers. */
+async function createTopics(cluster: ClusterProcesses, replicas: Record<string, number[]>) {
+  const topics = Object.entries(replicas).map(([name, brokerIds]) => ({
+    name,
+    numPartitions: -1,
+    replicationFactor: -1,
+    assignments: [{ partitionIndex: 0, brokerIds }],
+    configs: [],
+  }))
+  await cluster.with(1, (client) => client.request(apis.CreateTopics, 7, { topics, timeoutMs: 30_000 }))
 }
 
 async function write(address: string, topic: string, value: string) {
@@ -50,15 +70,7 @@ async function read(address: string, topic: string) {
 test('a stale voter is rescued, refuses the old majority, and grows back to three', { timeout: 240_000 }, async () => {
   await using cluster = await ClusterProcesses.start()
   const [first, second] = [cluster.address(1), cluster.address(2)]
-  const topicOn = (name: string, brokerIds: number[]) => ({
-    name,
-    numPartitions: -1,
-    replicationFactor: -1,
-    assignments: [{ partitionIndex: 0, brokerIds }],
-    configs: [],
-  })
-  const topics = [topicOn('orders', [2, 3, 1]), topicOn('elsewhere', [2])]
-  await cluster.with(1, (client) => client.request(apis.CreateTopics, 7, { topics, timeoutMs: 30_000 }))
+  await createTopics(cluster, { orders: [2, 3, 1], elsewhere: [2] })
   await cluster.untilInSync(['orders'])
   await write(first, 'orders', 'before')
   await write(first, 'elsewhere', 'kept by node 2')
@@ -78,17 +90,13 @@ test('a stale voter is rescued, refuses the old majority, and grows back to thre
     '--survivor 7: expected one of the other voters, 2, 3',
   )
   const { stdout } = await rescue(cluster, 1, '--execute')
-  const controllers = cluster.ports.map(({ controller }) => `127.0.0.1:${controller}`).join()
   expect(stdout).toContain(`Node 1 is the only voter now, in epoch ${epoch}`)
-  expect(stdout).toContain(`controller.quorum.bootstrap.servers=${controllers}\n`)
+  expect(stdout).toContain(`controller.quorum.bootstrap.servers=${controllersOf(cluster)}\n`)
   expect(stdout).toMatch(/table of nodes\.\n.*leaders elect --unclean\n +That election gives up the records/)
   expect((await rescue(cluster, 1, '--execute')).stderr).toContain('already the only voter')
   expect((await rescue(cluster, 1, '--rejoin', `${epoch}`, '--execute')).code).toBe(2)
 
-  const rescued = {
-    'controller.quorum.voters': '',
-    'controller.quorum.bootstrap.servers': controllers,
-  }
+  const rescued = rescuedSettings(cluster)
   await cluster.launch(1, rescued).whenServing()
   await write(first, 'orders', 'after')
   expect(await read(first, 'orders')).toEqual(['before', 'after'])
@@ -116,6 +124,54 @@ test('a stale voter is rescued, refuses the old majority, and grows back to thre
   expect(await read(second, 'orders')).toEqual(['before', 'after', 'without node 1'])
   expect(await read(second, 'elsewhere')).toEqual(['kept by node 2'])
 })
+
+test.for(['an unclean election', 'the start of a replacement'])(
+  'after a rescue and %s, the survivor with the longest log leads, though it started late',
+  { tags: 'long' },
+  async (step) => {
+    await using cluster = await ClusterProcesses.start({ nodeCount: 5, config: { 'min.insync.replicas': 1 } })
+    const [first, third] = [cluster.address(1), cluster.address(3)]
+    const partitionAt = async (id: number) => (await cluster.partitions(id, 'orders'))[0]!
+    await createTopics(cluster, { orders: [3, 1, 2] })
+    await expect.poll(() => partitionAt(3)).toMatchObject({ leader: 3, isr: [1, 2, 3] })
+    await write(third, 'orders', 'on all')
+    for (const [id, value] of [
+      [1, 'on 2 and 3'],
+      [2, 'only on 3'],
+    ] as const) {
+      await cluster.node(id).kill()
+      await until(async () => !(await partitionAt(3)).isr.includes(id), `node ${id} has left the ISR`)
+      await write(third, 'orders', value)
+    }
+    // Node 1 gets the newest metadata, but its replica stays the shortest.
+    await cluster.node(3).kill()
+    await cluster.launch(1).whenServing()
+    await until(async () => (await partitionAt(1)).leader === -1, 'the partition is offline')
+    await Promise.all([1, 4, 5].map((id) => cluster.node(id).kill()))
+
+    await rescue(cluster, 1, '--survivor', '2', '--execute')
+    const rescued = rescuedSettings(cluster)
+    await cluster.launch(1, rescued).whenServing()
+    const listed = async () => {
+      const { nodes } = JSON.parse((await rookeryInProcess('cluster', '--json', '-b', first)).stdout)
+      return nodes.map(({ id }: { id: number }) => id)
+    }
+    expect(await listed()).toEqual([1])
+
+    await rescue(cluster, 2, '--rejoin', `${epoch}`, '--execute')
+    cluster.launch(2, rescued)
+    await expect.poll(listed).toEqual([1, 2])
+    expect((await partitionAt(1)).leader).toBe(-1)
+    if (step === 'an unclean election') {
+      await succeeds('leaders', 'elect', '--unclean', '-b', first)
+    } else {
+      await rm(join(cluster.folder, 'node-3'), { recursive: true })
+      await cluster.launch(3, rescued).whenServing()
+    }
+    await expect.poll(() => partitionAt(1)).toMatchObject({ leader: 2 })
+    expect(await read(first, 'orders')).toEqual(['on all', 'on 2 and 3'])
+  },
+)
 
 test('a folder without a metadata log is named, and stays empty', async () => {
   await using folder = await temporaryFolder()

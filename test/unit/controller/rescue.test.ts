@@ -1,9 +1,19 @@
 import { expect, test } from 'vitest'
 import { rescuedRecords, survivorsOf } from '../../../src/controller/index.ts'
-import { imageOfSnapshot, type MetadataRecord } from '../../../src/metadata/index.ts'
+import { imageOfSnapshot, type MetadataRecord, standingOf } from '../../../src/metadata/index.ts'
 
 const lost = new Set([2, 3])
 const topicId = 'AAAAAAAAAAAAAAAAAAAABw'
+
+function imageWith(replicas: object, level: number) {
+  const records = [
+    { type: 'FeatureLevel', name: 'metadata.version', level },
+    { type: 'Topic', name: 'orders', topicId },
+    { type: 'Partition', topicId, partition: 0, leader: 2, leaderEpoch: 4, partitionEpoch: 9, ...replicas },
+    { type: 'ProducerIds', brokerId: 1, brokerEpoch: 1, nextProducerId: 2000 },
+  ] as unknown as MetadataRecord[]
+  return imageOfSnapshot(records, 10, 1)
+}
 
 test.each([
   { replicas: [2, 1, 4], isr: [2, 1, 4], elr: [], after: [1, 4], state: 'in-sync' },
@@ -12,13 +22,7 @@ test.each([
   { replicas: [4, 2, 1], addingReplicas: [4], isr: [2], elr: [], after: [1], state: 'behind' },
   { replicas: [2, 3], isr: [2, 3], elr: [], after: [2, 3], state: 'lost' },
 ])('without nodes 2 and 3, ISR $isr and ELR $elr become ISR $after', ({ after, state, ...replicas }) => {
-  const records = [
-    { type: 'FeatureLevel', name: 'metadata.version', level: 2 },
-    { type: 'Topic', name: 'orders', topicId },
-    { type: 'Partition', topicId, partition: 0, leader: 2, leaderEpoch: 4, partitionEpoch: 9, ...replicas },
-    { type: 'ProducerIds', brokerId: 1, brokerEpoch: 1, nextProducerId: 2000 },
-  ] as unknown as MetadataRecord[]
-  const before = imageOfSnapshot(records, 10, 1)
+  const before = imageWith(replicas, 2)
   expect(survivorsOf(before.topics.byName('orders')!.partitions[0]!, lost).state).toBe(state)
 
   const rescued = imageOfSnapshot(rescuedRecords(before, lost), 11, 2)
@@ -27,3 +31,19 @@ test.each([
   ])
   expect(rescued.nextProducerId).toBe(1_000_002_000)
 })
+
+test.each([
+  { replicas: [2, 1, 4], isr: [2], elr: [], level: 5, standing: 'placeholder' },
+  { replicas: [2, 1, 4], isr: [2], elr: [], level: 4, standing: 'in-sync' },
+  { replicas: [2, 1, 3], isr: [2], elr: [], level: 5, standing: 'in-sync' },
+  { replicas: [2, 1, 4], isr: [2], elr: [1], level: 5, standing: 'in-sync' },
+  { replicas: [2, 1, 4], isr: [2, 1], elr: [], level: 5, standing: 'in-sync' },
+])(
+  'a rescue at metadata.version $level makes node 1 of $replicas $standing, from ISR $isr and ELR $elr',
+  ({ level, standing, ...replicas }) => {
+    const rescued = imageOfSnapshot(rescuedRecords(imageWith(replicas, level), lost), 11, 2)
+    const partition = rescued.topics.byName('orders')!.partitions[0]!
+    expect(partition.isr).toEqual([1])
+    expect(standingOf(partition, partition.isr[0]!)).toBe(standing)
+  },
+)
