@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { seriesLength } from '../support/seeds.ts'
 import { crashPointOf, type JournalRun, runJournal } from './journal/run.ts'
 
 /** Seeds that crash step by step, from 1 on. Each takes about 20 seconds for all steps. */
@@ -36,7 +37,7 @@ describe('with the write-ahead journal, no acknowledged record is lost and no re
 
   test('after a crash in each of many workloads', async () => {
     const total = { checkpoints: 0, journalBytes: 0 }
-    const seeds = stride === 1 ? 300 * sweptSeeds : 40
+    const seeds = stride === 1 ? 300 * sweptSeeds : seriesLength(40, 100)
     for (let seed = 1; seed <= seeds; seed++) {
       const result = await run(seed % 4 === 0 ? { seed } : { seed, crashAfter: crashPointOf(seed) })
       total.checkpoints += result.checkpoints

@@ -1,9 +1,10 @@
 import { describe, expect, test } from 'vitest'
+import { seriesLength } from '../support/seeds.ts'
 import { runQuietly } from './raft-core/quiet.ts'
 import { type RunResult, Simulator } from './raft-core/simulator.ts'
 
 /** Seeds to run, from 1 on; `npm run test:long` runs fresh ones. */
-const seedCount = Number(process.env.ROOKERY_RAFT_SEEDS ?? 40)
+const seedCount = Number(process.env.ROOKERY_RAFT_SEEDS ?? seriesLength(40, 100))
 
 const eventsPerSeed = 5000
 

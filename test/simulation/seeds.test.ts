@@ -1,16 +1,18 @@
 /** A few seeds of each simulation. `npm run test:long` runs fresh ones. The smoke tests have one seed of most long ones. */
 import { describe, expect, test } from 'vitest'
+import { seriesLength } from '../support/seeds.ts'
 import { runSeedTwice } from './presets.ts'
 import { expectSeedsPass, timeout } from './series.ts'
 
 /** `npm run test:crashes` raises these. */
-const nodeSeeds = Number(process.env.ROOKERY_NODE_SEEDS ?? 4)
+const nodeSeeds = Number(process.env.ROOKERY_NODE_SEEDS ?? seriesLength(4, 8))
 const powerLosses = Number(process.env.ROOKERY_POWER_LOSSES ?? 20)
 const clusterSeeds = Number(process.env.ROOKERY_CLUSTER_SEEDS ?? 3)
 
 describe('a simulated node', { timeout }, () => {
   test('keeps its promises under faults of every kind, and serves after them', async () => {
-    const least = { acked: 400, resumes: 8, refused: 1, commits: 1, topicsDeleted: 1, compactedAway: 1 }
+    const work = seriesLength({ acked: 400, resumes: 8 }, { acked: 800, resumes: 16 })
+    const least = { ...work, refused: 1, commits: 1, topicsDeleted: 1, compactedAway: 1 }
     await expectSeedsPass(['node'], { seeds: nodeSeeds, least, threadsEvery: 2 })
   })
 
@@ -93,7 +95,8 @@ test('the swarm keeps records when the wrong voters are removed', { timeout }, a
 
 test('three brokers with failing disks keep acknowledged records', { timeout }, async () => {
   // The seed also chooses the scenario, by its last digit.
-  await expectSeedsPass(['bad-disks'], { seeds: 10, least: { acked: 100, repairs: 1 }, threadsEvery: 3 })
+  const seeds = seriesLength(10, 20)
+  await expectSeedsPass(['bad-disks'], { seeds, least: { acked: 10 * seeds, repairs: 1 }, threadsEvery: 3 })
 })
 
 test('a healthy cluster takes every send of an application that blocks or is throttled', { timeout }, async () => {
@@ -102,7 +105,7 @@ test('a healthy cluster takes every send of an application that blocks or is thr
 
 test('a tiered topic keeps its records under a store that fails', { timeout }, async () => {
   const least = { remoteRecords: 1, transactions: 1, storeErrors: 1, deletedSlices: 1 }
-  await expectSeedsPass(['tiered'], { seeds: 2, least, threadsEvery: 2 })
+  await expectSeedsPass(['tiered'], { seeds: seriesLength(2, 5), least, threadsEvery: 2 })
 })
 
 test('a mirror and every restore are a prefix of the source under random faults', {

@@ -16,13 +16,20 @@ const sweepIntervalMs = 20
  * about 4 ms; garbage collection, which falls into some, takes up to 40 ms on a busy machine.
  */
 const longestTurnMs = 60
-/** A core that needs longer than this to load all groups also collects garbage more slowly, so the limits grow with that time. */
-const usualLoadMs = 1000
+/** The time of the loop in `machineSlowness` on a core of an AMD EPYC. */
+const usualLoopMs = 55
 
 /** Milliseconds of a core that this thread has had: other programs on the machine don't count. */
 function coreMs(): number {
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000
+}
+
+/** A slow core also collects garbage slowly. The loop runs none of Rookery's code, so slower code can't raise its own limit. */
+function machineSlowness(): number {
+  const startMs = coreMs()
+  for (let i = 0; i < 100_000; i++) JSON.parse(JSON.stringify({ i, name: `group-${i}` }))
+  return Math.max(1, (coreMs() - startMs) / usualLoopMs)
 }
 
 /** Looks at each turn of the event loop while `work` goes on: milliseconds of a core for all of it and for the longest. */
@@ -151,7 +158,7 @@ test('thousands of groups are loaded, listed, described and looked through witho
 
   const figures = { load, list, describe, fetch, heartbeats, sweeps, forget }
   const turns = Object.entries(figures).map(([name, { turnMs, totalMs }]) => [name, turnMs, totalMs] as const)
-  const slowness = Math.max(1, load.totalMs / usualLoadMs)
+  const slowness = machineSlowness()
   for (const [name, turnMs, totalMs] of turns) {
     if (name === 'heartbeats') continue
     expect(turnMs, `the longest of ${totalMs} ms of ${name}`).toBeLessThan(slowness * longestTurnMs)

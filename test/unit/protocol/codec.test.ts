@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert'
 import { describe, expect, test } from 'vitest'
 import { AssertionError, zeroUuid } from '../../../src/base/index.ts'
 import {
@@ -71,8 +72,8 @@ describe('a codec', () => {
       const bytes = encode(FetchResponse, 16, { responses: [], nodeEndpoints })
       const reader = new Reader(bytes)
       const decoded = decodeMessage(FetchResponse, 16, reader).nodeEndpoints
-      expect(decoded).toHaveLength(count)
-      expect([decoded[0], decoded.at(-1)]).toEqual(Array(2).fill({ ...nodeEndpoints[0], rack: null }))
+      const expected = nodeEndpoints.map((node) => ({ ...node, rack: null }))
+      deepStrictEqual(decoded, expected) // toEqual takes seconds for the longest list
       expect(reader.remaining).toBe(0)
     }
     for (let hostBytes = 100; hostBytes < 140; hostBytes++) endpoints(1, hostBytes)
