@@ -3,11 +3,11 @@ import { symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../src/index.ts'
+import { makeExampleProject } from '../support/example-project.ts'
 import { freePorts } from '../support/free-ports.ts'
 import { builtApps, describeWithPeer } from '../support/peers.ts'
 import { runProgram, startProgram } from '../support/programs.ts'
 import { readmeExample, root } from '../support/readme.ts'
-import { makeSourceProject } from '../support/source-project.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 import { kill, patienceMs } from './programs.ts'
 
@@ -27,7 +27,7 @@ async function project() {
   const { path: cwd } = stack.use(await temporaryFolder())
   const broker = stack.use(await startBroker({ topics: ['orders', 'invoices'] }))
   const [port] = await freePorts(1)
-  await makeSourceProject(cwd)
+  await makeExampleProject(cwd)
   for (const name of ['@nestjs', '@opentelemetry', 'prom-client'])
     await symlink(join(builtApps, 'recipes/node_modules', name), join(cwd, 'node_modules', name))
   await writeFile(join(cwd, 'sdk.mjs'), sdk)

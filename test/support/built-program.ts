@@ -14,8 +14,7 @@ export async function setup(): Promise<() => void> {
   for (const name of ['package.json', 'proto']) cpSync(join(root, name), join(directory, name), { recursive: true })
   symlinkSync(join(root, 'node_modules'), join(directory, 'node_modules'), 'junction')
   for (const { output, ...bundle } of bundles) {
-    // The program uses neither the CommonJS copy nor the client's bundle.
-    if ('format' in output || Object.hasOwn(Object(bundle.input), 'client')) continue
+    if ('format' in output) continue // only the installed package's tests use the CommonJS copy
     await build({ ...bundle, cwd: root, output: { ...output, dir: join(directory, output.dir) } })
   }
   process.env.ROOKERY_TEST_PROGRAM = join(directory, 'dist/cli/main.js')

@@ -5,9 +5,9 @@ import { DatabaseSync } from 'node:sqlite'
 import { test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
+import { makeExampleProject } from '../../support/example-project.ts'
 import { runProgram, startProgram } from '../../support/programs.ts'
 import { readmeExample } from '../../support/readme.ts'
-import { makeSourceProject } from '../../support/source-project.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 interface Run {
@@ -37,7 +37,7 @@ async function project(name: string) {
   const { path: cwd } = stack.use(await temporaryFolder())
   // With a manual clock only the killed member's session ends, however slow the machine is.
   const broker = stack.use(await startBroker({ topics: ['orders', 'invoices'], clock: 'manual' }))
-  await makeSourceProject(cwd)
+  await makeExampleProject(cwd)
   for (const each of ['setup.mjs', name])
     await writeFile(join(cwd, each), readmeExample(`file=${each}`, broker.bootstrapServers))
   const order = (items: string) =>

@@ -4,9 +4,9 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { startBroker } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
+import { makeExampleProject } from '../../support/example-project.ts'
 import { runProgram, startProgram } from '../../support/programs.ts'
 import { readmeExample } from '../../support/readme.ts'
-import { makeSourceProject } from '../../support/source-project.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 test('the new service joins the classic group of the old one, and takes over without a loss', async () => {
@@ -15,7 +15,7 @@ test('the new service joins the classic group of the old one, and takes over wit
   const config = { 'group.coordinator.rebalance.protocols': 'classic' }
   await using broker = await startBroker({ topics: ['orders:2', 'invoices:3'], config })
   const { path: cwd } = folder
-  await makeSourceProject(cwd)
+  await makeExampleProject(cwd)
   for (const name of ['billing-kafkajs.mjs', 'billing.mjs', 'admin.mjs'])
     await writeFile(join(cwd, name), readmeExample(`file=${name}`, broker.bootstrapServers))
   const patiently = { timeoutMs: 60_000 }

@@ -2,19 +2,19 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
+import { makeExampleProject } from '../../support/example-project.ts'
 import { describeWithPeer } from '../../support/peers.ts'
 import { runProgram, startProgram } from '../../support/programs.ts'
 import { readmeExample, root } from '../../support/readme.ts'
-import { makeSourceProject } from '../../support/source-project.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-// From the source: the same examples from the package are in test/integration/package/package.test.ts.
+// These run on the bundle. package.test.ts runs some of them from the installed package too.
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>
 let broker: Broker
 beforeAll(async () => {
   folder = await temporaryFolder()
-  await makeSourceProject(folder.path)
+  await makeExampleProject(folder.path)
   broker = await startBroker()
 })
 afterAll(async () => {

@@ -9,10 +9,10 @@ import { createRealPlatform } from '../../../src/platform/index.ts'
 import { Prng } from '../../simulation/platform/prng.ts'
 import { ClusterProcesses } from '../../support/cluster-processes.ts'
 import { until } from '../../support/condition.ts'
+import { makeExampleProject } from '../../support/example-project.ts'
 import { type RunningProgram, startProgram } from '../../support/programs.ts'
 import { readmeExample } from '../../support/readme.ts'
 import { firstSeed } from '../../support/seeds.ts'
-import { makeSourceProject } from '../../support/source-project.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const inputCount = Number(process.env.ROOKERY_EXACTLY_ONCE_INPUTS ?? 100_000)
@@ -54,7 +54,7 @@ test.for([
     const { bootstrapServers } = cluster
     await using kafka = await connect({ bootstrapServers, timeoutMs: 120_000 })
     for (const topic of ['orders', 'invoices']) await kafka.createTopic(topic, { partitions: 6 })
-    await makeSourceProject(folder.path)
+    await makeExampleProject(folder.path)
     await writeFile(join(folder.path, 'setup.mjs'), readmeExample('file=setup.mjs', bootstrapServers))
     await writeFile(join(folder.path, 'main.mjs'), edit(readmeExample('file=transaction.mjs', '')))
 

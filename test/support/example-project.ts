@@ -1,17 +1,18 @@
 import { mkdir, symlink, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { extname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
+import { rookeryMain } from './programs.ts'
 import { root } from './readme.ts'
 
-/** Makes a folder an empty project in which `rookery` and `rookery-client` are the source of this repository. */
-export async function makeSourceProject(path: string): Promise<void> {
+/** Makes a folder an empty project in which `rookery` and `rookery-client` are the bundle of built-program.ts. */
+export async function makeExampleProject(path: string): Promise<void> {
   const modules = join(path, 'node_modules')
   const exports = { '.': './index.js', './vitest': './vitest.js', './queue': './queue.js', './client': './client.js' }
   await mkdir(join(modules, 'rookery'), { recursive: true })
   await writeFile(join(path, 'package.json'), JSON.stringify({ type: 'module' }))
   await writeFile(join(modules, 'rookery/package.json'), JSON.stringify({ type: 'module', exports }))
   for (const name of ['index', 'vitest', 'queue', 'client']) {
-    const source = JSON.stringify(pathToFileURL(join(root, `src/${name}.ts`)).href)
+    const source = JSON.stringify(pathToFileURL(join(rookeryMain, `../../${name}${extname(rookeryMain)}`)).href)
     const text = name !== 'vitest' ? `export * from ${source}\n` : `export { default, sharedBroker } from ${source}\n`
     await writeFile(join(modules, `rookery/${name}.js`), text)
   }
