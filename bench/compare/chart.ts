@@ -47,7 +47,7 @@ export function chartOf(summary: Summary): string {
     }
   }
   const runs = distinct(cells, (cell) => String(cell.runs))
-  const cores = [...new Set(summary.machines.map((machine) => /\d+ cores?/.exec(machine)?.[0] ?? machine))].join(', ')
+  const cores = distinct(summary.machines, (machine) => /\d+ cores?/.exec(machine)?.[0] ?? machine)
   y += 30
   parts.push(
     text(
