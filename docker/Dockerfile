@@ -1,7 +1,7 @@
 # Rookery in a container. From the root of the repository:
 #
 #   docker build -f docker/Dockerfile -t rookery .
-#   docker run -p 9092:9092 --stop-timeout 120 -v rookery:/var/lib/rookery rookery
+#   docker run -p 127.0.0.1:9092:9092 --stop-timeout 120 -v rookery:/var/lib/rookery rookery
 #
 # Settings come as ROOKERY_ or KAFKA_ variables (ROOKERY_LOG_RETENTION_MS=...), or from a file that is mounted: rookery start --config FILE.
 
