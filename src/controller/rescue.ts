@@ -4,8 +4,8 @@
  * A rescue elects nobody: it writes the ISR, and `election-table.ts` elects from that ISR once the brokers register. It cannot
  * ask the table whom to put there, because it runs on a stopped node, where no broker reports its log. So it goes by
  * `Standing` alone. If no trusted replica survives, the operator has given up the lost brokers' records, and the rescue's plan
- * lists the partition as behind. A single survivor then becomes the ISR. Among several, one becomes a placeholder, so that the
- * table compares their logs. That needs `electsByLength`; without it, the first survivor leads.
+ * lists the partition as behind. A single survivor then becomes the ISR. With several, no replica is trusted, so the table
+ * compares their logs. That needs `electsByLength`; without it, the first survivor leads.
  */
 import { crc32 } from 'node:zlib'
 import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerId, Uuid } from '../base/index.ts'
@@ -65,15 +65,26 @@ export function* rescuedRecords(image: MetadataImage, lost: ReadonlySet<number>)
         elr: partition.elr.filter((id) => !lost.has(id) && !isr.includes(id)),
         lastKnownElr: [],
         leader: noLeader,
-        leaderRecoveryState: comparesLogs ? 'recovering' : partition.leaderRecoveryState,
         leaderEpoch: (record.leaderEpoch + skippedEpochs) as LeaderEpoch,
         partitionEpoch: (record.partitionEpoch + skippedEpochs) as PartitionEpoch,
+        ...(comparesLogs && withPlaceholder(partition)),
       }
     } else if (record.type !== 'ProducerIds' && record.type !== 'RegisterController') {
       yield record
     }
   }
   yield producerIdsFrom(image.nextProducerId + skippedProducerIds)
+}
+
+/**
+ * The placeholder comes from the former ISR, even if its broker is lost. A survivor in its place would count as the replica
+ * that was in sync last, and its uncommitted tail would beat another survivor's acknowledged records (`longestLog`).
+ */
+function withPlaceholder({
+  isr,
+  lastKnownElr,
+}: PartitionImage): Pick<PartitionImage, 'isr' | 'lastKnownElr' | 'leaderRecoveryState'> {
+  return { isr: isr.slice(0, 1), lastKnownElr, leaderRecoveryState: 'recovering' }
 }
 
 /** The first leader epoch of a topic that is refilled from logs whose newest epoch is `formerEpoch`. */

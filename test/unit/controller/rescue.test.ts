@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
+import type { BrokerId } from '../../../src/base/index.ts'
 import { rescuedRecords, survivorsOf } from '../../../src/controller/index.ts'
-import { imageOfSnapshot, type MetadataRecord, standingOf } from '../../../src/metadata/index.ts'
+import { type Candidate, longestLog } from '../../../src/controller/longest-log.ts'
+import { imageOfSnapshot, isTrusted, type MetadataRecord, standingOf } from '../../../src/metadata/index.ts'
 
 const lost = new Set([2, 3])
 const topicId = 'AAAAAAAAAAAAAAAAAAAABw'
@@ -33,17 +35,34 @@ test.each([
 })
 
 test.each([
-  { replicas: [2, 1, 4], isr: [2], elr: [], level: 5, standing: 'placeholder' },
+  { replicas: [2, 1, 4], isr: [2], elr: [], level: 5, standing: 'none' },
   { replicas: [2, 1, 4], isr: [2], elr: [], level: 4, standing: 'in-sync' },
   { replicas: [2, 1, 3], isr: [2], elr: [], level: 5, standing: 'in-sync' },
   { replicas: [2, 1, 4], isr: [2], elr: [1], level: 5, standing: 'in-sync' },
   { replicas: [2, 1, 4], isr: [2, 1], elr: [], level: 5, standing: 'in-sync' },
 ])(
-  'a rescue at metadata.version $level makes node 1 of $replicas $standing, from ISR $isr and ELR $elr',
+  'a rescue at metadata.version $level gives node 1 of $replicas the standing $standing, from ISR $isr and ELR $elr',
   ({ level, standing, ...replicas }) => {
     const rescued = imageOfSnapshot(rescuedRecords(imageWith(replicas, level), lost), 11, 2)
     const partition = rescued.topics.byName('orders')!.partitions[0]!
-    expect(partition.isr).toEqual([1])
-    expect(standingOf(partition, partition.isr[0]!)).toBe(standing)
+    expect(standingOf(partition, 1 as BrokerId)).toBe(standing)
+    expect(partition.isr.some((id) => lost.has(id) && isTrusted(partition, id))).toBe(false)
+  },
+)
+
+test.each([
+  { lastKnownElr: [], tailEpoch: 0 },
+  { lastKnownElr: [4, 1], tailEpoch: 0 },
+  { lastKnownElr: [4, 1], tailEpoch: 2 },
+])(
+  'after a rescue, an uncommitted tail of epoch $tailEpoch loses to acknowledged records ($lastKnownElr left the ISR)',
+  ({ lastKnownElr, tailEpoch }) => {
+    const before = imageWith({ replicas: [1, 2, 4], isr: [2], lastKnownElr }, 5)
+    const partition = imageOfSnapshot(rescuedRecords(before, lost), 11, 2).topics.byName('orders')!.partitions[0]!
+    const survivor = (brokerId: number, epoch: number, endOffset: number) => {
+      const log = { state: 'sound', endOffset, highWatermark: 0, epochs: [{ epoch, startOffset: 0 }] }
+      return { brokerId, log, mayLead: true } as unknown as Candidate
+    }
+    expect(longestLog(partition, [survivor(1, tailEpoch, 12), survivor(4, 1, 3)])?.brokerId).toBe(4)
   },
 )
