@@ -2,6 +2,7 @@ import { counted, messageOf, someOf } from '../../base/index.ts'
 import {
   askQuorum,
   type Cluster,
+  type ConfigEntry,
   describeConfigs,
   describeHealth,
   describeQuorum,
@@ -24,6 +25,7 @@ import {
   type TopicMetadata,
   takesWrites,
 } from '../../client/index.ts'
+import { offsetsTopic, transactionsTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
 import { durationText, sizeText } from '../output.ts'
 import { leaderlessAdvice } from './awaited-brokers.ts'
@@ -109,6 +111,22 @@ export async function checkPartitions(
   return findings
 }
 
+/**
+ * The keys of the replication factors that an internal topic has yet to meet. A factor counts only when its topic is created.
+ * Unlike Kafka, Rookery then lowers a factor that nobody has set to the number of brokers.
+ */
+function bindingInternalFactors(configs: readonly ConfigEntry[], topics: readonly TopicMetadata[]): string[] {
+  const sources = new Map(configs.map(({ key, source }) => [key, source]))
+  const isRookery = sources.has('data.threads')
+  return [
+    { key: 'offsets.topic.replication.factor', topic: offsetsTopic },
+    { key: 'transaction.state.log.replication.factor', topic: transactionsTopic },
+  ]
+    .filter(({ topic }) => !topics.some(({ name }) => name === topic))
+    .filter(({ key }) => !isRookery || sources.get(key) !== 'default')
+    .map(({ key }) => key)
+}
+
 /** Compares the replication of new and existing topics with the number of brokers. */
 export async function checkReplication(
   cluster: Cluster,
@@ -125,11 +143,7 @@ export async function checkReplication(
   const value = (key: string) => Number(configs.find((each) => each.key === key)?.value ?? Number.NaN)
   const factor = value('default.replication.factor')
   const minIsr = value('min.insync.replicas')
-  for (const key of [
-    'default.replication.factor',
-    'offsets.topic.replication.factor',
-    'transaction.state.log.replication.factor',
-  ]) {
+  for (const key of ['default.replication.factor', ...bindingInternalFactors(configs, topics)]) {
     if (value(key) > count) {
       const message = `${key}=${value(key)} with ${count === 1 ? 'one broker' : `${count} brokers`}`
       const what = key.startsWith('default')
