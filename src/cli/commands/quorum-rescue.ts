@@ -172,6 +172,7 @@ function reportLines(nodeId: number, report: CopyReport): string[] {
     '  Topics, settings, users and permissions that changed after that entry, and records written while it was away',
     `  The newest records of partitions with no surviving replica in sync: ${listed(report.partitionsBehind)}`,
     `  All records of partitions with no surviving replica: ${listed(report.partitionsLost)}`,
+    '  With unclean.leader.election.enable=true, the records that the first survivor to start lacks',
   ]
 }
 
