@@ -99,7 +99,7 @@ export function withGeneratedParts(document: string, text: string): string {
 function failoverSentence(): string {
   const row = /^\| Java writes \|(.*)/m.exec(tablesOf(clients).applications)![1]!
   const [own, , kafka] = row.split('|').map((cell) => Number.parseFloat(cell).toFixed(1))
-  return `When one of three brokers, not the controller, is killed, **writes resume after ${own} s**. With Kafka they take ${kafka} s. Both ran with their default settings, and with Kafka's Java producer.\n`
+  return `When the process of one of three brokers, not the controller, is killed, **writes resume after ${own} s**. With Kafka they take ${kafka} s. Both ran with their default settings, and with Kafka's Java producer.\n`
 }
 
 function speedTables(...names: (keyof typeof speed)[]): Record<string, () => string> {
