@@ -310,6 +310,8 @@ async function listen(
   return {
     port,
     async close() {
+      // Deno 2.9 can crash on a GOAWAY (denoland/deno#36788), and the shutdown sends none on a closed socket.
+      if (process.versions.deno !== undefined) connections.close()
       served?.server.forceShutdown()
       connections.close()
       await Promise.resolve()

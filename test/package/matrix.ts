@@ -100,12 +100,14 @@ export function describeInstallMatrix(workspace: () => Workspace | undefined): v
       await node('-e', code)
     })
 
+    // Deno's own HTTP/2 still crashes now and then (denoland/deno#36788). Only a Deno that a signal has ended runs again.
+    const retry = { count: 1, condition: /\/deno test .*expected null to be \+0/s }
     test.each([
       ['Node 22.22', 'node22/bin/node', ['--test'], 'pass 8'],
       ['Node 26', 'node26/bin/node', ['--test'], 'pass 8'],
       ['Bun', bunProgram, ['test', '--timeout=100000'], '8 pass'],
       ['Deno', `${deno}/deno`, ['test', '--allow-all', '--no-check'], '8 passed'],
-    ])('%s runs an embedded broker and a cluster', async (_runtime, program, args, summary) => {
+    ])('%s runs an embedded broker and a cluster', { retry }, async (_runtime, program, args, summary) => {
       const env = { DO_NOT_TRACK: '1', DENO_NO_UPDATE_CHECK: '1', DENO_DIR: join(project, '.deno') }
       expect(await projects.run(project, projects.tool(program), [...args, './runtime.check.mjs'], env)).toContain(
         summary,
