@@ -83,7 +83,9 @@ test('a stale voter is rescued, refuses the old majority, and grows back to thre
   await write(second, 'orders', 'missed by node 1')
   await Promise.all([2, 3].map((id) => cluster.node(id).kill()))
 
-  expect((await rescue(cluster, 1)).stdout).toMatch(/no surviving replica: elsewhere-0\n\nNothing was changed/)
+  expect((await rescue(cluster, 1)).stdout).toMatch(
+    /no surviving replica: elsewhere-0\n.*unclean\.leader\.election\.enable=true.*\n\nNothing was changed/,
+  )
   const withSurvivor = JSON.parse((await rescue(cluster, 1, '--survivor', '2', '--json')).stdout)
   expect(withSurvivor).toMatchObject({ voters: [1, 2, 3], lostNodes: [3], partitionsLost: [], executed: false })
   expect((await rescue(cluster, 1, '--survivor', '7')).stderr).toContain(
