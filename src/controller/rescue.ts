@@ -30,7 +30,7 @@ const maxRefilledEpoch = 2 ** 30
 const maxRefilledProducerId = 2 ** 51
 
 interface Survivors {
-  /** The in-sync replicas after the rescue. */
+  /** The in-sync replicas after the rescue, unless `withPlaceholder` replaces them. */
   readonly isr: readonly BrokerId[]
   /** 'behind': no surviving replica was in sync. 'lost': no replica survives. */
   readonly state: 'in-sync' | 'behind' | 'lost'
