@@ -20,6 +20,7 @@ import {
   removeOwnFile,
   renameOwn,
 } from '../own-files.ts'
+import { discardCutCopy } from '../removal/cut-copies.ts'
 import { PartitionFiles, segmentFileName } from '../segments/partition-files.ts'
 import type { Segment } from '../segments/segment.ts'
 import type { PartitionLog } from '../types.ts'
@@ -91,7 +92,7 @@ export async function keepMetadataLog(
     await files.syncDirectory(to)
   }
   const kept = await makeCutDirectory(environment, directory, cause, metadataLogFolder)
-  await copy(join(directory, metadataLogFolder), kept)
+  await copy(join(directory, metadataLogFolder), kept).catch((error: unknown) => abandon(environment, kept, error))
   return kept
 }
 
@@ -104,20 +105,31 @@ export async function keepRecords(
   endOffset = Number.POSITIVE_INFINITY,
 ): Promise<string | undefined> {
   let kept: string | undefined
-  for (const segment of segments.filter((each) => each.endOffset > offset && each.baseOffset < endOffset)) {
-    const { directory, log, sizeBytes } = segment
-    if (sizeBytes === 0) continue
-    const to = segment.endOffset <= endOffset ? sizeBytes : (await segment.endBefore(endOffset)).position
-    const from = await segment.endBefore(offset)
-    if (from.position >= to) continue
-    kept ??= await makeCutDirectory(environment, dirname(directory), cause, basename(directory))
-    await copyEnd(environment, log, from.position, to, join(kept, segmentFileName(from.endOffset, 'log')))
+  try {
+    for (const segment of segments.filter((each) => each.endOffset > offset && each.baseOffset < endOffset)) {
+      const { directory, log, sizeBytes } = segment
+      if (sizeBytes === 0) continue
+      const to = segment.endOffset <= endOffset ? sizeBytes : (await segment.endBefore(endOffset)).position
+      const from = await segment.endBefore(offset)
+      if (from.position >= to) continue
+      kept ??= await makeCutDirectory(environment, dirname(directory), cause, basename(directory))
+      await copyEnd(environment, log, from.position, to, join(kept, segmentFileName(from.endOffset, 'log')))
+    }
+    if (kept === undefined) return undefined
+    await copyTopicId(environment, segments[0]!.directory, kept)
+    await environment.platform.files.syncDirectory(kept)
+  } catch (error) {
+    return await abandon(environment, kept, error)
   }
-  if (kept === undefined) return undefined
-  await copyTopicId(environment, segments[0]!.directory, kept)
-  await environment.platform.files.syncDirectory(kept)
   environment.onCut?.(kept)
   return kept
+}
+
+/** Removes a copy that failed, whose original is still whole, and throws `error`. Each attempt would otherwise take more space. */
+async function abandon(environment: Environment, kept: string | undefined, error: unknown): Promise<never> {
+  // The caller reports the first fault of the disk.
+  if (kept !== undefined) await discardCutCopy(environment, kept).catch(() => {})
+  throw error
 }
 
 /** A refill needs it. */
@@ -162,7 +174,14 @@ export async function cutPartition(
     // A later segment may begin at the same offset, if only garbage follows the last batch.
     const rest = segmentFileName(end.endOffset, 'log')
     const target = join(kept, later.includes(rest) ? logName : rest)
-    if (sizeBytes > end.position) await copyEnd(environment, file, end.position, sizeBytes, target)
+    if (sizeBytes > end.position) {
+      await copyEnd(environment, file, end.position, sizeBytes, target).catch(async (error: unknown) => {
+        // The segments that were moved here have no other copy.
+        const hasMoved = later.length > derived.length
+        if (hasMoved) await removeOwnFile(environment, target).catch(() => {})
+        await abandon(environment, hasMoved ? undefined : kept, error)
+      })
+    }
     for (const parent of [kept, directory]) await files.syncDirectory(parent)
     await file.truncate(end.position)
     await file.sync()

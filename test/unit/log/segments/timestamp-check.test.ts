@@ -82,6 +82,27 @@ describe.each(['unset', 'last'] as const)('a stored batch whose header has the %
     expect(log.logStartOffset).toBe(4)
   })
 
+  test('is set aside when tiering ends, unlike an expired segment, and a failed copy leaves nothing', async () => {
+    const replica = await new Replica().start()
+    const { disk } = replica.host
+    const oldMs = replica.nowMs - 8 * dayMs
+    await replica.copy(batchOf(1, 'old', { timestamp: oldMs }))
+    await replica.run(replica.log.rollDurably())
+    await replica.copy(batchOf(1, 'old', { timestamp: oldMs }))
+    await replica.copy(batchWithWrongHeader(fault, [oldMs, replica.nowMs, oldMs]))
+    replica.log.setHighWatermark(5)
+    const follow = () => replica.run(replica.log.remove({ cause: 'leader-log-start', offset: 5, keepsCopy: true }))
+    disk.failNext({ operation: 'open', path: /-tiering-off.*metadata/, code: 'EMFILE' })
+    await expect(follow()).rejects.toThrow()
+    expect(disk.list(`${directory}/cut-records`)).toEqual([])
+    await replica.start()
+    replica.log.setHighWatermark(5)
+    await replica.run(replica.log.segments[0]!.timestampCheck.complete())
+    await follow()
+    const kept = disk.filesUnder(`${directory}/cut-records`).filter((path) => path.endsWith('.log'))
+    expect(kept).toEqual([expect.stringMatching(/-tiering-off\/orders-0\/0+1\.log$/)])
+  })
+
   test('is not compacted within min.compaction.lag.ms, and is due after max.compaction.lag.ms', async () => {
     const replica = await new Replica().start()
     const { nowMs, log } = replica
