@@ -2,10 +2,12 @@ import type { BrokerId } from '../base/index.ts'
 import { topicNameError } from '../base/index.ts'
 import { tieringGenerationKey, withScheduleSettings } from '../config/index.ts'
 import {
+  endsTiering,
   groupSettingsFault,
   MetadataDeltaBuilder,
   type MetadataImage,
   type MetadataRecord,
+  noLeader,
   rescueResource,
   retentionResource,
   tieredStoreResource,
@@ -67,7 +69,11 @@ export function alterConfigs(
   if (context.validateOnly) return { records: [], response }
   // Partition changes come first, so that replicas leave the ELR before a later entry lowers min.insync.replicas.
   return {
-    records: [...partitionChanges(image, records, context.settings), ...withTieringFeature(image, records)],
+    records: [
+      ...partitionChanges(image, records, context.settings),
+      ...withTieringFeature(image, records),
+      ...epochsAfterTiering(image, records),
+    ],
     response,
   }
 }
@@ -100,6 +106,17 @@ function partitionChanges(
     }
   }
   return changes
+}
+
+/** A new leader epoch keeps a replica that is away from following, until it has read its note in `lagging-leaders.ts`. */
+function epochsAfterTiering(image: MetadataImage, records: readonly MetadataRecord[]): MetadataRecord[] {
+  return records.flatMap((record) => {
+    if (record.type !== 'Config' || !endsTiering(image, record)) return []
+    const { topicId, partitions } = image.topics.byName(record.resourceName)!
+    return partitions
+      .filter(({ leader, isr, replicas }) => leader !== noLeader && isr.length < replicas.length)
+      .map(({ partition, leader }): MetadataRecord => ({ type: 'PartitionChange', topicId, partition, leader }))
+  })
 }
 
 /** The ELR needs one cluster-wide min.insync.replicas, so per-broker values are refused. */

@@ -3,9 +3,7 @@ import {
   type BrokerImage,
   controllerRemovalFault,
   directoryOf,
-  hasGoneBack,
   isTrusted,
-  leaderMayLag,
   type MetadataImage,
   type MetadataRecord,
   noLeader,
@@ -13,7 +11,6 @@ import {
   type TopicImage,
   withoutRescueRoles,
 } from '../metadata/index.ts'
-import { isAcrossRescue } from '../raft/index.ts'
 import type { ControllerSettings, Decision } from './decision.ts'
 import { supportFault } from './features.ts'
 import { isActive, knowsSeveralBrokers, type PartitionChange, PartitionRules } from './partition-change.ts'
@@ -27,6 +24,7 @@ import type {
   UnregisterBrokerResult,
   UnregisterControllerResult,
 } from './requests.ts'
+import type { Restore } from './restored-metadata.ts'
 
 /*
  * If a decision spans several entries, its fence or unfence record comes last, so that a new controller finishes a
@@ -54,6 +52,8 @@ export function registerBroker(
     readonly registeredRunIsAlive: boolean
     /** False if this controller has had no heartbeat of the broker's registered run. True for all by default. */
     readonly isHeard?: (broker: BrokerImage) => boolean
+    /** Set if the registration shows that older metadata was restored. */
+    readonly restore?: Restore | undefined
   },
 ): Decision<RegisterBrokerResult> {
   const { brokerId, incarnationId } = registration
@@ -72,7 +72,6 @@ export function registerBroker(
   }
   const brokerEpoch = context.nextIndex as BrokerEpoch
   const isLost = before === undefined ? undefined : lossesOf(before, registration)
-  const isOutdated = before === undefined ? undefined : outdatedFor(image, registration)
   const hasCrashed = before !== undefined && registration.previousBrokerEpoch !== before.brokerEpoch
   const unheard = [...image.cluster.brokers()]
     .filter((other) => hasCrashed && other.brokerId !== brokerId && !other.fenced && context.isHeard?.(other) === false)
@@ -83,9 +82,10 @@ export function registerBroker(
   return {
     records: [
       registrationRecord(image, registration, brokerEpoch, true),
+      ...(context.restore?.records ?? []),
       ...changesWithout(image, brokerId, context.settings, {
         isLost,
-        isOutdated,
+        restore: context.restore,
         staysInSync,
         isReplacedSurvivor: replaced.length > 0,
       }),
@@ -115,20 +115,6 @@ function lossesOf(before: BrokerImage, registration: BrokerRegistration): Partit
     const directory = directoryOf(partition, brokerId)
     return !wasClean && !(areIntact && (directory === zeroUuid || logDirs.includes(directory)))
   }
-}
-
-/**
- * Selects the partitions whose ISR may be out of date, if the broker has seen changes that the metadata lacks. Their logs are then
- * compared. A rescue has its own way, and an election that went on without this replica is not repeated.
- */
-function outdatedFor(
-  image: MetadataImage,
-  { brokerId, seenMetadata: seen }: BrokerRegistration,
-): PartitionFilter | undefined {
-  if (seen === undefined || isAcrossRescue(seen.term, image.term) || !hasGoneBack(image, seen.position))
-    return undefined
-  return ({ replicas, partition }, { topicId }) =>
-    replicas.includes(brokerId) && !leaderMayLag(image, 'election', brokerId, { topicId, partition })
 }
 
 type PartitionFilter = (partition: PartitionImage, topic: TopicImage) => boolean
@@ -290,8 +276,7 @@ export function changesWithout(
     /** A rescue took the broker for a survivor, but it has new disks. */
     readonly isReplacedSurvivor?: boolean
     readonly election?: 'online'
-    /** Selects the partitions in which no replica is trusted any more. Defaults to none. */
-    readonly isOutdated?: PartitionFilter | undefined
+    readonly restore?: Restore | undefined
     /** Selects the affected partitions. Defaults to all. */
     readonly concerns?: (partition: PartitionImage) => boolean
   } = {},
@@ -301,8 +286,9 @@ export function changesWithout(
   const changes: PartitionChange[] = []
   for (const topic of image.topics.onBroker(brokerId)) {
     for (const partition of topic.partitions) {
-      if (options.isOutdated?.(partition, topic) && rules.ranksLogs(partition.replicas)) {
-        const change = rules.change(topic, partition, { isr: [], isOutdated: true })
+      const placeholder = options.restore?.placeholderOf(partition, topic)
+      if (placeholder !== undefined && rules.ranksLogs(partition.replicas)) {
+        const change = rules.change(topic, partition, { isr: [], placeholder })
         if (change !== undefined) changes.push(change)
         continue
       }

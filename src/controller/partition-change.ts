@@ -5,6 +5,7 @@ import {
   eligibleLeaderReplicas,
   isTrusted,
   type LeaderRecoveryState,
+  leavingAfterTiering,
   type Membership,
   type MetadataImage,
   type MetadataRecord,
@@ -44,8 +45,8 @@ export interface PartitionTarget {
   readonly election?: Election
   /** A replica that may have lost acknowledged records. It no longer counts as in sync or eligible. */
   readonly lost?: BrokerId
-  /** The metadata was restored from an older copy, so no member of ISR or ELR is trusted. Needs `ranksLogs`. */
-  readonly isOutdated?: boolean
+  /** No member of ISR or ELR is trusted, and this replica counts as the last in sync. Needs `ranksLogs`. */
+  readonly placeholder?: BrokerId
   /** A replica that has committed records which the leader lacks. */
   readonly ahead?: BrokerId
   /** The leader epoch moves, also where the leader stays. */
@@ -116,13 +117,15 @@ export class PartitionRules {
     }
     const completed = completedReassignment(planned)
     const wanted = completed === planned || this.hasLiveCopy(partition, completed.isr) ? completed : planned
-    const kept: Kept = target.isOutdated
-      ? { isr: partition.isr.slice(0, 1), elr: none, recovery: 'recovering' }
-      : this.#keptReplicas(topic, partition, wanted, target.lost)
+    const kept: Kept =
+      target.placeholder !== undefined
+        ? { isr: [target.placeholder], elr: none, recovery: 'recovering' }
+        : this.#keptReplicas(topic, partition, wanted, target.lost)
     const elected = this.#elect(topic, partition, wanted.replicas, kept, target)
     const leaderMoves =
       elected.leader !== partition.leader ||
       target.bumpsLeaderEpoch === true ||
+      leavingAfterTiering(this.#image, topic.topicId, partition, elected.isr).length > 0 ||
       partition.replicas.some((brokerId) => !wanted.replicas.includes(brokerId))
     const recovery = elected.isUnclean ? 'recovering' : (kept.recovery ?? target.leaderRecoveryState)
     const lastKnownElr = this.#lastKnownElr(partition, wanted.replicas, elected)

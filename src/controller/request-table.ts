@@ -46,6 +46,7 @@ import type {
   FeatureUpdate,
   ListReassignmentsRequest,
 } from './requests.ts'
+import { restoreShownBy } from './restored-metadata.ts'
 import type { StepBacks } from './step-backs.ts'
 import { listWaitingPartitions } from './waiting-partitions.ts'
 
@@ -203,12 +204,13 @@ export const metadataRequests = {
       },
     ),
     isIdempotent: true,
-    decide(registration: BrokerRegistration, { settings, sessions, isStillAlive }) {
+    decide(registration: BrokerRegistration, { settings, clock, sessions, isStillAlive }) {
       return (head, nextIndex) => {
         const registered = head.cluster.broker(registration.brokerId)
         const registeredRunIsAlive = registered !== undefined && isStillAlive(registered, registration)
         const isHeard = (broker: BrokerImage) => sessions.hasHeartbeat(broker)
-        return registerBroker(head, registration, { settings, nextIndex, registeredRunIsAlive, isHeard })
+        const restore = restoreShownBy(head, registration, clock.now())
+        return registerBroker(head, registration, { settings, nextIndex, registeredRunIsAlive, isHeard, restore })
       }
     },
   },

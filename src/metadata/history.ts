@@ -3,7 +3,7 @@
  * restored, rescued from a lagging node, or begun anew. Cluster ids, indexes and epochs can't tell, because users set the
  * first, and a restore repeats the others.
  *
- * Each activation of a controller gets a random id, and each entry that assigns replicas or shrinks an ISR is counted.
+ * Each activation of a controller gets a random id, and each entry that assigns replicas, shrinks an ISR or changes retention is counted.
  * The two make a `HistoryPosition`. A restored copy goes on under a new id, so it never passes a position that it lacks. Metadata with
  * fewer topics than it has counted descends from nothing: somebody has removed znodes by hand.
  *
@@ -13,7 +13,7 @@
  *
  *     history        activation    the id of the latest activation
  *                    term          its controller epoch
- *                    assignments   the number of entries that assigned replicas or shrank an ISR, under all activations
+ *                    assignments   the number of those entries, under all activations
  *                    topics        the number of topics
  *     history-past   activations   the last position of each earlier activation, oldest first, with commas
  *                    deleted       the ids of the topics that were deleted last, likewise
@@ -54,12 +54,12 @@ export function activationRecords(image: History, activationId: Uuid, term: numb
 /** The records that an entry with `records` must have too. None before the first activation. */
 export function historyRecords(image: History, records: readonly MetadataRecord[]): MetadataRecord[] {
   if (lastPositionOf(image) === undefined) return []
-  const assigns = records.some((record) => changesHolders(image, record))
+  const counts = records.some((record) => changesHolders(image, record) || changesRetention(record))
   const deleted = records.flatMap((record) => (record.type === 'RemoveTopic' ? record.topicId : []))
   const createdCount = records.filter(({ type }) => type === 'Topic').length
   return [
     ...(createdCount === deleted.length ? [] : counting(image, image.topics.size + createdCount - deleted.length)),
-    ...(assigns ? [setting(present, 'assignments', String(assignmentsOf(image) + 1))] : []),
+    ...(counts ? [setting(present, 'assignments', String(assignmentsOf(image) + 1))] : []),
     ...(deleted.length > 0 ? [remembering(image, 'deleted', deleted)] : []),
   ]
 }
@@ -71,6 +71,10 @@ function changesHolders({ topics }: History, record: MetadataRecord): boolean {
   return replicas !== undefined || (isr !== undefined && before?.isr.some((id) => !isr.includes(id)) === true)
 }
 
+function changesRetention(record: MetadataRecord): boolean {
+  return record.type === 'Config' && /retention\.|cleanup\.policy|compaction\.lag/.test(record.key)
+}
+
 /** Undefined while the controller has not recorded its activation. */
 export function positionOf(image: History & Pick<MetadataImage, 'term'>): HistoryPosition | undefined {
   return image.configs.of('broker', present).get('term') === String(image.term) ? lastPositionOf(image) : undefined
@@ -78,6 +82,10 @@ export function positionOf(image: History & Pick<MetadataImage, 'term'>): Histor
 
 export function activationOf(position: HistoryPosition): string {
   return position.slice(0, position.indexOf('.'))
+}
+
+export function changeCountAt(position: HistoryPosition): number {
+  return Number(position.slice(position.indexOf('.') + 1))
 }
 
 /** True if every replica that was assigned at `position` was assigned in this metadata too, then or later. */
@@ -96,8 +104,7 @@ function hasReached(image: History, position: HistoryPosition): boolean | undefi
   const reached = [lastPositionOf(image) ?? [], listOf(image, 'activations')]
     .flat()
     .find((each) => activationOf(each) === activation)
-  const countAt = (each: string) => Number(each.slice(activation.length + 1))
-  return reached === undefined ? undefined : countAt(reached) >= countAt(position)
+  return reached === undefined ? undefined : changeCountAt(reached) >= changeCountAt(position)
 }
 
 /** True if the topic is among the last that were deleted. False proves nothing. */

@@ -34,6 +34,7 @@ export { MetadataDeltaBuilder } from './delta-builder.ts'
 export {
   activationOf,
   activationRecords,
+  changeCountAt,
   descendsFrom,
   hasGoneBack,
   historyRecords,
@@ -68,7 +69,14 @@ export {
   takesReplicaReports,
 } from './image.ts'
 export { partitionBytes, topicBytes } from './image-size.ts'
-export { isRescuedSince, type LagCause, laggingLeaderRecords, leaderMayLag, skippedEpochs } from './lagging-leaders.ts'
+export {
+  endsTiering,
+  laggingLeaderRecords,
+  leaderMayLackSuffix,
+  leaderMayLag,
+  leavingAfterTiering,
+  skippedEpochs,
+} from './lagging-leaders.ts'
 export { emptyImage } from './persistent-image.ts'
 export { type QuotaEntity, quotaEntityKey, quotaEntityTypes, quotaKeys } from './quotas.ts'
 export { decodeRecords, encodeRecords, MetadataFormatError } from './record-codec.ts'
@@ -90,12 +98,16 @@ export {
 } from './records.ts'
 export type { DamagedLog, ReadableLog, ReplicaReport, ReportedLog } from './reported-log.ts'
 export {
+  defaultRetentionPauseHours,
   isRetentionPaused,
   type RescueNote,
   rescueNoteOf,
   rescueNoteRecords,
   rescueResource,
+  restoreNoteRecords,
   retentionPauseKey,
+  retentionResumesMs,
+  seenChangeCount,
   withoutRescueRoles,
 } from './rescue-note.ts'
 export { retentionResource } from './retention-notes.ts'

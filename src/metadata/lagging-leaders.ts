@@ -12,10 +12,10 @@
  */
 import type { BrokerId, Uuid } from '../base/index.ts'
 import { isTieredTopic, topicKeys } from '../config/index.ts'
-import type { MetadataImage } from './image.ts'
+import type { MetadataImage, PartitionImage } from './image.ts'
 import { type MetadataRecord, noLeader } from './records.ts'
 
-export type LagCause = 'election' | 'tiering-off'
+type LagCause = 'election' | 'tiering-off'
 
 type Image = Pick<MetadataImage, 'configs' | 'topics'>
 
@@ -32,28 +32,47 @@ const maxListed = 64
 /** A rescue raises every leader epoch by at least this much. */
 export const skippedEpochs = 1_000_000
 
-/** True if a rescue lies between two leader epochs of a partition. The rescued metadata may have missed some epochs. */
-export function isRescuedSince(formerEpoch: number, leaderEpoch: number): boolean {
-  return leaderEpoch - formerEpoch > skippedEpochs / 2
-}
-
 /** True if the replica on `brokerId` may have acknowledged records that its leader never had. */
 export function leaderMayLag({ configs }: Image, cause: LagCause, brokerId: BrokerId, place: Place): boolean {
   const listed = configs.of('broker', resourceName).get(`${brokerId}.${cause}`)
   return listed !== undefined && (listed === all || listed.split(',').includes(nameOf(place)))
 }
 
+/** True if the partition was rescued, or elected uncleanly, since the replica on `brokerId` got its last record in `lastEpoch`. */
+export function leaderMayLackSuffix(image: Image, brokerId: BrokerId, place: Place, lastEpoch: number): boolean {
+  const partition = image.topics.byId(place.topicId)?.partitions[place.partition]
+  if (partition === undefined) return false
+  // The rescued metadata may have missed some epochs.
+  const isRescued = partition.leaderEpoch - lastEpoch > skippedEpochs / 2
+  return isRescued || leaderMayLag(image, 'election', brokerId, place)
+}
+
+/**
+ * The members that get the note 'tiering-off' because the ISR becomes `isr`. A replica that still has its note has not rejoined
+ * since tiering ended. It may lack the oldest records, and give them up as the leader. The change needs a new leader epoch, so that
+ * those members read their notes before they follow again.
+ */
+export function leavingAfterTiering(
+  image: Image,
+  topicId: Uuid,
+  before: PartitionImage,
+  isr: readonly BrokerId[],
+): BrokerId[] {
+  const hasNote = (id: BrokerId) => leaderMayLag(image, 'tiering-off', id, { topicId, partition: before.partition })
+  return before.isr.filter((id) => !isr.includes(id) && before.replicas.some(hasNote))
+}
+
 /** The changes of the notes that an entry with `records` must have too. */
 export function laggingLeaderRecords(image: Image, records: readonly MetadataRecord[]): MetadataRecord[] {
   const stored = image.configs.of('broker', resourceName)
   const { added, joined } = effectsOf(image, records)
-  const keys = new Set([...added.keys(), ...[...stored.keys()].filter((key) => joined.has(brokerOf(key)))])
+  const keys = new Set([...added.keys(), ...[...stored.keys()].filter((key) => joined.has(key))])
   return [...keys].flatMap((key): MetadataRecord[] => {
     const brokerId = brokerOf(key)
-    const inSync = joined.get(brokerId) ?? new Set<string>()
+    const inSync = joined.get(key) ?? new Set<string>()
     const remains = (name: string) =>
       name === all
-        ? !isInSyncEverywhere(image, brokerId, inSync)
+        ? !joined.has(key) || !isInSyncEverywhere(image, brokerId, inSync)
         : !inSync.has(name) && image.topics.byId(name.split(':')[0] as Uuid) !== undefined
     const names = new Set([...(stored.get(key)?.split(',').filter(remains) ?? []), ...(added.get(key) ?? [])])
     const value = names.has(all) || names.size > maxListed ? all : [...names].join() || null
@@ -63,20 +82,24 @@ export function laggingLeaderRecords(image: Image, records: readonly MetadataRec
   })
 }
 
-/** The partitions to add to each note, and those whose ISR each broker joins. */
+/** The partitions to add to each note, and those that leave it because its broker joins their ISR. */
 function effectsOf(image: Image, records: readonly MetadataRecord[]) {
   const added = new Map<string, Set<string>>()
-  const joined = new Map<BrokerId, Set<string>>()
-  const put = <Key>(map: Map<Key, Set<string>>, key: Key, place: Place) =>
+  const joined = new Map<string, Set<string>>()
+  const put = (map: Map<string, Set<string>>, key: string, place: Place) =>
     map.set(key, (map.get(key) ?? new Set<string>()).add(nameOf(place)))
   for (const record of records) {
     if (record.type === 'PartitionChange') {
       const before = image.topics.byId(record.topicId)?.partitions[record.partition]
       if (before === undefined) continue
       const { isr = before.isr, leader = before.leader, leaderRecoveryState = before.leaderRecoveryState } = record
+      for (const id of leavingAfterTiering(image, record.topicId, before, isr)) put(added, `${id}.tiering-off`, record)
       if (leaderRecoveryState === 'recovered') {
         for (const id of isr) {
-          if (before.leaderRecoveryState === 'recovering' || !before.isr.includes(id)) put(joined, id, record)
+          if (before.leaderRecoveryState === 'recovered' && before.isr.includes(id)) continue
+          put(joined, `${id}.election`, record)
+          // Nobody has checked the log start of a leader that comes from outside the ISR.
+          if (id !== leader) put(joined, `${id}.tiering-off`, record)
         }
       } else if (leader !== noLeader) {
         for (const id of before.replicas) if (id !== leader) put(added, `${id}.election`, record)
@@ -92,7 +115,7 @@ function effectsOf(image: Image, records: readonly MetadataRecord[]) {
   return { added, joined }
 }
 
-function endsTiering({ configs }: Image, record: Extract<MetadataRecord, { type: 'Config' }>): boolean {
+export function endsTiering({ configs }: Image, record: Extract<MetadataRecord, { type: 'Config' }>): boolean {
   const { resourceType, resourceName: topic, key, value } = record
   if (resourceType !== 'topic' || key !== topicKeys.remoteStorageEnable.name) return false
   return isTieredTopic(configs.of('topic', topic)) && !isTieredTopic(new Map([[key, value]]))

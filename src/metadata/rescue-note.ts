@@ -1,12 +1,16 @@
 /**
  * The note of the last quorum rescue. As in `tiered-store.ts`, it is the settings of a broker resource whose name is no broker id,
- * so earlier releases keep it and ignore it. The rescue writes all keys, and afterwards keys are only removed.
+ * so earlier releases keep it and ignore it. A rescue writes these keys:
  *
  *     time              when the rescue ran, in milliseconds since 1970
  *     retention         the time until which retention and compaction pause
  *     voter.<id>        the last address of a former voter that has not got its vote back
  *     survivor.<id>     the broker has its logs from before the rescue
  *     awaited.<id>      that survivor has not served since
+ *
+ * After a restore of older metadata, the controller writes `retention` and:
+ *
+ *     seen.<id>         the number of changes that the broker had seen before the restore (see `history.ts`)
  */
 import type { BrokerId } from '../base/index.ts'
 import type { MetadataImage } from './image.ts'
@@ -14,6 +18,7 @@ import type { MetadataRecord } from './records.ts'
 
 export const rescueResource = { resourceType: 'broker', resourceName: 'rescue' } as const
 export const retentionPauseKey = 'retention'
+export const defaultRetentionPauseHours = 24
 
 export interface RescueNote {
   readonly timeMs: number
@@ -40,7 +45,7 @@ export function rescueNoteOf(image: Notes): RescueNote | undefined {
       .sort((a, b) => a - b)
   return {
     timeMs: Number(texts.get('time')),
-    retentionResumesMs: Number(texts.get(retentionPauseKey) ?? 0),
+    retentionResumesMs: retentionResumesMs(image),
     formerVoters: new Map(idsOf('voter').map((id) => [id, texts.get(`voter.${id}`)!])),
     survivors: idsOf('survivor'),
     awaited: idsOf('awaited'),
@@ -49,6 +54,22 @@ export function rescueNoteOf(image: Notes): RescueNote | undefined {
 
 export function isRetentionPaused(image: Notes, nowMs: number): boolean {
   return nowMs < Number(textsOf(image).get(retentionPauseKey) ?? -Infinity)
+}
+
+/** 0 if there was no pause, or it was ended early. */
+export function retentionResumesMs(image: Notes): number {
+  return Number(textsOf(image).get(retentionPauseKey) ?? 0)
+}
+
+/** The records for a broker that has seen more changes than the metadata has. */
+export function restoreNoteRecords(image: Notes, id: BrokerId, changeCount: number, nowMs: number): MetadataRecord[] {
+  const resumesMs = Math.max(retentionResumesMs(image), nowMs + defaultRetentionPauseHours * 3_600_000)
+  return [setting(retentionPauseKey, String(resumesMs)), setting(`seen.${id}`, String(changeCount))]
+}
+
+/** -1 unless the broker has shown that older metadata was restored. */
+export function seenChangeCount(image: Notes, id: BrokerId): number {
+  return Number(textsOf(image).get(`seen.${id}`) ?? -1)
 }
 
 /** The records that replace the image's note. */

@@ -1,4 +1,4 @@
-/** A rescue may bring back an old `retention.ms` or `cleanup.policy`, so it pauses both for a while. */
+/** A rescue or a restore of the metadata may bring back an old `retention.ms` or `cleanup.policy`, so both pause for a while. */
 import { messageOf } from '../base/index.ts'
 import { isInternalTopic } from '../config/index.ts'
 import type { Coordination } from '../control-plane/index.ts'

@@ -385,8 +385,8 @@ class Node implements RunningNode {
     const { files } = this.#machine
     const online = () => logs.directoryStates().flatMap(({ path, error }) => (error === undefined ? path : []))
     const earlierRuns = this.#config.isAlone ? undefined : await noteRun(files, online(), incarnationId)
-    const seenMetadata = earlierRuns && (await readSeenMetadata(files, online()))
-    if (!this.#config.isAlone) this.#stops.push(storeSeenMetadata(coordination, files, online))
+    const seenMetadata = await readSeenMetadata(files, online())
+    this.#stops.push(storeSeenMetadata(coordination, files, online, this.#config.isAlone && seenMetadata === undefined))
     const reports = this.#reportWaiting(control)
     const integrity = logs.integrity()
     const started = coordination.start({

@@ -1,6 +1,6 @@
 import { assert, type BrokerId, type LeaderEpoch, messageOf, type Offset } from '../base/index.ts'
 import type { AppendResult, Confirmation, LogListener, PartitionLog } from '../log/index.ts'
-import { isRescuedSince, type LagCause, type PartitionImage, standingOf } from '../metadata/index.ts'
+import { type PartitionImage, standingOf } from '../metadata/index.ts'
 import type { InSyncReplicas, WantedIsr } from './leader/in-sync-replicas.ts'
 import { Leadership, type LeadershipOptions } from './leader/leadership.ts'
 import type { OffsetWaiter, WaitOutcome } from './leader/offset-waiters.ts'
@@ -30,8 +30,10 @@ export interface PartitionOptions extends LeadershipOptions {
   readonly traffic?: TopicTraffic
   /** The topic's min.insync.replicas now. */
   readonly minInSyncReplicas: () => number
-  /** See `leaderMayLag`. */
-  readonly leaderMayLag?: (cause: LagCause) => boolean
+  /** See `leaderMayLackSuffix` in `metadata/`. */
+  readonly leaderMayLackSuffix?: () => boolean
+  /** True if this replica has the note 'tiering-off'. See `leaderMayLag`. */
+  readonly leaderMayLackPrefix?: () => boolean
   /** Requests another ISR. The answer goes to `Leadership.onIsrAnswer`. */
   readonly onIsrWanted: (partition: Partition, wanted: WantedIsr) => void
   /** `rewriteLog` has ended, so the replica may lead. */
@@ -127,17 +129,14 @@ export class Partition implements LogListener {
    * alone in the ISR may have a restored volume.
    */
   get keepsCutSuffix(): boolean {
-    const { log } = this
-    const isRescued = isRescuedSince(log.epochForOffset(log.logEndOffset - 1), this.#leaderEpoch)
-    return this.#image?.isr.length === 1 || isRescued || this.#options.leaderMayLag?.('election') === true
+    return this.#image?.isr.length === 1 || this.#options.leaderMayLackSuffix?.() === true
   }
 
   /** True if the leader's log may start late only because tiering was switched off while this replica was away. */
   get keepsCutPrefix(): boolean {
-    const { localId, leaderMayLag } = this.#options
+    const { localId, leaderMayLackPrefix } = this.#options
     return (
-      this.#hasMissedTieringEnd ||
-      (this.#image?.isr.includes(localId) === false && leaderMayLag?.('tiering-off') === true)
+      this.#hasMissedTieringEnd || (this.#image?.isr.includes(localId) === false && leaderMayLackPrefix?.() === true)
     )
   }
 

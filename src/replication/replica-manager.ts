@@ -16,6 +16,7 @@ import {
   directoryOf,
   isContinuation,
   isHistoryResource,
+  leaderMayLackSuffix,
   leaderMayLag,
   type MetadataDelta,
   type MetadataImage,
@@ -294,7 +295,9 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       onOvertaken: () => this.#slowFollowers.watchLeader(hosted.partition!),
       onFailing: (error) => this.#onFailing(name, hosted, error),
       hasMirroredGaps: () => hosted.config.wasMirrored && !hosted.config.cleanupPolicy.compact,
-      leaderMayLag: (cause) => leaderMayLag(this.#image!, cause, this.#options.localId, log),
+      leaderMayLackSuffix: () =>
+        leaderMayLackSuffix(this.#image!, this.#options.localId, log, log.epochForOffset(log.logEndOffset - 1)),
+      leaderMayLackPrefix: () => leaderMayLag(this.#image!, 'tiering-off', this.#options.localId, log),
       onIsrWanted: (partition, wanted) => this.#askForIsr(name, partition, wanted),
       onRewritten: () => {
         if (hosted.image.leader === this.#options.localId) this.#applyAgain(opened, hosted)

@@ -9,8 +9,7 @@ import {
 import type { DeletionEvidence, DeletionJudge, LogManager, StrayReason, UnassignedReplica } from '../log/index.ts'
 import {
   descendsFrom,
-  isRescuedSince,
-  leaderMayLag,
+  leaderMayLackSuffix,
   type MetadataImage,
   type PartitionImage,
   wasDeleted,
@@ -46,13 +45,14 @@ export class UnassignedLogs implements DeletionJudge {
   evidenceFor({ topic, partition, topicId, assignedAt }: UnassignedReplica): DeletionEvidence | undefined {
     const { localId, logs } = this.#options
     const image = this.#options.image()
-    const moved = topicId && image.topics.byId(topicId)?.partitions[partition]
-    // A move copies the leader's log. After an unclean election or a rescue, that log may lack records of this one.
-    if (topicId && moved && leaderMayLag(image, 'election', localId, { topicId, partition })) return undefined
     const seenId = this.#seen.get(partitionName(topic, partition))
-    if (seenId !== undefined && seenId === (topicId ?? seenId)) return 'seen'
+    const isSeen = seenId !== undefined && seenId === (topicId ?? seenId)
+    // A replica that this run has hosted was assigned after any rescue, however old its last record is.
+    const lastEpoch = isSeen ? Number.POSITIVE_INFINITY : (logs.get(topic, partition)?.latestEpoch ?? 0)
+    // A move copies the leader's log, which may lack records of this one.
+    if (topicId && leaderMayLackSuffix(image, localId, { topicId, partition }, lastEpoch)) return undefined
+    if (isSeen) return 'seen'
     if (topicId !== undefined && wasDeleted(image, topicId)) return 'recorded'
-    if (moved && isRescuedSince(logs.get(topic, partition)?.latestEpoch ?? 0, moved.leaderEpoch)) return undefined
     return assignedAt !== undefined && descendsFrom(image, assignedAt) ? 'descent' : undefined
   }
 

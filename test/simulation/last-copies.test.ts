@@ -11,6 +11,7 @@ const settings = [
   'min.insync.replicas=1',
   'replica.high.watermark.checkpoint.interval.ms=600000',
 ]
+const withRetention = [...settings, 'log.initial.task.delay.ms=0', 'log.retention.check.interval.ms=1000']
 const modes: readonly (readonly [string, HandRunOptions])[] = [
   ['Raft mode', { settings, voterIds: [4], threadCount: 2 }],
   ['ZooKeeper mode', { settings, usesZooKeeper: true }],
@@ -54,6 +55,49 @@ async function dropFirstReplica(cluster: HandRunCluster): Promise<void> {
   )
 }
 
+/** Broker 1 leads, and crashes with a record that was never committed. */
+async function crashWithTail(cluster: HandRunCluster): Promise<void> {
+  cluster.simulation.network.partition(['n1'], ['n2', 'n3'])
+  const records = [{ key: null, value: Buffer.from('tail'), timestamp: 1 }]
+  await cluster.withClient(1, async (client) => {
+    produceBatch(client, 'orders', 0, { records }).catch(() => {})
+    await new Promise<void>((resolve) => cluster.simulation.host('client').platform.timers.set(100, resolve))
+  })
+  expect(
+    cluster
+      .host(1)
+      .disk.filesUnder('/data/orders-0')
+      .some((path) => contentOf(cluster.host(1).disk, path).includes('tail')),
+  ).toBe(true)
+  cluster.kill([1])
+  await inSync(cluster, 2, 3)
+  cluster.simulation.network.healAll()
+}
+
+async function retain(cluster: HandRunCluster, ms: number): Promise<void> {
+  const changes = new Map([['retention.ms', String(ms)]])
+  const request = { resourceType: 'topic', resourceName: 'orders', changes, replaces: false } as const
+  await cluster.simulation.run(cluster.parts.coordination.admin.alterConfigs([request], { timeoutMs: 20_000 }))
+  await cluster.simulation.runFor(500)
+}
+
+test('a node without peers pauses the shorter retention of restored metadata', async () => {
+  const cluster = await HandRunCluster.start({
+    brokerIds: [1],
+    settings: [...withRetention, 'controller.quorum.bootstrap.servers='],
+  })
+  await cluster.createTopic('orders')
+  expect(cluster.entries(1, /runs/)).toEqual([])
+  await retain(cluster, 30_000)
+  const restore = cluster.copyMetadata()
+  await retain(cluster, -1)
+  await cluster.stop([1])
+  await cluster.simulation.runFor(30_000)
+  restore()
+  await cluster.serve([1])
+  expect(cluster.parts.logs.get('orders', 0)!.logStartOffset).toBe(0)
+})
+
 test('a broker that was cut off during an unclean election and a move sets its replica aside', async () => {
   // The test reads the metadata of the broker that is listed first.
   const cluster = await afterUncleanElection({ settings, voterIds: [4], brokerIds: [2, 3, 1] }, true)
@@ -75,21 +119,7 @@ describe.each(modes)('in %s', (_name, options) => {
       client.request(apis.ElectLeaders, 2, { electionType: 0, topicPartitions: null, timeoutMs: 5000 }),
     )
     await cluster.simulation.runFor(500)
-    cluster.simulation.network.partition(['n1'], ['n2', 'n3'])
-    const records = [{ key: null, value: Buffer.from('tail'), timestamp: 1 }]
-    await cluster.withClient(1, async (client) => {
-      produceBatch(client, 'orders', 0, { records }).catch(() => {})
-      await new Promise<void>((resolve) => cluster.simulation.host('client').platform.timers.set(100, resolve))
-    })
-    expect(
-      cluster
-        .host(1)
-        .disk.filesUnder('/data/orders-0')
-        .some((path) => contentOf(cluster.host(1).disk, path).includes('tail')),
-    ).toBe(true)
-    cluster.kill([1])
-    await inSync(cluster, 2, 3)
-    cluster.simulation.network.healAll()
+    await crashWithTail(cluster)
     await cluster.serve([1])
     await inSync(cluster, 1, 2, 3)
     expect([await cluster.produce('orders'), keptOn(cluster, 1)]).toEqual([1, kept])
@@ -121,6 +151,61 @@ describe.each(modes)('in %s', (_name, options) => {
       await inSync(cluster, 1, 2, 3)
       expect(await cluster.produce('orders')).toBe(2)
       expect(cluster.ids.flatMap((id) => keptOn(cluster, id))).toEqual([])
+    },
+  )
+
+  test.each([
+    ['first', [1, 2, 3]],
+    ['last', [3, 2, 1]],
+  ])(
+    "after older metadata is restored, a crashed leader's tail loses if that broker starts %s",
+    { tags: 'long' },
+    async (_, order) => {
+      const cluster = await HandRunCluster.start(options)
+      await cluster.createTopic('orders')
+      const restore = cluster.copyMetadata()
+      if (order[0] !== 1) await cluster.createTopic('later')
+      await crashWithTail(cluster)
+      expect([await cluster.produce('orders'), await cluster.produce('orders')]).toEqual([1, 2])
+      await cluster.simulation.runFor(100)
+      cluster.kill(cluster.ids.filter((id) => id !== 1))
+      restore()
+      for (const id of [...cluster.ids.filter((id) => id > 3), ...order]) await cluster.serve([id])
+      await inSync(cluster, 1, 2, 3)
+      expect(await cluster.produce('orders')).toBe(3)
+    },
+  )
+
+  test.each(['no', 'a'])(
+    'restored metadata pauses its shorter retention, if %s stale broker starts first',
+    { tags: 'long' },
+    async (stale) => {
+      const cluster = await HandRunCluster.start({ ...options, settings: withRetention })
+      await cluster.createTopic('orders')
+      await retain(cluster, 30_000)
+      const restore = cluster.copyMetadata()
+      if (stale === 'a') cluster.kill([1])
+      await retain(cluster, -1)
+      cluster.kill(cluster.ids.filter((id) => cluster.node(id)))
+      await cluster.simulation.runFor(30_000)
+      restore()
+      await cluster.serve(cluster.ids.filter((id) => id === 1 || id > 3))
+      await cluster.simulation.runFor(15_000)
+      await cluster.serve([2, 3])
+      await inSync(cluster, 1, 2, 3)
+      await cluster.simulation.runFor(3000)
+      const hasRecord = (id: number) => {
+        const { disk } = cluster.host(id)
+        return disk
+          .filesUnder('/data/orders-0')
+          .some((path) => /log$/.test(path) && contentOf(disk, path).includes('tea'))
+      }
+      expect([1, 2, 3].filter(hasRecord)).toEqual([1, 2, 3])
+      const { rescues } = await cluster.withClient(2, (client) =>
+        client.request(apis.DescribeCluster, 1, { includeClusterAuthorizedOperations: false }),
+      )
+      const hoursLeft = (rescues[0]!.retentionResumesTimestamp - cluster.host(2).platform.clock.now()) / 3_600_000
+      expect(hoursLeft).toBeCloseTo(24, 1)
     },
   )
 })

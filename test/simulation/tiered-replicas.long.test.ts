@@ -1,12 +1,14 @@
 /** The replicas of a tiered topic in a simulated cluster: reads, ListOffsets, and logs that start from the store. */
-import { describe, expect, test, vi } from 'vitest'
+import { describe, expect, type MockInstance, test, vi } from 'vitest'
 import { type Deferred, deferred } from '../../src/base/index.ts'
 import type { KafkaClient } from '../../src/network/index.ts'
 // A node imports this on demand, which virtual time would not wait for.
 import '../../src/node/tiering/thread-tiering.ts'
+import { LogTiering } from '../../src/log/tiering/log-tiering.ts'
 import { type ObjectStore, ObjectStoreError, type Platform } from '../../src/platform/index.ts'
 import { apis, BatchView, buildBatch, ErrorCode, resourceTypes } from '../../src/protocol/index.ts'
 import { ReplicaRepairs } from '../../src/replication/index.ts'
+import { ReplicaManager } from '../../src/replication/replica-manager.ts'
 import { contentOf } from './bad-disks/damage.ts'
 import { SessionConsumer, startQuietCluster } from './cluster/quiet-cluster.ts'
 import { faultyStore, type Objects } from './copies/faulty-store.ts'
@@ -319,6 +321,16 @@ describe('switching tiering off keeps the records on the disks, also if a replic
     expect(responses[0]!.errorCode).toBe(ErrorCode.NONE)
   }
 
+  /** Restores a method, and makes the calls that its mock has swallowed. */
+  function replay<Target, Call extends unknown[]>(
+    spy: MockInstance<(...call: Call) => void>,
+    make: (target: Target, call: Call) => void,
+  ): void {
+    const [targets, calls] = [[...spy.mock.contexts], [...spy.mock.calls]]
+    spy.mockRestore()
+    for (const [index, call] of calls.entries()) make(targets[index] as Target, call as Call)
+  }
+
   test('follows', () => withShortReplica((cluster) => alter(cluster, off)))
 
   test.each([
@@ -335,9 +347,7 @@ describe('switching tiering off keeps the records on the disks, also if a replic
       const reports = vi.spyOn(ReplicaRepairs.prototype, 'onChange').mockImplementation(() => {})
       for (const each of changes) await alter(cluster, each)
       await cluster.sleep(200)
-      const [repairs, calls] = [[...reports.mock.contexts], [...reports.mock.calls]]
-      reports.mockRestore()
-      for (const [index, call] of calls.entries()) (repairs[index] as ReplicaRepairs).onChange(...call)
+      replay(reports, (repairs: ReplicaRepairs, call) => repairs.onChange(...call))
     }),
   )
 
@@ -356,15 +366,84 @@ describe('switching tiering off keeps the records on the disks, also if a replic
       await cluster.until(() => cluster.segmentsOf(2)[0] === 0)
     }))
 
+  const untilGivenUp = ({ until, list }: Cluster) => until(async () => (await list(places.earliest, 2)).offset === 6)
+
+  async function expectSetAside(cluster: Cluster): Promise<void> {
+    await cluster.untilLocalStart(6, [1])
+    const kept = cluster.simulation.host('n1').disk.filesUnder('/data/cut-records')
+    expect(kept.flatMap((path) => /-tiering-off\/orders-0\/0*(\d)\.log$/.exec(path)?.[1] ?? [])).toEqual(['0', '3'])
+  }
+
   test('leads, and the other replica dies just before and stays away: it sets its older records aside', () =>
     withShortReplica(async (cluster) => {
       cluster.kill(1)
       await alter(cluster, off)
-      await cluster.until(async () => (await cluster.list(places.earliest, 2)).offset === 6)
+      await untilGivenUp(cluster)
       await cluster.start(1)
-      await cluster.untilLocalStart(6, [1])
-      const kept = cluster.simulation.host('n1').disk.filesUnder('/data/cut-records')
-      expect(kept.flatMap((path) => /-tiering-off\/orders-0\/0*(\d)\.log$/.exec(path)?.[1] ?? [])).toEqual(['0', '3'])
+      await expectSetAside(cluster)
+    }, false))
+
+  test('leads, and the other replica rejoins and dies again: it sets its older records aside', () =>
+    withShortReplica(async (cluster) => {
+      cluster.kill(1)
+      await cluster.untilInSync(1, 2)
+      await alter(cluster, off)
+      await cluster.start(1)
+      await cluster.untilInSync(2, 2)
+      cluster.kill(1)
+      await untilGivenUp(cluster)
+      await cluster.start(1)
+      await expectSetAside(cluster)
+    }, false))
+
+  test.each(['before', 'after'])(
+    'leads, and the other replica is cut off just %s: it sets its older records aside',
+    (when) =>
+      withShortReplica(async (cluster) => {
+        cluster.kill(1)
+        await cluster.untilInSync(1, 2)
+        await cluster.start(1)
+        await cluster.untilInSync(2, 2)
+        await cluster.sleep(1000)
+        if (when === 'after') await alter(cluster, off).then(() => cluster.sleep(500))
+        cluster.simulation.network.partition(['n1'], ['n2', 'n3'])
+        await cluster.untilInSync(1, 2)
+        if (when === 'before') await alter(cluster, off)
+        await untilGivenUp(cluster)
+        // Its fetch reaches the leader before the metadata reaches it.
+        const deltas = vi.spyOn(ReplicaManager.prototype, 'applyDelta').mockImplementation(() => {})
+        cluster.simulation.network.healAll()
+        await cluster.sleep(10_000)
+        replay(deltas, (manager: ReplicaManager, call) => manager.applyDelta(...call))
+        await expectSetAside(cluster)
+      }, false),
+  )
+
+  test('leads, and the other replica rejoins too late to take over within the wait', () =>
+    withShortReplica(async (cluster) => {
+      cluster.kill(1)
+      await cluster.untilInSync(1, 2)
+      await alter(cluster, off)
+      await cluster.sleep(25_000)
+      const reports = vi.spyOn(ReplicaRepairs.prototype, 'onChange').mockImplementation(() => {})
+      await cluster.start(1)
+      await cluster.untilInSync(2, 2)
+      await cluster.sleep(6000)
+      replay(reports, (repairs: ReplicaRepairs, call) => repairs.onChange(...call))
+      expect(cluster.segmentsOf(1)).toEqual([0, 3, 6])
+    }))
+
+  test('leads, and the other replica rejoins while the new log start is stored: it sets its older records aside', () =>
+    withShortReplica(async (cluster) => {
+      cluster.kill(1)
+      await cluster.untilInSync(1, 2)
+      const moves = vi.spyOn(LogTiering.prototype, 'detachRemote').mockResolvedValue()
+      await alter(cluster, off)
+      await cluster.until(() => moves.mock.calls.length > 0)
+      await cluster.start(1)
+      await cluster.sleep(3000)
+      replay(moves, (tiering: LogTiering, call) => void tiering.detachRemote(...call))
+      await expectSetAside(cluster)
     }, false))
 
   test.each(['crashes', 'has a full disk'])('leads, and the other replica %s while it sets records aside', (fault) =>
@@ -373,7 +452,7 @@ describe('switching tiering off keeps the records on the disks, also if a replic
       const kept = () => disk.filesUnder('/data').filter((path) => /-tiering-off.*log$/.test(path))
       cluster.kill(1)
       await alter(cluster, off)
-      await cluster.until(async () => (await cluster.list(places.earliest, 2)).offset === 6)
+      await untilGivenUp(cluster)
       if (fault === 'crashes') {
         // The copy cannot finish, so the replica has time to join the ISR if its leader lets it.
         const mend = disk.failNext({ operation: 'open', path: /-tiering-off.*log$/, code: 'EMFILE', times: Infinity })
@@ -395,8 +474,7 @@ describe('switching tiering off keeps the records on the disks, also if a replic
         mendProbes()
       }
       await cluster.untilInSync(2, 2)
-      // The failed attempt may have left a file too.
-      const copies = kept().sort().slice(-2)
+      const copies = kept().sort()
       expect(copies.map((path) => [path.slice(-5), Math.floor(contentOf(disk, path).length / value.length)])).toEqual([
         ['0.log', 3],
         ['3.log', 3],

@@ -1,5 +1,5 @@
 import { conditionText } from '../../base/index.ts'
-import { rescueNoteOf } from '../../metadata/index.ts'
+import { rescueNoteOf, retentionResumesMs } from '../../metadata/index.ts'
 import { apis, type DescribeClusterResponse, ErrorCode, type MessageInput } from '../../protocol/index.ts'
 import { lastRescueTerm } from '../../raft/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
@@ -77,10 +77,13 @@ function brokerAnswers(includeFenced: boolean, context: RequestContext): Body['b
 function rescuesOf({ services, permissions }: RequestContext): NonNullable<Body['rescues']> {
   const { image } = services.coordination
   const note = rescueNoteOf(image)
-  if (note === undefined || !permissions.has('describe', 'cluster')) return []
-  const { timeMs: timestamp, retentionResumesMs: retentionResumesTimestamp, formerVoters, awaited: awaitedIds } = note
+  const retentionResumesTimestamp = retentionResumesMs(image)
+  if ((note === undefined && retentionResumesTimestamp === 0) || !permissions.has('describe', 'cluster')) return []
+  const { timeMs: timestamp = -1, formerVoters, awaited: awaitedIds = [] } = note ?? {}
   const epoch = lastRescueTerm(image.term)
-  return [{ timestamp, retentionResumesTimestamp, formerVoterIds: [...formerVoters.keys()], awaitedIds, epoch }]
+  return [
+    { timestamp, retentionResumesTimestamp, formerVoterIds: [...(formerVoters?.keys() ?? [])], awaitedIds, epoch },
+  ]
 }
 
 function refused(errorCode: ErrorCode): Body {

@@ -51,7 +51,7 @@ export async function add(id: number, options: AddVoterOptions): Promise<void> {
     const [given] = options.endpoint === undefined ? [] : parseBootstrapServers(options.endpoint)
     const address = given ?? follower?.address ?? present?.address
     // After a rescue, votes return by themselves. With --replace, the present voter may be a lost disk.
-    const mayBeDone = rescue !== null && options.replace !== true
+    const mayBeDone = rescue !== null && rescue.timestamp >= 0 && options.replace !== true
     if (mayBeDone && directoryId === undefined && present?.directoryId && address) {
       const voter = { id, directoryId: present.directoryId, ...address }
       return await show(options, voter, () => `Node ${id} is a voter already\n`)

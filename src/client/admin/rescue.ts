@@ -66,7 +66,7 @@ function waitsOf(
     })),
   ]
   if (nowMs >= retentionResumesTimestamp) return warnings
-  const summary = `The rescue has paused retention and compaction until ${new Date(retentionResumesTimestamp).toISOString()}`
+  const summary = `A rescue or a restore has paused retention and compaction until ${new Date(retentionResumesTimestamp).toISOString()}`
   return [...warnings, { summary, advice: 'Check the settings of your topics by then, because older ones may be back' }]
 }
 

@@ -147,7 +147,7 @@ export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: n
   if ('outOfRange' in first) return await hasExpiredBelow(log, offset, nowMs)
   const isEmpty = first.sizeBytes === 0 || new BatchView(first.chunks[0]!).baseOffset >= endOffset
   first.release()
-  if (isEmpty || !cleanupPolicy.delete) return isEmpty
+  if (isEmpty || !cleanupPolicy.delete || log.isRetentionPaused === true) return isEmpty
   if (
     Number.isFinite(retentionBytes) &&
     (await log.withFiles((store) => bytesFrom(store, endOffset))) >= retentionBytes

@@ -17,7 +17,9 @@ export async function noteRun(files: Files, directories: readonly string[], run:
   let common: Uuid[] | undefined
   await forEachFile(files, directories, async (lines, directory) => {
     const known = lines?.filter(isUuid) ?? []
-    if (lines !== undefined) common = common?.filter((id) => known.includes(id)) ?? known
+    // A node without peers notes no runs.
+    const hasOnlyMetadata = lines?.length === 1 && seenIn(lines) !== undefined
+    if (lines !== undefined && !hasOnlyMetadata) common = common?.filter((id) => known.includes(id)) ?? known
     await write(files, directory, [...known, run].slice(-maxRuns), seenIn(lines))
   })
   return common
@@ -35,7 +37,7 @@ export async function noteSeenMetadata(
   seen: SeenMetadata | undefined,
 ): Promise<void> {
   await forEachFile(files, directories, async (lines, directory) => {
-    if (lines !== undefined) await write(files, directory, lines.filter(isUuid), seen)
+    if (lines !== undefined || seen !== undefined) await write(files, directory, lines?.filter(isUuid) ?? [], seen)
   })
 }
 

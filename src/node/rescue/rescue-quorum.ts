@@ -4,7 +4,7 @@ import type { ParsedConfig } from '../../config/index.ts'
 import { type CopyReport, isOfOtherRescue, type StoredCopy } from '../../control-plane/index.ts'
 import { rescuedRecords, rescueSpread } from '../../controller/index.ts'
 import { keepMetadataLog, noteSeenMetadata, setMetadataLogAside } from '../../log/index.ts'
-import { rescueNoteOf, rescueNoteRecords } from '../../metadata/index.ts'
+import { defaultRetentionPauseHours, rescueNoteOf, rescueNoteRecords } from '../../metadata/index.ts'
 import { lastRescueTerm, type NodeId, type Voter } from '../../raft/index.ts'
 import type { NodeDescription } from '../../rpc/index.ts'
 import { type RescueEnvironment, type StoppedNode, withStoppedNode } from './stopped-node.ts'
@@ -65,7 +65,7 @@ export function rescueQuorum(environment: RescueEnvironment, request: RescueRequ
     const withMetadata = new Set([...survivors, ...request.survivors, ...survey.controllers.map((each) => each.nodeId)])
     const { epochsAhead, ...stored } = await inspectRecords(environment, image)
     const timeMs = platform.clock.now()
-    const retentionResumesMs = timeMs + (request.retentionPauseHours ?? 24) * 3_600_000
+    const retentionResumesMs = timeMs + (request.retentionPauseHours ?? defaultRetentionPauseHours) * 3_600_000
     const plan = {
       ...copy.report(lost),
       ...stored,

@@ -54,6 +54,7 @@ export const DescribeClusterResponse = response({
     /** Rookery's too: the last rescue of the quorum, if there was one. See `RescueNote` in `metadata/`. */
     rescues: array(
       {
+        /** -1 if there was no rescue, but older metadata was restored. */
         timestamp: int64(),
         retentionResumesTimestamp: int64(),
         formerVoterIds: arrayOf(int32()),

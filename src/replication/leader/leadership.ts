@@ -60,6 +60,8 @@ export class Leadership {
   readonly flushWaiters: OffsetWaiters = new OffsetWaiters()
   readonly #leader: Leader
   readonly #starts: FollowerStarts
+  /** The log start is about to move here, because tiering was switched off. */
+  nextLogStart: Offset = 0
   readonly #options: LeadershipOptions
   /** The checks of waiting DeleteRecords requests. They pass to the next epoch of the same leader. */
   #progressChecks: Set<() => void> | undefined
@@ -122,7 +124,7 @@ export class Leadership {
 
   readonly #mayJoinIsr = (replica: BrokerId) =>
     // A follower with an earlier log start would bring back deleted records if it became the leader.
-    this.inSync.logStartOf(replica) >= this.#leader.log.logStartOffset &&
+    this.inSync.logStartOf(replica) >= Math.max(this.#leader.log.logStartOffset, this.nextLogStart) &&
     // A member of the ELR may be elected anyway, and must not lose its log while the ISR is short.
     (this.inSync.mayLead(replica) || this.#starts.isComplete(replica, this.#neededOffset) === true) &&
     this.#options.mayJoinIsr(replica, this.inSync.brokerEpochOf(replica))

@@ -1,3 +1,4 @@
+import type { BrokerId } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import type { Clock, Timer, Timers } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
@@ -28,8 +29,8 @@ const checkMs = 50
  * A replica is *short* if it lacks records that local retention would keep, as after a start at an uploaded state. The others
  * would delete those records if it led. So it keeps its old log start while it is in ISR or ELR, which also outlasts a restart.
  * A short follower reports its local start, and its leader makes it copy the log again. A short leader hands the partition
- * over if a follower has more, and waits for the replicas that it has not heard from. A replica that returns after that
- * wait sets its older records aside (`Partition.keepsCutPrefix`).
+ * over if a follower has more, and waits for the replicas that it has not heard from. A replica that is outside the ISR
+ * at the end of that wait sets its older records aside (`Partition.keepsCutPrefix`).
  */
 export class TieringEnd {
   isLeaving = false
@@ -82,9 +83,12 @@ export class TieringEnd {
     if (!this.#isShort || inSync.lowWatermark(localStartOffset, () => true) >= localStartOffset) return 'end'
     this.isLeaving &&= this.#waitedMs >= leaderWaitMs
     if (this.#waitedMs < leaderWaitMs) return 'wait'
-    if (this.#waitedMs < maxLeaderWaitMs)
+    // A member of the ISR would delete its older records without a copy.
+    const hasMore = (id: BrokerId) => inSync.mayFollow(id) && inSync.logStartOf(id) < localStartOffset
+    if (this.#waitedMs < maxLeaderWaitMs || inSync.maximal.some(hasMore))
       return inSync.lowWatermark(localStartOffset, () => false) < localStartOffset ? 'leave' : 'wait'
     logger.warn({ logStartOffset, localStartOffset }, 'tiering is off: giving up records that another replica may have')
+    partition.leadership!.nextLogStart = localStartOffset
     return 'end'
   }
 

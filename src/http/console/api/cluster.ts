@@ -11,7 +11,7 @@ import {
   findWaits,
   type LogDir,
 } from '../../../client/index.ts'
-import { rescueNoteOf } from '../../../metadata/index.ts'
+import { rescueNoteOf, retentionResumesMs } from '../../../metadata/index.ts'
 import type { CallContext } from './call.ts'
 import { imageOf } from './image.ts'
 import type { Input } from './input.ts'
@@ -77,8 +77,8 @@ export function cluster(
       Promise.all([describeCluster(client), findBrokerConditions(client)]),
     )
     const waits = description.partitions.offline.length > 0 ? await withClient(findWaits) : []
-    const isRescued = description.quorumFault === null && rescueNoteOf(imageOf(node)) !== undefined
-    const ofRescue = isRescued ? await withClient(findRescueWarnings) : []
+    const hasNote = rescueNoteOf(imageOf(node)) !== undefined || retentionResumesMs(imageOf(node)) > 0
+    const ofRescue = hasNote && description.quorumFault === null ? await withClient(findRescueWarnings) : []
     return {
       ...description,
       causes: [
