@@ -1,7 +1,7 @@
 import { assert, Deque, unlessAborted } from '../../base/index.ts'
 import type { Platform, Timer } from '../../platform/index.ts'
 import type { LogProbe } from '../probe.ts'
-import { BackgroundDepth } from './background-depth.ts'
+import { firstDepth, nextDepth } from './background-depth.ts'
 import type { CommitRoute } from './commit-route.ts'
 import { DiskMeter } from './disk-meter.ts'
 import type { DiskTally } from './disk-tally.ts'
@@ -63,9 +63,9 @@ const freeTurn: DiskTurn = { end: () => {} }
  */
 export class DiskScheduler implements LogDisk {
   readonly #options: DiskSchedulerOptions
-  readonly #depth: BackgroundDepth
   readonly #meter: DiskMeter
   readonly #lanes = new Map<DiskUse, Lane>()
+  #depth = firstDepth
   /** `Lane.usedMs` of the latest turn. A lane that was empty starts here, so that it can't save time up. */
   #usedMs = 0
   #runningCount = 0
@@ -82,8 +82,6 @@ export class DiskScheduler implements LogDisk {
 
   constructor(options: DiskSchedulerOptions) {
     this.#options = options
-    // Two thirds of the pool stay free for commits.
-    this.#depth = new BackgroundDepth(options.tally, Math.max(1, Math.floor(options.poolThreads / 3)))
     this.#meter = new DiskMeter(options.tally, options.platform)
   }
 
@@ -104,7 +102,7 @@ export class DiskScheduler implements LogDisk {
   }
 
   get hasCommits(): boolean {
-    return this.#depth.hasCommits(this.#options.platform.clock.monotonic())
+    return this.#meter.hasCommits(this.#options.platform.clock.monotonic())
   }
 
   get syncBytes(): number {
@@ -179,8 +177,14 @@ export class DiskScheduler implements LogDisk {
     const { clock, timers } = this.#options.platform
     const nowMs = clock.monotonic()
     this.#updateCredit(nowMs)
-    if (this.#depth.step(nowMs, this.#wasLimited)) this.#wasLimited = false
-    if (this.#timer !== undefined && this.#depth.hasCommits(nowMs))
+    const sample = this.#meter.sampleDelay(nowMs)
+    if (sample !== undefined) {
+      // Two thirds of the pool stay free for commits.
+      const maxDepth = Math.max(1, Math.floor(this.#options.poolThreads / 3))
+      this.#depth = nextDepth(this.#depth, sample, this.#wasLimited, maxDepth)
+      this.#wasLimited = false
+    }
+    if (this.#timer !== undefined && this.#meter.hasCommits(nowMs))
       this.#options.tally.add('heldMs', nowMs - this.#dispatchedMs)
     this.#dispatchedMs = nowMs
     this.#timer?.cancel()
@@ -220,7 +224,7 @@ export class DiskScheduler implements LogDisk {
     const threads = Math.max(2, this.#options.poolThreads)
     let urgency = 0
     for (const { waiters } of this.#lanes.values()) urgency = Math.max(urgency, urgencyOf(waiters.front()?.user))
-    const usual = this.#depth.hasCommits(nowMs) ? this.#depth.value : Math.min(threads, maxIdleDepth)
+    const usual = this.#meter.hasCommits(nowMs) ? this.#depth.value : Math.min(threads, maxIdleDepth)
     // The square keeps a little urgency from being felt.
     return Math.max(usual, urgency ** 2 * Math.min(threads, maxUrgentDepth))
   }
