@@ -110,7 +110,7 @@ export { openStoredLogs, type ReadableLog, type StoredLog } from './directory/st
 export { discardSetAside, StrayLogAccess } from './directory/stray-log-access.ts'
 export { createDiskTable } from './disk/disk-tally.ts'
 export type { DiskUser, LogDisk } from './disk/disk-types.ts'
-export { Urgency, wantedGain } from './disk/urgency.ts'
+export { Chase, wantedGain } from './disk/urgency.ts'
 export type { RecordValidator } from './environment.ts'
 export type { EpochEntry } from './epoch-cache.ts'
 export {

@@ -1,5 +1,5 @@
 import { freeBuffer, type Offset } from '../base/index.ts'
-import { Urgency } from '../log/index.ts'
+import { Chase } from '../log/index.ts'
 import { nextTurn } from '../platform/index.ts'
 import { BatchView } from '../protocol/index.ts'
 import type { Catalog } from './catalog.ts'
@@ -26,7 +26,7 @@ export class Uploader {
   /** The time at which the oldest record that is not uploaded was first seen. */
   #waitingSinceMs: number | undefined
   /** Uploads must gain on the producers, or the local disk fills. */
-  readonly #urgency: Urgency
+  readonly #chase: Chase
   #seenEndOffset: Offset
 
   constructor(environment: TieredEnvironment, replica: TieredReplica, catalog: Catalog, times: SliceTimes) {
@@ -34,7 +34,7 @@ export class Uploader {
     this.#replica = replica
     this.#catalog = catalog
     this.#times = times
-    this.#urgency = new Urgency(environment.platform.clock)
+    this.#chase = new Chase('upload', environment.platform.clock)
     this.#seenEndOffset = replica.log.logEndOffset
   }
 
@@ -152,7 +152,7 @@ export class Uploader {
         minOneBatch: true,
         withAborted: true,
         hasCopies: this.#replica.hasCopies === true,
-        background: { use: 'upload', urgency: this.#urgency.value },
+        background: this.#chase,
       })
       if (!('chunks' in read)) break
       try {
@@ -161,7 +161,7 @@ export class Uploader {
       } finally {
         read.release()
       }
-      this.#urgency.note(writer.endOffset - fetchOffset, log.logEndOffset - this.#seenEndOffset)
+      this.#chase.note(writer.endOffset - fetchOffset, log.logEndOffset - this.#seenEndOffset)
       this.#seenEndOffset = log.logEndOffset
       // A read from memory does not let the event loop turn.
       await nextTurn(this.#environment.platform.timers)

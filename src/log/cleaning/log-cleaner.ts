@@ -150,12 +150,13 @@ export class LogCleaner {
     // The size falls as segments are replaced, so the growth is estimated from the offsets and the newest records.
     const sample = segments.findLast((segment) => segment.sizeBytes > 0)
     const recordBytes = sample === undefined ? 0 : sample.sizeBytes / (sample.endOffset - sample.baseOffset)
-    const maxUrgency = this.#fruitless.has(log) ? maxFruitlessUrgency : 1
+    const limit = Math.max(minUrgentBytes, sizeBytes) / 2
+    const maxBacklog = this.#fruitless.has(log) ? maxFruitlessUrgency * limit : limit
     return {
       use: 'compaction',
-      get urgency() {
-        const grownBytes = (log.logEndOffset - logEndOffset) * recordBytes
-        return Math.min(maxUrgency, (2 * grownBytes) / Math.max(minUrgentBytes, sizeBytes))
+      limit,
+      get backlog() {
+        return Math.min(maxBacklog, (log.logEndOffset - logEndOffset) * recordBytes)
       },
     }
   }

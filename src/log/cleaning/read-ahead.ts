@@ -1,4 +1,5 @@
 import type { DiskUser, LogDisk } from '../disk/disk-types.ts'
+import { urgencyOf } from '../disk/urgency.ts'
 import type { PooledFile } from '../segments/handle-pool.ts'
 import type { BorrowedBuffer, ReadBuffers } from '../segments/read-buffers.ts'
 
@@ -41,8 +42,7 @@ export class ReadAhead {
 
   /** `position` is where the last read has ended. It may fill only a part of `target`, and returns 0 at the file's end. */
   async read(target: Uint8Array, position: number): Promise<number> {
-    const urgency = Math.max(0, Math.min(1, this.#options.diskUser.urgency ?? 0))
-    const pieceCount = 2 + Math.floor(urgency ** 2 * maxUrgentPieces)
+    const pieceCount = 2 + Math.floor(urgencyOf(this.#options.diskUser) ** 2 * maxUrgentPieces)
     while (this.#pieces.length < pieceCount && this.#nextPosition < this.#options.end) this.#beginPiece()
     const piece = this.#pieces[0]
     if (piece === undefined) return 0

@@ -198,7 +198,7 @@ export async function checkExpiring(log: CheckedLog, nowMs: number, ageMs: numbe
     const isOld = () => log.exclusive(async () => !segment.log.isDiscarded && (await seemsOld(segment)), true)
     if (!(await isOld())) return
     await segment.timestampCheck
-      .complete((step) => log.disk.run({ use: 'scrub', urgency: 1 }, Math.min(segment.sizeBytes, checkStepBytes), step))
+      .complete((step) => log.disk.run({ use: 'scrub', backlog: 1 }, Math.min(segment.sizeBytes, checkStepBytes), step))
       // The log reports a fault of its disk, as for any other work on its files.
       .catch((error: unknown) => log.exclusive(() => Promise.reject(error), true))
     if (!(await isOld())) return

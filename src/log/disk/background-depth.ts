@@ -25,7 +25,12 @@ export const firstDepth: BackgroundDepth = { value: 0.5, owedBytes: 0 }
  * The depth needs no knowledge of the disk's caps: it falls when commits are much slower than usual, and rises otherwise.
  * `wasLimited`: work has waited for the depth since the last sample.
  */
-export function nextDepth(last: BackgroundDepth, sample: DelaySample, wasLimited: boolean, max: number): BackgroundDepth {
+export function nextDepth(
+  last: BackgroundDepth,
+  sample: DelaySample,
+  wasLimited: boolean,
+  max: number,
+): BackgroundDepth {
   if (sample === 'stale') return { ...last, value: Math.min(last.value, firstDepth.value) }
   const owedBytes = wasLimited ? last.owedBytes + leastShare * sample.commitBytes - sample.pieceBytes : 0
   const excess = sample.delayMs / Math.max(minAllowedMs, allowedPart * sample.usualMs) - 1

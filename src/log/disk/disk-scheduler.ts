@@ -6,6 +6,7 @@ import type { CommitRoute } from './commit-route.ts'
 import { DiskMeter } from './disk-meter.ts'
 import type { DiskTally } from './disk-tally.ts'
 import type { DiskTurn, DiskUse, DiskUser, LogDisk } from './disk-types.ts'
+import { urgencyOf } from './urgency.ts'
 
 /** A commit may wait behind a whole piece. A read of 1 MiB with its look-ahead is one. */
 export const pieceBytes = 1088 * 1024
@@ -257,8 +258,4 @@ export class DiskScheduler implements LogDisk {
     }
     grant({ end })
   }
-}
-
-function urgencyOf(user: DiskUser | undefined): number {
-  return Math.max(0, Math.min(1, user?.urgency ?? 0))
 }

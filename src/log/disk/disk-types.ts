@@ -17,8 +17,10 @@ export type DiskUse = (typeof diskUses)[number]
 
 export interface DiskUser {
   readonly use: DiskUse
-  /** From 0, the default, to 1: how near the work is to missing its deadline. It is read again while the work waits. */
-  readonly urgency?: number
+  /** Work that is overdue, in any unit. It is read again while the work waits. Without it, the work is never urgent. */
+  readonly backlog?: number
+  /** The backlog at which the work is most urgent; 1 when left out. */
+  readonly limit?: number
 }
 
 export interface DiskTurn {

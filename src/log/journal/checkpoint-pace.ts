@@ -1,7 +1,7 @@
 /** A file takes commits until it is this full. The quarter above its limit leaves time to switch files. */
 export const maxFilledPart = 1.25
 /** A checkpoint is most urgent when the other file has filled this much further than the checkpoint has come. */
-const urgentLag = 0.4
+export const maxLag = 0.4
 /** A checkpoint that ends while the other file is less full than this was more urgent than it had to be. */
 const earlyFilledPart = 0.6
 
@@ -14,17 +14,17 @@ const earlyFilledPart = 0.6
  * an overflow, checkpoints are urgent from their start. Each one that ends early lowers that urgency in proportion.
  */
 export class CheckpointPace {
-  #leastUrgency = 0
+  #leastLag = 0
   #hasOverflowed = false
 
-  urgencyAt(filledPart: number, donePart: number): number {
-    return filledPart >= 1 ? 1 : Math.max(this.#leastUrgency, (filledPart - donePart) / urgentLag)
+  lagAt(filledPart: number, donePart: number): number {
+    return filledPart >= 1 ? maxLag : Math.max(this.#leastLag, filledPart - donePart)
   }
 
   noteEnd(filledPart: number): void {
     // During an overflow the logs have synced themselves, so an early end of the next checkpoint proves nothing.
-    if (!this.#hasOverflowed) this.#leastUrgency *= Math.min(1, filledPart / earlyFilledPart)
+    if (!this.#hasOverflowed) this.#leastLag *= Math.min(1, filledPart / earlyFilledPart)
     this.#hasOverflowed = filledPart >= maxFilledPart
-    if (this.#hasOverflowed) this.#leastUrgency = 1
+    if (this.#hasOverflowed) this.#leastLag = maxLag
   }
 }

@@ -3,7 +3,7 @@ import type { Timer } from '../../platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { type StorageError, storageErrorOf } from '../errors.ts'
-import { CheckpointPace, maxFilledPart } from './checkpoint-pace.ts'
+import { CheckpointPace, maxFilledPart, maxLag } from './checkpoint-pace.ts'
 import { CommitBuilder, type CommitPosition, noCommit, padded } from './format.ts'
 import { JournalFile, removeJournalFiles } from './journal-file.ts'
 
@@ -371,11 +371,12 @@ export class Journal {
   async #checkpointLogs(members: ReadonlySet<JournalMember>): Promise<void> {
     const memberCount = members.size
     let doneCount = 0
-    const urgencyNow = () => this.#urgencyAt(doneCount / memberCount)
+    const lagNow = () => this.#lagAt(doneCount / memberCount)
     const user = {
       use: 'checkpoint' as const,
-      get urgency() {
-        return urgencyNow()
+      limit: maxLag,
+      get backlog() {
+        return lagNow()
       },
     }
     const checkpoint = async (member: JournalMember): Promise<void> => {
@@ -395,10 +396,10 @@ export class Journal {
     if (this.#error !== undefined) throw this.#error
   }
 
-  #urgencyAt(donePart: number): number {
+  #lagAt(donePart: number): number {
     return !this.#isUsable || this.#host.disk.route.isShortOfSpace
-      ? 1
-      : this.#pace.urgencyAt(this.#filledPart, donePart)
+      ? maxLag
+      : this.#pace.lagAt(this.#filledPart, donePart)
   }
 
   get #filledPart(): number {

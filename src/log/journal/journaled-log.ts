@@ -200,8 +200,9 @@ export class JournaledLog implements JournalMember, LogWithBytesBehind {
     this.#isFlushing = true
     const user = {
       use: 'flush' as const,
-      get urgency() {
-        return (flusher.unsyncedBytes - flushBytes) / (urgentFlushBytes - flushBytes)
+      limit: urgentFlushBytes - flushBytes,
+      get backlog() {
+        return flusher.unsyncedBytes - flushBytes
       },
     }
     void disk

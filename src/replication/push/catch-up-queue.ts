@@ -1,4 +1,4 @@
-import { type LogDisk, Urgency } from '../../log/index.ts'
+import { Chase, type LogDisk } from '../../log/index.ts'
 import type { Clock } from '../../platform/index.ts'
 import type { ReplicateResponse } from '../../protocol/index.ts'
 import type { FollowedReplica } from '../follower/followed-replica.ts'
@@ -33,12 +33,12 @@ export class CatchUpQueue<Subscribed extends { readonly replica: FollowedReplica
   /** In the order of their turns. */
   readonly #waiting = new Map<Subscribed, Pushed[]>()
   readonly #storing = new Set<FollowedReplica>()
-  readonly #urgency: Urgency
+  readonly #chase: Chase
   #isAsking = false
 
   constructor(options: CatchUpOptions<Subscribed>) {
     this.#options = options
-    this.#urgency = new Urgency(options.clock)
+    this.#chase = new Chase('catch-up', options.clock)
   }
 
   /** While this is true, every further entry of the subscription must be added too. */
@@ -76,7 +76,7 @@ export class CatchUpQueue<Subscribed extends { readonly replica: FollowedReplica
 
   async #storePiece(disk: LogDisk): Promise<void> {
     this.#isAsking = true
-    const turn = await disk.turn({ use: 'catch-up', urgency: this.#urgency.value })
+    const turn = await disk.turn(this.#chase)
     this.#isAsking = false
     const replicas: FollowedReplica[] = []
     let sizeBytes = 0
@@ -119,7 +119,7 @@ export class CatchUpQueue<Subscribed extends { readonly replica: FollowedReplica
     }
     if (this.#waiting.delete(subscribed) && entries.length > 0) this.#waiting.set(subscribed, entries)
     const arrivedCount = leaderHighWatermark === 0 ? 0 : replica.leaderHighWatermark - leaderHighWatermark
-    this.#urgency.note(log.logEndOffset - logEndOffset, arrivedCount)
+    this.#chase.note(log.logEndOffset - logEndOffset, arrivedCount)
     return sizeBytes
   }
 }

@@ -1,5 +1,5 @@
 import { type BrokerEpoch, type BrokerId, type LeaderEpoch, MarkedQueue } from '../../base/index.ts'
-import { type OffsetOutOfRange, type ReadResult, Urgency } from '../../log/index.ts'
+import { Chase, type OffsetOutOfRange, type ReadResult } from '../../log/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import type { ReplicateRequest } from '../../protocol/index.ts'
 import { type DivergingEpoch, startOverEpoch } from '../follower/truncation.ts'
@@ -76,7 +76,7 @@ export class PushSender implements PushStream, Subscriber {
   /** The part of `#usedBytes` that was sent. */
   #sentBytes = 0
   #inSyncReadCount = 0
-  readonly #urgency: Urgency
+  readonly #chase: Chase
   #hasFinishedDiskRead = false
   /** The next waiting request is answered even without records. */
   #isResponseDue = false
@@ -93,7 +93,7 @@ export class PushSender implements PushStream, Subscriber {
 
   constructor(options: PushSenderOptions) {
     this.#options = options
-    this.#urgency = new Urgency(options.platform.clock)
+    this.#chase = new Chase('catch-up', options.platform.clock)
   }
 
   request(request: ReplicateRequest): Promise<PushResponse> {
@@ -180,7 +180,7 @@ export class PushSender implements PushStream, Subscriber {
       appendedCount += gain.appendedCount
       isDiskLimit ||= subscription.partition.log.disk.isLimit
     }
-    const gain = this.#urgency.note(storedCount, appendedCount)
+    const gain = this.#chase.note(storedCount, appendedCount)
     if (gain !== undefined) this.#options.brake.report(gain, isDiskLimit)
   }
 
@@ -409,9 +409,7 @@ export class PushSender implements PushStream, Subscriber {
     let read: ReturnType<typeof log.read>
     try {
       const endOffset = log.logEndOffset
-      const background = subscription.isInSync
-        ? undefined
-        : ({ use: 'catch-up', urgency: this.#urgency.value } as const)
+      const background = subscription.isInSync ? undefined : this.#chase
       read = log.read({
         fetchOffset,
         endOffset,

@@ -41,8 +41,8 @@ const partitionsPerTurn = 500
 const bytesPerTurn = 4 * 1024 * 1024
 
 const backlog: DiskUser = { use: 'backlog' }
-/** A fetch doesn't tell whether the follower gains on the producers. */
-const catchUp: DiskUser = { use: 'catch-up', urgency: 0.5 }
+/** A fetch doesn't tell whether the follower gains on the producers, so it counts as halfway to its limit. */
+const catchUp: DiskUser = { use: 'catch-up', backlog: 1, limit: 2 }
 
 /** An idle partition is read again after this time, which tells the leader that its follower is still caught up. */
 const idleReadMs = 100

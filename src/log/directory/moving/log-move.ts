@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { CleanerPace } from '../../cleaning/cleaner-pace.ts'
-import { Urgency } from '../../disk/urgency.ts'
+import { Chase } from '../../disk/urgency.ts'
 import type { LogEnvironment } from '../../environment.ts'
 import { storageErrorOf } from '../../errors.ts'
 import type { LocalLog } from '../../local-log.ts'
@@ -56,16 +56,16 @@ export async function moveLog(move: LogMove): Promise<void> {
 /** A move takes turns on both disks, stays below its throttle, and must gain on the log's appends. */
 function paceOf(move: LogMove): CopyPace {
   const { environment, log, target, pace, signal } = move
-  const urgency = new Urgency(environment.platform.clock)
+  const chase = new Chase('move', environment.platform.clock)
   let logBytes = log.sizeBytes
   return {
     get syncBytes() {
       return target.disk.syncBytes
     },
     run(side, sizeBytes, work) {
-      urgency.note(side === 'source' ? sizeBytes : 0, Math.max(0, log.sizeBytes - logBytes))
+      chase.note(side === 'source' ? sizeBytes : 0, Math.max(0, log.sizeBytes - logBytes))
       logBytes = log.sizeBytes
-      return move[side].disk.run({ use: 'move', urgency: urgency.value }, sizeBytes, work, signal)
+      return move[side].disk.run(chase, sizeBytes, work, signal)
     },
     afterChunk: (writtenBytes) => pace.io(writtenBytes, signal),
   }

@@ -72,7 +72,7 @@ test('kinds of work share the disk evenly, however many pieces each has waiting,
   const { simulation, read, megabytesOf } = setUp()
   read({ use: 'backlog' }, 40)
   read({ use: 'move' }, 10)
-  read({ use: 'checkpoint', urgency: 1 }, 20)
+  read({ use: 'checkpoint', backlog: 8, limit: 8 }, 20)
   await simulation.runFor(10_000)
   expect(megabytesOf('backlog') / megabytesOf('move')).toBeCloseTo(1, 0)
   expect(megabytesOf('checkpoint') / megabytesOf('move')).toBeGreaterThan(3)

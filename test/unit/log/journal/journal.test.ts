@@ -199,11 +199,11 @@ describe('the write-ahead journal that partitions share', () => {
 
   test('begins a checkpoint at full urgency after one during which it overflowed', async () => {
     await startWithJournal({}, { journal: { bytesPerLog: 0, minFileBytes: 20_000, maxFileBytes: 20_000 } })
-    using urgencyAt = vi.spyOn(CheckpointPace.prototype, 'urgencyAt')
+    using lagAt = vi.spyOn(CheckpointPace.prototype, 'lagAt')
     host.disk.callUs = [5000, 5000]
     for (let i = 0; i < 100; i++) await produce()
-    const pace = urgencyAt.mock.contexts[0] as CheckpointPace
-    expect(pace.urgencyAt(0, 0)).toBe(1)
+    const pace = lagAt.mock.contexts[0] as CheckpointPace
+    expect(pace.lagAt(0, 0)).toBe(0.4)
   })
 
   test('does not leave a follower waiting for an fsync after flush.messages of the topic is raised', async () => {
