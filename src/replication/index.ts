@@ -7,9 +7,8 @@
  *
  * `leader/` has `PendingAppends` (a Produce request) and `leader-writes.ts` (appends and DeleteRecords). A leader has a
  * `Leadership` for each epoch, with the waiting requests and `InSyncReplicas` (progress of followers, and the ISR).
- * `IsrChanges` sends its requests to the controller. `SlowFollowers` removes a follower that delays acks=all from the ISR.
- * `FollowerWatch` knows which in-sync followers have stopped fetching from this broker. `ProducerBrake` slows producers that
- * keep a follower from catching up.
+ * `IsrChanges` sends its requests to the controller. `SlowFollowers` waits for a lagging follower, removes it from the ISR, or
+ * slows producers for it. `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
  *
  * `reads/` answers fetches: `ReplicaReads` and `FetchAttempt`, `longPoll` and `DelayedFetch` (their wait), `FetchSessions`
  * (state of incremental fetches), and `PartitionChanges` (the feed that wakes all readers).

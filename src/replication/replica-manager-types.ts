@@ -46,7 +46,7 @@ export interface ReplicaManagerOptions extends TieringOptions {
   readonly maxLagMs: number
   /** The limit of `SlowFollowers`; `maxLagMs` when left out. */
   readonly maxFollowerDelayMs?: number
-  /** The limit of `ProducerBrake`. Without it, producers are never slowed. */
+  /** See `SlowFollowers`. Without it, producers are never slowed. */
   readonly leastProducerPart?: number
   readonly fetching: Pick<FetchersOptions, 'listenerName' | 'security' | 'settings' | 'metrics'>
   readonly quotas: ReplicationQuotas

@@ -36,7 +36,6 @@ import { IsrChanges } from './leader/isr-changes.ts'
 import { deleteRecords } from './leader/leader-writes.ts'
 import type { LedReplica, LedReplicas } from './leader/led-replica.ts'
 import { appendOne, PendingAppends } from './leader/pending-appends.ts'
-import { ProducerBrake } from './leader/producer-brake.ts'
 import { SlowFollowers } from './leader/slow-followers.ts'
 import { type Found, Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
@@ -77,7 +76,6 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly #isrChanges: IsrChanges
   readonly #fetchers: Fetchers
   readonly #slowFollowers: SlowFollowers
-  readonly #brake: ProducerBrake
   readonly #reads: ReplicaReads
   readonly #background: BackgroundWork
   readonly #tiered: TieredReplicas
@@ -103,13 +101,13 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       },
       ...options.fetching,
     })
-    this.#slowFollowers = new SlowFollowers(
-      platform,
-      options.maxFollowerDelayMs ?? options.maxLagMs,
-      (replica, isSlow) => options.onSlowFollower?.(replica, isSlow),
-    )
-    this.#brake = new ProducerBrake(platform, logger, options.leastProducerPart ?? 1)
-    options.fetching.metrics?.reading('ProducerSlowdown', () => this.#brake.slowdown)
+    this.#slowFollowers = new SlowFollowers(platform, {
+      logger,
+      maxDelayMs: options.maxFollowerDelayMs ?? options.maxLagMs,
+      leastProducerPart: options.leastProducerPart ?? 1,
+      onProbation: (replica, isSlow) => options.onSlowFollower?.(replica, isSlow),
+    })
+    options.fetching.metrics?.reading('ProducerSlowdown', () => this.#slowFollowers.slowdown)
     this.#reads = new ReplicaReads({ platform, quotas, find: (ref) => this.#find(ref), image: () => this.#image })
     this.#background = new BackgroundWork(platform.clock, platform.timers)
     this.#tiered = new TieredReplicas({ ...options, image: () => this.#image })
@@ -582,7 +580,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       }
     }
     const outcomes = pending.outcomes()
-    return this.#brake.take(sizeBytes)?.then(() => outcomes) ?? outcomes
+    return this.#slowFollowers.noteProduced(sizeBytes)?.then(() => outcomes) ?? outcomes
   }
 
   /** A writer must not come to rely on conditions while an older broker, which skips them, may become the leader. */
@@ -615,7 +613,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   openPush(): PushStream {
     return new PushSender({
       ...this.#options,
-      brake: this.#brake,
+      slowFollowers: this.#slowFollowers,
       find: (ref) => this.#find(ref),
       image: () => this.#image,
     })

@@ -1,6 +1,21 @@
+/**
+ * Decides what a leader does about a follower that lags. The states of a follower:
+ *
+ *   state       producers                     ends when the follower                                       next state
+ *   awaited     wait for it in its ISRs       lacks a record that enough replicas had for `maxDelayMs`     behind
+ *                                             leaves an ISR for another reason, such as a restart          behind
+ *   behind      run freely                    doesn't gain on producers that fill the disk                 helped
+ *                                             has caught up, and its probation is over                     awaited
+ *   helped      are slowed, so that it gains  has caught up, or gains without help                         behind
+ *                                             would fall behind again beside free producers                too-slow
+ *   too-slow    run freely                    has had its rest                                             behind
+ *
+ * A follower is `awaited` by partition, and `InSyncReplicas` holds that state. The other states are kept by broker.
+ */
 import type { BrokerId, Offset } from '../../base/index.ts'
-import type { LogDisk } from '../../log/index.ts'
-import type { Time, Timer } from '../../platform/index.ts'
+import { Chase, type DiskUser, type LogDisk, wantedGain } from '../../log/index.ts'
+import { ByteLimiter, type Time, type Timer, within } from '../../platform/index.ts'
+import type { Logger } from '../../telemetry/index.ts'
 import type { InSyncReplicas } from './in-sync-replicas.ts'
 
 /** A replica, as far as `SlowFollowers` needs it. */
@@ -31,6 +46,36 @@ interface Probation {
   ageMs: number
 }
 
+/** A broker that is or was outside an ISR. */
+interface Follower {
+  state: 'behind' | 'helped' | 'too-slow'
+  /** It measures the follower's gain on the producers, in windows of a second. */
+  readonly chase: Chase
+  /** The end of the last window, and the bytes that producers had sent by then. */
+  window?: { readonly endMs: number; readonly producedBytes: number }
+  /** Windows in a row that speak for the next state. */
+  failedWindows: number
+  /** The part of their free rate that this follower leaves to producers. It is 1 unless the follower is `helped`. */
+  part: number
+  /** The last time as `too-slow`. */
+  rest?: Penalty
+  lastProbation?: Penalty
+}
+
+interface Penalty {
+  readonly durationMs: number
+  readonly endMs: number
+}
+
+interface SlowFollowersOptions {
+  readonly logger: Logger
+  readonly maxDelayMs: number
+  /** Producers keep at least this part of their rate. With 1, no follower is helped. */
+  readonly leastProducerPart: number
+  /** Called when a follower's probation begins and ends. */
+  readonly onProbation: (replica: BrokerId, isSlow: boolean) => void
+}
+
 const tickMs = 250
 /** An ISR shrinks to half of the replicas, such as one of two, only after this many times the delay. */
 const halfDelayFactor = 3
@@ -40,8 +85,18 @@ const leaderDelayFactor = 1.5
 const busyDelayFactor = 4
 const firstProbationMs = 5000
 const maxProbationMs = 300_000
-/** A removal is a repeat if it comes this soon after the last probation, or within twice that one's duration. */
+const firstRestMs = 60_000
+/** A probation or a rest is a repeat if it comes this soon after the last one, or within twice that one's duration. */
 const minRepeatWindowMs = 30_000
+/** Failed windows before help begins or is given up. They leave time for the follower's urgency to act first. */
+const patienceWindows = 3
+const slowerPerWindow = 0.8
+const fasterPerWindow = 1.1
+/** A follower that stores less than this part of the producers' free rate would fall behind again once they are free. */
+const leastFollowerPart = 0.6
+/** A follower that ends no window for this long has caught up, or is gone. */
+const expiryMs = 2500
+const maxResponseDelayMs = 2000
 
 /**
  * Removes a follower from an ISR when it lacks a record that enough other replicas have had for `maxDelayMs`, so that acks=all
@@ -55,26 +110,66 @@ const minRepeatWindowMs = 30_000
  * longer then. A disk that stalls is still reported by its own node, as early as always.
  *
  * Under light load a slow follower soon reaches the high watermark again. So it must keep up for a while before it returns,
- * and twice as long after each repeat. That is counted by broker.
+ * and twice as long after each repeat.
+ *
+ * A follower with the leader's kind of disk must write all that producers write and its backlog too. On full disks it
+ * catches up only with help, which delays the responses to all producers of this thread, whatever disk they use.
  */
 export class SlowFollowers {
   readonly #time: Time
-  readonly #maxDelayMs: number
-  readonly #onChange: (replica: BrokerId, isSlow: boolean) => void
+  readonly #options: SlowFollowersOptions
   /** Undefined until the first tick. */
   readonly #waiting = new Map<WatchedLeader, (Mark & { readonly inSync: InSyncReplicas }) | undefined>()
   /** Leaders that have stored less than a follower. Undefined until the first tick. */
-  readonly #behind = new Map<WatchedLeader, Mark | undefined>()
+  readonly #overtaken = new Map<WatchedLeader, Mark | undefined>()
   readonly #probations = new Map<BrokerId, Probation>()
-  readonly #lastProbations = new Map<BrokerId, { readonly durationMs: number; readonly endedMs: number }>()
+  readonly #followers = new Map<BrokerId, Follower>()
+  readonly #limiter: ByteLimiter
+  #producedBytes = 0
+  /** The producers' bytes per second before they were slowed, and the least `Follower.part`. */
+  #freeRate = 0
+  #part = 1
   #timer: Timer | undefined
   #isStopped = false
 
-  /** `onChange` is called when a follower's probation begins and ends. */
-  constructor(time: Time, maxDelayMs: number, onChange: (replica: BrokerId, isSlow: boolean) => void) {
+  constructor(time: Time, options: SlowFollowersOptions) {
     this.#time = time
-    this.#maxDelayMs = maxDelayMs
-    this.#onChange = onChange
+    this.#options = options
+    this.#limiter = new ByteLimiter(time, () => (this.#part < 1 ? this.#part * this.#freeRate : Infinity))
+  }
+
+  /** The part of their rate that producers give up now. */
+  get slowdown(): number {
+    return 1 - this.#part
+  }
+
+  /** Counts a Produce request. If there is a promise, the response waits for it. */
+  noteProduced(sizeBytes: number): Promise<unknown> | undefined {
+    this.#producedBytes += sizeBytes
+    return this.#part < 1 ? within(this.#time.timers, maxResponseDelayMs, this.#limiter.take(sizeBytes)) : undefined
+  }
+
+  /** For the reads of a follower outside the ISR. */
+  diskUserOf(replica: BrokerId): DiskUser {
+    return this.#followerOf(replica).chase
+  }
+
+  /** Counts the records that a follower has stored, and the leader has appended, in partitions where it is behind. */
+  noteCatchUp(replica: BrokerId, storedCount: number, appendedCount: number, isDiskLimit: boolean): void {
+    const follower = this.#followerOf(replica)
+    const gain = follower.chase.note(storedCount, appendedCount)
+    if (gain === undefined) return
+    const nowMs = this.#time.clock.monotonic()
+    const last = follower.window
+    follower.window = { endMs: nowMs, producedBytes: this.#producedBytes }
+    if (this.#timer === undefined) this.#scheduleTick()
+    if (last === undefined || nowMs - last.endMs >= expiryMs) {
+      follower.failedWindows = 0
+      return
+    }
+    if (this.#part === 1) this.#freeRate = (1000 * (this.#producedBytes - last.producedBytes)) / (nowMs - last.endMs)
+    this.#decide(follower, gain, isDiskLimit, nowMs)
+    this.#updatePart()
   }
 
   /** Call when the leader has stored records that are not committed. */
@@ -86,8 +181,8 @@ export class SlowFollowers {
 
   /** Call when a follower has stored more than the leader. That is usual for a moment, because both write at once. */
   watchLeader(partition: WatchedLeader): void {
-    if (this.#behind.has(partition)) return
-    this.#behind.set(partition, undefined)
+    if (this.#overtaken.has(partition)) return
+    this.#overtaken.set(partition, undefined)
     if (this.#timer === undefined) this.#scheduleTick()
   }
 
@@ -100,8 +195,9 @@ export class SlowFollowers {
 
   /** Call when a broker is fenced: it was not slow but gone, and the controller decides when it is back. */
   forget(replica: BrokerId): void {
-    this.#lastProbations.delete(replica)
-    if (this.#probations.delete(replica)) this.#onChange(replica, false)
+    this.#followers.delete(replica)
+    this.#updatePart()
+    if (this.#probations.delete(replica)) this.#options.onProbation(replica, false)
   }
 
   stop(): void {
@@ -114,10 +210,58 @@ export class SlowFollowers {
     this.#timer = this.#time.timers.set(tickMs, () => {
       for (const [replica, probation] of this.#probations) this.#checkProbation(replica, probation)
       for (const partition of this.#waiting.keys()) this.#checkWaiting(partition)
-      for (const [partition, mark] of this.#behind) this.#checkLeader(partition, mark)
+      for (const [partition, mark] of this.#overtaken) this.#checkLeader(partition, mark)
+      this.#updatePart()
       this.#timer = undefined
-      if (this.#waiting.size + this.#behind.size + this.#probations.size > 0) this.#scheduleTick()
+      if (this.#waiting.size + this.#overtaken.size + this.#probations.size > 0 || this.#part < 1) this.#scheduleTick()
     })
+  }
+
+  #followerOf(replica: BrokerId): Follower {
+    if (!this.#followers.has(replica)) {
+      const chase = new Chase('catch-up', this.#time.clock)
+      this.#followers.set(replica, { state: 'behind', chase, failedWindows: 0, part: 1 })
+    }
+    return this.#followers.get(replica)!
+  }
+
+  #decide(follower: Follower, gain: number, isDiskLimit: boolean, nowMs: number): void {
+    const { leastProducerPart } = this.#options
+    const factor = gain < wantedGain ? slowerPerWindow : fasterPerWindow
+    const part = Math.max(leastProducerPart, factor * follower.part)
+    switch (follower.state) {
+      case 'behind':
+        if (keepsFailing(follower, isDiskLimit && part < 1)) become(follower, 'helped', part)
+        break
+      case 'helped': {
+        const hasAllHelp = follower.part <= Math.max(leastProducerPart, leastFollowerPart / wantedGain)
+        if (keepsFailing(follower, hasAllHelp && (gain <= 1 || gain * follower.part < leastFollowerPart))) {
+          const durationMs = durationAfter(follower.rest, firstRestMs, nowMs)
+          follower.rest = { durationMs, endMs: nowMs + durationMs }
+          become(follower, 'too-slow')
+        } else if (part >= 1) become(follower, 'behind')
+        else follower.part = part
+        break
+      }
+      case 'too-slow':
+        if (nowMs >= follower.rest!.endMs) become(follower, 'behind')
+    }
+  }
+
+  /** Ends the help for silent followers, and slows producers for the neediest of the others. */
+  #updatePart(): void {
+    const nowMs = this.#time.clock.monotonic()
+    const wasSlowed = this.#part < 1
+    this.#part = 1
+    for (const follower of this.#followers.values()) {
+      if (follower.state === 'helped' && nowMs - follower.window!.endMs >= expiryMs) become(follower, 'behind')
+      this.#part = Math.min(this.#part, follower.part)
+    }
+    if (wasSlowed === this.#part < 1) return
+    const { logger } = this.#options
+    const fields = { bytesPerSecond: Math.round(this.#freeRate) }
+    if (wasSlowed) logger.info({}, 'producers are no longer slowed for a follower')
+    else logger.info(fields, 'slowing producers: they fill the disk, and a follower cannot catch up')
   }
 
   #checkWaiting(partition: WatchedLeader): void {
@@ -137,7 +281,7 @@ export class SlowFollowers {
     mark.ageMs += tickMs
     const isKnown = keepsMajority && inSync.below(mark.offset).every((replica) => this.#isStillSlow(replica))
     const factor = Math.max(keepsMajority ? 1 : halfDelayFactor, log.disk.wasLimitLately ? busyDelayFactor : 1)
-    if (!isKnown && mark.ageMs < factor * this.#maxDelayMs) return
+    if (!isKnown && mark.ageMs < factor * this.#options.maxDelayMs) return
     const removed = inSync.shrinkEarly(mark.offset, enoughCount)
     if (inSync.wanted === undefined || removed.length > 0) this.#waiting.set(partition, undefined)
     if (removed.length === 0) return
@@ -147,18 +291,18 @@ export class SlowFollowers {
 
   /** Such a follower gets one tick in other partitions. A transaction would otherwise wait for it in each partition in turn. */
   #isStillSlow(replica: BrokerId): boolean {
-    return (this.#probations.get(replica)?.keptUpMs ?? Number.POSITIVE_INFINITY) <= this.#maxDelayMs
+    return (this.#probations.get(replica)?.keptUpMs ?? Number.POSITIVE_INFINITY) <= this.#options.maxDelayMs
   }
 
   /** A write may hang without an error while other syncs of the disk succeed, as for lack of file descriptors. */
   #checkLeader(partition: WatchedLeader, mark: Mark | undefined): void {
     const { inSync, log } = partition
     const offset = inSync?.lowestFollowerOffset ?? 0
-    if (offset <= log.storedOffset) this.#behind.delete(partition)
-    else if (mark === undefined || mark.offset <= log.storedOffset) this.#behind.set(partition, { offset, ageMs: 0 })
+    if (offset <= log.storedOffset) this.#overtaken.delete(partition)
+    else if (mark === undefined || mark.offset <= log.storedOffset) this.#overtaken.set(partition, { offset, ageMs: 0 })
     else {
       mark.ageMs += tickMs
-      if (mark.ageMs < (log.disk.isLimit ? busyDelayFactor : leaderDelayFactor) * this.#maxDelayMs) return
+      if (mark.ageMs < (log.disk.isLimit ? busyDelayFactor : leaderDelayFactor) * this.#options.maxDelayMs) return
       partition.leadership?.onStorageError(
         new Error(`It has not stored records that its followers have had for ${mark.ageMs} ms`),
       )
@@ -168,14 +312,12 @@ export class SlowFollowers {
   #beginProbation(replica: BrokerId, partition: WatchedLeader): void {
     let probation = this.#probations.get(replica)
     if (probation === undefined) {
-      const last = this.#lastProbations.get(replica)
-      const isRepeat =
-        last !== undefined &&
-        this.#time.clock.monotonic() - last.endedMs < Math.max(minRepeatWindowMs, 2 * last.durationMs)
-      const durationMs = isRepeat ? Math.min(2 * last.durationMs, maxProbationMs) : firstProbationMs
+      const { lastProbation } = this.#followerOf(replica)
+      const nowMs = this.#time.clock.monotonic()
+      const durationMs = Math.min(maxProbationMs, durationAfter(lastProbation, firstProbationMs, nowMs))
       probation = { partitions: new Map(), durationMs, keptUpMs: 0, ageMs: 0 }
       this.#probations.set(replica, probation)
-      this.#onChange(replica, true)
+      this.#options.onProbation(replica, true)
     }
     probation.keptUpMs = 0
     probation.partitions.set(partition, { offset: partition.log.storedOffset, ageMs: 0 })
@@ -192,14 +334,28 @@ export class SlowFollowers {
       } else {
         mark.ageMs += tickMs
         // A throttle slows replicas outside the ISR on purpose.
-        if (mark.ageMs >= this.#maxDelayMs && !partition.isThrottledAsLeader) probation.keptUpMs = 0
+        if (mark.ageMs >= this.#options.maxDelayMs && !partition.isThrottledAsLeader) probation.keptUpMs = 0
       }
     }
     // One replica that never catches up must not keep the others out for good.
     const isOver = probation.keptUpMs >= probation.durationMs || probation.ageMs >= maxProbationMs
     if (!isOver && probation.partitions.size > 0) return
     this.#probations.delete(replica)
-    this.#lastProbations.set(replica, { durationMs: probation.durationMs, endedMs: this.#time.clock.monotonic() })
-    this.#onChange(replica, false)
+    this.#followerOf(replica).lastProbation = { durationMs: probation.durationMs, endMs: this.#time.clock.monotonic() }
+    this.#options.onProbation(replica, false)
   }
+}
+
+function become(follower: Follower, state: Follower['state'], part = 1): void {
+  Object.assign(follower, { state, part, failedWindows: 0 })
+}
+
+function keepsFailing(follower: Follower, hasFailed: boolean): boolean {
+  follower.failedWindows = hasFailed ? follower.failedWindows + 1 : 0
+  return follower.failedWindows >= patienceWindows
+}
+
+function durationAfter(last: Penalty | undefined, firstMs: number, nowMs: number): number {
+  const isRepeat = last !== undefined && nowMs - last.endMs < Math.max(minRepeatWindowMs, 2 * last.durationMs)
+  return isRepeat ? 2 * last.durationMs : firstMs
 }

@@ -1,9 +1,9 @@
 import { type BrokerEpoch, type BrokerId, type LeaderEpoch, MarkedQueue } from '../../base/index.ts'
-import { Chase, type OffsetOutOfRange, type ReadResult } from '../../log/index.ts'
+import type { OffsetOutOfRange, ReadResult } from '../../log/index.ts'
 import type { Timer } from '../../platform/index.ts'
 import type { ReplicateRequest } from '../../protocol/index.ts'
 import { type DivergingEpoch, startOverEpoch } from '../follower/truncation.ts'
-import type { ProducerBrake } from '../leader/producer-brake.ts'
+import type { SlowFollowers } from '../leader/slow-followers.ts'
 import { type Found, Partition } from '../partition.ts'
 import { checkFollower, checkPosition, isOnlyUploaded, type ReadSources, sendToStore } from '../reads/fetch-attempt.ts'
 import type { ChangeKind } from '../reads/partition-changes.ts'
@@ -17,7 +17,7 @@ interface PushSenderOptions extends ReadSources {
   readonly hasFollowerReads?: boolean | undefined
   /** Undefined if reads for replicas outside the ISR may begin now. They take turns with the broker's clients. */
   readonly catchUpTurn?: (() => Promise<void> | undefined) | undefined
-  readonly brake: ProducerBrake
+  readonly slowFollowers: SlowFollowers
 }
 
 /** Subscriptions of each list that are handled before others get a turn of the event loop. */
@@ -76,7 +76,6 @@ export class PushSender implements PushStream, Subscriber {
   /** The part of `#usedBytes` that was sent. */
   #sentBytes = 0
   #inSyncReadCount = 0
-  readonly #chase: Chase
   #hasFinishedDiskRead = false
   /** The next waiting request is answered even without records. */
   #isResponseDue = false
@@ -93,7 +92,6 @@ export class PushSender implements PushStream, Subscriber {
 
   constructor(options: PushSenderOptions) {
     this.#options = options
-    this.#chase = new Chase('catch-up', options.platform.clock)
   }
 
   request(request: ReplicateRequest): Promise<PushResponse> {
@@ -180,8 +178,7 @@ export class PushSender implements PushStream, Subscriber {
       appendedCount += gain.appendedCount
       isDiskLimit ||= subscription.partition.log.disk.isLimit
     }
-    const gain = this.#chase.note(storedCount, appendedCount)
-    if (gain !== undefined) this.#options.brake.report(gain, isDiskLimit)
+    this.#options.slowFollowers.noteCatchUp(this.follower.replica, storedCount, appendedCount, isDiskLimit)
   }
 
   #subscribe(asked: ReplicateRequest['subscriptions'][number], found: Found): void {
@@ -409,7 +406,9 @@ export class PushSender implements PushStream, Subscriber {
     let read: ReturnType<typeof log.read>
     try {
       const endOffset = log.logEndOffset
-      const background = subscription.isInSync ? undefined : this.#chase
+      const background = subscription.isInSync
+        ? undefined
+        : this.#options.slowFollowers.diskUserOf(this.follower.replica)
       read = log.read({
         fetchOffset,
         endOffset,

@@ -4,6 +4,7 @@ import type { BrokerId, PartitionEpoch } from '../../../../src/base/index.ts'
 import { SilenceLimit } from '../../../../src/replication/follower/silence-limit.ts'
 import { InSyncReplicas } from '../../../../src/replication/leader/in-sync-replicas.ts'
 import { SlowFollowers } from '../../../../src/replication/leader/slow-followers.ts'
+import { silentLogger } from '../../../../src/telemetry/index.ts'
 import { ManualTime } from '../../../support/fakes/manual-time.ts'
 import { partitionImage } from '../../api/harness.ts'
 
@@ -14,7 +15,16 @@ function setUp({ replicaCount = 3, minIsr = 2 } = {}, shared?: { time: ManualTim
   const time = shared?.time ?? new ManualTime()
   const changes: [BrokerId, boolean][] = []
   const slow =
-    shared?.slow ?? new SlowFollowers({ clock: time, timers: time }, 1000, (...change) => changes.push(change))
+    shared?.slow ??
+    new SlowFollowers(
+      { clock: time, timers: time },
+      {
+        logger: silentLogger,
+        maxDelayMs: 1000,
+        leastProducerPart: 1,
+        onProbation: (...change) => changes.push(change),
+      },
+    )
   const replicas = Array.from({ length: replicaCount }, (_, i) => (i + 1) as BrokerId)
   const inSync = new InSyncReplicas(partitionImage(0, { replicas, isr: replicas }), self, 0, 0)
   const leader = {

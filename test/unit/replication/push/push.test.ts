@@ -18,7 +18,7 @@ import {
 import { FollowedReplica } from '../../../../src/replication/follower/followed-replica.ts'
 import type { LeaderOptions } from '../../../../src/replication/follower/leader-connection.ts'
 import { SilenceLimit } from '../../../../src/replication/follower/silence-limit.ts'
-import { ProducerBrake } from '../../../../src/replication/leader/producer-brake.ts'
+import { SlowFollowers } from '../../../../src/replication/leader/slow-followers.ts'
 import { Partition } from '../../../../src/replication/partition.ts'
 import { PushReceiver } from '../../../../src/replication/push/push-receiver.ts'
 import { PushSender } from '../../../../src/replication/push/push-sender.ts'
@@ -116,7 +116,12 @@ describe('PushSender', () => {
     const sender = new PushSender({
       platform,
       quotas,
-      brake: new ProducerBrake(platform, silentLogger, 0.4),
+      slowFollowers: new SlowFollowers(platform, {
+        logger: silentLogger,
+        maxDelayMs: 1000,
+        leastProducerPart: 0.4,
+        onProbation() {},
+      }),
       find: () => partition,
       image: () => image,
     })
