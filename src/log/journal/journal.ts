@@ -3,11 +3,14 @@ import type { Timer } from '../../platform/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { LogEnvironment } from '../environment.ts'
 import { type StorageError, storageErrorOf } from '../errors.ts'
-import { CheckpointPace, maxFilledPart, maxLag } from './checkpoint-pace.ts'
 import { CommitBuilder, type CommitPosition, noCommit, padded } from './format.ts'
 import { JournalFile, removeJournalFiles } from './journal-file.ts'
 
 const maxCommitBytes = 4 * 1024 * 1024
+/** A file takes commits until it is this full. The quarter above its limit leaves time to switch files. */
+const maxFilledPart = 1.25
+/** A checkpoint is most urgent when the other file has filled this much further than the checkpoint has come. */
+const maxLag = 0.4
 /** Interval of the checks of free space and age, while there are appends or entries. */
 const checkIntervalMs = 1000
 /** Age of a file's first entry at which the file is checkpointed, however small it is. */
@@ -83,7 +86,6 @@ export class Journal {
   readonly #environment: LogEnvironment
   readonly #directory: string
   readonly #host: JournalHost
-  readonly #pace = new CheckpointPace()
   #builder: CommitBuilder | undefined
   /** Oldest first. Commits go to `#current`; the other one is being checkpointed, or is empty. */
   #files: JournalFile[] = []
@@ -358,7 +360,6 @@ export class Journal {
     if (this.#timer === undefined) this.#checkLater()
     await this.#committing
     await this.#checkpointLogs(this.#sealedMembers)
-    this.#pace.noteEnd(this.#filledPart)
     await sealed.close()
     const reused = await JournalFile.open(this.#environment.platform, this.#directory, this.#nextNumber(), sealed)
     this.#files = [next, reused]
@@ -396,10 +397,10 @@ export class Journal {
     if (this.#error !== undefined) throw this.#error
   }
 
+  /** A checkpoint must end before the other file is full. So it keeps pace with that file, and producers slow down evenly. */
   #lagAt(donePart: number): number {
-    return !this.#isUsable || this.#host.disk.route.isShortOfSpace
-      ? maxLag
-      : this.#pace.lagAt(this.#filledPart, donePart)
+    const isOverdue = !this.#isUsable || this.#host.disk.route.isShortOfSpace || this.#filledPart >= 1
+    return isOverdue ? maxLag : this.#filledPart - donePart
   }
 
   get #filledPart(): number {

@@ -1,6 +1,5 @@
-import { beforeEach, describe, expect, test, vi } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
 import { type LogManager, type LogManagerSettings, type PartitionLog, readJournal } from '../../../../src/log/index.ts'
-import { CheckpointPace } from '../../../../src/log/journal/checkpoint-pace.ts'
 import { createMemoryFiles } from '../../../../src/platform/index.ts'
 import { Metrics } from '../../../../src/telemetry/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
@@ -195,15 +194,6 @@ describe('the write-ahead journal that partitions share', () => {
       for (const { name } of journalFiles()) expect(fileAt(name).sizeBytes).toBeLessThanOrEqual(25_000 + 8192)
     }
     expect(metrics.counter('LogJournalCheckpoints').value).toBeGreaterThan(1)
-  })
-
-  test('begins a checkpoint at full urgency after one during which it overflowed', async () => {
-    await startWithJournal({}, { journal: { bytesPerLog: 0, minFileBytes: 20_000, maxFileBytes: 20_000 } })
-    using lagAt = vi.spyOn(CheckpointPace.prototype, 'lagAt')
-    host.disk.callUs = [5000, 5000]
-    for (let i = 0; i < 100; i++) await produce()
-    const pace = lagAt.mock.contexts[0] as CheckpointPace
-    expect(pace.lagAt(0, 0)).toBe(0.4)
   })
 
   test('does not leave a follower waiting for an fsync after flush.messages of the topic is raised', async () => {
