@@ -8,10 +8,9 @@
  *   bytes-scarce       was the limit lately, and is near its peak           falls      short-of-bytes
  *   operations-scarce  is the limit, and the journal would store more       rises      short-of-operations
  *   cap-lowered        is the limit below its peak, even with the journal   stays      the same, with a new peak
- *   nearly-idle        is not the limit, and far below its peak             rises      usual, at the largest size
  *   calm               has not been the limit for a while                   rises      usual, at the largest size
  *
- * The last two return to the journal because many small syncs cost more processor time. `short-of-operations` also ends
+ * A calm disk returns to the journal because many small syncs cost more processor time. `short-of-operations` also ends
  * as soon as the disk is not the limit.
  *
  * Logs that sync themselves may run out of operations far below the cap on bytes. Only the journal's large writes show
@@ -34,16 +33,15 @@ export const routeStates = [
 
 type RouteState = (typeof routeStates)[number]
 
-type Finding = 'bytes-scarce' | 'operations-scarce' | 'cap-lowered' | 'nearly-idle' | 'calm'
+type Finding = 'bytes-scarce' | 'operations-scarce' | 'cap-lowered' | 'calm'
 
 /** The range of `ownSyncBytes`. A sync writes a partial page again, and the file system's own log, so a smaller one saves nothing. */
 const minOwnSyncBytes = 32 * 1024
 const maxOwnSyncBytes = 512 * 1024
 /** Up to this many logs can sync their own segments side by side about as fast as one commit. */
 const fewLogs = 32
-/** Parts of the peak: from the first on the disk is near it, and below the second the disk is nearly idle. */
+/** From this part of the peak on, the disk is near it. */
 const fullPart = 0.8
-const idlePart = 0.25
 /** The factor of each step of `ownSyncBytes`, and of the wait below. */
 const step = 4
 /** A step that makes operations scarce costs a third of the rate for 2 s. So the next one waits, and longer each time. */
@@ -133,10 +131,7 @@ export class CommitRoute {
       const isFull = reading.isLimitConfirmed && reading.rate >= fullPart * this.#peakRate
       return isFull && endMs >= this.#heldUntilMs ? 'bytes-scarce' : undefined
     }
-    if (limitWindows === 0) {
-      if (recentRate < idlePart * this.#peakRate && endMs >= this.#heldUntilMs + maxHoldMs) return 'nearly-idle'
-      return sinceLimitMs >= this.#calmMs && !isLargest ? 'calm' : undefined
-    }
+    if (limitWindows === 0) return sinceLimitMs >= this.#calmMs && !isLargest ? 'calm' : undefined
     // Even at the largest size, a few large logs sync themselves unless the journal is preferred.
     const isJournalTried = isLargest && (this.#isShortOfOperations || usesJournal(reading))
     // The journal alone would store half of the peak.
@@ -160,11 +155,6 @@ export class CommitRoute {
         break
       case 'cap-lowered':
         this.#peakRate = recentRate
-        break
-      case 'nearly-idle':
-        this.#resize(step)
-        this.#holdMs = firstHoldMs
-        this.#heldUntilMs = nowMs
         break
       case 'calm':
         this.#resize(step)

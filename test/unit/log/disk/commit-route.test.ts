@@ -117,6 +117,13 @@ test('a disk that has not been the limit for 10 s returns to the journal, althou
   expect(kibibytes()).toBe(512)
 })
 
+test('a disk that idles for 2 s, as when producers wait for another node, does not return to the journal', () => {
+  const { kibibytes, pass } = fullDisk()
+  pass(110, 100)
+  pass(5, 10, false)
+  expect(kibibytes()).toBe(32)
+})
+
 test('if the journal makes the disk the limit again, the next return to the journal waits for 40 s', () => {
   const { kibibytes, pass, secondsUntil, secondsUntilNextTry } = fullDisk()
   const secondsUntilReturn = () =>
