@@ -1,17 +1,3 @@
-/**
- * Decides what a leader does about a follower that lags. The states of a follower:
- *
- *   state       producers                     ends when the follower                                       next state
- *   awaited     wait for it in its ISRs       lacks a record that enough replicas had for `maxDelayMs`     behind
- *                                             leaves an ISR for another reason, such as a restart          behind
- *   behind      run freely                    doesn't gain on producers that fill the disk                 helped
- *                                             has caught up, and its probation is over                     awaited
- *   helped      are slowed, so that it gains  has caught up, or gains without help                         behind
- *                                             would fall behind again beside free producers                too-slow
- *   too-slow    run freely                    has had its rest                                             behind
- *
- * A follower is `awaited` by partition, and `InSyncReplicas` holds that state. The other states are kept by broker.
- */
 import type { BrokerId, Offset } from '../../base/index.ts'
 import { Chase, type DiskUser, type LogDisk, wantedGain } from '../../log/index.ts'
 import { ByteLimiter, type Time, type Timer, within } from '../../platform/index.ts'
@@ -59,6 +45,7 @@ interface Follower {
   part: number
   /** The last time as `too-slow`. */
   rest?: Penalty
+  probation?: Probation | undefined
   lastProbation?: Penalty
 }
 
@@ -99,8 +86,19 @@ const expiryMs = 2500
 const maxResponseDelayMs = 2000
 
 /**
- * Removes a follower from an ISR when it lacks a record that enough other replicas have had for `maxDelayMs`, so that acks=all
- * doesn't wait for one slow disk or link. Enough is a majority and min.insync.replicas, the leader included.
+ * Decides what a leader does about a follower that lags. The states of a follower:
+ *
+ *   state       producers                     ends when the follower                                       next state
+ *   awaited     wait for it in its ISRs       lacks a record that enough replicas had for `maxDelayMs`     behind
+ *                                             leaves an ISR for another reason, such as a restart          behind
+ *   behind      run freely                    doesn't gain on producers that fill the disk                 helped
+ *                                             has caught up, and its probation is over                     awaited
+ *   helped      are slowed, so that it gains  has caught up, or gains without help                         behind
+ *                                             would fall behind again beside free producers                too-slow
+ *   too-slow    run freely                    has had its rest                                             behind
+ *
+ * A follower is `awaited` by partition, and `InSyncReplicas` holds that state. The other states are kept by broker.
+ * Enough replicas are a majority and min.insync.replicas, the leader included.
  *
  * Only partitions with uncommitted records are examined. Time is counted in timer ticks, so a pause of this event
  * loop counts as one tick. A record counts once the leader has stored it, so a slow leader expels nobody (KAFKA-8733).
@@ -109,8 +107,7 @@ const maxResponseDelayMs = 2000
  * Producers that fill the leader's disk fill the followers' disks too. A busy disk is not a sick one, so both delays are
  * longer then. A disk that stalls is still reported by its own node, as early as always.
  *
- * Under light load a slow follower soon reaches the high watermark again. So it must keep up for a while before it returns,
- * and twice as long after each repeat.
+ * Under light load a slow follower soon reaches the high watermark again. So it returns only after a probation.
  *
  * A follower with the leader's kind of disk must write all that producers write and its backlog too. On full disks it
  * catches up only with help, which delays the responses to all producers of this thread, whatever disk they use.
@@ -122,7 +119,6 @@ export class SlowFollowers {
   readonly #waiting = new Map<WatchedLeader, (Mark & { readonly inSync: InSyncReplicas }) | undefined>()
   /** Leaders that have stored less than a follower. Undefined until the first tick. */
   readonly #overtaken = new Map<WatchedLeader, Mark | undefined>()
-  readonly #probations = new Map<BrokerId, Probation>()
   readonly #followers = new Map<BrokerId, Follower>()
   readonly #limiter: ByteLimiter
   #producedBytes = 0
@@ -188,16 +184,16 @@ export class SlowFollowers {
 
   /** False while the follower is on probation in this partition, unless the ISR needs it. */
   admits(partition: WatchedLeader, replica: BrokerId): boolean {
-    if (this.#probations.get(replica)?.partitions.has(partition) !== true) return true
+    if (this.#followers.get(replica)?.probation?.partitions.has(partition) !== true) return true
     const { inSync } = partition
     return inSync === undefined || inSync.committed.length < inSync.enoughCount(partition.minInSyncReplicas())
   }
 
   /** Call when a broker is fenced: it was not slow but gone, and the controller decides when it is back. */
   forget(replica: BrokerId): void {
+    if (this.#followers.get(replica)?.probation !== undefined) this.#options.onProbation(replica, false)
     this.#followers.delete(replica)
     this.#updatePart()
-    if (this.#probations.delete(replica)) this.#options.onProbation(replica, false)
   }
 
   stop(): void {
@@ -208,12 +204,13 @@ export class SlowFollowers {
   #scheduleTick(): void {
     if (this.#isStopped) return
     this.#timer = this.#time.timers.set(tickMs, () => {
-      for (const [replica, probation] of this.#probations) this.#checkProbation(replica, probation)
+      for (const [replica, follower] of this.#followers) this.#checkProbation(replica, follower)
       for (const partition of this.#waiting.keys()) this.#checkWaiting(partition)
       for (const [partition, mark] of this.#overtaken) this.#checkLeader(partition, mark)
       this.#updatePart()
       this.#timer = undefined
-      if (this.#waiting.size + this.#overtaken.size + this.#probations.size > 0 || this.#part < 1) this.#scheduleTick()
+      const isBusy = [...this.#followers.values()].some(({ state, probation }) => state === 'helped' || probation)
+      if (isBusy || this.#waiting.size + this.#overtaken.size > 0) this.#scheduleTick()
     })
   }
 
@@ -251,17 +248,18 @@ export class SlowFollowers {
   /** Ends the help for silent followers, and slows producers for the neediest of the others. */
   #updatePart(): void {
     const nowMs = this.#time.clock.monotonic()
-    const wasSlowed = this.#part < 1
+    const wasSlowed = this.slowdown > 0
     this.#part = 1
     for (const follower of this.#followers.values()) {
       if (follower.state === 'helped' && nowMs - follower.window!.endMs >= expiryMs) become(follower, 'behind')
       this.#part = Math.min(this.#part, follower.part)
     }
-    if (wasSlowed === this.#part < 1) return
+    const isSlowed = this.slowdown > 0
+    if (isSlowed === wasSlowed) return
     const { logger } = this.#options
     const fields = { bytesPerSecond: Math.round(this.#freeRate) }
-    if (wasSlowed) logger.info({}, 'producers are no longer slowed for a follower')
-    else logger.info(fields, 'slowing producers: they fill the disk, and a follower cannot catch up')
+    if (isSlowed) logger.info(fields, 'slowing producers: they fill the disk, and a follower cannot catch up')
+    else logger.info({}, 'producers are no longer slowed for a follower')
   }
 
   #checkWaiting(partition: WatchedLeader): void {
@@ -291,7 +289,7 @@ export class SlowFollowers {
 
   /** Such a follower gets one tick in other partitions. A transaction would otherwise wait for it in each partition in turn. */
   #isStillSlow(replica: BrokerId): boolean {
-    return (this.#probations.get(replica)?.keptUpMs ?? Number.POSITIVE_INFINITY) <= this.#options.maxDelayMs
+    return (this.#followers.get(replica)?.probation?.keptUpMs ?? Number.POSITIVE_INFINITY) <= this.#options.maxDelayMs
   }
 
   /** A write may hang without an error while other syncs of the disk succeed, as for lack of file descriptors. */
@@ -310,20 +308,20 @@ export class SlowFollowers {
   }
 
   #beginProbation(replica: BrokerId, partition: WatchedLeader): void {
-    let probation = this.#probations.get(replica)
-    if (probation === undefined) {
-      const { lastProbation } = this.#followerOf(replica)
+    const follower = this.#followerOf(replica)
+    if (follower.probation === undefined) {
       const nowMs = this.#time.clock.monotonic()
-      const durationMs = Math.min(maxProbationMs, durationAfter(lastProbation, firstProbationMs, nowMs))
-      probation = { partitions: new Map(), durationMs, keptUpMs: 0, ageMs: 0 }
-      this.#probations.set(replica, probation)
+      const durationMs = Math.min(maxProbationMs, durationAfter(follower.lastProbation, firstProbationMs, nowMs))
+      follower.probation = { partitions: new Map(), durationMs, keptUpMs: 0, ageMs: 0 }
       this.#options.onProbation(replica, true)
     }
-    probation.keptUpMs = 0
-    probation.partitions.set(partition, { offset: partition.log.storedOffset, ageMs: 0 })
+    follower.probation.keptUpMs = 0
+    follower.probation.partitions.set(partition, { offset: partition.log.storedOffset, ageMs: 0 })
   }
 
-  #checkProbation(replica: BrokerId, probation: Probation): void {
+  #checkProbation(replica: BrokerId, follower: Follower): void {
+    const { probation } = follower
+    if (probation === undefined) return
     probation.keptUpMs += tickMs
     probation.ageMs += tickMs
     for (const [partition, mark] of probation.partitions) {
@@ -340,8 +338,8 @@ export class SlowFollowers {
     // One replica that never catches up must not keep the others out for good.
     const isOver = probation.keptUpMs >= probation.durationMs || probation.ageMs >= maxProbationMs
     if (!isOver && probation.partitions.size > 0) return
-    this.#probations.delete(replica)
-    this.#followerOf(replica).lastProbation = { durationMs: probation.durationMs, endMs: this.#time.clock.monotonic() }
+    follower.probation = undefined
+    follower.lastProbation = { durationMs: probation.durationMs, endMs: this.#time.clock.monotonic() }
     this.#options.onProbation(replica, false)
   }
 }
