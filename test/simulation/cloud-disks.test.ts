@@ -122,6 +122,7 @@ describe('producers', () => {
     check(`get ${gp3} of the cap`, name, 'gp3', { least: { share: gp3 } })
     check('lose nothing on a disk with few operations', name, 'p10', { least: { share: p10 } })
   }
+  check('stay off the journal although some syncs are small', 'rate-batches-random', 'gp3', { least: { share: 0.9 } })
   check('follow a change of the caps within a minute', 'changing-caps', 'slow', {
     least: { first: 0.8, changed: 0.42, back: 0.8 },
   })

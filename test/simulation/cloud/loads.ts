@@ -2,7 +2,7 @@
 import type { LeaderEpoch } from '../../../src/base/index.ts'
 import type { KafkaClient } from '../../../src/network/index.ts'
 import { apis, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
-import { Prng } from '../platform/prng.ts'
+import { Prng, shuffled } from '../platform/prng.ts'
 import type { Cloud } from './cloud.ts'
 
 export const [kib, mib] = [2 ** 10, 2 ** 20]
@@ -108,6 +108,8 @@ export interface BlastShape {
   readonly width: number
   /** To each leader. */
   readonly connections: number
+  /** Each request has other partitions, as keys cause it. Otherwise the partitions take turns. */
+  readonly isRandom?: boolean
 }
 
 /** Producers that send as fast as they can, with five requests in flight on each connection. */
@@ -120,6 +122,7 @@ export class Blast extends Load {
   constructor(cloud: Cloud, topic: string, shape: BlastShape, totalBytes = Infinity, batchAt?: (n: number) => Buffer) {
     super(cloud)
     const shared = batchOf(cloud, shape.batchBytes)
+    const random = new Prng(cloud.simulation.seed, 'blast')
     let requestCount = 0
     const toLeader = ([leader, partitions]: [number, number[]]) => {
       let next = 0
@@ -127,7 +130,8 @@ export class Blast extends Load {
       const send = async (client: KafkaClient) => {
         while (!this.isStopped && this.#sentBytes < totalBytes) {
           const batch = batchAt?.(requestCount++) ?? shared
-          const chosen = Array.from({ length: width }, () => partitions[next++ % partitions.length]!)
+          const order = shape.isRandom ? shuffled(random, partitions) : partitions
+          const chosen = Array.from({ length: width }, () => order[next++ % order.length]!)
           this.#sentBytes += width * batch.length
           await produce(client, topic, chosen, batch).then(() => {
             this.ackedBytes += width * batch.length
