@@ -3,6 +3,8 @@ import { expect, test } from 'vitest'
 import type { BrokerId } from '../../src/base/index.ts'
 import { NodePeers } from '../../src/control-plane/peers/node-peers.ts'
 import { rescueNoteOf } from '../../src/metadata/index.ts'
+import { replaceFile } from '../../src/platform/index.ts'
+import { contentOf } from './bad-disks/damage.ts'
 import { HandRunCluster, type HandRunOptions } from './cluster/hand-run-cluster.ts'
 import { simulatedNode } from './node/server.ts'
 
@@ -86,6 +88,25 @@ test('a vote returns once, adding it again succeeds, and a removed node gets non
   await cluster.serve([3])
   expect(await votersOf(cluster)).toMatchObject([{ id: 1 }])
 })
+
+test.for(['cluster.i', 'cluster.id=A'])(
+  'the last node gets its meta.properties back after damage in "%s"',
+  async (start) => {
+    const cluster = await started()
+    lose(cluster, [2, 3])
+    cluster.kill([1])
+    const { disk } = cluster.host(1)
+    const path = '/data/meta.properties'
+    disk.flipBit(path, contentOf(disk, path).indexOf('cluster.id') + start.length, 0)
+    const refusal = await cluster.rescue(1).then(String, ({ message }: Error) => message)
+    expect(refusal).toContain('write these lines')
+    const lines = Buffer.from(refusal.slice(refusal.indexOf('version=')))
+    await cluster.simulation.run(replaceFile(cluster.host(1).platform.files, '/data', 'meta.properties', lines))
+    await cluster.rescue(1)
+    await cluster.serve([1, 2, 3])
+    await expectHealed(cluster, 1)
+  },
+)
 
 test('a rescue and a rejoin are refused while a majority has its data', async () => {
   const cluster = await started()

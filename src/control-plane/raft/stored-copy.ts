@@ -32,10 +32,10 @@ export class StoredCopy {
   readonly #storage: RaftStorage
   readonly #end: Pick<CopyReport, 'lastEntry' | 'unconfirmedEntries'>
 
-  constructor(storage: RaftStorage, clusterId: string | undefined) {
+  constructor(storage: RaftStorage) {
     const { log } = storage
     const { snapshot, lastIndex } = log
-    const loader = new MetadataLoader(clusterId, () => undefined)
+    const loader = new MetadataLoader(undefined, () => undefined)
     const entryAt = (_: unknown, at: number) => log.entry((snapshot.index + 1 + at) as LogIndex)
     loadSnapshot(loader, snapshot)
     loadEntries(loader, Array.from({ length: lastIndex - snapshot.index }, entryAt))

@@ -2,7 +2,7 @@ import { join, resolve } from 'node:path'
 import { UsageError, type Uuid } from '../../base/index.ts'
 import { metadataLogFolder } from '../../config/index.ts'
 import { StoredCopy } from '../../control-plane/index.ts'
-import { listCutCopies, metaPropertiesFile, readMetaProperties } from '../../log/index.ts'
+import { isDamage, listCutCopies, metaPropertiesFile, readMetaProperties } from '../../log/index.ts'
 import { adviseStoppingNode } from '../../platform/index.ts'
 import type { NodeOptions } from '../running-node.ts'
 
@@ -32,7 +32,10 @@ export async function withStoppedNode<T>(
   const { files } = platform
   const directory = resolve(config.metadataLogDir)
   const logPath = join(directory, metadataLogFolder)
-  const meta = await readMetaProperties(files, directory)
+  const meta = await readMetaProperties(files, directory).catch((error: unknown) => {
+    if (!isDamage(error, false)) throw error
+    return undefined
+  })
   if ((await files.stat(join(logPath, 'log'))) === undefined) {
     throw new UsageError(
       `${directory} has no metadata log: give the node's settings with --config, as for rookery start`,
@@ -51,7 +54,7 @@ export async function withStoppedNode<T>(
       scheduleSync: (sync) => sync(),
     })
     try {
-      return await work(new StoredCopy(storage, meta?.clusterId))
+      return await work(new StoredCopy(storage))
     } finally {
       await storage.close()
     }
@@ -60,7 +63,8 @@ export async function withStoppedNode<T>(
   const lock = await files.lockDirectory(directory).catch(adviseStoppingNode)
   try {
     const current = await read(logPath)
-    if (meta === undefined) throw lostIdentity(current, directory, config.nodeId, platform.random.uuid())
+    if (meta === undefined || ![meta.clusterId, ''].includes(current.image.clusterId))
+      throw lostIdentity(current, directory, config.nodeId, platform.random.uuid())
     const isRejoining = current.image.clusterId === '' && current.image.index > 0
     const kept = (isRejoining ? await listCutCopies(files, directory) : []).findLast(
       ({ cause }) => cause === 'rejoined',
@@ -75,7 +79,7 @@ export async function withStoppedNode<T>(
 
 /** The log knows what the file had. Only the operator knows that the volume is this node's, so the file is not written here. */
 function lostIdentity({ image, voters }: StoredCopy, folder: string, nodeId: number, newId: Uuid): UsageError {
-  const fault = `${folder} has a metadata log but no ${metaPropertiesFile}`
+  const fault = `${folder} has a metadata log but no ${metaPropertiesFile} that fits it`
   if (image.clusterId === '') return new UsageError(`${fault}, and the log is empty: rescue another node`)
   const directoryId = voters.find(({ id }) => id === nodeId)?.directoryId ?? newId
   return new UsageError(
