@@ -1,6 +1,7 @@
 /** Finds the partitions in which a change would stop writes or lose records, so that a command or the console can ask first. */
-import { chunksOf, partitionName, someOf } from '../../base/index.ts'
+import { chunksOf, counted, partitionName, someOf, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
+import { earliest, latest, probeOffsets } from '../offsets.ts'
 import { type ConfigChange, type ConfigEntry, type ConfigResource, describeConfigs } from './configs.ts'
 import { findIncompletePartitions, minIsrKey, takesWrites } from './diagnosis.ts'
 import type { ReassignmentChange } from './reassignments.ts'
@@ -21,7 +22,53 @@ export async function settingsWarnings(
   return [
     ...(await minIsrWarnings(cluster, resources, changes)),
     ...(await uncleanWarnings(cluster, resources, changes)),
+    ...(await retentionWarnings(cluster, resources, changes)),
   ]
+}
+
+/** Warns if a topic's `retention.ms` gets shorter, and the topic has older records. */
+async function retentionWarnings(
+  cluster: Cluster,
+  resources: readonly ConfigResource[],
+  changes: readonly ConfigChange[],
+): Promise<string[]> {
+  const change = changes.find(({ key }) => key === 'retention.ms')
+  if (change === undefined) return []
+  const warnings: string[] = []
+  for (const { name, partitions } of await cluster.allTopics()) {
+    const resource = resources.find((each) => each.kind === 'topic' && each.name === name)
+    const led = partitions.filter(({ leaderId }) => leaderId >= 0)
+    if (resource === undefined || led.length === 0) continue
+    const entries = new Map((await describeConfigs(cluster, resource)).map((entry) => [entry.key, entry]))
+    const before = entries.get(change.key)
+    const policy = changes.find(({ key }) => key === 'cleanup.policy') ?? entries.get('cleanup.policy')
+    if (before === undefined || policy?.value === 'compact') continue
+    const ms = Number(change.value ?? (await retentionMsOfBroker(cluster, led[0]!.leaderId)))
+    if (!Number.isInteger(ms) || ms < 0 || (before.value !== '-1' && ms >= Number(before.value))) continue
+    const places = led.map(({ partition }) => ({ topic: name, partition }))
+    const count = await countBefore(cluster, places, Math.max(0, cluster.platform.clock.now() - ms))
+    const where = entries.get('remote.storage.enable')?.value === 'true' ? ', also in tiered storage' : ''
+    if (count > 0) warnings.push(`retention.ms=${ms} would delete up to ${counted(count, 'record')} of ${name}${where}`)
+  }
+  return warnings
+}
+
+/** A topic's synonyms leave out a retention in minutes or hours. */
+async function retentionMsOfBroker(cluster: Cluster, brokerId: number): Promise<number> {
+  const entries = await describeConfigs(cluster, { kind: 'broker', name: String(brokerId) })
+  const inUnit = (unit: string) => entries.find(({ key }) => key === `log.retention.${unit}`)?.value
+  return Number(inUnit('ms') ?? Number(inUnit('minutes') ?? Number(inUnit('hours')) * 60) * 60_000)
+}
+
+async function countBefore(cluster: Cluster, places: readonly TopicPartition[], timeMs: number): Promise<number> {
+  const answers = await Promise.all(
+    [earliest, BigInt(timeMs), latest].map((at) => probeOffsets(cluster, places, at, 0)),
+  )
+  return places.reduce((sum, place) => {
+    const [start, kept, end] = answers.map((offsets) => offsets.get(partitionName(place)))
+    const until = typeof kept === 'number' && kept >= 0 ? kept : end
+    return typeof start === 'number' && typeof until === 'number' ? sum + until - start : sum
+  }, 0)
 }
 
 async function uncleanWarnings(
