@@ -23,6 +23,8 @@ export interface BenchOptions {
   readonly rate?: number
   readonly threads?: number
   readonly lanes?: number
+  readonly cpuLimit?: number
+  readonly ids?: 'shared' | 'application' | 'own'
   readonly peer?: 'kafka'
   readonly set?: readonly string[]
 }

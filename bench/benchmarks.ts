@@ -21,6 +21,12 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     runs: () => [1, 1],
     load: () => import('./applications/index.ts'),
   },
+  crowd: {
+    summary: "a small application's latency beside a crowd of careless clients",
+    flags: 'rows runs seconds against ids cpu-limit',
+    runs: () => [3, 3],
+    load: () => import('./crowd/index.ts'),
+  },
   service: {
     summary: 'a Node service on three nodes, exactly once: greatest steady rate and latency',
     flags: 'rate seconds save profile',

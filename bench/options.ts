@@ -21,6 +21,12 @@ const options = [
   ),
   whole('--rate <N>', 'records per second (latency: 1000; service: in place of the search)', 10_000_000),
   whole('--threads <N>', "Rookery's data.threads", 64),
+  whole('--cpu-limit <N>', 'millicores for each node; needs Linux and root', 64_000),
+  oneOf(
+    '--ids <KIND>',
+    "the crowd's client ids: shared (default), application (the same as the application's) or own (one for each connection)",
+    ['shared', 'application', 'own'],
+  ),
   setOption,
   checked(
     '--save <NAME>',

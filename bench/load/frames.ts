@@ -121,6 +121,7 @@ export function fetchFrame(
     readonly partitionMaxBytes: number
     readonly maxWaitMs: number
   },
+  clientId = 'bench',
 ): Buffer {
   const { maxBytes, partitionMaxBytes, maxWaitMs } = limits
   const partitions = positions.map(({ partition, offset }) => ({ partition, fetchOffset: offset, partitionMaxBytes }))
@@ -132,7 +133,7 @@ export function fetchFrame(
     isolationLevel: 0,
     topics: [{ topic, partitions }],
   }
-  return Buffer.concat(encodeRequest(apis.Fetch.request, fetchVersion, { correlationId: 0, clientId: 'bench' }, body))
+  return Buffer.concat(encodeRequest(apis.Fetch.request, fetchVersion, { correlationId: 0, clientId }, body))
 }
 
 /** What one answer to `fetchFrame` brought. */

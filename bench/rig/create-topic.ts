@@ -3,21 +3,29 @@ import { connect } from '../../test/support/clients/requests.ts'
 
 /**
  * Creates a topic over the protocol, so that any broker can be asked. Resolves, when all its replicas are in sync, with the ports of
- * the leaders by partition.
+ * the leaders by partition. `replicas` is their number, or the brokers of every partition with the leader first.
  */
 export async function createTopic(
   port: number,
   name: string,
   partitions: number,
   configs: Readonly<Record<string, string>>,
-  replicationFactor = 1,
+  replicas: number | readonly number[] = 1,
 ): Promise<number[]> {
+  const replicationFactor = typeof replicas === 'number' ? replicas : replicas.length
   const client = await connect(port)
   const topic = {
     name,
-    numPartitions: partitions,
-    replicationFactor,
-    assignments: [],
+    ...(typeof replicas === 'number'
+      ? { numPartitions: partitions, replicationFactor, assignments: [] }
+      : {
+          numPartitions: -1,
+          replicationFactor: -1,
+          assignments: Array.from({ length: partitions }, (_, partitionIndex) => ({
+            partitionIndex,
+            brokerIds: replicas,
+          })),
+        }),
     configs: Object.entries(configs).map(([key, value]) => ({ name: key, value })),
   }
   const { topics } = await client.request(apis.CreateTopics, 5, { topics: [topic], timeoutMs: 30_000 })
