@@ -108,6 +108,10 @@ export class Dispatcher implements RequestHandler {
     return this.#served.get(apiKey)?.brief === true
   }
 
+  isAdminWrite(apiKey: number): boolean {
+    return auditRules.has(apiKey)
+  }
+
   open(connection: ConnectionFacts): Conversation {
     const rules = this.#services.config.listenerTls.get(connection.listenerName)?.principalRules
     const principal = certificatePrincipal(connection.peerCertificate, rules)

@@ -332,11 +332,12 @@ export class Connection implements ConnectionFacts {
     return this.#hasMoreThan(this.#waiting) && this.#mayChangeState(this.#waiting)
   }
 
-  /** True for a brief request other than an append or a login, such as OffsetCommit, LeaveGroup or EndTxn. */
+  /** True for an admin write, and for a brief request other than an append or a login, such as OffsetCommit or EndTxn. */
   #mayChangeState(frame: Buffer): boolean {
     const { handler } = this.#host
     const apiKey = apiKeyOf(frame)
-    return !handler.mayOverlap(apiKey) && handler.isBrief(apiKey) && !this.awaitsLogin
+    if (handler.mayOverlap(apiKey) || this.awaitsLogin) return false
+    return handler.isBrief(apiKey) || handler.isAdminWrite?.(apiKey) === true
   }
 
   #hasMoreThan(frame: Buffer): boolean {
@@ -668,16 +669,18 @@ export class Connection implements ConnectionFacts {
     const { handler, framePool } = this.#host
     // An append may depend on a brief request before it, such as a login or the end of a transaction.
     if (this.#inFlight.some(({ answer, isBrief, overlaps }) => answer === undefined && isBrief && !overlaps)) return
+    const waitsOnlyForTurn = (): boolean =>
+      this.#state === 'open' && this.#leaveQueue !== undefined && this.#unanswered === 0
     while (this.#state === 'open' && this.#waiting !== undefined) {
       const frame = this.#waiting
       if (handler.mayOverlap(apiKeyOf(frame))) this.#begin(frame)
       else if (handler.isBrief(apiKeyOf(frame))) break
+      else if (waitsOnlyForTurn() && this.#mayChangeState(frame)) this.#begin(frame)
       else framePool.giveBack(frame)
       this.#waiting = this.#nextFrame()
     }
     const last = this.#waiting
-    const waitsOnlyForTurn = this.#state === 'open' && this.#leaveQueue !== undefined && this.#unanswered === 0
-    if (last === undefined || !waitsOnlyForTurn || !this.#mayChangeState(last)) return
+    if (last === undefined || !waitsOnlyForTurn() || !this.#mayChangeState(last)) return
     this.#waiting = undefined
     this.#begin(last)
   }

@@ -12,6 +12,8 @@ export interface RequestHandler {
   mayOverlap(apiKey: number): boolean
   /** True: answers of this API are small whatever is asked, so they may be given when there is no memory for others. */
   isBrief(apiKey: number): boolean
+  /** True for an API such as CreateTopics. Its request is carried out even if the client closes before the request's turn. */
+  isAdminWrite?(apiKey: number): boolean
 }
 
 /** The handler's side of one connection. */

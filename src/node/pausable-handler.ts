@@ -31,6 +31,10 @@ export class PausableHandler implements RequestHandler {
     return this.#handler.isBrief(apiKey)
   }
 
+  isAdminWrite(apiKey: number): boolean {
+    return this.#handler.isAdminWrite?.(apiKey) === true
+  }
+
   open(connection: ConnectionFacts): Conversation {
     const conversation = this.#handler.open(connection)
     const handleLater = (frame: Buffer) =>

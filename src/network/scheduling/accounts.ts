@@ -32,6 +32,8 @@ export const notLoggedIn = '(not logged in)'
 const others = '(others)'
 /** Beyond this, the new client ids of a user share an account. */
 const maxAccounts = 2000
+/** Anybody can connect, so the client ids before a login must not use up the accounts. */
+const maxIdsBeforeLogin = 200
 /** Beyond this, new users share an account. */
 const maxUsers = 1000
 const maxClientIdLength = 200
@@ -171,7 +173,8 @@ export class Accounts {
     this.#users.set(name, user)
     // A slice of a string would keep the whole string alive.
     const id = clientId.length > maxClientIdLength ? [...clientId.slice(0, maxClientIdLength)].join('') : clientId
-    const key = user.accounts.has(id) || this.#count < maxAccounts ? id : others
+    const hasRoom = this.#count < maxAccounts && (name !== notLoggedIn || user.accounts.size < maxIdsBeforeLogin)
+    const key = user.accounts.has(id) || hasRoom ? id : others
     if (!user.accounts.has(key)) {
       user.accounts.set(key, new Account(user.queues, origin))
       this.#count++

@@ -37,6 +37,7 @@ export class StepGate {
     return {
       mayOverlap: (apiKey) => handler.mayOverlap(apiKey),
       isBrief: (apiKey) => handler.isBrief(apiKey),
+      isAdminWrite: (apiKey) => handler.isAdminWrite?.(apiKey) === true,
       open: (connection) => {
         const conversation = handler.open(connection)
         const handleLater = (frame: Buffer) =>

@@ -12,6 +12,7 @@ export function requestHandlerOf(handler: StatelessHandler): RequestHandler {
     open: (connection) => ({ handle: (frame) => handler.handle(frame, connection) }),
     mayOverlap: (apiKey) => handler.mayOverlap(apiKey),
     isBrief: (apiKey) => handler.isBrief(apiKey),
+    isAdminWrite: (apiKey) => handler.isAdminWrite?.(apiKey) === true,
   }
 }
 

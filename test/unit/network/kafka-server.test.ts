@@ -9,6 +9,7 @@ import { frameOf, type MemoryNetwork, type MemorySocket, memoryPlatform, settled
 
 const overlappingKey = 0
 const plainKey = 3
+const adminKey = 19
 const briefKey = 12
 
 /** int16 key | text */
@@ -63,6 +64,7 @@ const echo: StatelessHandler = {
   handle: (frame) => answerOf(frame.toString('utf8', 2)),
   mayOverlap: (key) => key === overlappingKey,
   isBrief: (key) => key === briefKey,
+  isAdminWrite: (key) => key === adminKey,
 }
 
 interface Line {
@@ -762,11 +764,14 @@ describe('turns of the event loop', () => {
     expect(server.statistics).toEqual({ connections: 1, requestBytes: 0, responseBytes: 0 })
   })
 
-  test('a waiting brief request, such as an offset commit, is carried out when its client closes', async () => {
+  test.each([
+    ['offset commit', briefKey],
+    ['admin write', adminKey],
+  ])('a waiting %s is carried out when its client closes', async (_, key) => {
     const { network, begun, server } = await serveSlowly(10)
     network.accept().clientSends(request(plainKey, 'long'))
     const socket = network.accept()
-    socket.clientSends(request(briefKey, 'commit'))
+    socket.clientSends(request(key, 'commit'))
     expect(begun).toEqual(['long'])
     socket.clientCloses()
     expect(begun).toEqual(['long', 'commit'])

@@ -153,6 +153,13 @@ describe('usage', () => {
     expect(scheduler.usage()).toEqual([])
   })
 
+  test('has a row for a user after a flood of client ids that never log in', () => {
+    const { scheduler, open } = setUp()
+    for (let i = 0; i < 5000; i++) scheduler.open('10.0.0.9').identify(undefined, `id-${i}`)
+    open('ann', 'shop')
+    expect(scheduler.usage().filter(({ user }) => user === 'ann')).toMatchObject([{ clientId: 'shop' }])
+  })
+
   test.each(['users', 'client ids'])('of a flood of %s is summed in a bounded number of rows', async (what) => {
     const { simulation, scheduler, open } = setUp()
     for (let i = 0; i < 5000; i++) {
