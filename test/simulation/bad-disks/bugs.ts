@@ -3,11 +3,11 @@ import { PartitionRules } from '../../../src/controller/partition-change.ts'
 import { ReplicaMarks } from '../../../src/log/directory/replica-marks.ts'
 import { SyncNotes } from '../../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'
-import { BufferedFile } from '../../../src/log/segments/buffered-file.ts'
 import { KafkaClient } from '../../../src/network/index.ts'
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { BatchSources, FullFollowers, Partition, ReplicaManager } from '../../../src/replication/index.ts'
 import { replacing, together } from '../cluster/replacing.ts'
+import { SimulatedFiles } from '../platform/files.ts'
 import type { PlantedBug } from '../series.ts'
 import type { BadDiskScenario } from './run.ts'
 
@@ -100,12 +100,10 @@ export const oneDiskBugs: Readonly<Record<string, PlantedBug>> = {
   'recovery trusts the page cache': {
     property: /a power loss (is no damage|takes no synced record)|damaged/,
     install: () =>
-      replacing(
-        Object.getPrototypeOf(BufferedFile) as typeof BufferedFile,
-        'write',
-        async (write, [chunks, position], file) =>
-          file.path.endsWith('.log') && file.behindBytes === 0 ? undefined : await write(chunks, position),
-      ),
+      replacing(SimulatedFiles, 'readFromDisk', async (_, [path, target, position], files) => {
+        const file = await files.open(path, 'read')
+        return await file.read(target, position).finally(() => file.close())
+      }),
   },
   'the scrubber passes over closed segments': {
     property: /is damaged at byte|an intact replica has all its records/,
