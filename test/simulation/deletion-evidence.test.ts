@@ -28,6 +28,8 @@ async function move(cluster: HandRunCluster, topic: string, replicas: readonly n
     ),
   )
   await cluster.until(() => cluster.partition(topic).replicas.join() === replicas.join())
+  // The new leader may hear of the move after the broker that the test asks.
+  await cluster.simulation.runFor(100)
 }
 
 describe.each(modes)('in %s', (_name, options) => {
