@@ -209,7 +209,7 @@ export const metadataRequests = {
         const registered = head.cluster.broker(registration.brokerId)
         const registeredRunIsAlive = registered !== undefined && isStillAlive(registered, registration)
         const isHeard = (broker: BrokerImage) => sessions.hasHeartbeat(broker)
-        const restore = restoreShownBy(head, registration, clock.now())
+        const restore = restoreShownBy(head, registration, clock)
         return registerBroker(head, registration, { settings, nextIndex, registeredRunIsAlive, isHeard, restore })
       }
     },

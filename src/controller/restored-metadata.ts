@@ -11,6 +11,7 @@ import {
   seenChangeCount,
   type TopicImage,
 } from '../metadata/index.ts'
+import type { Clock } from '../platform/index.ts'
 import { isAcrossRescue } from '../raft/index.ts'
 import type { BrokerRegistration } from './requests.ts'
 
@@ -29,14 +30,14 @@ export interface Restore {
 export function restoreShownBy(
   image: MetadataImage,
   { brokerId, seenMetadata: seen }: BrokerRegistration,
-  nowMs: number,
+  clock: Clock,
 ): Restore | undefined {
   if (seen === undefined || image.cluster.broker(brokerId) === undefined) return undefined
   if (isAcrossRescue(seen.term, image.term) || !hasGoneBack(image, seen.position)) return undefined
   const count = changeCountAt(seen.position)
   const countOf = (id: BrokerId) => (id === brokerId ? count : seenChangeCount(image, id))
   return {
-    records: restoreNoteRecords(image, brokerId, count, nowMs),
+    records: restoreNoteRecords(image, brokerId, count, clock.now()),
     placeholderOf: ({ replicas, isr, partition }, { topicId }) =>
       replicas.includes(brokerId) && !leaderMayLag(image, 'election', brokerId, { topicId, partition })
         ? [...isr, ...replicas].reduce((best, id) => (countOf(id) > countOf(best) ? id : best))
