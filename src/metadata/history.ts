@@ -22,6 +22,7 @@ import type { Uuid } from '../base/index.ts'
 import type { MetadataDelta } from './delta.ts'
 import type { MetadataImage } from './image.ts'
 import type { MetadataRecord } from './records.ts'
+import { seenChangeCountIn } from './rescue-note.ts'
 
 /** `<activation id>.<assignments>`. */
 type HistoryPosition = string
@@ -55,11 +56,14 @@ export function activationRecords(image: History, activationId: Uuid, term: numb
 export function historyRecords(image: History, records: readonly MetadataRecord[]): MetadataRecord[] {
   if (lastPositionOf(image) === undefined) return []
   const counts = records.some((record) => changesHolders(image, record) || changesRetention(record))
+  // The count skips the changes that a restore has undone. Otherwise a broker's note would outrank newer ones at the next restore.
+  const seen = records.reduce((most, record) => Math.max(most, seenChangeCountIn(record)), assignmentsOf(image))
+  const count = seen + (counts ? 1 : 0)
   const deleted = records.flatMap((record) => (record.type === 'RemoveTopic' ? record.topicId : []))
   const createdCount = records.filter(({ type }) => type === 'Topic').length
   return [
     ...(createdCount === deleted.length ? [] : counting(image, image.topics.size + createdCount - deleted.length)),
-    ...(counts ? [setting(present, 'assignments', String(assignmentsOf(image) + 1))] : []),
+    ...(count > assignmentsOf(image) ? [setting(present, 'assignments', String(count))] : []),
     ...(deleted.length > 0 ? [remembering(image, 'deleted', deleted)] : []),
   ]
 }

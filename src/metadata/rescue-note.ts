@@ -72,6 +72,13 @@ export function seenChangeCount(image: Notes, id: BrokerId): number {
   return Number(textsOf(image).get(`seen.${id}`) ?? -1)
 }
 
+/** The `seenChangeCount` that a record sets; -1 for any other record. */
+export function seenChangeCountIn(record: MetadataRecord): number {
+  if (record.type !== 'Config' || record.resourceType !== rescueResource.resourceType) return -1
+  const isSeen = record.resourceName === rescueResource.resourceName && record.key.startsWith('seen.')
+  return isSeen ? Number(record.value ?? -1) : -1
+}
+
 /** The records that replace the image's note. */
 export function rescueNoteRecords(image: Notes, note: RescueNote): MetadataRecord[] {
   return [

@@ -176,6 +176,31 @@ describe.each(modes)('in %s', (_name, options) => {
     },
   )
 
+  test("a crashed leader's tail loses, although that broker saw most before an earlier restore", {
+    tags: 'long',
+  }, async () => {
+    const cluster = await HandRunCluster.start(options)
+    const restartWith = async (restore: () => void) => {
+      await cluster.simulation.runFor(100)
+      cluster.kill(cluster.ids.filter((id) => cluster.node(id)))
+      restore()
+      for (const id of [...cluster.ids.filter((id) => id > 3), 1, 2, 3]) await cluster.serve([id])
+    }
+    await cluster.createTopic('orders')
+    const first = cluster.copyMetadata()
+    for (let i = 0; i < 12; i++) await retain(cluster, 1e15 + i)
+    await restartWith(first)
+    await inSync(cluster, 1, 2, 3)
+    await cluster.simulation.runFor(1000)
+    expect(cluster.partition('orders').leader).toBe(1)
+    const second = cluster.copyMetadata()
+    await crashWithTail(cluster)
+    expect([await cluster.produce('orders'), await cluster.produce('orders')]).toEqual([1, 2])
+    await restartWith(second)
+    await inSync(cluster, 1, 2, 3)
+    expect(await cluster.produce('orders')).toBe(3)
+  })
+
   test.each(['no', 'a'])(
     'restored metadata pauses its shorter retention, if %s stale broker starts first',
     { tags: 'long' },
