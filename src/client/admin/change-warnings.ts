@@ -6,6 +6,8 @@ import { type ConfigChange, type ConfigEntry, type ConfigResource, describeConfi
 import { findIncompletePartitions, minIsrKey, takesWrites } from './diagnosis.ts'
 import type { ReassignmentChange } from './reassignments.ts'
 
+const policyKey = 'cleanup.policy'
+
 function warningsOf(stopped: readonly string[]): string[] {
   if (stopped.length === 0) return []
   return [
@@ -37,38 +39,54 @@ async function retentionWarnings(
   const warnings: string[] = []
   for (const { name, partitions } of await cluster.allTopics()) {
     const resource = resources.find((each) => each.kind === 'topic' && each.name === name)
+    if (resource === undefined) continue
     const led = partitions.filter(({ leaderId }) => leaderId >= 0)
-    if (resource === undefined || led.length === 0) continue
     const entries = new Map((await describeConfigs(cluster, resource)).map((entry) => [entry.key, entry]))
     const before = entries.get(change.key)
-    const policy = changes.find(({ key }) => key === 'cleanup.policy') ?? entries.get('cleanup.policy')
-    if (before === undefined || policy?.value === 'compact') continue
-    const ms = Number(change.value ?? (await retentionMsOfBroker(cluster, led[0]!.leaderId)))
+    if (before === undefined || !mayDelete(entries.get(policyKey), changes)) continue
+    const brokerId = led[0]?.leaderId ?? [...cluster.addresses.keys()][0]
+    const ms = Number(change.value ?? (await retentionMsOfBroker(cluster, brokerId)))
     if (!Number.isInteger(ms) || ms < 0 || (before.value !== '-1' && ms >= Number(before.value))) continue
     const places = led.map(({ partition }) => ({ topic: name, partition }))
-    const count = await countBefore(cluster, places, Math.max(0, cluster.platform.clock.now() - ms))
+    const counts = await countsBefore(cluster, places, Math.max(0, cluster.platform.clock.now() - ms))
+    const count = counts.reduce((sum, each) => sum + each, 0)
     const where = entries.get('remote.storage.enable')?.value === 'true' ? ', also in tiered storage' : ''
     if (count > 0) warnings.push(`retention.ms=${ms} would delete up to ${counted(count, 'record')} of ${name}${where}`)
+    if (counts.length < partitions.length) {
+      const unchecked = counted(partitions.length - counts.length, 'unavailable partition')
+      warnings.push(`retention.ms=${ms} may delete records in ${unchecked} of ${name}${where}`)
+    }
   }
   return warnings
 }
 
+/** False if the topic's policy lacks `delete` after the changes. */
+function mayDelete(policy: ConfigEntry | undefined, changes: readonly ConfigChange[]): boolean {
+  const deletes = policy?.value?.includes('delete') ?? true
+  const change = changes.find(({ key }) => key === policyKey)
+  if (change === undefined) return deletes
+  const namesDelete = change.value?.includes('delete') ?? true
+  if (change.operation === 'subtract') return deletes && !namesDelete
+  return namesDelete || (deletes && change.operation === 'append')
+}
+
 /** A topic's synonyms leave out a retention in minutes or hours. */
-async function retentionMsOfBroker(cluster: Cluster, brokerId: number): Promise<number> {
-  const entries = await describeConfigs(cluster, { kind: 'broker', name: String(brokerId) })
+async function retentionMsOfBroker(cluster: Cluster, brokerId: number | undefined): Promise<number> {
+  const entries = await describeConfigs(cluster, { kind: 'broker', name: String(brokerId ?? '') })
   const inUnit = (unit: string) => entries.find(({ key }) => key === `log.retention.${unit}`)?.value
   return Number(inUnit('ms') ?? Number(inUnit('minutes') ?? Number(inUnit('hours')) * 60) * 60_000)
 }
 
-async function countBefore(cluster: Cluster, places: readonly TopicPartition[], timeMs: number): Promise<number> {
+/** One count for each partition that answers. */
+async function countsBefore(cluster: Cluster, places: readonly TopicPartition[], timeMs: number): Promise<number[]> {
   const answers = await Promise.all(
     [earliest, BigInt(timeMs), latest].map((at) => probeOffsets(cluster, places, at, 0)),
   )
-  return places.reduce((sum, place) => {
+  return places.flatMap((place) => {
     const [start, kept, end] = answers.map((offsets) => offsets.get(partitionName(place)))
     const until = typeof kept === 'number' && kept >= 0 ? kept : end
-    return typeof start === 'number' && typeof until === 'number' ? sum + until - start : sum
-  }, 0)
+    return typeof start === 'number' && typeof until === 'number' ? until - start : []
+  })
 }
 
 async function uncleanWarnings(
