@@ -17,7 +17,7 @@ import {
   writeLines,
 } from './checkpoint-files.ts'
 import { DiskReserve } from './disk-reserve.ts'
-import { runsFile } from './earlier-runs.ts'
+import { hasNotedRuns } from './earlier-runs.ts'
 import { isMarkedWithJournal, markJournal } from './meta-properties.ts'
 import { marksFile, ReplicaMarks } from './replica-marks.ts'
 
@@ -129,10 +129,9 @@ export async function damagedCheckpoints(files: Files, directory: string, mayRep
   return damaged
 }
 
-/** Deleted records would come back. An older release, which notes no runs, may not have written the file yet. */
+/** Deleted records would come back. An older release and a node without peers note no runs, and may not have written the file yet. */
 async function hasLostLogStarts(files: Files, directory: string): Promise<boolean> {
-  const [starts, runs] = await Promise.all([logStartFile, runsFile].map((name) => files.stat(join(directory, name))))
-  return starts === undefined && runs !== undefined
+  return (await files.stat(join(directory, logStartFile))) === undefined && (await hasNotedRuns(files, directory))
 }
 
 async function readMarker(files: Files, path: string): Promise<string | undefined> {

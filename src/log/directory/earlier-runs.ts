@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib'
 import { isUuid, type Uuid } from '../../base/index.ts'
 import { FileError, type Files, replaceFile } from '../../platform/index.ts'
 
-export const runsFile = '.rookery-runs'
+const runsFile = '.rookery-runs'
 /** Runs that never register count too, so a node can fail to start this often before it seems rolled back. */
 const maxRuns = 256
 
@@ -17,12 +17,19 @@ export async function noteRun(files: Files, directories: readonly string[], run:
   let common: Uuid[] | undefined
   await forEachFile(files, directories, async (lines, directory) => {
     const known = lines?.filter(isUuid) ?? []
-    // A node without peers notes no runs.
-    const hasOnlyMetadata = lines?.length === 1 && seenIn(lines) !== undefined
-    if (lines !== undefined && !hasOnlyMetadata) common = common?.filter((id) => known.includes(id)) ?? known
+    if (isOfClusterNode(lines)) common = common?.filter((id) => known.includes(id)) ?? known
     await write(files, directory, [...known, run].slice(-maxRuns), seenIn(lines))
   })
   return common
+}
+
+export async function hasNotedRuns(files: Files, directory: string): Promise<boolean> {
+  return isOfClusterNode(await readLines(files, directory))
+}
+
+/** A node without peers notes only its metadata. Damaged lines count as runs. */
+function isOfClusterNode(lines: readonly string[] | undefined): boolean {
+  return lines !== undefined && (lines.length > 1 || seenIn(lines) === undefined)
 }
 
 /** The newest metadata that a run has seen: its position (see `metadata/history.ts`) and its controller epoch. */
@@ -59,12 +66,16 @@ async function forEachFile(
 ): Promise<void> {
   for (const directory of directories) {
     try {
-      await use((await files.readFile(join(directory, runsFile), 64 * 1024))?.toString('latin1').split('\n'), directory)
+      await use(await readLines(files, directory), directory)
     } catch (error) {
       // A full disk must not stop the node. If a run that could not be noted crashes, its replicas are in doubt.
       if (!(error instanceof FileError)) throw error
     }
   }
+}
+
+async function readLines(files: Files, directory: string): Promise<string[] | undefined> {
+  return (await files.readFile(join(directory, runsFile), 64 * 1024))?.toString('latin1').split('\n')
 }
 
 function write(files: Files, directory: string, runs: readonly Uuid[], seen: SeenMetadata | undefined): Promise<void> {

@@ -1,7 +1,7 @@
 import { basename, dirname } from 'node:path'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { LeaderEpoch } from '../../../../src/base/index.ts'
-import { noteRun } from '../../../../src/log/directory/earlier-runs.ts'
+import { noteRun, noteSeenMetadata } from '../../../../src/log/directory/earlier-runs.ts'
 import {
   executeRepair,
   type LogDamage,
@@ -146,6 +146,16 @@ describe('a directory', () => {
     if (isLost) host.disk.loseFile(`${directory}/log-start-offset-checkpoint`)
     await start()
     expect(logs.integrity()[0]!.isIntact).toBe(isIntact)
+  })
+
+  test('needs no log starts if it has noted only metadata, as a node without peers does', async () => {
+    await startInSync()
+    await simulation.run(noteSeenMetadata(host.platform.files, [directory], { position: 'abc.1', term: 1 }))
+    await fill(12)
+    crash('kill')
+    host.disk.loseFile(`${directory}/log-start-offset-checkpoint`)
+    await start()
+    expect(logs.integrity()[0]!.isIntact).toBe(true)
   })
 
   test('deletes no record for a flipped bit in its log starts', async () => {
