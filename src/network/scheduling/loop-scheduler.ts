@@ -169,8 +169,9 @@ export class LoopScheduler {
   /** Notes an append that took `costMs` to begin. The result, if any, must be called when the append has its response. */
   noteAppend(client: LoopClient, kind: WorkKind, costMs: number, nowMs: number): (() => void) | undefined {
     if (client.replicationApi === kind.name) return undefined
-    // Appends keep the long stretch beside a rival. They would lose half their rate if each had its own commit.
-    if (this.#isServing) this.#stretchEndMs = Math.min(this.#stretchEndMs! + costMs, this.#fullStretchEndMs)
+    // Costly appends keep the long stretch beside a rival. They would lose half their rate if each had its own commit.
+    if (this.#isServing && !this.#kinds.of(kind).isCheap)
+      this.#stretchEndMs = Math.min(this.#stretchEndMs! + costMs, this.#fullStretchEndMs)
     this.#appendRivalry.note(client, kind, nowMs)
     return costMs > 0 && this.#appendRivalry.existsAt(nowMs) ? this.#windowOf(kind).add(costMs) : undefined
   }
@@ -230,10 +231,14 @@ export class LoopScheduler {
 
   #ensureStretch(nowMs: number): void {
     if (this.#stretchEndMs !== undefined) return
-    this.#stretchEndMs = nowMs + stretchMs
+    this.#stretchEndMs = this.#endOfStretch(nowMs, stretchMs)
     this.#writtenBytes = 0
     this.#passesLeft = 0
     this.#time.timers.defer(this.#onFirstPolled)
+  }
+
+  #endOfStretch(nowMs: number, fullMs: number): number {
+    return nowMs + fullMs * (this.#rivalry.existsAt(nowMs) ? rivalPart : 1)
   }
 
   /** An iteration of the loop whose I/O has used up a stretch gets no second one. */
@@ -256,7 +261,7 @@ export class LoopScheduler {
     const nowMs = this.#time.clock.monotonic()
     const fullMs = Math.min(maxStretchMs, Math.max(stretchMs, backlogRatio * (nowMs - this.#yieldedMs)))
     this.#fullStretchEndMs = nowMs + fullMs
-    this.#stretchEndMs = nowMs + fullMs * (this.#rivalry.existsAt(nowMs) ? rivalPart : 1)
+    this.#stretchEndMs = this.#endOfStretch(nowMs, fullMs)
     this.#writtenBytes = 0
     this.#servedTasks = 0
     this.#passesLeft = sparsePasses

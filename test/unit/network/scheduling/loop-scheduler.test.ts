@@ -83,6 +83,33 @@ describe('shares', () => {
     expect(4 * doneCount).toBeGreaterThan(450)
   })
 
+  test.each([
+    { costMs: 0.125, stretchMs: 2 },
+    { costMs: 2, stretchMs: 8 },
+  ])(
+    'beside a rival, appends of $costMs ms run for $stretchMs ms before their commit',
+    async ({ costMs, stretchMs }) => {
+      const { simulation, host, scheduler, open } = setUp()
+      const [heavy, rival] = [open('ann', 'import'), open('ann', 'shop')]
+      const committedMs: number[] = []
+      let pendingMs = 0
+      const commit = () => {
+        committedMs.push(pendingMs)
+        pendingMs = 0
+      }
+      const append = () => {
+        if (pendingMs === 0) host.platform.timers.defer(commit)
+        host.block(costMs)
+        pendingMs += costMs
+        scheduler.noteAppend(heavy, produce, costMs, simulation.nowMs)
+      }
+      rival.charge(0.1, fetch)
+      for (let i = 0; i < 2000; i++) scheduler.enqueue(heavy, produce, append)
+      await simulation.runFor(100)
+      expect(committedMs.at(-1)).toBeCloseTo(stretchMs, 0)
+    },
+  )
+
   test('replication passes the queue, but leaves clients a part of the time', async () => {
     const { simulation, scheduler, open, keepBusy, shareOf } = setUp()
     for (let i = 0; i < 9; i++) void keepBusy('clients', open('ann'), { name: `kind ${i}` }, 5)
