@@ -52,7 +52,7 @@ describe('a time limit', () => {
     const { kafka, run, inspect } = scene
     await run(kafka.createTopic('wide', { partitions: 20 }))
     await run(setQuota(await inspect(), 'import', 50_000))
-    const sends = numbers(400).map((i) => outcomeOf(kafka.send('wide', { key: `${i}`, value: Buffer.alloc(10_000) })))
+    const sends = numbers(500).map((i) => outcomeOf(kafka.send('wide', { key: `${i}`, value: Buffer.alloc(10_000) })))
     const [outcomes, seconds] = await timed(scene, Promise.all(sends))
     expect(new Set(outcomes)).toEqual(new Set(['ok']))
     expect(seconds).toBeGreaterThan(45)
