@@ -2,7 +2,12 @@ import { assert } from '../../base/index.ts'
 import type { Time } from '../../platform/index.ts'
 import type { DiskTally, DiskTotals } from './disk-tally.ts'
 
-const windowMs = 400
+/**
+ * Within these limits, a window lasts twice as long as its longest commit. Bytes count when their commit ends, so shorter
+ * windows would show a rate of nearly 0, and then one far above the disk's cap.
+ */
+const minWindowMs = 400
+const maxWindowMs = 4000
 /** The disk is the limit if a commit runs for this part of the time, and spends most of its time in the disk's queue. */
 const minBusyPart = 0.8
 const minQueuedMs = 2
@@ -64,6 +69,7 @@ export class DiskMeter {
   readonly #takeGrowth: () => DiskTotals
   readonly #takeSample: () => DiskTotals
   #reading: DiskReading
+  #windowMs = minWindowMs
   #meanCommitMs = 0
   #fastestMs = Number.POSITIVE_INFINITY
   #usualMs = 0
@@ -88,7 +94,7 @@ export class DiskMeter {
   /** True if commits have queued at the disk for the whole of the last moments. */
   get isLimit(): boolean {
     const { limitWindows, endMs } = this.#reading
-    return limitWindows > 0 && this.#time.clock.monotonic() - endMs < 2 * (windowMs + this.#meanCommitMs)
+    return limitWindows > 0 && this.#time.clock.monotonic() - endMs < 2 * (this.#windowMs + this.#meanCommitMs)
   }
 
   get wasLimitLately(): boolean {
@@ -138,7 +144,9 @@ export class DiskMeter {
     // If all commits so far have waited behind background work, that wait must not pass for the disk's latency.
     if (wasAlone) this.#tally.fastestCommitMs = this.#fastestMs
     if (nowMs - this.#turnSampledMs >= sampleMs && durationMs >= minQueuedMs) this.#sampleTurn(nowMs)
-    if (nowMs - this.#reading.endMs < windowMs) return undefined
+    this.#windowMs = Math.max(this.#windowMs, Math.min(maxWindowMs, 2 * durationMs))
+    if (nowMs - this.#reading.endMs < this.#windowMs) return undefined
+    this.#windowMs = minWindowMs
     this.#reading = this.#endWindow(nowMs)
     return this.#reading
   }

@@ -1,0 +1,30 @@
+import { expect, test } from 'vitest'
+import { DiskMeter } from '../../../../src/log/disk/disk-meter.ts'
+import { DiskTally } from '../../../../src/log/disk/disk-tally.ts'
+
+/** Ends each commit, and returns the end and the MB/s of each window. */
+function windowsOf(commits: readonly (readonly [endMs: number, durationMs: number, megabytes: number])[]) {
+  const tally = new DiskTally()
+  const meter = new DiskMeter(tally, { clock: { monotonic: () => 0 }, timers: { defer() {} } } as never)
+  return commits.flatMap(([endMs, durationMs, megabytes]) => {
+    tally.add('endedCommits')
+    tally.add('diskBytes', megabytes * 1e6)
+    const reading = meter.onCommit(endMs, durationMs, true)
+    return reading === undefined ? [] : `${endMs}: ${reading.rate / 1000}`
+  })
+}
+
+test('long syncs that end together show the rate that the disk has held', () => {
+  expect(
+    windowsOf([
+      [600, 600, 2],
+      [1000, 1000, 38],
+      [2000, 50, 40],
+      [2400, 50, 16],
+    ]),
+  ).toEqual(['2000: 40', '2400: 40'])
+})
+
+test('a commit that stalled for a minute ends its window at once', () => {
+  expect(windowsOf([[60_000, 60_000, 60]])).toEqual(['60000: 1'])
+})
