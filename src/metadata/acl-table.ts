@@ -1,5 +1,5 @@
 import { PersistentMap, type PersistentMapEdit, stringBytes, type Uuid } from '../base/index.ts'
-import { type AclBinding, type AclFilter, aclCodes } from './acls.ts'
+import { type AclBinding, type AclFilter, aclCodes, appliesTo } from './acls.ts'
 
 export interface AccessControlEntry extends AclBinding {
   readonly type: 'AccessControlEntry'
@@ -56,8 +56,34 @@ export class AclTable {
     return new AclTableEdit(this.#parts)
   }
 
+  /**
+   * Calls `visit` at least once with each ACL of a principal that applies to a resource. Most principals have a short
+   * list, which is quicker to read than one look-up for each prefix length.
+   */
+  visitApplying(principal: string, resourceType: number, name: string, visit: (acl: AclBinding) => void): void {
+    const visitAll = (acls: Entries = none): void => {
+      for (const acl of acls) if (acl.resourceType === resourceType && appliesTo(acl, name)) visit(acl)
+    }
+    const own = this.#parts.byPrincipal.get(principal)
+    if (own instanceof PersistentMap) {
+      visitAll(own.get(name))
+      visitAll(own.get('*'))
+      for (const length of this.#parts.prefixCounts.keys())
+        if (length < name.length) visitAll(own.get(name.slice(0, length)))
+    } else visitAll(own)
+  }
+
+  /** True if an ACL of any principal applies to a resource. */
+  protects(resourceType: number, name: string): boolean {
+    let isFound = false
+    this.#visitPatterns(resourceType, name, () => {
+      isFound = true
+    })
+    return isFound
+  }
+
   /** Calls `visit` with the ACLs of each pattern that applies to a name. That takes one look-up for each prefix length. */
-  visitPatterns(resourceType: number, name: string, visit: (acls: Bucket) => void): void {
+  #visitPatterns(resourceType: number, name: string, visit: (acls: Bucket) => void): void {
     const { byResource, prefixCounts } = this.#parts
     const visitIfAny = (bucket: Bucket | undefined) => bucket !== undefined && visit(bucket)
     const literals = byResource.get(kindOf(resourceType, literal))
@@ -89,7 +115,7 @@ export class AclTable {
     const buckets: (Bucket | undefined)[] = []
     if (patternType === match) {
       for (const type of Object.values(aclCodes.resource))
-        this.visitPatterns(type, resourceName, (each) => buckets.push(each))
+        this.#visitPatterns(type, resourceName, (each) => buckets.push(each))
     } else {
       for (const byName of this.#parts.byResource.values()) buckets.push(byName.get(resourceName))
     }
@@ -98,7 +124,7 @@ export class AclTable {
 }
 
 /** A short list that includes the ACLs of a resource for a principal. It may have those of other principals too. */
-export function narrowed(bucket: Bucket | undefined, principal: string): Entries {
+function narrowed(bucket: Bucket | undefined, principal: string): Entries {
   return (bucket instanceof PersistentMap ? bucket.get(principal) : bucket) ?? none
 }
 

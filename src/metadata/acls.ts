@@ -63,6 +63,11 @@ function matchesCode(wanted: number, code: number): boolean {
 function matchesPattern({ patternType, resourceName: name }: AclFilter, acl: AclBinding): boolean {
   const isNamed = name === null || name === acl.resourceName
   if (patternType !== aclCodes.pattern.match) return isNamed && matchesCode(patternType, acl.patternType)
-  if (isNamed) return true
-  return acl.patternType === aclCodes.pattern.prefixed ? name.startsWith(acl.resourceName) : acl.resourceName === '*'
+  return isNamed || appliesTo(acl, name)
+}
+
+/** True if the ACL's pattern includes the name. */
+export function appliesTo({ patternType, resourceName }: AclBinding, name: string): boolean {
+  if (patternType === aclCodes.pattern.prefixed) return name.startsWith(resourceName)
+  return resourceName === name || resourceName === '*'
 }

@@ -27,7 +27,7 @@
  */
 
 export { type Acl, aclOperations, aclPatternOf, aclPrincipalOf, decodeAcl, encodeAcl } from './acl-names.ts'
-export { type AccessControlEntry, type AclTable, narrowed } from './acl-table.ts'
+export type { AccessControlEntry, AclTable } from './acl-table.ts'
 export { type AclBinding, type AclFilter, aclCodes, clusterResourceName, matchesAclFilter } from './acls.ts'
 export type { MetadataDelta } from './delta.ts'
 export { MetadataDeltaBuilder } from './delta-builder.ts'

@@ -1,6 +1,6 @@
 import { LRUCache } from 'lru-cache'
 import { type IpRange, ipAddressOf, ipRangeOf } from '../base/index.ts'
-import { type AclBinding, type AclTable, aclCodes, narrowed } from '../metadata/index.ts'
+import { type AclBinding, type AclTable, aclCodes } from '../metadata/index.ts'
 
 export type Operation = Exclude<keyof typeof aclCodes.operation, 'all'>
 export type ResourceType = 'topic' | 'group' | 'cluster' | 'transactionalId' | 'user'
@@ -38,29 +38,26 @@ export class Requester {
   }
 }
 
-/** Findings are bits, so that their order cannot matter. */
-const found = { resource: 1, allow: 2, deny: 4 }
 const everyone = 'User:*'
 /** No topic name contains this character. */
 const unusedName = '\0'
 
-/** Decides by the rules of Kafka's StandardAuthorizer. */
+/** Decides by the rules of Kafka's StandardAuthorizer. Undefined if no ACL is for this client and operation. */
 export function decide(
   acls: AclTable,
   requester: Requester,
   operation: Operation,
   type: ResourceType,
   name: string,
-): Verdict {
-  let findings = 0
-  acls.visitPatterns(aclCodes.resource[type], name, (bucket) => {
-    findings |= found.resource
-    findings |= match(narrowed(bucket, requester.principal), requester.principal, requester, codes[operation])
-    findings |= match(narrowed(bucket, everyone), everyone, requester, codes[operation])
-  })
-  if (findings & found.deny) return 'denied'
-  if (findings & found.allow) return 'allowed'
-  return findings === 0 ? 'no-acl' : 'unmatched'
+): 'denied' | 'allowed' | undefined {
+  let verdict: 'denied' | 'allowed' | undefined
+  const apply = (acl: AclBinding): void => {
+    if (verdict === 'denied' || !covers(acl, codes[operation]) || !requester.isAt(acl.host)) return
+    verdict = isAllow(acl) ? 'allowed' : 'denied'
+  }
+  acls.visitApplying(requester.principal, aclCodes.resource[type], name, apply)
+  acls.visitApplying(everyone, aclCodes.resource[type], name, apply)
+  return verdict
 }
 
 /** Example names: if the requester may do `operation` with any topic, it may with one of these. */
@@ -72,16 +69,6 @@ export function* sampleTopics(acls: AclTable, { principal }: Requester, operatio
       yield acl.patternType === aclCodes.pattern.prefixed ? acl.resourceName + unusedName : acl.resourceName
     }
   }
-}
-
-function match(acls: readonly AclBinding[], principal: string, requester: Requester, operation: number): number {
-  let findings = 0
-  for (const acl of acls) {
-    if (acl.principal === principal && covers(acl, operation) && requester.isAt(acl.host)) {
-      findings |= isAllow(acl) ? found.allow : found.deny
-    }
-  }
-  return findings
 }
 
 const codes = aclCodes.operation

@@ -1,4 +1,4 @@
-import { type AclTable, clusterResourceName, type MetadataImage } from '../metadata/index.ts'
+import { type AclTable, aclCodes, clusterResourceName, type MetadataImage } from '../metadata/index.ts'
 import { decide, type Operation, Requester, type ResourceType, sampleTopics, type Verdict } from './acls.ts'
 import type { DenialLog } from './denial-log.ts'
 import type { Principal } from './principal.ts'
@@ -78,17 +78,18 @@ class AclPermissions implements Permissions {
   authorize(operation: Operation, type: ResourceType, name: string = clusterResourceName): boolean {
     const isProduce = operation === 'write' && type === 'topic'
     if (isProduce && this.#writable.has(name)) return true
-    const verdict = decide(this.#acls, this.#requester, operation, type, name)
-    if (this.#allows(verdict)) {
+    const decided = decide(this.#acls, this.#requester, operation, type, name)
+    if (this.#allows(decided, type, name)) {
       if (isProduce && this.#writable.size < maxWritable && name.length <= maxTopicLength) this.#writable.add(name)
       return true
     }
+    const verdict = decided ?? (this.#acls.protects(aclCodes.resource[type], name) ? 'unmatched' : 'no-acl')
     this.#options.denials.add({ requester: this.#requester, operation, type, name, verdict })
     return false
   }
 
   has(operation: Operation, type: ResourceType, name: string = clusterResourceName): boolean {
-    return this.#allows(decide(this.#acls, this.#requester, operation, type, name))
+    return this.#allows(decide(this.#acls, this.#requester, operation, type, name), type, name)
   }
 
   hasOnAnyTopic(operation: Operation): boolean {
@@ -97,7 +98,8 @@ class AclPermissions implements Permissions {
     return false
   }
 
-  #allows(verdict: Verdict): boolean {
-    return verdict === 'allowed' || (verdict === 'no-acl' && this.#options.allowsWithoutAcl)
+  #allows(decided: Verdict | undefined, type: ResourceType, name: string): boolean {
+    if (decided !== undefined) return decided === 'allowed'
+    return this.#options.allowsWithoutAcl && !this.#acls.protects(aclCodes.resource[type], name)
   }
 }

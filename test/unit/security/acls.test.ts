@@ -54,11 +54,14 @@ function walk(
   return !has('deny', ['all', asked]) && has('allow', ['all', asked, ...implying])
 }
 
-test('the index decides as a walk through all ACLs does', () => {
+test.each([0, 33])('the index decides as a walk through all ACLs does, beside %i more of each principal', (count) => {
+  const more = ['app', '*'].flatMap((user) =>
+    Array.from({ length: count }, (_, i) => `deny ${user} all user ${'a'.repeat(i + 1)}`),
+  )
   const property = fc.property(fc.array(anyAcl, { maxLength: 30, size: 'max' }), fc.boolean(), (acls, otherwise) => {
     const permissions = authorizerOf(otherwise).permissionsOf(
       clientOf('app'),
-      imageWith(acls.map((acl) => acl.join(' '))),
+      imageWith([...more, ...acls.map((acl) => acl.join(' '))]),
     )
     for (const operation of operations) {
       for (const type of ['topic', 'group'] as const) {
@@ -68,7 +71,7 @@ test('the index decides as a walk through all ACLs does', () => {
       }
     }
   })
-  fc.assert(property, { numRuns: 500 })
+  fc.assert(property, { numRuns: 250 })
 })
 
 test.each([
