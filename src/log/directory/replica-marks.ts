@@ -218,24 +218,24 @@ export async function readMarks(files: Files, directory: string): Promise<Map<st
   return marks
 }
 
+/** Runs for every partition whenever a topic is created, so it makes few objects. */
 function textOf(marks: Marks): string {
-  const { topicId: id, doubt, isUnsynced: unsynced, damagedSegment: damaged, awaitsRepair: held } = marks
-  return Object.entries({
-    id,
-    doubt,
-    unsynced,
-    damaged,
-    held,
-    gap: marks.gapOffset,
-    sparse: marks.mayHaveGaps,
-    scrubbed: marks.scrubbedMs,
-    uploaded: marks.uploadedOffset,
-    assigned:
-      marks.assignment && `${marks.assignment.topicId}@${marks.assignment.position}@${marks.assignment.leaderEpoch}`,
-  })
-    .filter(([, value]) => value !== undefined)
-    .map(([key, value]) => `${key}=${value}`)
-    .join(' ')
+  const { assignment } = marks
+  const fields: string[] = []
+  const add = (key: string, value: string | number | boolean | undefined): void => {
+    if (value !== undefined) fields.push(`${key}=${value}`)
+  }
+  add('id', marks.topicId)
+  add('doubt', marks.doubt)
+  add('unsynced', marks.isUnsynced)
+  add('damaged', marks.damagedSegment)
+  add('held', marks.awaitsRepair)
+  add('gap', marks.gapOffset)
+  add('sparse', marks.mayHaveGaps)
+  add('scrubbed', marks.scrubbedMs)
+  add('uploaded', marks.uploadedOffset)
+  add('assigned', assignment && `${assignment.topicId}@${assignment.position}@${assignment.leaderEpoch}`)
+  return fields.join(' ')
 }
 
 function marksOf(fields: readonly string[]): Marks {
