@@ -15,6 +15,11 @@ process.once('disconnect', () => process.exit())
 for (let index = 0; index < crowd.connections; index++) {
   const frame = crowd.frameOf(partitions, clientIds[ids](index))
   const connection = await RawConnection.connect(Number(port), (error) => console.error(`The crowd: ${error.message}`))
+  // The first append to a partition creates its files, which takes many seconds under a CPU limit.
+  if (index === 0) {
+    connection.send(frame)
+    await new Promise((resolve) => connection.onAnswer(resolve))
+  }
   connection.onAnswer((response) => {
     if (!crowd.errorOf?.(response)) responses++
     connection.send(frame)

@@ -25,7 +25,7 @@ const counters = {
 
 /**
  * crowd: the latency of a small application while a crowd fills its node's event loop, and the crowd's own rate.
- * Each run has new nodes. The crowd has no warm-up, because its first second is the worst.
+ * Each run has new nodes. The crowd sends only one request beforehand, because its first second is the worst.
  */
 export async function run(context: Context): Promise<void> {
   const { against, directory, results, runs, cpuLimit } = context
