@@ -201,7 +201,7 @@ export class Connection implements ConnectionFacts {
   }
 
   waitForResponseMemory(): Promise<void> | undefined {
-    const turn = this.loop.turn()
+    const turn = this.loop.wake()
     return turn === undefined ? this.#waitForRoom() : turn.then(() => this.#waitForRoom())
   }
 

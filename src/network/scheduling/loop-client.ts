@@ -63,6 +63,12 @@ export class LoopClient {
     return new Promise((resolve) => this.#scheduler.enqueue(this, kind, resolve))
   }
 
+  /** Like `turn`, for a request that has slept. */
+  wake(): Promise<void> | undefined {
+    this.kind = this.kind.woken ?? this.kind
+    return this.turn()
+  }
+
   /** Lets others work between two slices of long work. */
   nextTurn(kind: WorkKind = this.kind): Promise<void> {
     return new Promise((resolve) => this.#scheduler.enqueueSlice(this, kind, resolve))

@@ -4,6 +4,8 @@ import { apiByKey } from '../../protocol/index.ts'
 export interface WorkKind {
   /** Reported as `costliestApi`. */
   readonly name: string
+  /** The kind of such a request once it has slept. A fetch that has records at last must not wait behind those that poll. */
+  readonly woken?: WorkKind
 }
 
 /** All requests of a connection that has yet to log in. */
@@ -22,7 +24,7 @@ export function requestKindOf(apiKey: number, sizeBytes: number, isTrusted = tru
   if (kinds === undefined) {
     const name = apiByKey(apiKey)?.name
     if (name === undefined) return unknownKind
-    kinds = { large: { name }, untrusted: { name }, other: { name } }
+    kinds = { large: { name }, untrusted: { name }, other: { name, woken: { name } } }
     kindsByApiKey.set(apiKey, kinds)
   }
   if (sizeBytes >= largeRequestBytes) return kinds.large

@@ -70,7 +70,7 @@ export function forwardCalls(scheduler: LoopScheduler, open: (connection: Connec
           bytes: Math.max(1, Math.min(maxBytes, forwarded.loanBytes)),
           giveBack: () => undefined,
         }),
-        waitForResponseMemory: () => loop.turn(),
+        waitForResponseMemory: () => loop.wake(),
         // Only a login destroys its connection, and logins are not forwarded.
         destroy: () => aborter.abort(),
       }),

@@ -57,6 +57,16 @@ describe('shares', () => {
     expect(served.slice(0, 2)).toContain('consumer')
   })
 
+  test('a woken fetch does not wait behind consumers that poll', async () => {
+    const { simulation, scheduler, open } = setUp()
+    const served: string[] = []
+    for (let i = 0; i < 200; i++) scheduler.enqueue(open('ann', `id-${i}`), fetch, () => served.push('poll'))
+    const consumer = Object.assign(open('ann', 'shop'), { kind: fetch })
+    void consumer.wake()!.then(() => served.push('consumer'))
+    await simulation.runUntil(() => served.length === 201)
+    expect(served.slice(0, 2)).toContain('consumer')
+  })
+
   test('a consumer gets a turn in almost every round of a crowd whose fetches are still cheaper', async () => {
     const { simulation, open, keepBusy, shareOf } = setUp()
     for (let i = 0; i < 100; i++) void keepBusy('crowd', open('ann', 'shop'), fetch, 0.05)
