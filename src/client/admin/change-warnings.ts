@@ -1,12 +1,9 @@
 /** Finds the partitions in which a change would stop writes or lose records, so that a command or the console can ask first. */
-import { chunksOf, counted, partitionName, someOf, type TopicPartition } from '../../base/index.ts'
+import { chunksOf, partitionName, someOf } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { earliest, latest, probeOffsets } from '../offsets.ts'
 import { type ConfigChange, type ConfigEntry, type ConfigResource, describeConfigs } from './configs.ts'
 import { findIncompletePartitions, minIsrKey, takesWrites } from './diagnosis.ts'
 import type { ReassignmentChange } from './reassignments.ts'
-
-const policyKey = 'cleanup.policy'
 
 function warningsOf(stopped: readonly string[]): string[] {
   if (stopped.length === 0) return []
@@ -21,72 +18,13 @@ export async function settingsWarnings(
   resources: readonly ConfigResource[],
   changes: readonly ConfigChange[],
 ): Promise<string[]> {
+  // Loaded late, so that the other commands on topics start sooner.
+  const { retentionWarnings } = await import('./retention-warnings.ts')
   return [
     ...(await minIsrWarnings(cluster, resources, changes)),
     ...(await uncleanWarnings(cluster, resources, changes)),
     ...(await retentionWarnings(cluster, resources, changes)),
   ]
-}
-
-/** Warns if a topic's `retention.ms` gets shorter, and the topic has older records. */
-async function retentionWarnings(
-  cluster: Cluster,
-  resources: readonly ConfigResource[],
-  changes: readonly ConfigChange[],
-): Promise<string[]> {
-  const change = changes.find(({ key }) => key === 'retention.ms')
-  if (change === undefined) return []
-  const warnings: string[] = []
-  for (const { name, partitions } of await cluster.allTopics()) {
-    const resource = resources.find((each) => each.kind === 'topic' && each.name === name)
-    if (resource === undefined) continue
-    const led = partitions.filter(({ leaderId }) => leaderId >= 0)
-    const entries = new Map((await describeConfigs(cluster, resource)).map((entry) => [entry.key, entry]))
-    const before = entries.get(change.key)
-    if (before === undefined || !mayDelete(entries.get(policyKey), changes)) continue
-    const brokerId = led[0]?.leaderId ?? [...cluster.addresses.keys()][0]
-    const ms = Number(change.value ?? (await retentionMsOfBroker(cluster, brokerId)))
-    if (!Number.isInteger(ms) || ms < 0 || (before.value !== '-1' && ms >= Number(before.value))) continue
-    const places = led.map(({ partition }) => ({ topic: name, partition }))
-    const counts = await countsBefore(cluster, places, Math.max(0, cluster.platform.clock.now() - ms))
-    const count = counts.reduce((sum, each) => sum + each, 0)
-    const where = entries.get('remote.storage.enable')?.value === 'true' ? ', also in tiered storage' : ''
-    if (count > 0) warnings.push(`retention.ms=${ms} would delete up to ${counted(count, 'record')} of ${name}${where}`)
-    if (counts.length < partitions.length) {
-      const unchecked = counted(partitions.length - counts.length, 'unavailable partition')
-      warnings.push(`retention.ms=${ms} may delete records in ${unchecked} of ${name}${where}`)
-    }
-  }
-  return warnings
-}
-
-/** False if the topic's policy lacks `delete` after the changes. */
-function mayDelete(policy: ConfigEntry | undefined, changes: readonly ConfigChange[]): boolean {
-  const deletes = policy?.value?.includes('delete') ?? true
-  const change = changes.find(({ key }) => key === policyKey)
-  if (change === undefined) return deletes
-  const namesDelete = change.value?.includes('delete') ?? true
-  if (change.operation === 'subtract') return deletes && !namesDelete
-  return namesDelete || (deletes && change.operation === 'append')
-}
-
-/** A topic's synonyms leave out a retention in minutes or hours. */
-async function retentionMsOfBroker(cluster: Cluster, brokerId: number | undefined): Promise<number> {
-  const entries = await describeConfigs(cluster, { kind: 'broker', name: String(brokerId ?? '') })
-  const inUnit = (unit: string) => entries.find(({ key }) => key === `log.retention.${unit}`)?.value
-  return Number(inUnit('ms') ?? Number(inUnit('minutes') ?? Number(inUnit('hours')) * 60) * 60_000)
-}
-
-/** One count for each partition that answers. */
-async function countsBefore(cluster: Cluster, places: readonly TopicPartition[], timeMs: number): Promise<number[]> {
-  const answers = await Promise.all(
-    [earliest, BigInt(timeMs), latest].map((at) => probeOffsets(cluster, places, at, 0)),
-  )
-  return places.flatMap((place) => {
-    const [start, kept, end] = answers.map((offsets) => offsets.get(partitionName(place)))
-    const until = typeof kept === 'number' && kept >= 0 ? kept : end
-    return typeof start === 'number' && typeof until === 'number' ? until - start : []
-  })
 }
 
 async function uncleanWarnings(

@@ -29,7 +29,63 @@ test('topics alter warns of the records that a shorter retention would delete', 
   }
   expect(await preview('--append', 'cleanup.policy=compact')).toContain('up to 3 records')
   expect(await preview('--subtract', 'cleanup.policy=compact')).toContain('up to 3 records')
-  expect(await preview('--set', 'cleanup.policy=compact')).toBe('')
+  expect(await preview('--set', 'cleanup.policy=compact')).not.toContain('retention.ms')
+})
+
+test("configs alter warns of a size limit, a new policy, and the brokers' defaults", async () => {
+  await using broker = await startBroker({
+    config: { 'log.retention.hours': 2, 'log.initial.task.delay.ms': hourMs },
+    topics: [
+      'empty',
+      'plain',
+      { name: 'kept', configs: { 'retention.ms': -1, 'retention.bytes': -1, 'cleanup.policy': 'delete' } },
+      { name: 'table', configs: { 'cleanup.policy': 'compact' } },
+    ],
+  })
+  const alter = async (line: string) => {
+    const { code, stderr } = await rookeryInProcess(
+      'configs',
+      'alter',
+      ...line.split(' '),
+      '-b',
+      broker.bootstrapServers,
+    )
+    expect(code, stderr).toBe(0)
+    return stderr.match(/\S+ (would|may) delete.*/g) ?? []
+  }
+  const preview = (line: string) => alter(`${line} --dry-run`)
+  const client = await connect(broker.bootstrapServers)
+  const records = [3, 1].map((hours) => ({
+    key: Buffer.from('k'),
+    value: null,
+    timestamp: Date.now() - hours * hourMs,
+  }))
+  for (const topic of ['plain', 'kept', 'table']) await produceBatch(client, topic, 0, { records })
+  client.close()
+
+  expect(await preview('topic kept --set retention.bytes=1000')).toEqual([])
+  expect(await preview('topic kept --set retention.bytes=10')).toEqual([
+    'retention.bytes=10 would delete up to 70 bytes of kept',
+  ])
+  expect(await preview('topic table --set retention.bytes=10')).toEqual([])
+  for (const change of ['--delete cleanup.policy', '--append cleanup.policy=delete']) {
+    expect(await preview(`topic table ${change}`)).toEqual([
+      'retention.ms=7200000 would delete up to 1 record of table',
+    ])
+  }
+  expect(await preview('broker --set log.cleanup.policy=compact')).toEqual([
+    "Compaction would delete all but each key's last record of plain",
+  ])
+  expect(await preview('broker --set log.retention.bytes=0 --set log.retention.ms=1')).toEqual([
+    'retention.ms=1 would delete up to 2 records of plain',
+    'retention.bytes=0 would delete up to 80 bytes of plain',
+  ])
+
+  expect(await alter('broker 1 --set log.retention.ms=-1')).toEqual([])
+  expect(await preview('broker --set log.retention.ms=1')).toEqual([])
+  expect(await preview('broker 1 --delete log.retention.ms')).toEqual([
+    'retention.ms=7200000 would delete up to 1 record of plain',
+  ])
 })
 
 test('topics alter warns if it cannot count the records of a partition', { tags: 'long' }, async () => {
@@ -41,5 +97,5 @@ test('topics alter warns if it cannot count the records of a partition', { tags:
   const line = 'topics alter orders --delete-config retention.ms -b'
   const { code, stderr } = await rookeryInProcess(...line.split(' '), cluster.bootstrapServers)
   expect(code, stderr).toBe(0)
-  expect(stderr).toContain('retention.ms=604800000 may delete records in 1 unavailable partition of orders')
+  expect(stderr).toContain('retention.ms=604800000 may delete records of orders: 1 partition could not be checked')
 })

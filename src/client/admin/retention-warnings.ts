@@ -1,0 +1,87 @@
+import { counted, partitionName, someOf } from '../../base/index.ts'
+import type { Cluster } from '../cluster.ts'
+import { RequestRefusedError } from '../errors.ts'
+import { earliest, latest, probeOffsets } from '../offsets.ts'
+import type { ConfigChange, ConfigResource } from './configs.ts'
+import { describeLogDirs } from './log-dirs.ts'
+import { type RetentionChange, retentionChanges } from './retention-change.ts'
+
+/** The records or bytes at stake in each partition that could be checked. */
+type Amounts = ReadonlyMap<RetentionChange, number>
+
+/** Warns if a shorter or smaller retention, or a new cleanup policy, would delete records that exist now. */
+export async function retentionWarnings(
+  cluster: Cluster,
+  resources: readonly ConfigResource[],
+  changes: readonly ConfigChange[],
+): Promise<string[]> {
+  const all = await retentionChanges(cluster, resources, changes)
+  const lowered = (limit: 'ms' | 'bytes') =>
+    Map.groupBy(
+      all.filter(({ before, after }) => after[limit] < before[limit]),
+      ({ after }) => after[limit],
+    )
+  const warnings: string[] = []
+  for (const [ms, places] of lowered('ms')) {
+    const counts = await recordsBefore(cluster, places, BigInt(Math.max(0, cluster.platform.clock.now() - ms)))
+    warnings.push(...warningsOf(`retention.ms=${ms}`, places, counts, (sum) => `up to ${counted(sum, 'record')}`))
+  }
+  for (const [bytes, places] of lowered('bytes')) {
+    const excess = await excessBytes(cluster, places)
+    warnings.push(...warningsOf(`retention.bytes=${bytes}`, places, excess, (sum) => `up to ${counted(sum, 'byte')}`))
+  }
+  const compacted = all.filter(({ before, after }) => after.compacts && !before.compacts)
+  const counts = await recordsBefore(cluster, compacted, latest)
+  return [...warnings, ...warningsOf('Compaction', compacted, counts, () => "all but each key's last record")]
+}
+
+function warningsOf(
+  cause: string,
+  places: readonly RetentionChange[],
+  amounts: Amounts,
+  lossOf: (sum: number) => string,
+): string[] {
+  const losing = places.filter((place) => (amounts.get(place) ?? 0) > 0)
+  const sum = losing.reduce((total, place) => total + amounts.get(place)!, 0)
+  const unchecked = places.filter((place) => !amounts.has(place))
+  const warnings = losing.length > 0 ? [`${cause} would delete ${lossOf(sum)} of ${topicsOf(losing)}`] : []
+  if (unchecked.length === 0) return warnings
+  const reason = `${counted(unchecked.length, 'partition')} could not be checked`
+  return [...warnings, `${cause} may delete records of ${topicsOf(unchecked)}: ${reason}`]
+}
+
+function topicsOf(places: readonly RetentionChange[]): string {
+  const where = places.some(({ isTiered }) => isTiered) ? ', also in tiered storage' : ''
+  return `${someOf([...new Set(places.map(({ topic }) => topic))])}${where}`
+}
+
+async function recordsBefore(cluster: Cluster, places: readonly RetentionChange[], time: bigint): Promise<Amounts> {
+  const led = places.filter(({ leaderId }) => leaderId >= 0)
+  const answers = await Promise.all([earliest, time, latest].map((at) => probeOffsets(cluster, led, at, 0)))
+  const counts = new Map<RetentionChange, number>()
+  for (const place of led) {
+    const [start, kept, end] = answers.map((offsets) => offsets.get(partitionName(place)))
+    const until = typeof kept === 'number' && kept >= 0 ? kept : end
+    if (typeof start === 'number' && typeof until === 'number') counts.set(place, until - start)
+  }
+  return counts
+}
+
+/** A segment that is both on the disk and in tiered storage counts twice. */
+async function excessBytes(cluster: Cluster, places: readonly RetentionChange[]): Promise<Amounts> {
+  const excess = new Map<RetentionChange, number>()
+  for (const [leaderId, led] of Map.groupBy(places, ({ leaderId }) => leaderId)) {
+    if (leaderId < 0) continue
+    const directories = await describeLogDirs(cluster, leaderId, led).catch((error: unknown) => {
+      if (error instanceof RequestRefusedError) return []
+      throw error
+    })
+    const replicas = new Map(directories.flatMap(({ replicas }) => replicas).map((each) => [partitionName(each), each]))
+    for (const place of led) {
+      const replica = replicas.get(partitionName(place))
+      if (replica !== undefined)
+        excess.set(place, replica.bytes + (replica.tiering?.remoteBytes ?? 0) - place.after.bytes)
+    }
+  }
+  return excess
+}
