@@ -68,6 +68,7 @@ export class AclTable {
     if (own instanceof PersistentMap) {
       visitAll(own.get(name))
       visitAll(own.get('*'))
+      if (!this.#parts.byResource.has(kindOf(resourceType, prefixed))) return
       for (const length of this.#parts.prefixCounts.keys())
         if (length < name.length) visitAll(own.get(name.slice(0, length)))
     } else visitAll(own)

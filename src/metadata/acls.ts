@@ -69,5 +69,5 @@ function matchesPattern({ patternType, resourceName: name }: AclFilter, acl: Acl
 /** True if the ACL's pattern includes the name. */
 export function appliesTo({ patternType, resourceName }: AclBinding, name: string): boolean {
   if (patternType === aclCodes.pattern.prefixed) return name.startsWith(resourceName)
-  return resourceName === name || resourceName === '*'
+  return patternType === aclCodes.pattern.literal && (resourceName === name || resourceName === '*')
 }
