@@ -10,7 +10,9 @@ export class Rivalry {
   #notedMs = Number.NEGATIVE_INFINITY
   #untilMs = Number.NEGATIVE_INFINITY
 
-  note(client: LoopClient, kind: WorkKind, nowMs: number): void {
+  note(client: LoopClient, work: WorkKind, nowMs: number): void {
+    // The consumers of one application are no rivals, whether they have slept or not.
+    const kind = work.woken ?? work
     const isRival = client !== this.#client && (client.account !== this.#client?.account || kind !== this.#kind)
     if (isRival) this.#untilMs = this.#notedMs + rememberedMs
     this.#client = client

@@ -4,7 +4,7 @@ import { apiByKey } from '../../protocol/index.ts'
 export interface WorkKind {
   /** Reported as `costliestApi`. */
   readonly name: string
-  /** The kind of such a request once it has slept. A fetch that has records at last must not wait behind those that poll. */
+  /** The kind of such a request once it has slept. A fetch that has records at last must not wait behind those that never sleep. */
   readonly woken?: WorkKind
 }
 
