@@ -1,7 +1,7 @@
 import type { Timers } from '../../platform/index.ts'
 
 /** The window is full when its appends took this long to begin. A commit and a push of them take about as long again. */
-const windowMs = 64
+const windowMs = 32
 /** This many always fit. Under a CPU limit one append may take a whole window, and would then share its commit with none. */
 const minAppends = 8
 /** An append counts for one or two of these periods. One that waits for a failed follower must not stop the others. */

@@ -13,7 +13,7 @@ const stretchMs = 8
  * two pushes of many partitions take several stretches, however few requests they serve.
  */
 const backlogRatio = 1.5
-const maxStretchMs = 32
+const maxStretchMs = 16
 /** The part of a stretch that is used beside a rival, whose record needs about five polls on its way to a consumer. */
 const rivalPart = 0.25
 /** Writes cost their time later, when the promises of their callback have run. */

@@ -80,7 +80,7 @@ describe('shares', () => {
     let [doneCount, isCommitDue] = [0, false]
     const commit = () => {
       isCommitDue = false
-      host.block(24)
+      host.block(16)
     }
     const append = () => {
       host.block(4)
