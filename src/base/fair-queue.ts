@@ -2,6 +2,8 @@
 const maxCostFactor = 4
 /** The weight of the latest cost in the average. */
 const latestWeight = 0.25
+/** A guess is renewed once the siblings' average is this many times as high. One pause can't raise the average so far. */
+const staleGuessFactor = 2
 /** Keeps an average from reaching 0, from where it could not grow. */
 const minCost = 0.02
 /** For the event loop, a cost is in milliseconds. */
@@ -28,6 +30,10 @@ export class FairQueue<Task> {
   /** The time at which it is expected to end. It orders the parent's heap. */
   #finish = 0
   #averageCost: number
+  /** True while `#averageCost` is that of the siblings. */
+  #isGuess: boolean
+  /** The highest cost, halved with each later charge. */
+  #peakCost: number | undefined
   /** Breaks ties in the order of arrival. */
   #arrival = 0
   /** The position in the parent's heap, or -1. */
@@ -38,6 +44,12 @@ export class FairQueue<Task> {
   constructor(parent?: FairQueue<Task>, expectedCost?: number) {
     this.#parent = parent
     this.#averageCost = Math.max(minCost, expectedCost ?? (parent === undefined ? 0 : parent.#averageCost))
+    this.#isGuess = expectedCost === undefined
+  }
+
+  /** Undefined if the queue has had neither an expected cost nor a charge. */
+  get knownCost(): number | undefined {
+    return this.#isGuess ? undefined : this.#averageCost
   }
 
   /** Tasks in held children don't count. */
@@ -72,7 +84,7 @@ export class FairQueue<Task> {
 
   /** Removes the next task. Charge its cost before the next call. */
   take(): Task | undefined {
-    const first = this.#waiting[0]
+    const first = this.#firstChild()
     if (first !== undefined && this.#tasks.length === 0) {
       this.#now = Math.max(this.#now, first.#start)
       return first.take()
@@ -82,13 +94,32 @@ export class FairQueue<Task> {
     return task
   }
 
+  /**
+   * A crowd that comes at once is expected to be cheap, because none of it has run yet. Without a new guess, all of it would
+   * precede a queue that is really cheap.
+   */
+  #firstChild(): FairQueue<Task> | undefined {
+    for (;;) {
+      const first = this.#waiting[0]
+      if (first === undefined || !first.#isGuess || this.#averageCost <= staleGuessFactor * first.#averageCost)
+        return first
+      first.#averageCost = this.#averageCost
+      first.#startAt(first.#start)
+      this.#place(first, 0)
+    }
+  }
+
   /** Charges this queue and its ancestors. */
   charge(cost: number): void {
     const parent = this.#parent
     if (parent === undefined) return
-    const bounded = Math.max(minCost, Math.min(cost, maxCostFactor * this.#averageCost))
+    // A first or repeated high cost is no pause if the siblings have it too. The queue is one of a crowd that has become costly.
+    const plausible = Math.min(this.#peakCost ?? cost, parent.#averageCost)
+    const bounded = Math.max(minCost, Math.min(cost, Math.max(maxCostFactor * this.#averageCost, plausible)))
+    this.#peakCost = Math.max(cost, (this.#peakCost ?? 0) / 2)
     const isWaiting = this.#position >= 0
-    this.#averageCost += (bounded - this.#averageCost) * latestWeight
+    this.#averageCost += (bounded - this.#averageCost) * (this.#isGuess ? 1 : latestWeight)
+    this.#isGuess = false
     const counted = this.#counted(bounded)
     this.#startAt((isWaiting ? this.#start : Math.max(this.#start, parent.#now)) + counted)
     parent.#now += counted / (parent.#waiting.length + (isWaiting ? 0 : 1))

@@ -63,10 +63,11 @@ export class KindQueues {
   }
 
   #add(kind: WorkKind): FairQueue<Task> {
+    const expectedCost = kind.smaller && this.#queues.get(kind.smaller)?.knownCost
     if (this.#queues.size >= this.#maxKinds) {
       for (const [known, { isEmpty }] of this.#queues) if (isEmpty) this.#queues.delete(known)
     }
-    const queue = new FairQueue(this.#parent instanceof KindQueues ? this.#parent.of(kind) : this.#parent)
+    const queue = new FairQueue(this.#parent instanceof KindQueues ? this.#parent.of(kind) : this.#parent, expectedCost)
     this.#queues.set(kind, queue)
     return queue
   }

@@ -6,6 +6,11 @@ export interface WorkKind {
   readonly name: string
   /** The kind of such a request once it has slept. A fetch that has records at last must not wait behind those that never sleep. */
   readonly woken?: WorkKind
+  /**
+   * A client's first request of this kind is expected to cost as much as those of `smaller`. A producer that has had to wait
+   * sends a larger batch, and must not count as one of a crowd for that.
+   */
+  readonly smaller?: WorkKind
 }
 
 /** All requests of a connection that has yet to log in. */
@@ -24,7 +29,8 @@ export function requestKindOf(apiKey: number, sizeBytes: number, isTrusted = tru
   if (kinds === undefined) {
     const name = apiByKey(apiKey)?.name
     if (name === undefined) return unknownKind
-    kinds = { large: { name }, untrusted: { name }, other: { name, woken: { name } } }
+    const other = { name, woken: { name } }
+    kinds = { large: { name, smaller: other }, untrusted: { name }, other }
     kindsByApiKey.set(apiKey, kinds)
   }
   if (sizeBytes >= largeRequestBytes) return kinds.large

@@ -57,6 +57,48 @@ describe('shares', () => {
     expect(served.slice(0, 2)).toContain('consumer')
   })
 
+  test.each([
+    { ids: 'its client id', usualBytes: 100 },
+    { ids: 'their own ids', usualBytes: 100 },
+    { ids: 'their own ids', usualBytes: 10_000 },
+  ])(
+    'a cheap batch of a producer that usually sends $usualBytes bytes passes 100 costly newcomers with $ids',
+    async ({ ids, usualBytes }) => {
+      const { simulation, scheduler, open, keepBusy } = setUp()
+      const [producer, large] = [open('ann', 'shop'), requestKindOf(apis.Produce.key, 10_000)]
+      for (let i = 0; i < 20; i++) producer.charge(0.5, requestKindOf(apis.Produce.key, usualBytes))
+      for (let i = 0; i < 100; i++)
+        void keepBusy('crowd', open('ann', ids === 'its client id' ? 'shop' : `id-${i}`), large, 50)
+      await simulation.runFor(500)
+      for (let i = 0; i < 3; i++)
+        await simulation.run(new Promise<void>((resolve) => scheduler.enqueue(producer, large, resolve)))
+      expect(simulation.nowMs).toBeLessThan(1000)
+    },
+  )
+
+  test.each([100, 10_000])(
+    'a new producer waits about one round of a crowd whose requests of %i bytes used to be cheap',
+    async (earlierBytes) => {
+      const { simulation, scheduler, open, keepBusy } = setUp()
+      const large = requestKindOf(apis.Produce.key, 10_000)
+      const crowd = Array.from({ length: 100 }, (_, i) => open('ann', `id-${i}`))
+      for (const client of crowd) client.charge(0.1, requestKindOf(apis.Produce.key, earlierBytes))
+      for (const client of crowd) void keepBusy('crowd', client, large, 50)
+      await simulation.runFor(5000)
+      const producer = open('ann', 'shop')
+      for (let i = 0; i < 10; i++)
+        await simulation.run(new Promise<void>((resolve) => scheduler.enqueue(producer, large, resolve)))
+      expect(simulation.nowMs - 5000).toBeLessThan(7500)
+    },
+  )
+
+  test("one application's consumers keep the full stretch, also if only some have slept", () => {
+    const { scheduler, open } = setUp()
+    open('ann', 'shop').charge(0.1, fetch)
+    open('ann', 'shop').charge(0.1, fetch.woken)
+    expect([0, 7, 8].map((nowMs) => scheduler.hasTime(nowMs))).toEqual([true, true, false])
+  })
+
   test('a woken fetch does not wait behind consumers that poll', async () => {
     const { simulation, scheduler, open } = setUp()
     const served: string[] = []
