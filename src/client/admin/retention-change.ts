@@ -1,7 +1,6 @@
 /** Works out the retention of each partition before and after a change of a topic's or a broker's settings. */
-import type { TopicPartition } from '../../base/index.ts'
+import { RookeryError, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { expectNoError } from '../errors.ts'
 import {
   type ConfigChange,
   type ConfigEntry,
@@ -30,42 +29,79 @@ export interface RetentionChange extends TopicPartition {
   readonly after: Retention
 }
 
-/** One element for each partition that the resources may concern. A partition follows the settings of its leader. */
+interface RetentionChanges {
+  /** The partitions that the resources may concern. */
+  readonly partitions: RetentionChange[]
+  /** The topics whose own or inherited settings could not be read. */
+  readonly uncheckedTopics: Set<string>
+}
+
+/** A partition follows the settings of its leader, or of a named broker that may become its leader. */
 export async function retentionChanges(
   cluster: Cluster,
   resources: readonly ConfigResource[],
   changes: readonly ConfigChange[],
-): Promise<RetentionChange[]> {
+): Promise<RetentionChanges> {
   const has = (kind: string, name: string) => resources.some((each) => each.kind === kind && each.name === name)
   const isOfBrokers = resources.some(({ kind }) => kind === 'broker')
   const changeOf = (key: Key) => changes.find((change) => change.key === (isOfBrokers ? `log.${key}` : key))
-  if (!keys.some(changeOf)) return []
+  const found: RetentionChanges = { partitions: [], uncheckedTopics: new Set() }
+  const mayDelete = (key: Key) => changeOf(key) !== undefined && changeOf(key)!.value?.trim() !== '-1'
+  if (!keys.some(mayDelete)) return found
   const topics = (await cluster.allTopics()).filter(({ name }) => isOfBrokers || has('topic', name))
   const partitionsByTopic = new Map(topics.map(({ name, partitions }) => [name, partitions]))
-  // The owner of a topic may lack the permission to describe brokers.
-  const needsBrokers = isOfBrokers || keys.some((key) => changeOf(key)?.operation === 'delete')
-  const brokers = new Map<number, readonly ConfigEntry[]>()
-  const found: RetentionChange[] = []
+  const ids = [...cluster.addresses.keys()]
+  const asked = isOfBrokers || keys.some((key) => changeOf(key)?.operation === 'delete') ? ids : []
+  const brokers = new Map(await Promise.all(asked.map(async (id) => [id, await brokerDefaults(cluster, id)] as const)))
   for (const settings of await describeTopicSettings(cluster, [...partitionsByTopic.keys()], [...keys, tieringKey])) {
     const { topic, own, effective } = settings
-    expectNoError(`Settings of topic ${topic}`, settings.errorCode, settings.errorMessage)
+    if (settings.errorCode !== 0) {
+      found.uncheckedTopics.add(topic)
+      continue
+    }
+    const needsBroker = isOfBrokers || keys.some((key) => own.has(key) && changeOf(key)?.operation === 'delete')
     const isTiered = effective.get(tieringKey) === 'true'
-    for (const { partition, leaderId } of partitionsByTopic.get(topic)!) {
-      const id = leaderId >= 0 ? leaderId : [...cluster.addresses.keys()][0]!
-      if (needsBrokers && !brokers.has(id))
-        brokers.set(id, await describeConfigs(cluster, { kind: 'broker', name: String(id) }))
-      const broker = brokers.get(id)
-      const retentionWith = (applied: typeof changeOf) =>
-        retentionOf((key) => {
-          const changeOn = (kind: string, name: string) => (has(kind, name) ? applied(key) : undefined)
-          const inherited = broker && defaultOf(broker, key, changeOn('broker', String(id)), changeOn('broker', ''))
-          return changed(own.get(key), changeOn('topic', topic)) ?? inherited ?? effective.get(key)
-        })
-      const [before, after] = [retentionWith(() => undefined), retentionWith(changeOf)]
-      found.push({ topic, partition, leaderId, isTiered, before, after })
+    const retentionOn = (id: number, applied?: typeof changeOf) =>
+      retentionOf((key) => {
+        const broker = brokers.get(id)
+        const changeOn = (kind: string, name: string) => (has(kind, name) ? applied?.(key) : undefined)
+        const inherited = broker && defaultOf(broker, key, changeOn('broker', String(id)), changeOn('broker', ''))
+        return changed(own.get(key), changeOn('topic', topic)) ?? inherited ?? effective.get(key)
+      })
+    // A broker whose file has a shorter retention than the majority's uses the majority's.
+    const before = longestOf(ids.map((id) => retentionOn(id)))
+    for (const { partition, leaderId, replicas } of partitionsByTopic.get(topic)!) {
+      const id =
+        [leaderId, ...replicas].find((each) => has('broker', String(each))) ?? (leaderId >= 0 ? leaderId : ids[0]!)
+      if (!has('topic', topic) && !has('broker', '') && !has('broker', String(id))) continue
+      if (needsBroker && brokers.get(id) === undefined) found.uncheckedTopics.add(topic)
+      found.partitions.push({ topic, partition, leaderId, isTiered, before, after: retentionOn(id, changeOf) })
     }
   }
   return found
+}
+
+function longestOf(all: readonly Retention[]): Retention {
+  return {
+    ms: Math.max(...all.map(({ ms }) => ms)),
+    bytes: Math.max(...all.map(({ bytes }) => bytes)),
+    compacts: all.every(({ compacts }) => compacts),
+  }
+}
+
+/** Undefined if the broker does not tell. The owner of a topic may lack the permission to describe brokers. */
+async function brokerDefaults(cluster: Cluster, id: number): Promise<ConfigEntry[] | undefined> {
+  try {
+    const entries = await cluster.unlessReplaced(
+      id,
+      'listed',
+      describeConfigs(cluster, { kind: 'broker', name: String(id) }),
+    )
+    return entries.filter(({ key }) => /^log\.(retention|cleanup)\./.test(key))
+  } catch (error) {
+    if (error instanceof RookeryError) return undefined
+    throw error
+  }
 }
 
 function retentionOf(textOf: (key: Key) => string | undefined): Retention {

@@ -1,6 +1,5 @@
-import { counted, partitionName, someOf } from '../../base/index.ts'
+import { counted, partitionName, RookeryError, someOf } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { RequestRefusedError } from '../errors.ts'
 import { earliest, latest, probeOffsets } from '../offsets.ts'
 import type { ConfigChange, ConfigResource } from './configs.ts'
 import { describeLogDirs } from './log-dirs.ts'
@@ -15,13 +14,17 @@ export async function retentionWarnings(
   resources: readonly ConfigResource[],
   changes: readonly ConfigChange[],
 ): Promise<string[]> {
-  const all = await retentionChanges(cluster, resources, changes)
+  const { partitions: all, uncheckedTopics } = await retentionChanges(cluster, resources, changes)
   const lowered = (limit: 'ms' | 'bytes') =>
     Map.groupBy(
       all.filter(({ before, after }) => after[limit] < before[limit]),
       ({ after }) => after[limit],
     )
   const warnings: string[] = []
+  if (uncheckedTopics.size > 0)
+    warnings.push(
+      `This may delete records of ${someOf([...uncheckedTopics])}: the settings that would apply could not be read`,
+    )
   for (const [ms, places] of lowered('ms')) {
     const counts = await recordsBefore(cluster, places, BigInt(Math.max(0, cluster.platform.clock.now() - ms)))
     warnings.push(...warningsOf(`retention.ms=${ms}`, places, counts, (sum) => `up to ${counted(sum, 'record')}`))
@@ -72,8 +75,9 @@ async function excessBytes(cluster: Cluster, places: readonly RetentionChange[])
   const excess = new Map<RetentionChange, number>()
   for (const [leaderId, led] of Map.groupBy(places, ({ leaderId }) => leaderId)) {
     if (leaderId < 0) continue
-    const directories = await describeLogDirs(cluster, leaderId, led).catch((error: unknown) => {
-      if (error instanceof RequestRefusedError) return []
+    const described = cluster.unlessReplaced(leaderId, 'listed', describeLogDirs(cluster, leaderId, led))
+    const directories = await described.catch((error: unknown) => {
+      if (error instanceof RookeryError) return []
       throw error
     })
     const replicas = new Map(directories.flatMap(({ replicas }) => replicas).map((each) => [partitionName(each), each]))

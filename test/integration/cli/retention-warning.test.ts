@@ -29,7 +29,9 @@ test('topics alter warns of the records that a shorter retention would delete', 
   }
   expect(await preview('--append', 'cleanup.policy=compact')).toContain('up to 3 records')
   expect(await preview('--subtract', 'cleanup.policy=compact')).toContain('up to 3 records')
-  expect(await preview('--set', 'cleanup.policy=compact')).not.toContain('retention.ms')
+  expect(await preview('--set', 'cleanup.policy=compact')).toBe(
+    "rookery: Compaction would delete all but each key's last record of orders\n",
+  )
 })
 
 test("configs alter warns of a size limit, a new policy, and the brokers' defaults", async () => {
@@ -86,6 +88,44 @@ test("configs alter warns of a size limit, a new policy, and the brokers' defaul
   expect(await preview('broker 1 --delete log.retention.ms')).toEqual([
     'retention.ms=7200000 would delete up to 1 record of plain',
   ])
+})
+
+test("topics alter warns a user who may not read the broker's defaults", async () => {
+  await using broker = await startBroker({
+    config: {
+      'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+      'allow.everyone.if.no.acl.found': true,
+    },
+    topics: [{ name: 'orders', configs: { 'retention.bytes': -1 } }],
+  })
+  const client = await connect(broker.bootstrapServers)
+  const records = [{ key: null, value: null, timestamp: Date.now() - hourMs }]
+  await produceBatch(client, 'orders', 0, { records }).finally(() => client.close())
+  const run = (line: string) => rookeryInProcess(...line.split(' '), '-b', broker.bootstrapServers)
+  expect(await run('acls add --user admin --cluster --allow all')).toMatchObject({ code: 0 })
+  expect((await run('configs alter broker --set log.retention.ms=-1')).stderr).not.toContain('may delete')
+  const { stderr } = await run('topics alter orders --delete-config retention.bytes --config retention.ms=1000')
+  expect(stderr.match(/\S+ (would|may) delete.*/g)).toEqual([
+    'This may delete records of orders: the settings that would apply could not be read',
+    'retention.ms=1000 would delete up to 1 record of orders',
+  ])
+})
+
+test("configs alter also considers the retention of a partition's followers", async () => {
+  await using cluster = await startCluster({
+    nodes: 3,
+    config: { 'log.initial.task.delay.ms': hourMs },
+    topics: [{ name: 'orders', partitions: 1, replicationFactor: 3 }],
+  })
+  await cluster.produce('orders', { value: 'tea', timestamp: Date.now() - hourMs })
+  const { id: nodeId } = await cluster.waitForLeader('orders', 0)
+  const alter = async (id: number, ms: number, ...args: string[]) => {
+    const line = `configs alter broker ${id} --set log.retention.ms=${ms} -b ${cluster.bootstrapServers}`
+    return (await rookeryInProcess(...line.split(' '), ...args)).stderr
+  }
+  expect(await alter((nodeId % 3) + 1, 1000, '--dry-run')).toContain('up to 1 record of orders')
+  await alter(nodeId, 1000)
+  expect(await alter(nodeId, 2000)).toContain('up to 1 record of orders')
 })
 
 test('topics alter warns if it cannot count the records of a partition', { tags: 'long' }, async () => {

@@ -3,7 +3,7 @@ import { confirmedDespite } from '../../../src/cli/stopped-writes.ts'
 import { RequestRefusedError } from '../../../src/client/index.ts'
 import { ErrorCode } from '../../../src/protocol/index.ts'
 
-test('confirmedDespite() goes on if its check fails, and says so', async () => {
+test('confirmedDespite() warns of a failed check, and goes on without a terminal', async () => {
   const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
   onTestFinished(() => write.mockRestore())
   const refused = new RequestRefusedError('Topic orders', ErrorCode.TOPIC_AUTHORIZATION_FAILED)
