@@ -116,10 +116,11 @@ async function isContradicted(disagrees: (verifyCrc: boolean) => Promise<boolean
   return (await disagrees(false)) && (await disagrees(true))
 }
 
-/** True if `bytes` begin with the header of a batch that ends at `lastOffset`. */
-export function beginsWithBatch(bytes: Buffer, lastOffset: Offset): boolean {
+/** True if `bytes` begin with the header of a batch that ends at `lastOffset`, and has `baseOffset` if that is given. */
+export function beginsWithBatch(bytes: Buffer, lastOffset: Offset, baseOffset?: Offset): boolean {
   const view = new BatchView(bytes)
-  return bytes.length >= batchHeaderBytes && view.magic === 2 && view.lastOffset === lastOffset
+  if (bytes.length < batchHeaderBytes || view.magic !== 2) return false
+  return view.lastOffset === lastOffset && (baseOffset === undefined || view.baseOffset === baseOffset)
 }
 
 async function hasBatchAt({ log }: IndexedSegment, position: number, lastOffset: Offset): Promise<boolean> {

@@ -1,3 +1,4 @@
+import type { Offset } from '../../base/index.ts'
 import { batchHeaderBytes } from '../../protocol/index.ts'
 import type { OffsetIndex } from './indexes.ts'
 import type { WantedBatches } from './select-batches.ts'
@@ -22,4 +23,18 @@ export function readSizeAt(position: number, wanted: WantedBatches, index: Offse
   const fittingBytes = index.spanAt(position + usualBytes, segmentBytes).from + lookAheadBytes - position
   // With a large `index.interval.bytes`, the last span may hold small batches that would fit.
   return usualBytes - fittingBytes > maxWastedBytes && fittingBytes > usualBytes / 2 ? fittingBytes : usualBytes
+}
+
+/**
+ * The index entry of the batch that probably begins at `fetchOffset`, if a large batch seems to end just before. Starting
+ * there saves the read of that batch's header. The guess is wrong if the entry before covers a small batch and a large one.
+ */
+export function guessedEntry(
+  fetchOffset: Offset,
+  index: OffsetIndex,
+  segmentBytes: number,
+): ReturnType<OffsetIndex['floor']> {
+  const { from, to, offset } = index.spanAt(index.lookup(fetchOffset), segmentBytes)
+  if (offset !== fetchOffset - 1 || to - from <= maxWastedBytes || to >= segmentBytes) return undefined
+  return { offset: index.spanAt(to, segmentBytes).offset, position: to }
 }

@@ -24,7 +24,7 @@ import { readIndexEnds } from './index-ends.ts'
 import { areFull, emptyIndexes, largestTimestampOf, type SegmentIndexes, type TimeIndexEntry } from './indexes.ts'
 import { segmentExtensions, segmentFileName } from './partition-files.ts'
 import type { ReadBuffers } from './read-buffers.ts'
-import { readSizeAt } from './read-size.ts'
+import { guessedEntry, readSizeAt } from './read-size.ts'
 import { type SegmentRead, selectBatches, type WantedBatches } from './select-batches.ts'
 import { TimestampCheck } from './timestamp-check.ts'
 
@@ -83,6 +83,8 @@ export class Segment {
   /** The highest offset in the index files, kept until they are written again. Each read that ends in a gap needs it. */
   #lastIndexedOffset: Promise<Offset> | undefined
   #hasWarnedOfLoss = false
+  /** A wrong `guessedEntry` costs a whole read, so a segment makes only one. */
+  #hasGuessedWrong = false
   #bytesSinceEntry = 0
   /** Position of the last batch; 0 if it is unknown. */
   #lastPosition = 0
@@ -292,7 +294,8 @@ export class Segment {
   async read(wanted: WantedBatches, file: Pick<FileHandle, 'read'> = this.log): Promise<SegmentRead | undefined> {
     const { fetchOffset } = wanted
     const { offsets } = await this.loadIndexes()
-    let entry = offsets.floor(fetchOffset)
+    const guess = this.#hasGuessedWrong ? undefined : guessedEntry(fetchOffset, offsets, this.sizeBytes)
+    let entry = guess ?? offsets.floor(fetchOffset)
     let start = entry?.position ?? 0
     let position = start
     let wantedBytes: number | undefined
@@ -301,9 +304,11 @@ export class Segment {
       wantedBytes ??= readSizeAt(position, wanted, offsets, this.sizeBytes)
       const buffer = this.#files.buffers.borrow(Math.min(wantedBytes, this.sizeBytes - position))
       const count = await file.read(buffer.bytes, position)
-      if (position === entry?.position && !beginsWithBatch(buffer.bytes.subarray(0, count), entry.offset)) {
+      const bytes = buffer.bytes.subarray(0, count)
+      if (position === entry?.position && !beginsWithBatch(bytes, entry.offset, guess && fetchOffset)) {
         buffer.release()
-        entry = undefined
+        this.#hasGuessedWrong ||= guess !== undefined
+        entry = wantedBytes = undefined
         position = start = await this.positionBefore(fetchOffset)
         continue
       }

@@ -37,3 +37,34 @@ test.each([
     expect(readBytes / log.sizeBytes).toBeLessThan(1.1)
   },
 )
+
+test.each([
+  { layout: 'large batches', valueBytes: [40_000], maxReadsPerFetch: 1.1 },
+  { layout: 'small and large batches in turn', valueBytes: [10, 40_000], maxReadsPerFetch: 2.1 },
+])('a cold log of $layout is served whole, with few reads', async ({ valueBytes, maxReadsPerFetch }) => {
+  const simulation = createSimulation({ seed: 1, tracing: 'none' })
+  const { platform } = simulation.host('a')
+  const reads: number[] = []
+  const files = replaceFiles(platform.files, {}, (handle) => ({
+    read(bytes, position) {
+      reads.push(bytes.length)
+      return handle.read(bytes, position)
+    },
+  }))
+  const writing = await simulation.run(openLogs(platform))
+  const written = await simulation.run(openLog(writing))
+  for (let i = 0; i < 120; i++) for (const size of valueBytes) appended(written, batchOf(3, 'x'.repeat(size)))
+  await simulation.run(writing.close())
+  const log = await simulation.run(openLog(await simulation.run(openLogs({ ...platform, files }))))
+  reads.length = 0
+  let fetches = 0
+  for (let offset = 0; offset < log.logEndOffset; fetches++) {
+    const served = await simulation.run(read(log, offset))
+    expect(Number(served.readBigInt64BE(0))).toBe(offset)
+    offset = endOffsetOf(served)
+  }
+  expect(fetches).toBe(15)
+  expect(reads.length).toBeGreaterThanOrEqual(fetches)
+  expect(reads.length / fetches).toBeLessThan(maxReadsPerFetch)
+  expect(reads.reduce((sum, each) => sum + each) / log.sizeBytes).toBeLessThan(1.1)
+})
