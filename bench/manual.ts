@@ -31,7 +31,6 @@ export const benchParts = {
     { heading: 'Case' },
   ),
   'all-start': publishedTable(stored('start'), { heading: 'Case' }),
-  service: publishedTable(stored('service'), { heading: 'Rate' }),
   clients: publishedTable(stored('clients'), { heading: 'Case' }),
 }
 

@@ -5,7 +5,6 @@ import { type Case, cases } from './cases.ts'
 
 const minRateShare = 0.98
 const systems = ['Rookery', 'before', 'Kafka']
-const countNames = ['messages', 'commits', 'segment writes', 'segment syncs', 'KB allocated']
 
 export const view: View = {
   heading: 'Load',
@@ -24,14 +23,7 @@ export function applicationTables(stored: readonly Row[]) {
   // README has only the cases in which both Rookery and Kafka were steady.
   const steady = main.filter(({ isSteady, system }) => isSteady && system !== 'before')
   const pairs = steady.filter((row) => steady.some((other) => other.case === row.case && other !== row))
-  const counted = rows.flatMap(({ runSeconds: _, ...row }) =>
-    'messages' in row.samples[0]! ? { ...row, samples: row.samples.slice(0, 1) } : [],
-  )
-  return {
-    applications: publishedTable(main, view),
-    counts: publishedTable(counted, { heading: 'For each record', cell: countsText }),
-    speed: publishedTable(pairs, view),
-  }
+  return { applications: publishedTable(main, view), speed: publishedTable(pairs, view) }
 }
 
 function caseOf(row: Row): Case {
@@ -41,9 +33,4 @@ function caseOf(row: Row): Case {
 function keptUp(row: Row): boolean {
   const [{ rate }, medians] = [caseOf(row), mediansOf(row)]
   return rate === 0 || (medians['records/s']! >= rate * minRateShare && medians['ms p99']! <= maxSteadyLatencyMs)
-}
-
-function countsText(row: Row): string {
-  const counts = Object.entries(mediansOf(row)).filter(([name]) => countNames.includes(name))
-  return counts.map(([name, value]) => `${Number(value.toPrecision(2))} ${name}`).join('\n')
 }

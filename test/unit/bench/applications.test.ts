@@ -2,15 +2,15 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { cases, inOrderOfRunning } from '../../../bench/applications/cases.ts'
 import { applicationTables } from '../../../bench/applications/tables.ts'
-import { type Figures, type Row, readRows, storeRows } from '../../../bench/report/rows.ts'
+import { type Row, readRows, storeRows } from '../../../bench/report/rows.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 const light = '3 nodes, 200 records/s'
 const greatest = '1 node, greatest rate'
 
-function cell(name: string, system: string, more: Partial<Row> = {}, first: Figures = {}): Row {
+function cell(name: string, system: string, more: Partial<Row> = {}): Row {
   const samples = [
-    { 'records/s': 9e4, 'ms p50': 2, 'ms p99': 12, cores: 0.5, ...first },
+    { 'records/s': 9e4, 'ms p50': 2, 'ms p99': 12, cores: 0.5 },
     { 'records/s': 1e4 },
     { 'records/s': 3e4 },
   ]
@@ -38,8 +38,8 @@ test("a stored result of an application's load replaces only that of the same lo
 test("the table of applications' loads shows medians, and their duration, and no figure of a cold broker", () => {
   const tables = applicationTables([
     cell(greatest, 'Kafka', { version: '4.4.0', isSteady: false }),
-    cell(light, 'before', {}, { messages: 8.04 }),
-    cell(light, 'Rookery', {}, { messages: 6 }),
+    cell(light, 'before'),
+    cell(light, 'Rookery'),
   ])
   expect(tables.applications.split('\n')).toEqual([
     '| Load | Runs | Rookery | before abc1234 | Kafka 4.4.0 |',
@@ -49,7 +49,6 @@ test("the table of applications' loads shows medians, and their duration, and no
     '',
     'Measured on 2026-01-02 at commit abc1234, with a box.',
   ])
-  expect(tables.counts.split('\n').slice(2, 4)).toEqual([`| ${light} | 1 | 6 messages | 8 messages |`, ''])
 })
 
 test("README's table leaves out a load if one broker was cold, fell behind or was not measured", () => {
