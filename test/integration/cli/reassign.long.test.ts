@@ -80,12 +80,11 @@ test('replicas leave a broker', async () => {
 
 test('leaders are elected where they have to be, and one that is asked for is told of', async () => {
   await cluster.node(1).kill()
-  await until(async () => (await cluster.partitions(2, 'orders')).every(({ leader }) => leader === 2), 'node 2 leads')
+  // Unlike `until`, this retries after an exception. A node that hears no peer for a moment closes its connections.
+  const partitions = () => expect.poll(() => cluster.partitions(2, 'orders'), { timeout: 60_000 })
+  await partitions().toMatchObject(Array(3).fill({ leader: 2 }))
   await cluster.launch(1).whenServing()
-  await until(
-    async () => (await cluster.partitions(2, 'orders')).every(({ isr }) => isr.length === 2),
-    'node 1 is in sync',
-  )
+  await partitions().toMatchObject(Array(3).fill({ isr: [1, 2] }))
   const elected = await run('leaders', 'elect', 'ord*')
   expect([elected.code, elected.stderr]).toEqual([0, ''])
   expect(elected.stdout).toMatch(/^(Partition orders-\d: leader elected\n)+$/)
