@@ -672,6 +672,12 @@ describe('turns of the event loop', () => {
 
   test('connections take turns, beginning with those that have had no time yet', async () => {
     const { network, begun } = await serveSlowly(5)
+    // A new node underestimates its first requests of a kind, which gives their connection a few extra turns.
+    const earlier = network.accept()
+    for (let i = 0; i < 20; i++) earlier.clientSends(request(plainKey, `${i}`))
+    await until(() => texts(earlier).length === 20, 'the cost of a request is known')
+    await new Promise(setImmediate)
+    begun.length = 0
     const [a, b, c] = [network.accept(), network.accept(), network.accept()]
     for (const text of ['a1', 'a2', 'a3', 'a4']) a.clientSends(request(plainKey, text))
     b.clientSends(Buffer.concat([request(plainKey, 'b1'), request(plainKey, 'b2')]))
