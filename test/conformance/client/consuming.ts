@@ -118,7 +118,9 @@ export function consumingCases(stage: Stage): void {
     await kafka.consume(optionsOf(topic), () => {})
     await until(() => messages.some((message) => 'records' in message), 'the handler has run')
     expect(messages).toContainEqual({ group: topic, partitions: [{ topic, partition: 0 }] })
-    expect(messages.at(-1)).toMatchObject({ group: topic, attempt: 1, records: [{ offset: 0 }] })
+    // Kafka may send the same assignment again, also after the handler has run.
+    const handled = messages.filter((message) => 'records' in message)
+    expect(handled).toMatchObject([{ group: topic, attempt: 1, records: [{ offset: 0 }] }])
   })
 
   describe.each([
