@@ -3,8 +3,8 @@ import { RookeryError } from '../base/index.ts'
 import { confirmed, note } from './output.ts'
 
 /**
- * Prints the warnings, and asks at a terminal. Without one the command goes on, as scripts expect. A failure of
- * `findWarnings` is a warning too, and no error: the user may lack a permission that the change itself does not need.
+ * Prints the warnings, and asks at a terminal. Without one the command goes on, as scripts expect. It also goes on if the
+ * cluster does not answer `findWarnings`: the user may lack a permission, and the command reports other faults itself.
  */
 export async function confirmedDespite(
   findWarnings: () => Promise<readonly string[]>,
@@ -12,7 +12,8 @@ export async function confirmedDespite(
 ): Promise<boolean> {
   const warnings = await findWarnings().catch((error: unknown) => {
     if (!(error instanceof RookeryError)) throw error
-    return [`Could not check which partitions this would stop: ${error.message}`]
+    note(`rookery: Could not check which partitions this would stop: ${error.message}`)
+    return []
   })
   for (const warning of warnings) note(`rookery: ${warning}`)
   return warnings.length === 0 || yes === true || (await confirmed('Go on?'))

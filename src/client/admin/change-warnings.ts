@@ -1,5 +1,5 @@
 /** Finds the partitions in which a change would stop writes or lose records, so that a command or the console can ask first. */
-import { chunksOf, partitionName, someOf } from '../../base/index.ts'
+import { chunksOf, partitionName, RookeryError, someOf } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { type ConfigChange, type ConfigEntry, type ConfigResource, describeConfigs } from './configs.ts'
 import { findIncompletePartitions, minIsrKey, takesWrites } from './diagnosis.ts'
@@ -12,7 +12,7 @@ function warningsOf(stopped: readonly string[]): string[] {
   ]
 }
 
-/** Warns of the settings that act on partitions at once. */
+/** Warns of the settings that act on partitions at once. If records may be deleted, a failed check is a warning and no error. */
 export async function settingsWarnings(
   cluster: Cluster,
   resources: readonly ConfigResource[],
@@ -20,11 +20,24 @@ export async function settingsWarnings(
 ): Promise<string[]> {
   // Loaded late, so that the other commands on topics start sooner.
   const { retentionWarnings } = await import('./retention-warnings.ts')
-  return [
-    ...(await minIsrWarnings(cluster, resources, changes)),
-    ...(await uncleanWarnings(cluster, resources, changes)),
-    ...(await retentionWarnings(cluster, resources, changes)),
-  ]
+  const deletions = await retentionWarnings(cluster, resources, changes).catch((error: unknown) => [
+    failedCheck('records this would delete', error),
+  ])
+  try {
+    return [
+      ...(await minIsrWarnings(cluster, resources, changes)),
+      ...(await uncleanWarnings(cluster, resources, changes)),
+      ...deletions,
+    ]
+  } catch (error) {
+    if (deletions.length === 0) throw error
+    return [failedCheck('partitions this would stop', error), ...deletions]
+  }
+}
+
+function failedCheck(subject: string, error: unknown): string {
+  if (!(error instanceof RookeryError)) throw error
+  return `Could not check which ${subject}: ${error.message}`
 }
 
 async function uncleanWarnings(

@@ -15,6 +15,7 @@ export async function retentionWarnings(
   changes: readonly ConfigChange[],
 ): Promise<string[]> {
   const { partitions: all, uncheckedTopics } = await retentionChanges(cluster, resources, changes)
+  if (all.length === 0 && uncheckedTopics.size === 0) return []
   const lowered = (limit: 'ms' | 'bytes') =>
     Map.groupBy(
       all.filter(({ before, after }) => after[limit] < before[limit]),
