@@ -1,4 +1,7 @@
-/** A cost counts as at most this many times the queue's average. A pause of the process is not the fault of its task. */
+/**
+ * A cost counts as at most this many times the queue's average. A pause of the process is not the fault of its task.
+ * `charge` makes an exception for a first or repeated cost that the siblings have too.
+ */
 const maxCostFactor = 4
 /** The weight of the latest cost in the average. */
 const latestWeight = 0.25
