@@ -1,7 +1,7 @@
 import { channel, tracingChannel } from 'node:diagnostics_channel'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { deleteRecords, deleteTopics, describeGroup, fetchCommitted } from '../../../src/client/index.ts'
+import { deleteRecords, describeGroup, fetchCommitted } from '../../../src/client/index.ts'
 import type { Client, ConsumedRecord, ConsumeOptions } from '../../../src/client.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
 import { connectOn } from '../../../src/public-client/client.ts'
@@ -96,7 +96,7 @@ export function consumingCases(stage: Stage): void {
     const options = { ...optionsOf(topic), startOffset: () => (seen.length === 0 ? 1 : undefined), onError }
     await kafka.consume({ ...options, onLostPosition: 'earliest' }, (record) => seen.push(record.json()))
     await until(() => seen.length === 2, 'the records that are left are read')
-    await deleteTopics(cluster, [topic])
+    await kafka.deleteTopic(topic)
     await until(() => kafka.createTopic(topic), 'the topic is created again')
     await using fresh = await stage.connect()
     await sendNumbers(fresh, topic, 7)
@@ -204,7 +204,7 @@ export function consumingCases(stage: Stage): void {
       await until(async () => (await committedSum(topic)) === 1, 'the record is finished')
       await consumer.stop()
       using cluster = await stage.cluster()
-      expect((await describeGroup(cluster, topic)).members).toEqual([])
+      expect((await cluster.retrying(() => describeGroup(cluster, topic))).members).toEqual([])
       expect((await stage.stored(`dlq.${topic}`)).map(({ value }) => `${value}`)).toEqual(['not JSON'])
     })
   })

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { expect, test } from 'vitest'
-import { createPartitions, deleteTopics } from '../../../src/client/index.ts'
+import { createPartitions } from '../../../src/client/index.ts'
 import type { NewRecord } from '../../../src/client.ts'
 import { numbers, outcomeOf } from '../../support/clients/send-outcomes.ts'
 import { turn, until } from '../../support/condition.ts'
@@ -153,8 +153,9 @@ export function sendingCases(stage: Stage): void {
     await using kafka = await stage.connect()
     expect(await outcomeOf(kafka.send(topic, { value: 1, partition: 1 }))).toBe('UNKNOWN_TOPIC_OR_PARTITION false')
     using cluster = await stage.cluster()
-    await createPartitions(cluster, [topic], 2)
-    await until(async () => (await cluster.refresh([topic])).topics[0]!.partitions.length === 2, 'the partition exists')
+    await cluster.retrying(() => createPartitions(cluster, [topic], 2))
+    const metadata = () => cluster.retrying(() => cluster.refresh([topic]))
+    await until(async () => (await metadata()).topics[0]!.partitions.length === 2, 'the partition exists')
     expect(await kafka.send(topic, { value: 1, partition: 1 })).toEqual({ partition: 1, offset: 0 })
   })
 
@@ -162,9 +163,8 @@ export function sendingCases(stage: Stage): void {
     const topic = await stage.topic()
     await using kafka = await stage.connect()
     for (const value of numbers(3)) await kafka.send(topic, { value })
-    using cluster = await stage.cluster()
-    await deleteTopics(cluster, [topic])
-    await until(async () => (await cluster.refresh([topic])).topics[0]!.errorCode !== 0, 'the topic is gone')
+    await using other = await stage.connect()
+    await other.deleteTopic(topic)
     await until(() => kafka.createTopic(topic), 'the topic is new')
     expect(await kafka.send(topic, { value: 'new' })).toEqual({ partition: 0, offset: 0 })
     expect(await stage.values(topic)).toEqual(['new'])

@@ -36,7 +36,7 @@ export class Stage {
     return connect({ ...this.options, ...options })
   }
 
-  /** The engine's view of the cluster, for admin calls. */
+  /** The engine's view of the cluster, for admin calls. They need retries, because a login may expire during a stall. */
   async cluster() {
     const cluster = await connectCluster(createRealPlatform(), this.options, 'admin')
     return Object.assign(cluster, { [Symbol.dispose]: () => cluster.close() })

@@ -151,7 +151,7 @@ export function transactionCases(stage: Stage): void {
     await commit(3, '', [])
     expect(await stage.values(output)).toEqual(['first'])
     await until(
-      async () => (await describeGroup(cluster, 'writer')).offsets[0]?.committedOffset === 3,
+      async () => (await cluster.retrying(() => describeGroup(cluster, 'writer'))).offsets[0]?.committedOffset === 3,
       'the offset is 3',
     )
   })
