@@ -39,6 +39,7 @@ const single = { acks: -1, connections: 1, inFlight: 1, recordBytes: 100, batchB
 /** Many instances of a service, each of which awaits one record at a time. `connections` go to each node. */
 const awaiting = (connections: number) => ({ ...single, recordBytes: 200, connections })
 const json = { ...pipelined, recordBytes: 300, batchBytes: 64 * 1024, isJson: true }
+const largeJson = { ...json, batchBytes: 500_000 }
 /** A client that never batches, and hardly waits for responses. */
 const careless = { ...single, clientId: 'careless', connections: 4, inFlight: 500 }
 
@@ -72,6 +73,8 @@ export const cases: readonly Case[] = [
     workload: producingBeside(12, awaiting(4), careless),
   },
   { ...compared, name: '3 replicas, large batches', nodeCount: 3, workload: producing(12, large) },
+  { ...other, name: 'JSON in 500 kB batches, lz4', workload: producing(12, { ...largeJson, codec: 'lz4' }) },
+  { ...other, name: 'JSON in 500 kB batches, zstd', workload: producing(12, { ...largeJson, codec: 'zstd' }) },
   { ...other, name: '3 replicas, 96 awaiting producers', nodeCount: 3, workload: producing(12, awaiting(32)) },
   { ...other, name: 'keyed, 1,000 partitions', ...withFloor(1000, keyed) },
   {

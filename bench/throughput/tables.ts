@@ -32,7 +32,8 @@ export function reportOf(rows: readonly Row[], changes: readonly string[]): Repo
   const text = [
     "Rookery syncs every record to disk before it responds, and Kafka doesn't. In a short run, Kafka writes at the speed of the page cache.",
     "Brokers and clients share this machine's cores. A ratio is Rookery's rate divided by Kafka's.",
-    'A broker that was not steady was still warming up, so it has no figure. --warm-up gives it more seconds.',
+    'A broker that was not steady was still warming up, so it has no figure. --warm-up 300 waits longer, but three JVMs may never warm up on two cores.',
+    'The careless client keeps 2,000 requests with one record each in flight. The ratio is that of the application beside it.',
     ...changes.map((setting) => `Rookery ran with ${setting}.`),
   ].join('\n')
   const costChart = figureChart(
