@@ -12,15 +12,20 @@ import { headlineRows, rateChart, view } from './throughput/tables.ts'
 
 const stored = (name: string): Row[] => readRows(resultsPath(`${name}.jsonl`))
 const only = (name: string, cases: readonly string[]): Row[] => stored(name).filter((row) => cases.includes(row.case))
-const kills = summarize(ofOneMachine(readAttempts(resultsPath('failover-kill'))))
+const failovers = (name: string) => summarize(ofOneMachine(readAttempts(resultsPath(name))))
+const kills = failovers('failover-kill')
+const withApplications = failovers('failover-applications')
+const rates = stored('throughput')
+const headlines = headlineRows(rates)
+const moreRates = rates.filter((row) => !headlines.includes(row))
 
 /** Markdown, by the name of its marker in a page. */
 export const benchParts = {
   // The manual shows no earlier version.
   ...applicationTables(stored('applications').filter(({ system }) => system !== 'before')),
   failover: failoverSentence(),
-  rates: publishedTable(headlineRows(stored('throughput')), view),
-  'all-rates': publishedTable(stored('throughput'), view),
+  rates: publishedTable(headlines, view),
+  'more-rates': publishedTable(moreRates, view),
   cloud: cloudTable(
     'Case',
     only('cloud', ['rate-keyed-few on gp3', 'rate-large on gp3', 'rate-large on P10', 'beside-compaction on gp3']),
@@ -36,16 +41,10 @@ export const benchParts = {
 
 /** Whole files, by their path from the root. */
 export const benchFiles = {
-  'bench/results/failover-applications/report.md': failoverReports('failover-applications'),
-  'bench/results/failover-kill/report.md': failoverReports('failover-kill'),
+  'bench/results/failover-applications/report.md': reportText(reportOf(withApplications), markdownTable),
+  'bench/results/failover-kill/report.md': reportText(reportOf(kills), markdownTable),
   'docs/images/failover.svg': chartOf(kills),
-  'docs/images/throughput.svg': rateChart(ofOneMachine(headlineRows(stored('throughput')))),
-}
-
-/** One report for each machine. */
-function failoverReports(name: string): string {
-  const byMachine = Map.groupBy(readAttempts(resultsPath(name)), ({ machine }) => machine)
-  return [...byMachine.values()].map((attempts) => reportText(reportOf(summarize(attempts)), markdownTable)).join('\n')
+  'docs/images/throughput.svg': rateChart(ofOneMachine(headlines)),
 }
 
 function failoverSentence(): string {

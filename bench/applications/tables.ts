@@ -1,4 +1,5 @@
 import { maxSteadyLatencyMs } from '../../src/operations/bench/index.ts'
+import { figuresText } from '../report/results.ts'
 import { mediansOf, type Row } from '../report/rows.ts'
 import { publishedTable, type View } from '../report/table.ts'
 import { type Case, cases } from './cases.ts'
@@ -6,10 +7,7 @@ import { type Case, cases } from './cases.ts'
 const minRateShare = 0.98
 const systems = ['Rookery', 'before', 'Kafka']
 
-export const view: View = {
-  heading: 'Load',
-  figures: (row) => (caseOf(row).rate === 0 ? ['records/s', 'CPU µs/record'] : ['ms p50', 'ms p99', 'cores']),
-}
+export const view: View = { heading: 'Load', figures: shownFigures }
 
 /** The Markdown that `npm run docs` puts into the manual. */
 export function applicationTables(stored: readonly Row[]) {
@@ -23,7 +21,15 @@ export function applicationTables(stored: readonly Row[]) {
   // README has only the cases in which both Rookery and Kafka were steady.
   const steady = main.filter(({ isSteady, system }) => isSteady && system !== 'before')
   const pairs = steady.filter((row) => steady.some((other) => other.case === row.case && other !== row))
-  return { applications: publishedTable(main, view), speed: publishedTable(pairs, view) }
+  return { applications: publishedTable(main, view), speed: publishedTable(pairs, { ...view, cell: mediansText }) }
+}
+
+function shownFigures(row: Row): string[] {
+  return caseOf(row).rate === 0 ? ['records/s', 'CPU µs/record'] : ['ms p50', 'ms p99', 'cores']
+}
+
+function mediansText(row: Row): string {
+  return figuresText(Object.fromEntries(shownFigures(row).map((name) => [name, mediansOf(row)[name]!])))
 }
 
 function caseOf(row: Row): Case {

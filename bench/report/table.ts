@@ -13,11 +13,11 @@ export interface View {
   readonly ratios?: Readonly<Record<string, readonly [system: string, base: string]>>
 }
 
-/** Runs differ by a fifth or more, so a ratio of fewer would rank by chance. */
+/** Runs differ by a fifth or more, so fewer would rank the systems by chance. */
 const minPublishedRuns = 3
 
-/** Cases and systems keep the order of `rows`. A ratio needs two steady rows of one commit, each with `minRatioRuns`. */
-export function tableOf(rows: readonly Row[], view: View, minRatioRuns = 1): Table {
+/** Cases and systems keep the order of `rows`. A ratio needs two steady rows of one commit. */
+export function tableOf(rows: readonly Row[], view: View): Table {
   const { figures = (row) => Object.keys(mediansOf(row)) } = view
   const {
     cell = (row) =>
@@ -36,7 +36,7 @@ export function tableOf(rows: readonly Row[], view: View, minRatioRuns = 1): Tab
   )
   const ratioColumns = Object.entries(view.ratios ?? {}).map(([heading, systems]) =>
     column(heading, (own) => {
-      const sound = own.filter(({ isSteady, samples }) => isSteady !== false && samples.length >= minRatioRuns)
+      const sound = own.filter(({ isSteady }) => isSteady !== false)
       const [row, base] = systems.map((system) => sound.find((each) => each.system === system))
       if (row === undefined || base === undefined || row.commit !== base.commit) return ''
       const name = figures(row)[0]!
@@ -65,10 +65,15 @@ export function plainView(rows: readonly Row[]): View {
   }
 }
 
-/** Markdown for the manual, with the origin of the figures. */
+/** Markdown for the manual, with the origin of the figures. Throws if a figure has too few runs. */
 export function publishedTable(rows: readonly Row[], view: View): string {
   if (rows.length === 0) return 'No run is stored.'
-  return `${markdownTable(tableOf(ofOneMachine(rows), view, minPublishedRuns))}\n\n${originText(rows)}`
+  const short = rows.find(({ isSteady, samples }) => isSteady !== false && samples.length < minPublishedRuns)
+  if (short !== undefined) {
+    const found = `'${short.case}' of ${short.system} has ${short.samples.length}`
+    throw new Error(`A published figure needs ${minPublishedRuns} runs, but ${found}`)
+  }
+  return `${markdownTable(tableOf(ofOneMachine(rows), view))}\n\n${originText(rows)}`
 }
 
 /** Returns the rows. Throws if they are from several machines, because a reader would compare them. */

@@ -19,11 +19,11 @@ describe('the cloud benchmark', () => {
     const path = join(folder.path, 'cloud.jsonl')
     const starved = { 's to catch up': Infinity, 'MB/s produced': 30, 'MB/s produced alone': 40, 'ISR shrinks': 2 }
     for (const each of [
-      row({ case: 'full-disks-returning-node on gp3' }, starved),
+      row({ case: 'full-disks-returning-node on gp3' }, starved, starved, starved),
       row({ commit: 'replaced' }, rate(1)),
       row({}, rate(120), rate(50), rate(100)),
       row({ system: 'Kafka', version: '4.4.0' }, rate(110), rate(110), rate(110)),
-      row({ case: 'rate-large on P10' }, rate(25)),
+      row({ case: 'rate-large on P10' }, rate(25), rate(25), rate(25)),
     ]) {
       storeRows(path, [each])
     }
@@ -31,13 +31,13 @@ describe('the cloud benchmark', () => {
       '| Greatest rate | Runs | Rookery | Kafka 4.4.0 |',
       '| --- | --: | --: | --: |',
       '| rate-large on gp3: 128 KiB batches, 16 partitions | 3 | 100 MB/s (50.0 to 120), **0.80** of the cap | 110 MB/s (110 to 110), **0.88** of the cap |',
-      '| rate-large on P10: 128 KiB batches, 16 partitions | 1 | 25.0 MB/s, **0.20** of the cap | not measured |',
+      '| rate-large on P10: 128 KiB batches, 16 partitions | 3 | 25.0 MB/s (25.0 to 25.0), **0.20** of the cap | not measured |',
       '',
       'Measured on 2026-01-02 at commit abc, with 2 cores.',
       '',
       '| While producers fill 3 disks | Runs | Rookery |',
       '| --- | --: | --: |',
-      '| full-disks-returning-node on gp3: a node has missed 400 MB of 48 partitions | 1 | not caught up in time; producers at 30.0 MB/s (40.0 alone); 2 ISR shrinks |',
+      '| full-disks-returning-node on gp3: a node has missed 400 MB of 48 partitions | 3 | not caught up in time; producers at 30.0 MB/s (40.0 alone); 2 ISR shrinks |',
       '',
       'Measured on 2026-01-02 at commit abc, with 2 cores.',
     ])

@@ -117,11 +117,11 @@ describe('stored results of the throughput benchmark', () => {
     expect(table).toContain('at commit abc1234')
   })
 
-  test('are published without a ratio if they have two runs or two commits, and not at all from two machines', () => {
+  test('are published without a ratio if they have two commits, and not at all with two runs or two machines', () => {
     const [own, peer] = cell(keyed, 'defaults', [1, 1, 1], [2, 2, 2]) as [Row, Row]
     const published = (change: Partial<Row>) => publishedTable([own, { ...peer, ...change }], view)
     expect(published({})).toContain('**0.50**')
-    expect(published({ samples: peer.samples.slice(1) })).not.toContain('0.50')
+    expect(() => published({ samples: peer.samples.slice(1) })).toThrow(/needs 3 runs.* of Kafka has 2/)
     expect(published({ commit: 'def5678' })).not.toContain('0.50')
     expect(() => published({ machine: 'a rack' })).toThrow(/one machine.* on a box.* on a rack/)
   })
