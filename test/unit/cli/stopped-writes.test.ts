@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { confirmedDespite } from '../../../src/cli/stopped-writes.ts'
-import { RequestRefusedError, settingsWarnings } from '../../../src/client/index.ts'
+import { type Cluster, type ConfigChange, RequestRefusedError, settingsWarnings } from '../../../src/client/index.ts'
 import { ErrorCode } from '../../../src/protocol/index.ts'
 
 test('confirmedDespite() warns of a failed check, and goes on without a terminal', async () => {
@@ -13,10 +13,11 @@ test('confirmedDespite() warns of a failed check, and goes on without a terminal
 
 test('a failed check leads to a question only if the change may delete records', async () => {
   const refused = new RequestRefusedError('Topic orders', ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-  const cluster = { allTopics: () => Promise.reject(refused) }
-  const warningsOf = (...changes) => settingsWarnings(cluster, [{ kind: 'topic', name: 'orders' }], changes)
-  const retention = { operation: 'set', key: 'retention.ms', value: '1' }
-  const minIsr = { operation: 'set', key: 'min.insync.replicas', value: '3' }
+  const cluster = { allTopics: () => Promise.reject(refused) } as unknown as Cluster
+  const warningsOf = (...changes: ConfigChange[]) =>
+    settingsWarnings(cluster, [{ kind: 'topic', name: 'orders' }], changes)
+  const retention = { operation: 'set', key: 'retention.ms', value: '1' } as const
+  const minIsr = { operation: 'set', key: 'min.insync.replicas', value: '3' } as const
   const warning = `Could not check which records this would delete: ${refused.message}`
   expect(await warningsOf(retention)).toEqual([warning])
   expect(await warningsOf(minIsr, retention)).toContain(warning)
