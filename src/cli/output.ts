@@ -1,6 +1,6 @@
 import { listText } from '../base/index.ts'
 import { exitCodes } from './exit.ts'
-import { type Column, formatTable, printableJson, printableLines } from './table.ts'
+import { type Column, formatTable, printableJson, printableLines, printableTables } from './table.ts'
 
 /** Lines for programs instead of tables for people. */
 export interface OutputOptions {
@@ -9,7 +9,12 @@ export interface OutputOptions {
 
 /** A result: one JSON text, or what `asText` lays out. */
 export async function show(options: OutputOptions, result: unknown, asText: () => string): Promise<void> {
-  await write(options.json === true ? `${printableJson(result, isTerminal() ? 2 : undefined)}\n` : asText())
+  await write(options.json === true ? `${printableJson(result, isTerminal() ? 2 : undefined)}\n` : shownText(asText()))
+}
+
+/** Replaces control characters at a terminal. Programs get the text as it is. */
+function shownText(text: string): string {
+  return isTerminal() ? printableTables(text) : text
 }
 
 export function table<Row>(columns: readonly Column<Row>[], rows: readonly Row[]): string {
@@ -71,7 +76,7 @@ export async function confirmed(question: string): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   try {
     // Ctrl-C and Ctrl-D answer no.
-    const answer = await terminal.question(`${question} [y/N] `).catch(() => '\n')
+    const answer = await terminal.question(`${printableTables(question)} [y/N] `).catch(() => '\n')
     if (/^y(?:es)?$/i.test(answer.trim())) return true
     if (answer === '\n') note('')
     note('Nothing was changed')

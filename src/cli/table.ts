@@ -71,6 +71,12 @@ export function printableLines(text: string): string {
   return text.replaceAll(controlsButLayout, '\ufffd')
 }
 
+/** Like `printableLines`, but keeps the bold titles of `formatTable`. */
+export function printableTables(text: string): string {
+  const isBold = (at: number) => text.startsWith('\u001b[1m', at) || text.startsWith('\u001b[22m', at)
+  return text.replaceAll(controlsButLayout, (character, at: number) => (isBold(at) ? character : '\ufffd'))
+}
+
 /** Like `JSON.stringify`, but also escapes DEL, C1 controls and direction marks. */
 export function printableJson(value: unknown, indent?: number): string {
   const escaped = (character: string) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { type BrokerId, isEveryAddress, maxTimerMs, type Uuid } from '../base/index.ts'
+import { type BrokerId, isEveryAddress, maxTimerMs, suggested, type Uuid } from '../base/index.ts'
 import {
   type InternalTopic,
   interBrokerListenerOf,
@@ -200,7 +200,7 @@ export class LocalControlPlane implements ControlPlane {
     } catch (error) {
       if (!(error instanceof RaftStorageError && error.isDamage)) throw error
       const keptIn = await setMetadataLogAside({ platform, logger }, directory)
-      const advice = `if this node was a voter, run rookery quorum add-voter ${config.nodeId} --replace`
+      const advice = `if this node was a voter, run ${suggested`rookery quorum add-voter ${config.nodeId} --replace`}`
       logger.error({ reason: error.message, keptIn, advice }, 'metadata log is damaged, copying it from the quorum')
       return false
     }
@@ -236,7 +236,7 @@ export class LocalControlPlane implements ControlPlane {
     try {
       checkVoters(raft.state, config, logger)
       if (raft.state.hasVote && !config.roles.controller && !config.isAlone) {
-        const advice = `add controller to process.roles, or run rookery quorum remove-voter ${id}`
+        const advice = `add controller to process.roles, or run ${suggested`rookery quorum remove-voter ${id}`}`
         logger.warn({ advice }, 'this node is a voter, but has no controller role and cannot lead the quorum')
       }
       this.#raft = raft

@@ -1,3 +1,4 @@
+import { suggested } from '../base/index.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../config/index.ts'
 import {
   eligibleLeaderReplicas,
@@ -61,7 +62,7 @@ export function updateFeatures(
   for (const feature of seen) {
     const needed = neededMetadataVersions.get(feature) ?? 0
     if (levels.get(feature) === 0 || (levels.get(metadataVersion.feature) ?? 0) >= needed) continue
-    const advice = `run rookery features upgrade ${metadataVersion.feature} first`
+    const advice = `run ${suggested`rookery features upgrade ${metadataVersion.feature}`} first`
     const message = `It depends on ${metadataVersion.feature} level ${needed}: ${advice}`
     return { records: [], response: refuse(feature, 'invalid-update-version', message) }
   }

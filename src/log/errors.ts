@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { type LeaderEpoch, messageOf, RookeryError } from '../base/index.ts'
+import { type LeaderEpoch, messageOf, RookeryError, suggested } from '../base/index.ts'
 import { isDiskFull, isOutOfFiles } from '../platform/index.ts'
 import type { SoundEnd } from './integrity/segment-check.ts'
 
@@ -90,7 +90,7 @@ export class JournalLossError extends StorageError {
   constructor(logDirectory: string, name: string) {
     super(
       `Partition ${name} may have lost records with a damaged journal, and has no other replica. ` +
-        `Stop the node, and see what a repair would cut with: rookery log repair ${logDirectory}`,
+        `Stop the node, and see what a repair would cut with: ${suggested`rookery log repair ${logDirectory}`}`,
       join(logDirectory, name),
     )
   }
@@ -137,17 +137,12 @@ export class ClusterIdMismatchError extends RookeryError {
     super(
       `Directory ${directory} belongs to ${kind} ${stored}, but this node has ${kind} ${expected}. ` +
         `If the setting was changed, set ${kind}=${stored} again. If volumes were swapped, mount this node's own. ` +
-        `Only if no node needs that directory, start with an empty one and keep the old one beside it: mv ${quoted(directory)} ${quoted(`${directory}.${stored}`)}`,
+        `Only if no node needs that directory, start with an empty one and keep the old one beside it: ${suggested`mv ${directory} ${`${directory}.${stored}`}`}`,
     )
     this.directory = directory
     this.stored = stored
     this.expected = expected
   }
-}
-
-/** Quotes any path for a POSIX shell. */
-function quoted(path: string): string {
-  return `'${path.replaceAll("'", "'\\''")}'`
 }
 
 /** The store of a tiered topic failed, or an object in it is damaged. The log directory is not affected. */

@@ -1,4 +1,6 @@
 /** ACLs as people write them: with names in place of the protocol's numbers. */
+
+import { dashed, suggested } from '../base/index.ts'
 import { type AclBinding, aclCodes } from './acls.ts'
 
 type Names<Kind extends keyof typeof aclCodes> = keyof (typeof aclCodes)[Kind]
@@ -57,4 +59,16 @@ export function aclPatternOf(text: string): Pick<Acl, 'resourceName' | 'patternT
 /** `User:app` for both `app` and `User:app`. */
 export function aclPrincipalOf(user: string): string {
   return user.startsWith('User:') ? user : `User:${user}`
+}
+
+/** The command that allows `operations` to a user. The cluster needs no `name`. */
+export function grantCommand(
+  user: string,
+  type: Acl['resourceType'],
+  name: string,
+  operations: readonly Acl['operation'][],
+): string {
+  const allowed = operations.map(dashed).join()
+  if (type === 'cluster') return suggested`rookery acls add --user ${user} --cluster --allow ${allowed}`
+  return suggested`rookery acls add --user ${user} --${dashed(type)} ${name} --allow ${allowed}`
 }

@@ -4,6 +4,7 @@ import {
   type LeaderEpoch,
   type PartitionEpoch,
   type ProducerId,
+  suggested,
   type Uuid,
   zeroUuid,
 } from '../base/index.ts'
@@ -51,7 +52,7 @@ export function hasTransactions({ features }: MetadataImage): boolean {
 export function securityLevelFault({ features }: MetadataImage): string | undefined {
   const { feature, security } = metadataVersion
   if ((features.get(feature) ?? 0) >= security) return undefined
-  return `Users, ACLs and quotas need ${feature} ${security}: upgrade every node, then run rookery features upgrade ${feature}. ZooKeeper mode does not support them`
+  return `Users, ACLs and quotas need ${feature} ${security}: upgrade every node, then run ${suggested`rookery features upgrade ${feature}`}. ZooKeeper mode does not support them`
 }
 
 /** The reason why `subject` cannot be used while `feature` is below `level`, if it is. */
@@ -62,7 +63,7 @@ export function featureFault(
   level: number,
 ): string | undefined {
   if ((features.get(feature) ?? 0) >= level) return undefined
-  return `${subject} need ${feature} ${level}: upgrade every node, then run rookery features upgrade ${feature}`
+  return `${subject} need ${feature} ${level}: upgrade every node, then run ${suggested`rookery features upgrade ${feature}`}`
 }
 
 /** The reason why the settings of groups cannot be stored yet, if any. */

@@ -26,7 +26,15 @@
  * not.
  */
 
-export { type Acl, aclOperations, aclPatternOf, aclPrincipalOf, decodeAcl, encodeAcl } from './acl-names.ts'
+export {
+  type Acl,
+  aclOperations,
+  aclPatternOf,
+  aclPrincipalOf,
+  decodeAcl,
+  encodeAcl,
+  grantCommand,
+} from './acl-names.ts'
 export type { AccessControlEntry, AclTable } from './acl-table.ts'
 export { type AclBinding, type AclFilter, aclCodes, clusterResourceName, matchesAclFilter } from './acls.ts'
 export type { MetadataDelta } from './delta.ts'

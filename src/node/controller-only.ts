@@ -1,4 +1,4 @@
-import { maxTimerMs } from '../base/index.ts'
+import { maxTimerMs, suggested } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
 import { type Coordination, CoordinationError } from '../control-plane/index.ts'
 
@@ -11,6 +11,6 @@ export async function checkNoReplicas({ nodeId, logDirs }: ParsedConfig, coordin
   throw new CoordinationError(
     'wrong-cluster',
     `process.roles has no broker, but node ${nodeId} holds replicas in ${logDirs.join(', ')}, such as those of ${topic.name}. ` +
-      `Add broker to process.roles again. To make this node a controller only, first run rookery brokers drain ${nodeId}`,
+      `Add broker to process.roles again. To make this node a controller only, first run ${suggested`rookery brokers drain ${nodeId}`}`,
   )
 }

@@ -4,6 +4,7 @@ import {
   type BrokerId,
   conditionText,
   isEveryAddress,
+  suggested,
   type Uuid,
 } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
@@ -175,7 +176,7 @@ function quorumFindings(node: HealthSubject, directoryId: Uuid, { voters, highWa
     if (roles.controller && values.controllerQuorumAutoJoinEnable) return failed('The node is not a voter yet')
     if (own === undefined) return { problems: [], warnings: [] }
     return failed(
-      `The node is no longer a voter, because its data directory was replaced: run rookery quorum add-voter ${nodeId} --replace`,
+      `The node is no longer a voter, because its data directory was replaced: run ${suggested`rookery quorum add-voter ${nodeId} --replace`}`,
     )
   }
   const setupProblem = voterSetupProblem(node, own)
@@ -200,7 +201,7 @@ function voterSetupProblem({ config, hidesNames }: HealthSubject, { endpoint }: 
   const { nodeId, roles, quorumVoters, controllerListeners, isAlone } = config
   if (isAlone) return undefined
   if (!roles.controller) {
-    return `The node is a voter without the controller role: add it to process.roles, or run rookery quorum remove-voter ${nodeId}`
+    return `The node is a voter without the controller role: add it to process.roles, or run ${suggested`rookery quorum remove-voter ${nodeId}`}`
   }
   const [listener] = controllerListeners
   if (listener === undefined || quorumVoters.length > 0 || endpoint === null) return undefined

@@ -1,5 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { inspect, types } from 'node:util'
+import { suggested } from '../base/index.ts'
 import {
   endlessRetries,
   GroupConsumer,
@@ -178,7 +179,7 @@ function topicsOf({ topics, group, deadLetters }: AnyConsumeOptions) {
 function startAfter(loss: LostPositionError, options: AnyConsumeOptions, onProblem: (error: unknown) => void): Start {
   const { group, onLostPosition = 'stop' } = options
   if (onLostPosition === 'stop') {
-    const advice = `To go on, set the option onLostPosition, or run \`rookery groups reset-offsets ${group}\``
+    const advice = `To go on, set the option onLostPosition, or run \`${suggested`rookery groups reset-offsets ${group}`}\``
     throw new ClientError(loss.code, `${loss.message}. ${advice}`, { cause: loss })
   }
   onProblem(loss)

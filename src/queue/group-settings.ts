@@ -1,4 +1,4 @@
-import { RookeryError, scheduleSuffix } from '../base/index.ts'
+import { RookeryError, scheduleSuffix, suggested } from '../base/index.ts'
 import { alterConfigs, type Cluster, describeConfigs, isPermissionFault } from '../client/index.ts'
 import { ErrorCode } from '../protocol/index.ts'
 import { QueueError } from './errors.ts'
@@ -61,7 +61,7 @@ export class GroupSettings {
     const metadata = await this.#cluster.refresh(topics.map((topic) => topic + scheduleSuffix)).catch(() => undefined)
     const found = metadata?.topics.find(({ errorCode }) => errorCode === ErrorCode.NONE)
     if (found === undefined) return undefined
-    const advice = `rookery configs alter group ${this.#groupId} --set share.isolation.level=read_committed`
+    const advice = suggested`rookery configs alter group ${this.#groupId} --set share.isolation.level=read_committed`
     const message = `Group ${this.#groupId} reads uncommitted records, so a failover can make it run a job of ${found.name} twice, or a cancelled one. Run \`${advice}\``
     return new QueueError('READ_UNCOMMITTED', message)
   }

@@ -1,4 +1,4 @@
-import { partitionName, RookeryError } from '../base/index.ts'
+import { partitionName, RookeryError, suggested } from '../base/index.ts'
 import { type Cluster, earliest, fetchShareOffsets, latest, listOffsets } from '../client/index.ts'
 import { QueueError } from './errors.ts'
 
@@ -41,7 +41,7 @@ async function unreadRanges(cluster: Cluster, groupId: string, topics: readonly 
 
 function warningOf(groupId: string, topics: readonly string[], count: number): QueueError {
   const records = count === 1 ? 'the record' : `the ${count} records`
-  const command = `rookery groups reset-offsets ${groupId} --topic ${topics.join(' --topic ')} --to beginning --execute`
+  const command = suggested`rookery groups reset-offsets ${groupId} --topic ${topics} --to beginning --execute`
   const message = `Group ${groupId} is new to ${topics.join(', ')}, and skips ${records} from before its first worker. To run them, stop its workers and run \`${command}\`. Pass from: 'earliest' so that a new group runs them, or from: 'latest' to skip them without this warning`
   return new QueueError('JOBS_SKIPPED', message)
 }

@@ -1,4 +1,5 @@
-import { dashed, RepeatedLines } from '../base/index.ts'
+import { dashed, nameText, noSafeCommand, RepeatedLines, suggested } from '../base/index.ts'
+import { grantCommand } from '../metadata/index.ts'
 import type { Clock } from '../platform/index.ts'
 import type { Counter, Logger, Metrics } from '../telemetry/index.ts'
 import type { Operation, Requester, ResourceType, Verdict } from './acls.ts'
@@ -38,22 +39,23 @@ export class DenialLog {
     }
     const omitted = this.#omitted === 0 ? {} : { omitted: this.#omitted }
     this.#omitted = 0
-    this.#log.warn({ principal, host, ...explain({ ...denial, name }), ...omitted }, 'access denied')
+    this.#log.warn({ principal, host, ...explain(denial), ...omitted }, 'access denied')
   }
 }
 
 function explain({ requester, operation, type, name, verdict }: Denial): { reason: string; advice: string } {
   const user = requester.principal.replace(/^User:/, '')
-  const resource = type === 'cluster' ? 'cluster' : `${dashed(type)} ${quoted(name)}`
-  const reason = `${resource}: user ${quoted(user)} may not ${dashed(operation)}`
-  if (verdict === 'denied')
-    return { reason: `${reason}, because an ACL denies it`, advice: `rookery acls list --${resource}` }
+  const resource = type === 'cluster' ? 'cluster' : `${dashed(type)} ${nameText(name.slice(0, maxNameLength))}`
+  const because = verdict === 'denied' ? ', because an ACL denies it' : ''
+  const reason = `${resource}: user ${nameText(user)} may not ${dashed(operation)}${because}`
+  // The start of a name is another resource's name.
+  if (name.length > maxNameLength) return { reason, advice: noSafeCommand }
+  if (verdict === 'denied') {
+    const advice =
+      type === 'cluster' ? 'rookery acls list --cluster' : suggested`rookery acls list --${dashed(type)} ${name}`
+    return { reason, advice }
+  }
   if (operation === 'clusterAction')
     return { reason, advice: 'if this client is a broker, add its principal to super.users' }
-  return { reason, advice: `rookery acls add --user ${quoted(user)} --${resource} --allow ${dashed(operation)}` }
-}
-
-/** Clients choose the names, and an operator may paste the advice into a shell. A `*` would widen the ACL. */
-function quoted(name: string): string {
-  return /^[\w.@=,:-]+$/.test(name) ? name : `'${name.replace(/['*\\\p{Cc}]/gu, '?')}'`
+  return { reason, advice: grantCommand(user, type, name, [operation]) }
 }

@@ -16,6 +16,7 @@ import {
   longFiles,
   owners,
   removals,
+  suggestedCommands,
 } from '../support/tidy/tidy-rules.ts'
 import { testFilesMatching, testFilesOf, tiers } from '../tiers.ts'
 
@@ -36,6 +37,7 @@ const rules: Readonly<Record<string, Rule>> = {
   'gRPC and Level each stay in their place': confinedPackages,
   'files are removed through one guard': removals,
   'replicas have one owner, and records one way out': owners,
+  'one function puts values into suggested commands': suggestedCommands,
   'no file is too long': longFiles,
   'no file is dead': deadFiles,
   'nothing is left from debugging': leftovers,
@@ -264,6 +266,19 @@ describe('the rules', () => {
     expect(violationsIn(deadFiles, files)).toEqual([
       'src/dead.ts: nothing imports it',
       'src/deader.ts: nothing imports it',
+    ])
+  })
+
+  test('catch a value in a suggested command', () => {
+    expectCaught(suggestedCommands, 'src/cli/a.ts', [
+      '`Run rookery groups delete ${id}`',
+      "`rookery acls add --user '${id}'`",
+      '`rookery topics alter a --config retention.ms=${value}`',
+      "'rookery groups delete ' + id",
+    ])
+    expectAllowed(suggestedCommands, 'src/cli/a.ts', [
+      'suggested`rookery groups delete ${id}`',
+      '`See rookery groups. ${id}`',
     ])
   })
 

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises'
-import { counted, partitionName, someOf, zeroUuid } from '../../base/index.ts'
+import { counted, partitionName, someOf, suggested, zeroUuid } from '../../base/index.ts'
 import {
   type Cluster,
   describeQuorum,
@@ -110,7 +110,7 @@ async function expectNoReplicas(cluster: Cluster, ids: readonly number[]): Promi
   const loss = sole.length === 0 ? '' : ` No other broker has all records of ${someOf(sole)}.`
   throw new UnsafeOperationError(
     `Replicas of ${counted(held.length, 'partition')} are still on ${brokersText(holders)}.${loss} ` +
-      `Move them first: \`rookery brokers drain ${ids.join(',')}\``,
+      `Move them first: \`${suggested`rookery brokers drain ${ids.join(',')}`}\``,
   )
 }
 

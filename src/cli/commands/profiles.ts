@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { PropertiesEditor } from 'properties-file/editor'
-import { hasKeyMaterial } from '../../base/index.ts'
+import { hasKeyMaterial, suggested } from '../../base/index.ts'
 import { parseBootstrapServers } from '../../client/index.ts'
 import { passwordSettings } from '../../config/index.ts'
 import { targetOf } from '../client-settings.ts'
@@ -102,7 +102,9 @@ export async function set(name: string, options: SetOptions): Promise<void> {
   const text = editor.format().replace(/(?<!\n)$/, '\n')
   await writePrivateFile(path, Buffer.from(text, latin1 === undefined ? 'utf8' : 'latin1'))
   await show(options, { name, path, created: isNew }, () => {
-    const hint = isNew ? `. Use it with --profile ${name}, or make it the default: rookery profiles use ${name}` : ''
+    const hint = isNew
+      ? `. Use it with --profile ${name}, or make it the default: ${suggested`rookery profiles use ${name}`}`
+      : ''
     return `Profile ${name} ${isNew ? 'created' : 'changed'}${hint}\n`
   })
 }

@@ -1,4 +1,4 @@
-import { counted, listText } from '../../base/index.ts'
+import { counted, listText, suggested } from '../../base/index.ts'
 import { parseConfig } from '../../config/index.ts'
 import { raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type RescueResult, rejoinQuorum, rescueQuorum } from '../../node/rescue/index.ts'
@@ -84,7 +84,7 @@ function nextLines(nodeId: number, { epoch, refusal, keptIn, nodesToRejoin, lost
   const steps = [
     `Start node ${nodeId}.`,
     nodesToRejoin.length > 0 &&
-      `On ${nodes(nodesToRejoin)}: stop the node, run \`rookery quorum rescue --config FILE --rejoin ${epoch} --execute\`, and start it.`,
+      `On ${nodes(nodesToRejoin)}: stop the node, run \`${suggested`rookery quorum rescue --config FILE --rejoin ${epoch} --execute`}\`, and start it.`,
     lostNodes.length > 0 &&
       `Start ${nodes(lostNodes)} with the same settings and empty directories. The votes return by themselves.`,
     'Run `rookery doctor`, and follow its advice.',

@@ -1,4 +1,4 @@
-import { counted, partitionName, someOf } from '../../base/index.ts'
+import { counted, partitionName, someOf, suggested } from '../../base/index.ts'
 import { matchingTopics } from '../../client/index.ts'
 import {
   type ClusterLayout,
@@ -63,7 +63,9 @@ export async function drain(leaving: readonly number[], options: MoveOptions): P
       }
       if (!(await runPlan(cluster, next, options))) return
     }
-    note(`No replica is left on ${brokersText(leaving)}. Next: \`rookery brokers remove ${leaving.join(',')}\``)
+    note(
+      `No replica is left on ${brokersText(leaving)}. Next: \`${suggested`rookery brokers remove ${leaving.join(',')}`}\``,
+    )
   })
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { counted, parseExactJson } from '../../base/index.ts'
+import { counted, parseExactJson, suggested } from '../../base/index.ts'
 import type { SchemaReference } from '../../schemas/index.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { confirmed, endWithReader, isTerminal, note, type OutputOptions, show, table } from '../output.ts'
@@ -248,7 +248,7 @@ function withRemedy(subject: string): (error: unknown) => never {
   const deleted = 'is soft-deleted already: --permanent removes it'
   const messages: Readonly<Record<number, string>> = {
     [codes.noSubject]: `There is no subject ${subject}. \`rookery schemas list\` shows the subjects`,
-    [codes.noVersion]: `Subject ${subject} has no such version. \`rookery schemas list ${subject} --deleted\` shows its versions`,
+    [codes.noVersion]: `Subject ${subject} has no such version. \`${suggested`rookery schemas list ${subject} --deleted`}\` shows its versions`,
     [codes.subjectDeleted]: `Subject ${subject} ${deleted}`,
     [codes.versionDeleted]: `This version of subject ${subject} ${deleted}`,
   }

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { counted, metadataTopic, partitionName, someOf } from '../../base/index.ts'
+import { counted, metadataTopic, partitionName, someOf, suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { isInternalTopic, schemasTopic } from '../../config/index.ts'
 import { MirrorError, selectorOf } from '../../operations/mirror/index.ts'
@@ -248,8 +248,8 @@ function refillText(plan: RefillPlan, result: Refill, refusals: readonly string[
       ...groupLines,
       ...leftOut,
       ...refilled.flatMap(({ name, formerName }) => [
-        `Read the records: rookery consume ${name} --from beginning --exit`,
-        `Topic ${name} keeps them until you delete it. Before that, run: rookery strays discard ${formerName}`,
+        `Read the records: ${suggested`rookery consume ${name} --from beginning --exit`}`,
+        `Topic ${name} keeps them until you delete it. Before that, run: ${suggested`rookery strays discard ${formerName}`}`,
       ]),
       ...problems,
     ])}`
@@ -273,7 +273,7 @@ function refillText(plan: RefillPlan, result: Refill, refusals: readonly string[
         ]),
     ...toConfirm.map(({ name, partitionCount, replicationFactor, hasGaps }) => {
       const shape = `${counted(partitionCount, 'partition')}, ${counted(replicationFactor, 'replica')}`
-      const command = `rookery topics alter ${name} --delete-config retention.ms --delete-config retention.bytes`
+      const command = suggested`rookery topics alter ${name} --delete-config retention.ms --delete-config retention.bytes`
       return `  ${command}  # ${shape}${hasGaps ? '; it has gaps, and so probably needs --config cleanup.policy=compact' : ''}`
     }),
     ...(toConfirm.length === 0 ? [] : ['A topic or partition that never had a record left no log. Create those again']),

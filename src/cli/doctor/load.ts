@@ -1,4 +1,4 @@
-import { type ClientLoad, percentText } from '../../base/index.ts'
+import { type ClientLoad, nameText, percentText, suggested } from '../../base/index.ts'
 import { type Cluster, describeLoad } from '../../client/index.ts'
 import { type DoctorFinding, warn } from './finding.ts'
 
@@ -19,7 +19,9 @@ export async function checkLoad(cluster: Cluster): Promise<readonly DoctorFindin
       const advice = [
         ...(isThrottled ? ["Raise the node's CPU limit, or stop other programs on its machine"] : []),
         '`rookery clients` lists the clients, and `rookery quotas set --request-percentage` limits one',
-        ...(hasOtherBrokers ? [`\`rookery leaders demote ${nodeId}\` moves the node's leaders to other brokers`] : []),
+        ...(hasOtherBrokers
+          ? [`\`${suggested`rookery leaders demote ${nodeId}`}\` moves the node's leaders to other brokers`]
+          : []),
       ]
       return warn(
         'load',
@@ -35,5 +37,5 @@ function clientText({ user, clientId, clientIdCount, address, loopShare, costlie
   const who = [user && `user ${user}`, `${ids} ${JSON.stringify(clientId)}`, address && `from ${address}`].filter(
     Boolean,
   )
-  return `The costliest client takes ${percentText(loopShare)}, mostly for ${costliestApi}: ${who.join(', ')}`
+  return `The costliest client takes ${percentText(loopShare)}, mostly for ${costliestApi}: ${nameText(who.join(', '))}`
 }

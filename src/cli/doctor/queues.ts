@@ -1,4 +1,4 @@
-import { counted, RookeryError } from '../../base/index.ts'
+import { counted, nameText, RookeryError, suggested } from '../../base/index.ts'
 import { type Cluster, connectionFaultText, listGroups, QueueSurvey } from '../../client/index.ts'
 import { shareStateTopic } from '../../config/index.ts'
 import { type DoctorFinding, warn } from './finding.ts'
@@ -20,8 +20,10 @@ async function findUnattended(cluster: Cluster): Promise<readonly DoctorFinding[
     if (type !== 'share' || state !== 'Empty') continue
     for (const { topic, waiting } of (await survey.describe(groupId)).topics) {
       if (!waiting) continue
-      const message = `Group ${groupId} has no worker for ${counted(waiting, 'waiting job')} in ${topic}`
-      findings.push(warn('queues', message, `Start a worker, or run \`rookery groups delete ${groupId}\``))
+      const message = `Group ${nameText(groupId)} has no worker for ${counted(waiting, 'waiting job')} in ${topic}`
+      findings.push(
+        warn('queues', message, `Start a worker, or run \`${suggested`rookery groups delete ${groupId}`}\``),
+      )
     }
   }
   return findings

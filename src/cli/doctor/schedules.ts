@@ -1,4 +1,4 @@
-import { RookeryError } from '../../base/index.ts'
+import { RookeryError, suggested } from '../../base/index.ts'
 import {
   type Cluster,
   describeTopicSettings,
@@ -40,13 +40,13 @@ export async function checkSchedules(cluster: Cluster): Promise<readonly DoctorF
 function settingsFinding({ topic, own }: TopicSettings, target: TopicSettings): DoctorFinding | undefined {
   const subject = `${topic} delivers nothing: its target ${target.topic}`
   if (target.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) {
-    return fail(check, `${subject} does not exist`, `Run \`rookery topics create ${target.topic}\``)
+    return fail(check, `${subject} does not exist`, `Run \`${suggested`rookery topics create ${target.topic}`}\``)
   }
   if (isUnpromotedCopy(target.own)) {
     return fail(check, `${subject} is a copy from another cluster`, 'Promote it with `rookery mirror promote`')
   }
   if (own.get('schedule.paused')?.trim().toLowerCase() !== 'true') return undefined
-  const advice = `Unless another cluster delivers its records, run \`rookery configs alter topic ${topic} --set schedule.paused=false\``
+  const advice = `Unless another cluster delivers its records, run \`${suggested`rookery configs alter topic ${topic} --set schedule.paused=false`}\``
   return warn(check, `${topic} is paused`, advice)
 }
 

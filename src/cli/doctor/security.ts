@@ -1,6 +1,6 @@
 import { counted, dashed } from '../../base/index.ts'
 import { type Cluster, expectNoError, isPermissionFault, type SecurityError } from '../../client/index.ts'
-import { type Acl, aclCodes, aclOperations } from '../../metadata/index.ts'
+import { type Acl, aclCodes, aclOperations, grantCommand } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Target } from '../client-settings.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
@@ -53,8 +53,8 @@ export async function checkPermissions(
   { topic = [], group = [] }: Wanted,
 ): Promise<readonly DoctorFinding[]> {
   const user = security?.login !== undefined && 'username' in security.login ? security.login.username : 'NAME'
-  const grant = (resource: string, operations: string) =>
-    `An administrator allows it with \`rookery acls add --user ${user} --${resource} --allow ${operations}\``
+  const grant = (type: Acl['resourceType'], name: string, operations: readonly Acl['operation'][]) =>
+    `An administrator allows it with \`${grantCommand(user, type, name, operations)}\``
   const findings: DoctorFinding[] = []
   if (missing.length > 0 || security?.login || security?.tls) {
     const sees = `This user sees ${counted((await cluster.allTopics()).length, 'topic')}`
@@ -64,27 +64,32 @@ export async function checkPermissions(
         : warn(
             'permission',
             `${sees} and may not describe the cluster, so some checks are skipped`,
-            grant('cluster', missing.map(dashed).join()),
+            grant('cluster', '', missing),
           ),
     )
   }
-  const add = (resource: string, granted: readonly Acl['operation'][], usual: readonly Acl['operation'][]) => {
+  const add = (
+    type: 'topic' | 'group',
+    name: string,
+    granted: readonly Acl['operation'][],
+    usual: readonly Acl['operation'][],
+  ) => {
     const lacking = usual.filter((operation) => !granted.includes(operation))
-    const may = `On ${resource} this user may ${granted.map(dashed).join(', ') || 'do nothing'}`
+    const may = `On ${type} ${name} this user may ${granted.map(dashed).join(', ') || 'do nothing'}`
     const finding = lacking.length === usual.length ? fail : warn
     const message = granted.length === 0 ? may : `${may}, but not ${lacking.join(' or ')}`
     findings.push(
-      lacking.length === 0 ? ok('permission', may) : finding('permission', message, grant(resource, lacking.join())),
+      lacking.length === 0 ? ok('permission', may) : finding('permission', message, grant(type, name, lacking)),
     )
   }
   for (const name of topic) {
     const request = { topics: [{ name }], allowAutoTopicCreation: false, includeTopicAuthorizedOperations: true }
     const answer = (await (await cluster.any()).call(apis.Metadata, request)).topics[0]!
-    if (answer.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) add(`topic ${name}`, [], ['read', 'write'])
+    if (answer.errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) add('topic', name, [], ['read', 'write'])
     else if (answer.partitions.length === 0) findings.push(fail('topic', `There is no topic ${name}`, 'Create it'))
-    else add(`topic ${name}`, operationsIn(answer.topicAuthorizedOperations, 'topic'), ['read', 'write'])
+    else add('topic', name, operationsIn(answer.topicAuthorizedOperations, 'topic'), ['read', 'write'])
   }
-  for (const id of group) add(`group ${id}`, await groupOperations(cluster, id), ['read'])
+  for (const id of group) add('group', id, await groupOperations(cluster, id), ['read'])
   return findings
 }
 

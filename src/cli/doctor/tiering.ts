@@ -1,4 +1,4 @@
-import { counted, listText, partitionName } from '../../base/index.ts'
+import { counted, listText, partitionName, suggested } from '../../base/index.ts'
 import { type Cluster, describeTiering, type TieringDescription } from '../../client/index.ts'
 import { durationText, sizeText } from '../output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
@@ -59,7 +59,7 @@ function holeFindings(replicas: Replicas): DoctorFinding[] {
   return holed.map((replica) => {
     const { topic, partition, holeStartOffset, holeEndOffset } = replica
     const lacks = `The store lacks offsets ${holeStartOffset} to ${holeEndOffset - 1} of ${partitionName(replica)}`
-    const command = `rookery topics delete-records ${topic} --partition ${partition} --before ${holeEndOffset}`
+    const command = suggested`rookery topics delete-records ${topic} --partition ${partition} --before ${holeEndOffset}`
     return fail(
       check,
       `${lacks}, so readers wait there`,

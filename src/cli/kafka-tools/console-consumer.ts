@@ -10,8 +10,9 @@ import {
   startingOffsets,
 } from '../../client/index.ts'
 import { UsageError } from '../exit.ts'
-import { note, whenReaderIsGone, write } from '../output.ts'
+import { isTerminal, note, whenReaderIsGone, write } from '../output.ts'
 import { type Properties, readProperties } from '../settings.ts'
+import { printableLines } from '../table.ts'
 import { IdleLimit } from './idle-limit.ts'
 import {
   exactlyOne,
@@ -89,7 +90,8 @@ async function consume(cluster: Cluster, client: Properties, options: Options): 
       if (count >= maxCount) reader.stop()
       // Time spent on a slow reader of the output is not idle time.
       idleLimit.pause()
-      await write(Buffer.concat(taken.flatMap(format)))
+      const bytes = Buffer.concat(taken.flatMap(format))
+      await write(isTerminal() ? printableLines(bytes.toString()) : bytes)
       idleLimit.restart()
       return taken.length
     },

@@ -73,8 +73,23 @@ export async function resetOffsets(
     if (options.execute) await applyReset(cluster, groupId, resets)
     for (const { topic, partition, newOffset } of resets) rows.push([groupId, topic, partition, newOffset])
   }
-  if (options.export) await printLines([...rows.map((row) => row.slice(groupIds.length === 1 ? 1 : 0).join(',')), ''])
+  if (options.export)
+    await printLines([
+      ...rows.map((row) =>
+        row
+          .slice(groupIds.length === 1 ? 1 : 0)
+          .map(csvField)
+          .join(','),
+      ),
+      '',
+    ])
   else await printTable(['GROUP', 'TOPIC', 'PARTITION', 'NEW-OFFSET'], rows)
+}
+
+/** RFC 4180. */
+function csvField(cell: Row[number]): string {
+  const text = String(cell)
+  return /[",\s]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text
 }
 
 async function plan(cluster: Cluster, groupId: string, options: OffsetOptions): Promise<readonly OffsetReset[]> {

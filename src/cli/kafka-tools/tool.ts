@@ -4,8 +4,9 @@ import { dashed, messageOf } from '../../base/index.ts'
 import { type Cluster, ClusterUnreachableError } from '../../client/index.ts'
 import { withCluster } from '../connect.ts'
 import { UsageError } from '../exit.ts'
-import { note, write } from '../output.ts'
+import { isTerminal, note, write } from '../output.ts'
 import { type Properties, readProperties } from '../settings.ts'
+import { printableLines } from '../table.ts'
 
 export interface ToolOptions {
   readonly bootstrapServer?: string
@@ -78,7 +79,8 @@ export function isOn(properties: Properties, key: string, byDefault = false): bo
 }
 
 export async function printLines(lines: readonly string[]): Promise<void> {
-  await write(lines.map((line) => `${line}\n`).join(''))
+  const text = lines.map((line) => `${line}\n`).join('')
+  await write(isTerminal() ? printableLines(text) : text)
 }
 
 /** Runs `work` with the cluster and the client settings. Waits for a broker as Kafka's tools do: init containers rely on it. */

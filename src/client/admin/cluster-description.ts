@@ -1,4 +1,4 @@
-import { listText, metadataTopic, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
+import { listText, metadataTopic, suggested, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
 import { apis, type DescribeQuorumResponse, ErrorCode, errorByCode, errorName } from '../../protocol/index.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
@@ -148,7 +148,7 @@ function isSilent({ leaderTimestamp }: QuorumDescription, { lastFetchTimestamp }
 export function missingVoteText(id: number): { readonly summary: string; readonly advice: string } {
   return {
     summary: `Node ${id} has no vote, because its data directory was replaced`,
-    advice: `Run \`rookery quorum add-voter ${id} --replace\``,
+    advice: `Run \`${suggested`rookery quorum add-voter ${id} --replace`}\``,
   }
 }
 

@@ -1,4 +1,4 @@
-import { jobListLimits, RookeryError, scheduleSuffix, UsageError } from '../../base/index.ts'
+import { jobListLimits, nameText, RookeryError, scheduleSuffix, UsageError } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { deadLetterTopicOf } from '../dead-letter.ts'
 import { connectionFaultText, isPermissionFault, UnknownTopicError } from '../errors.ts'
@@ -96,9 +96,11 @@ export class QueueSurvey {
       for (const [state, list] of Object.entries(lists)) list.push(...listedJobs(answers, state, topic))
       lists.scheduled = lists.scheduled.concat(scheduled?.jobs ?? [])
       if (workers === 0 && waiting)
-        problems.push(`Group ${groupId} has no worker, and ${waitText(waiting)} in ${topic}`)
+        problems.push(`Group ${nameText(groupId)} has no worker, and ${waitText(waiting)} in ${topic}`)
       if (deleted > 0)
-        problems.push(`Group ${groupId} will skip ${deleted} unfinished records that were deleted from ${topic}`)
+        problems.push(
+          `Group ${nameText(groupId)} will skip ${deleted} unfinished records that were deleted from ${topic}`,
+        )
     }
     topics.sort((left, right) => (left.topic < right.topic ? -1 : 1))
     const first = (list: OpenJob[]) =>

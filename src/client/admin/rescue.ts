@@ -1,4 +1,4 @@
-import { counted, partitionName, RookeryError, someOf, type TopicPartition } from '../../base/index.ts'
+import { counted, partitionName, RookeryError, someOf, suggested, type TopicPartition } from '../../base/index.ts'
 import { apis, type DescribeClusterResponse } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { latest, probeOffsets } from '../offsets.ts'
@@ -56,13 +56,13 @@ function waitsOf(
   const warnings = [
     ...awaitedIds.map((id) => ({
       summary: `Node ${id} has not rejoined since the rescue, so no setting causes an unclean election`,
-      advice: `Stop it, run \`rookery quorum rescue --rejoin ${epoch} --execute\` with its settings, and start it. If it is lost, start an empty replacement with its id`,
+      advice: `Stop it, run \`${suggested`rookery quorum rescue --rejoin ${epoch} --execute`}\` with its settings, and start it. If it is lost, start an empty replacement with its id`,
     })),
     ...formerVoterIds.map((id) => ({
       summary: `Node ${id} has had no vote since the rescue`,
       advice:
-        `Start it or its replacement, and the vote returns. If it runs, see its log, or try \`rookery quorum add-voter ${id}\`. ` +
-        `To go on without it, run \`rookery quorum remove-voter ${id}\``,
+        `Start it or its replacement, and the vote returns. If it runs, see its log, or try \`${suggested`rookery quorum add-voter ${id}`}\`. ` +
+        `To go on without it, run \`${suggested`rookery quorum remove-voter ${id}`}\``,
     })),
   ]
   if (nowMs >= retentionResumesTimestamp) return warnings

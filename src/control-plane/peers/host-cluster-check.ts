@@ -1,4 +1,4 @@
-import { addressText } from '../../base/index.ts'
+import { addressText, suggested } from '../../base/index.ts'
 import { pauseUnlessAborted, type Timers } from '../../platform/index.ts'
 import { lastRescueTerm } from '../../raft/index.ts'
 import type { NodeDescription, NodeMessages, RpcNetwork, RpcTarget } from '../../rpc/index.ts'
@@ -62,7 +62,7 @@ export class HostClusterCheck {
       throw new CoordinationError(
         'wrong-cluster',
         `Nodes ${own.nodeId} and ${description.nodeId} were both rescued, and would form two clusters. While node ${description.nodeId} runs, ` +
-          `run this on node ${own.nodeId}, and start it again: rookery quorum rescue --rejoin ${lastRescueTerm(description.term)} --execute`,
+          `run this on node ${own.nodeId}, and start it again: ${suggested`rookery quorum rescue --rejoin ${lastRescueTerm(description.term)} --execute`}`,
       )
     }
     const isOurs = others.some(({ description }) => description?.clusterId === own.clusterId)

@@ -1,4 +1,4 @@
-import { isUuid, type Uuid } from '../../base/index.ts'
+import { isUuid, suggested, type Uuid } from '../../base/index.ts'
 import { metadataLogFolder } from '../../config/index.ts'
 import { isAcrossRescue, lastRescueTerm } from '../../raft/index.ts'
 import type { Hello, NodeDescription } from '../../rpc/index.ts'
@@ -61,7 +61,7 @@ export function rescueRefusalOf({ nodeId, term = 0 }: NodeTerm, own: NodeTerm): 
   return (
     `Node ${rescued} belongs to a rescued quorum, and node ${old} has metadata from before the rescue. ` +
     `If a majority of the former voters is alive, undo the rescue: stop node ${rescued}, move its ${metadataLogFolder} away, and start it. ` +
-    `Otherwise stop node ${old}, then run on it: rookery quorum rescue --rejoin ${lastRescueTerm(Math.max(term, ownTerm))}`
+    `Otherwise stop node ${old}, then run on it: ${suggested`rookery quorum rescue --rejoin ${lastRescueTerm(Math.max(term, ownTerm))}`}`
   )
 }
 

@@ -1,4 +1,4 @@
-import { addressText, type Uuid, unlessAborted } from '../../base/index.ts'
+import { addressText, suggested, type Uuid, unlessAborted } from '../../base/index.ts'
 import { pauseUnlessAborted, type Timers } from '../../platform/index.ts'
 import type { NodeId, Voter } from '../../raft/index.ts'
 import type { NodeDescription, NodeMessages, RpcNetwork, RpcTarget } from '../../rpc/index.ts'
@@ -146,7 +146,8 @@ export function obstacleOf({
   return (
     `Node ${caller.nodeId} of cluster ${caller.clusterId} knows this node, but this node's directory is empty, so it does not form a new cluster. ` +
     "Check that its volume is mounted, and that its settings name the cluster's other controllers. If a majority of voters has lost its disks, " +
-    `stop all nodes and run rookery quorum rescue on one that has the metadata${caller.hasLog ? `, such as node ${caller.nodeId}` : ''}. ` +
+    'stop all nodes and run rookery quorum rescue on one that has the metadata' +
+    `${caller.hasLog ? `, such as node ${caller.nodeId}` : ''}. ` +
     'To give that cluster up, stop all nodes and run rookery quorum form-anew on each that has data. ' +
     'The runbook "Metadata that is lost or older than the logs" has all steps'
   )
@@ -257,7 +258,7 @@ function joinFormed(description: NodeDescription, options: FormationOptions): Fo
     logger.info({ clusterId, toldBy: description.nodeId }, 'found the cluster')
   } else if (description.voters.some(({ id }) => id === nodeId)) {
     const advice =
-      `once the quorum has a leader, run rookery quorum add-voter ${nodeId} --replace. ` +
+      `once the quorum has a leader, run ${suggested`rookery quorum add-voter ${nodeId} --replace`}. ` +
       'If most voters have lost their data, it gets none: run rookery quorum rescue on a node that has kept its data'
     logger.warn(
       { clusterId, nodeId, directoryId, advice },

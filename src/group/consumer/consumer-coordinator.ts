@@ -1,3 +1,4 @@
+import { suggested } from '../../base/index.ts'
 import { isStorable, type Now, type RuntimeResult, type Ticket } from '../../coordinator-runtime/index.ts'
 import { groupVersion } from '../../metadata/index.ts'
 import type { HeapAccount, Time } from '../../platform/index.ts'
@@ -74,7 +75,7 @@ export class ConsumerCoordinator {
     }
     const { feature } = groupVersion
     if (this.#options.context.featureLevel(feature) > 0) return undefined
-    return `The consumer protocol needs ${feature} 1: upgrade every node, then run rookery features upgrade ${feature}`
+    return `The consumer protocol needs ${feature} 1: upgrade every node, then run ${suggested`rookery features upgrade ${feature}`}`
   }
 
   /** With `assignsMemberId` (version 0), a member may join without an id. */

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { forEachBounded, type Offset, type Uuid } from '../../base/index.ts'
+import { forEachBounded, type Offset, suggested, type Uuid } from '../../base/index.ts'
 import type { Files } from '../../platform/index.ts'
 import { isOneBitFrom, readPartitionMetadata } from '../directory/checkpoint-files.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -174,7 +174,7 @@ async function overwrite(environment: Environment, path: string, ranges: readonl
 function damaged(directory: string, path: string, position: number): StorageError {
   return new StorageError(
     `Journal ${path} is damaged at byte ${position}, although it had been synced there. ` +
-      `Keep the journal's files, and see what a start would lose with: rookery log repair ${directory}`,
+      `Keep the journal's files, and see what a start would lose with: ${suggested`rookery log repair ${directory}`}`,
     path,
   )
 }

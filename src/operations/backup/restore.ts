@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition, UsageError } from '../../base/index.ts'
+import { partitionName, suggested, type TopicPartition, UsageError } from '../../base/index.ts'
 import type { Cluster, OpenTransaction } from '../../client/index.ts'
 import { isTieredTopic } from '../../config/index.ts'
 import { MirrorError } from '../mirror/errors.ts'
@@ -92,7 +92,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   for (const [index, { name, skippedSettings = [] }] of topics.entries()) {
     if (!skippedSettings.includes('remote.storage.enable=true') || isTieredTopic(copies[index]!.own)) continue
     const sizeMiB = Math.ceil(bytesOf(stored.flatMap((each) => (each.topic === name ? each.slices : []))) / 2 ** 20)
-    const way = `rookery topics alter ${name} --config remote.storage.enable=true`
+    const way = suggested`rookery topics alter ${name} --config remote.storage.enable=true`
     options.onNotice(
       `Topic ${name} was tiered. Here each replica keeps its ${sizeMiB} MiB on disk, unless you run: ${way}`,
     )

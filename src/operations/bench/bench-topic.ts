@@ -1,4 +1,4 @@
-import { messageOf } from '../../base/index.ts'
+import { messageOf, suggested } from '../../base/index.ts'
 import { type Cluster, createTopics, deleteTopics, RequestRefusedError } from '../../client/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { BenchError, type BenchSettings, type LeaderChange } from './result.ts'
@@ -83,7 +83,9 @@ export class BenchTopic {
         if (error !== undefined && !isRefusal(error, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)) throw error
       })
     } catch (error) {
-      throw new BenchError(`The topic is left: run \`rookery topics delete ${this.name}\`. ${messageOf(error)}`)
+      throw new BenchError(
+        `The topic is left: run \`${suggested`rookery topics delete ${this.name}`}\`. ${messageOf(error)}`,
+      )
     }
   }
 }

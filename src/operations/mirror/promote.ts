@@ -1,5 +1,5 @@
 /** Ends a mirror: the copies become ordinary topics. */
-import { type Offset, partitionName } from '../../base/index.ts'
+import { type Offset, partitionName, suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { type OpenTransaction, openTransactions, RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
 import { closingWriterOf } from '../../config/index.ts'
@@ -146,7 +146,8 @@ async function leftOutOf(mirror: Mirror, clusters: Clusters): Promise<string[]> 
   const late = mirror.pairs.filter(({ relation }) => relation === 'promoted').length > 0
   return [
     ...mirror.orphans.map(
-      ({ name }) => `The source has deleted ${name}. \`rookery mirror promote --force ${name}\` opens its copy`,
+      ({ name }) =>
+        `The source has deleted ${name}. \`${suggested`rookery mirror promote --force ${name}`}\` opens its copy`,
     ),
     ...(late ? ['`rookery mirror status` shows whether the source was written after an earlier promotion'] : []),
     ...(users.length > 0 ? [`Users to create here, since passwords cannot be copied: ${users.join(', ')}`] : []),

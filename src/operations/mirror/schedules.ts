@@ -1,4 +1,6 @@
 /** Schedule topics in a copy. Two clusters must never deliver the same record. */
+
+import { suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { RequestRefusedError } from '../../client/index.ts'
 import { scheduleTargetOf } from '../../config/index.ts'
@@ -13,7 +15,7 @@ export function isScheduleTopic({ own }: Pick<DescribedTopic, 'own'>): boolean {
 }
 
 export function resumeCommand(topic: string): string {
-  return `rookery configs alter topic ${topic} --delete ${pausedKey}`
+  return suggested`rookery configs alter topic ${topic} --delete ${pausedKey}`
 }
 
 /** Stops the deliveries of those topics that have any. Returns their names. `where` names the cluster in an error. */

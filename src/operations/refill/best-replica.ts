@@ -1,4 +1,4 @@
-import { forEachBounded, type Offset } from '../../base/index.ts'
+import { forEachBounded, type Offset, suggested } from '../../base/index.ts'
 import type { StoredLog } from '../../log/index.ts'
 import { type Batch, BatchCursor, batchesOf, type Segment } from './batch-cursor.ts'
 import { type FoundLog, locationOf } from './found-logs.ts'
@@ -200,8 +200,10 @@ function divergenceText(replica: Replica, best: Replica): string {
   const { log, lastBatch } = replica
   const records = log.highWatermark > commonEndOf(replica, best) ? 'committed records' : 'records'
   const own = `${locationOf(log)} ends with ${records} of leader epoch ${lastBatch!.leaderEpoch}`
-  const source = log.brokerId === null ? `--dir ${log.path}` : `--broker ${log.brokerId}`
-  const way = `rookery strays refill ${log.topic} ${source} --into NEW-NAME`
+  const way =
+    log.brokerId === null
+      ? suggested`rookery strays refill ${log.topic} --dir ${log.path} --into NEW-NAME`
+      : suggested`rookery strays refill ${log.topic} --broker ${log.brokerId} --into NEW-NAME`
   return `${own} that the best copy lacks. They are not refilled, and a discard keeps them. To read them, run: ${way}`
 }
 

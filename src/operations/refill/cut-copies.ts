@@ -2,7 +2,7 @@
  * Copies in `cut-records/`. Each is only the end of a log, and its partition has usually gone on with other records at the same
  * offsets. So a copy is never mixed with whole logs.
  */
-import { counted } from '../../base/index.ts'
+import { counted, suggested } from '../../base/index.ts'
 import { isInternalTopic } from '../../config/index.ts'
 import type { DescribedTopic } from '../mirror/source-topics.ts'
 import type { FoundLog } from './found-logs.ts'
@@ -27,7 +27,9 @@ export function chooseSources(logs: readonly FoundLog[], into: string | undefine
     ({ topic }) => topic,
   )
   const passedOver = [...unused].map(([topic, { length }]) => {
-    const command = `rookery strays refill ${topic}${wholeTopics.has(topic) ? ' --at TIME' : ''} --into NEW-NAME`
+    const command = wholeTopics.has(topic)
+      ? suggested`rookery strays refill ${topic} --at TIME --into NEW-NAME`
+      : suggested`rookery strays refill ${topic} --into NEW-NAME`
     const text = `Topic ${topic} has ${counted(length, 'copy', 'copies')} of records that were cut. To read them, run: ${command}`
     return { topic, text }
   })

@@ -1,4 +1,12 @@
-import { isUuid, type Offset, partitionName, type TopicPartition, UsageError, type Uuid } from '../../base/index.ts'
+import {
+  isUuid,
+  type Offset,
+  partitionName,
+  suggested,
+  type TopicPartition,
+  UsageError,
+  type Uuid,
+} from '../../base/index.ts'
 import { type Cluster, openTransactions } from '../../client/index.ts'
 import { isInternalTopic, refillSourceOf } from '../../config/index.ts'
 import type { ObjectStore } from '../../platform/index.ts'
@@ -170,7 +178,7 @@ async function planTopic(
   const isRelated = existing.topicId === topicId || isRefillOfIt(existing)
   const verdict = await target.retrying(() => compare(target, existing, replicas, isRelated))
   if (verdict === 'missing' || verdict === 'present') return { ...plan, state: verdict }
-  const way = `rookery strays refill ${formerName} --into NEW-NAME`
+  const way = suggested`rookery strays refill ${formerName} --into NEW-NAME`
   return { ...plan, state: 'refused', reason: `${verdict.obstacle}. To keep both, run: ${way}` }
 }
 

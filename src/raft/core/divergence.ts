@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib'
+import { suggested } from '../../base/index.ts'
 import { RaftStorageError } from '../storage/errors.ts'
 import type { RaftLog } from './log.ts'
 import type { AppendMessage, LogIndex, Term } from './types.ts'
@@ -39,6 +40,6 @@ export function divergedError(id: number): RaftStorageError {
     `The metadata log of node ${id} has diverged from the majority's, as after a restore from snapshots of different times, or after ` +
       'the voters lost their disks. If this node has the metadata that you want, stop all nodes and run rookery quorum rescue on it. ' +
       "To follow the majority, move only its directory __cluster_metadata-0 away, and start it: it keeps every partition that it can't account for. " +
-      `If it was a voter, then run rookery quorum add-voter ${id} --replace`,
+      `If it was a voter, then run ${suggested`rookery quorum add-voter ${id} --replace`}`,
   )
 }

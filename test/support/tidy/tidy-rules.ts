@@ -337,3 +337,16 @@ export function leftovers(files: readonly SourceFile[]): Findings {
   }
   return { checked: files.length, violations }
 }
+
+/** A command of ours, up to a value that a template or `+` puts into it. */
+const commandWithValue =
+  /(?<!suggested`)\brookery [a-z][a-z-]*(?: [\w=-]+(?:\.[\w=-]+)*)*(?: ?['"]?\$\{|[ =]['"`] \+ \w)/g
+
+/** Clients choose names, and operators paste commands. Only `suggested` puts a value into a command. */
+export function suggestedCommands(files: readonly SourceFile[]): Findings {
+  const found = inSource(files)
+  const violations = found.flatMap(({ path, code }) =>
+    Array.from(code.matchAll(commandWithValue), ([text]) => `${path}: builds "${text}" without the tag suggested`),
+  )
+  return { checked: found.length, violations }
+}

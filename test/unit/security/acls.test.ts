@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { noSafeCommand } from '../../../src/base/index.ts'
 import { Requester } from '../../../src/security/acls.ts'
 import { Authorizer, DenialLog } from '../../../src/security/index.ts'
 import { type LogFields, Metrics, silentLogger } from '../../../src/telemetry/index.ts'
@@ -113,7 +114,7 @@ test('the log names each refusal once a period, is bounded, and quotes names for
   for (const name of ['g', 'g', "it's $HOME\n*"]) deny(name)
   expect(lines.map(({ advice }) => advice)).toEqual([
     'rookery acls add --user app --group g --allow read',
-    "rookery acls add --user app --group 'it?s $HOME??' --allow read",
+    noSafeCommand,
   ])
   for (let i = 0; i < 1198; i++) deny(`g${i}`)
   time.advance(10_000)

@@ -1,4 +1,4 @@
-import { type BrokerId, counted, isUnderReplicated, listText, zeroUuid } from '../../../base/index.ts'
+import { type BrokerId, counted, isUnderReplicated, listText, suggested, zeroUuid } from '../../../base/index.ts'
 import {
   type ClusterDescription,
   diskAdvice,
@@ -144,7 +144,7 @@ function explain(fault: Fault, ids: readonly number[], { offline }: Tally): { ti
         advice: [
           `Start ${nodes}. Replicas catch up by themselves${offline > 0 ? ', and offline partitions come back' : ''}.`,
           'If the process is running, `rookery health` on its machine says why it does not join.',
-          `If a machine is lost, start a new one with the same node id and an empty data directory. If it had a vote, run \`rookery quorum add-voter ${id} --replace\`. The runbook "Replace a dead machine" in the manual has all steps.`,
+          `If a machine is lost, start a new one with the same node id and an empty data directory. If it had a vote, run \`${suggested`rookery quorum add-voter ${id} --replace`}\`. The runbook "Replace a dead machine" in the manual has all steps.`,
         ],
       }
     case 'directory':
@@ -241,7 +241,9 @@ export function probedCauses(
   }
   for (const id of downNodes) {
     if (isFenced(id) || unreachable.some((node) => node.id === id)) continue
-    const advice = [`Start node ${id}. If its machine is lost, \`rookery quorum remove-voter ${id}\` removes its vote.`]
+    const advice = [
+      `Start node ${id}. If its machine is lost, \`${suggested`rookery quorum remove-voter ${id}`}\` removes its vote.`,
+    ]
     causes.push({
       summary: `Node ${id} is down: the metadata quorum lacks a voter`,
       isCritical: false,

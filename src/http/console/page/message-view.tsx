@@ -1,5 +1,6 @@
 import type { VNode } from 'preact'
 import { useContext, useState } from 'preact/hooks'
+import { suggested } from '../../../base/suggested-command/index.ts'
 import type { Match, Message, Preview } from '../api/preview.ts'
 import { link, type Params } from './address.ts'
 import { Bytes, binaryOf, hexOf } from './bytes.tsx'
@@ -166,7 +167,8 @@ function Part({ record, part, mark }: { record: Message; part: 'key' | 'value'; 
       ? await callForBytes('download', { topic, partition, offset, part })
       : new Blob([(binary as Uint8Array<ArrayBuffer> | undefined) ?? text ?? ''])
   const textOf = async () => {
-    if (json?.endsWith('…')) throw new Error(`It is too large: use rookery consume --${part}-format schema`)
+    if (json?.endsWith('…'))
+      throw new Error(`It is too large: use ${suggested`rookery consume --${part}-format schema`}`)
     if (json !== undefined) return json
     if (binary === undefined) return record.isCut ? await (await whole()).text() : (text ?? '')
     return `0x${hexOf(new Uint8Array(await (await whole()).arrayBuffer())).replaceAll(' ', '')}`

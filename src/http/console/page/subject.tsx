@@ -1,4 +1,5 @@
 import { useMemo } from 'preact/hooks'
+import { suggested } from '../../../base/suggested-command/index.ts'
 import { link, type Params, replaceAddress } from './address.ts'
 import { Bytes } from './bytes.tsx'
 import { type Answers, usePolled } from './calls.ts'
@@ -114,7 +115,9 @@ function SubjectView({ found, params, onChange }: { found: Subject; params: Para
         <pre>{text}</pre>
         {shown.text.length > maxShownLength && (
           <p class="muted">
-            <Prose text={`This is only the start. \`rookery schemas get --id ${shown.id}\` prints all of it.`} />
+            <Prose
+              text={`This is only the start. \`${suggested`rookery schemas get --id ${shown.id}`}\` prints all of it.`}
+            />
           </p>
         )}
       </section>

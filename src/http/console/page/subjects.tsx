@@ -1,5 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { useContext, useEffect } from 'preact/hooks'
+import { suggested } from '../../../base/suggested-command/index.ts'
 import { link, type Params, replaceAddress } from './address.ts'
 import { type Polled, usePolled } from './calls.ts'
 import { numberText, visible } from './format.ts'
@@ -94,7 +95,7 @@ function Subjects({ params, onChange }: { params: Params; onChange(params: Param
 function NoSubjects({ topic, hasRegistry }: { topic: string | undefined; hasRegistry: boolean }) {
   const start =
     'The registry is off on this node. `rookery start --schema-registry` or `schema.registry.listeners` turns it on.'
-  const add = `Serializers register their schemas when they first write. From a file: \`rookery schemas add ${topic ?? 'orders'}-value FILE\``
+  const add = `Serializers register their schemas when they first write. From a file: \`${suggested`rookery schemas add ${topic ?? 'orders'}-value FILE`}\``
   return (
     <div class="stack">
       <p>{topic === undefined ? 'No schemas yet.' : `There is no subject ${topic}-key or ${topic}-value.`}</p>

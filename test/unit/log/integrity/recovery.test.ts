@@ -498,7 +498,7 @@ describe('whose folder it is', () => {
     await simulation.run(logs.close())
     const expected = 'MkU3OEVBNTcwNTJENDM2Qg'
     await expect(simulation.run(openLogs(host.platform, { keys: { 'cluster.id': expected } }))).rejects.toThrow(
-      `Directory ${directory} belongs to cluster.id ${clusterId}, but this node has cluster.id ${expected}. If the setting was changed, set cluster.id=${clusterId} again. If volumes were swapped, mount this node's own. Only if no node needs that directory, start with an empty one and keep the old one beside it: mv '${directory}' '${directory}.${clusterId}'`,
+      `Directory ${directory} belongs to cluster.id ${clusterId}, but this node has cluster.id ${expected}. If the setting was changed, set cluster.id=${clusterId} again. If volumes were swapped, mount this node's own. Only if no node needs that directory, start with an empty one and keep the old one beside it: mv ${directory} ${directory}.${clusterId}`,
     )
     await expect(simulation.run(openLogs(host.platform, { keys: { 'node.id': 2 } }))).rejects.toBeInstanceOf(
       ClusterIdMismatchError,
