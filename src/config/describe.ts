@@ -4,6 +4,7 @@ import { type GroupOverrides, groupValueOf } from './group-config.ts'
 import { brokerKeysOfGroupKey, groupKeys } from './keys/group-keys.ts'
 import { groupProtocolKeys } from './keys/group-protocol-keys.ts'
 import type { AnyKey, KeyType } from './keys/keys.ts'
+import { isFinishedCopy, mirrorTopicKeys } from './keys/mirror-keys.ts'
 import { brokerSynonymsOf, equivalentBrokerKeys, topicKeys } from './keys/topic-keys.ts'
 import type { TopicOverrides } from './topic-config.ts'
 
@@ -57,13 +58,21 @@ interface ConfigSynonym {
   readonly source: ConfigSource
 }
 
+const mirrorKeys = new Set(Object.values<AnyKey>(mirrorTopicKeys))
 const sortedTopicKeys = Object.values<AnyKey>(topicKeys).sort(byName)
 /** A `ParsedConfig` is immutable, so its descriptions are computed once. These are in the order of `sortedTopicKeys`. */
 const topicDefaults = new WeakMap<ParsedConfig, readonly DescribedConfig[]>()
 const brokerSettings = new WeakMap<ParsedConfig, readonly DescribedConfig[]>()
 
-/** Every setting of a topic with these valid overrides, sorted by name. All topics share the objects of inherited settings. */
-export function describeTopicConfig(overrides: TopicOverrides, config: ParsedConfig): readonly DescribedConfig[] {
+/**
+ * Every setting of a topic with these valid overrides, sorted by name. All topics share the objects of inherited settings.
+ * After a finished move, a mirror's keys are included only if they are among `askedKeys`.
+ */
+export function describeTopicConfig(
+  overrides: TopicOverrides,
+  config: ParsedConfig,
+  askedKeys?: ReadonlySet<string>,
+): readonly DescribedConfig[] {
   const defaults = topicDefaults.get(config) ?? sortedTopicKeys.map((key) => describeTopicDefault(key, config))
   topicDefaults.set(config, defaults)
   const described: DescribedConfig[] = []
@@ -71,6 +80,7 @@ export function describeTopicConfig(overrides: TopicOverrides, config: ParsedCon
     const inherited = defaults[i]!
     const value = overrides.get(key.name)
     if (value !== undefined) {
+      if (mirrorKeys.has(key) && isFinishedCopy(overrides) && askedKeys?.has(key.name) !== true) return
       const synonyms = [{ name: key.name, value, source: configSource.topic }, ...inherited.synonyms]
       described.push(describe(key, value, configSource.topic, synonyms, false))
     } else if (!key.internal) described.push(inherited)
@@ -140,7 +150,7 @@ function describe(
     value: key.sensitive ? null : value,
     source: source ?? configSource.default,
     type: configType[key.type],
-    readOnly,
+    readOnly: readOnly || key.role !== undefined,
     sensitive: key.sensitive,
     documentation: key.documentation,
     synonyms: key.sensitive ? synonyms.map((synonym) => ({ ...synonym, value: null })) : synonyms,

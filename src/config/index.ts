@@ -84,6 +84,7 @@ export {
 } from './keys/keys.ts'
 export {
   closingWriterOf,
+  isFinishedCopy,
   isPromotingTopic,
   isUnpromotedCopy,
   type MirrorState,
@@ -134,4 +135,5 @@ export {
   type TopicConfig,
   validateTopicOverrides,
 } from './topic-config.ts'
+export { isAlterable, topicStateKeys, topicStateOf, withoutEndedState } from './topic-state.ts'
 export { parseZooKeeperConnect, type ZooKeeperConfig } from './zookeeper.ts'

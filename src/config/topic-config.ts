@@ -1,7 +1,7 @@
 import { assert, nearestOf } from '../base/index.ts'
 import { shortened } from './config-error.ts'
 import { allowedText } from './keys/allowed-text.ts'
-import { closingWriterOf } from './keys/mirror-keys.ts'
+import { closingWriterOf, isFinishedCopy, isUnpromotedCopy } from './keys/mirror-keys.ts'
 import { scheduleTargetOf } from './keys/schedule-keys.ts'
 import { tieringGenerationOf } from './keys/tiering-keys.ts'
 import { type TopicValues, topicKeys } from './keys/topic-keys.ts'
@@ -152,6 +152,11 @@ function contradictionOf(overrides: ReadonlyMap<string, string | null>): TopicCo
       key: 'min.compaction.lag.ms',
       message: `min.compaction.lag.ms=${minLag}: expected at most max.compaction.lag.ms, which is ${maxLag}`,
     }
+  }
+  // A mirror of an earlier release cannot see the state, and would take over an empty topic.
+  if (isFinishedCopy(own) && isUnpromotedCopy(own)) {
+    const key = topicKeys.mirrorFinishedOffsets.name
+    return { key, message: `The move of this topic is finished. To make it a copy again, delete its setting ${key}` }
   }
   return scheduleTopicFault(own) ?? (isSchemaStore(own) ? schemaStoreFault(own) : undefined)
 }

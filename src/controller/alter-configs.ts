@@ -1,6 +1,6 @@
 import type { BrokerId } from '../base/index.ts'
 import { topicNameError } from '../base/index.ts'
-import { tieringGenerationKey, withScheduleSettings } from '../config/index.ts'
+import { tieringGenerationKey, topicStateOf, withoutEndedState, withScheduleSettings } from '../config/index.ts'
 import {
   endsTiering,
   groupSettingsFault,
@@ -143,7 +143,8 @@ function changedConfigs(
   rules: ConfigRules,
 ): ReadonlyMap<string, string> | Refusal {
   const before = image.configs.of(resourceType, resourceName)
-  const configs = new Map(replaces ? [] : before)
+  const state = resourceType === 'topic' ? topicStateOf(before) : []
+  const configs = new Map(replaces ? state : before)
   configs.delete(tieringGenerationKey)
   for (const [key, change] of changes) {
     if (change === null) configs.delete(key)
@@ -156,7 +157,7 @@ function changedConfigs(
       configs.set(key, changedList(elements, change).join(','))
     }
   }
-  return resourceType === 'topic' ? withScheduleSettings(configs, { isNew: false }) : configs
+  return resourceType === 'topic' ? withScheduleSettings(withoutEndedState(configs), { isNew: false }) : configs
 }
 
 function changedList(elements: readonly string[], change: Exclude<ConfigChange, string | null>): readonly string[] {

@@ -14,6 +14,8 @@ export const newerTopicKeys: ReadonlyMap<string, number> = new Map([
   ['mirror.caught.up.ms', 4],
   ['mirror.promoted.offsets', 4],
   ['mirror.copied', 5],
+  ['mirror.finished.offsets', 5],
+  ['mirror.paused.schedule', 5],
   ['schedule.target', 5],
   ['schedule.paused', 5],
   ['schedule.max.pending', 5],

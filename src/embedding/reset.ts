@@ -1,9 +1,11 @@
-import { messageOf, RookeryError, type Uuid } from '../base/index.ts'
+import { chunksOf, messageOf, RookeryError, type Uuid } from '../base/index.ts'
 import {
   isInternalTopic,
   isTieredTopic,
   schemasTopic,
   tieringGenerationKey,
+  topicKeys,
+  topicStateKeys,
   transactionsTopic,
 } from '../config/index.ts'
 import type { Admin, AlterConfigRequest, CreateTopicRequest } from '../control-plane/index.ts'
@@ -144,6 +146,8 @@ async function clearSchemas({ brokers }: Observation): Promise<void> {
 const timeoutMs = 10_000
 /** Topics, partitions and settings per request: half the controller's limit. */
 const recordsAtOnce = 5000
+/** Within that limit even if each has all settings. */
+const resourcesAtOnce = 80
 
 /**
  * Empties the topics that stay and deletes the others. An emptied topic keeps its id and leader epochs, since some
@@ -211,10 +215,10 @@ async function restore(observation: Observation, atStart: StartState, keepsOther
 }
 
 async function alter(admin: Admin, requests: readonly AlterConfigRequest[]): Promise<void> {
-  if (requests.length === 0) return
-  for (const result of await admin.alterConfigs(requests, { timeoutMs })) {
-    if (!result.ok) throw new ResetError(`Settings were not reset: ${result.message}`)
-  }
+  for (const some of chunksOf(requests, resourcesAtOnce))
+    for (const result of await admin.alterConfigs(some, { timeoutMs })) {
+      if (!result.ok) throw new ResetError(`Settings were not reset: ${result.message}`)
+    }
 }
 
 interface Plan {
@@ -289,7 +293,15 @@ function replacement(
   resourceName: string,
   changes: Configs,
 ): AlterConfigRequest {
-  return { resourceType, resourceName, changes, replaces: true }
+  // A replacement keeps these unless it names them.
+  const kept = resourceType === 'topic' ? [...topicStateKeys, topicKeys.schedulePaused.name] : []
+  const removals = kept.map((key) => [key, null] as const)
+  return {
+    resourceType,
+    resourceName,
+    changes: new Map<string, string | null>([...removals, ...changes]),
+    replaces: true,
+  }
 }
 
 function isSame(left: Configs, right: Configs): boolean {

@@ -61,11 +61,11 @@ export interface SchemaRegistry extends RecordValidator {
 /** `admin`, except that it keeps the mark on the registry's topic. The controller enforces what the mark means. */
 export function keepingSchemaStore(admin: Admin, image: () => MetadataImage): Admin {
   const message = `${schemasTopic} must keep ${schemaStoreKey}=true while this broker serves the schema registry`
-  const unmarks = ({ resourceType, resourceName, changes, replaces }: AlterConfigRequest): boolean => {
+  const unmarks = ({ resourceType, resourceName, changes }: AlterConfigRequest): boolean => {
     if (resourceType !== 'topic' || resourceName !== schemasTopic) return false
     if (!isSchemaStore(image().configs.of('topic', schemasTopic))) return false
     const change = changes.get(schemaStoreKey)
-    if (change === undefined) return replaces === true
+    if (change === undefined) return false
     return typeof change !== 'string' || !isSchemaStore(new Map([[schemaStoreKey, change]]))
   }
   return {

@@ -112,7 +112,7 @@ function settingsOf(
     if (topics.byName(resourceName) === undefined) {
       return refused(resource, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic ${resourceName}`)
     }
-    return { settings: describeTopicConfig(configs.of('topic', resourceName), config) }
+    return { settings: describeTopicConfig(configs.of('topic', resourceName), config, resource.keys) }
   }
   if (resourceType === resourceTypes.brokerLogger) {
     const fault = brokerNameFault(resourceName, context)

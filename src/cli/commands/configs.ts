@@ -7,6 +7,7 @@ import {
   settingsWarnings,
   titleOf,
 } from '../../client/index.ts'
+import { isAlterable } from '../../config/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { collectList } from '../options.ts'
@@ -107,7 +108,7 @@ function describedText(resource: ConfigResource, configs: readonly ConfigEntry[]
     { title: 'KEY', value: ({ key }: ConfigEntry) => key },
     { title: 'VALUE', value: ({ value, sensitive }: ConfigEntry) => (sensitive ? '(hidden)' : value), isWhole: true },
     { title: 'SET BY', value: ({ source }: ConfigEntry) => source },
-    { title: 'ALTERABLE', value: ({ readOnly }: ConfigEntry) => (readOnly ? 'no' : 'yes') },
+    { title: 'ALTERABLE', value: (entry: ConfigEntry) => (isAlterable(entry) ? 'yes' : 'no') },
   ]
   return `${printable(title)}\n${table(columns, configs)}`
 }

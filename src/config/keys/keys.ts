@@ -1,6 +1,17 @@
 /** Kafka's type of a key, as DescribeConfigs answers it. CLASS is not used by any key declared here. */
 export type KeyType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUBLE' | 'LIST' | 'PASSWORD'
 
+/**
+ * The role of a topic's or group's key that Kafka lacks. Such a key is listed only where it is set, and as read-only, so that
+ * MirrorMaker does not copy it. A request that names the key can still change or delete it.
+ *
+ * | role    | written by | a request that replaces all settings | `rookery mirror` and backups | the console |
+ * |---------|------------|--------------------------------------|------------------------------|-------------|
+ * | setting | a user     | removes it                           | copy it                      | edits it    |
+ * | state   | Rookery    | keeps it                             | leave it out                 | shows it    |
+ */
+type KeyRole = 'setting' | 'state'
+
 /** A declared setting: its name on the outside, its typed value on the inside. Made by the builders below, frozen. */
 export interface Key<T> {
   readonly name: string
@@ -20,6 +31,8 @@ export interface Key<T> {
   readonly sensitive: boolean
   /** Accepted, but not listed in DescribeConfigs. */
   readonly internal: boolean
+  /** Undefined for a key that Kafka has, and for a broker's key. */
+  readonly role: KeyRole | undefined
   /** The value of a text; undefined when the text is not allowed. Never throws. */
   parse(text: string): Parsed<T> | undefined
 }
@@ -41,6 +54,7 @@ interface Options {
   /** False when left out. */
   readonly dynamic?: boolean
   readonly internal?: boolean
+  readonly role?: KeyRole
 }
 
 interface Defaults<T> {
@@ -264,7 +278,8 @@ function key<T>(
     allowed,
     dynamic: options.dynamic ?? false,
     sensitive,
-    internal: options.internal ?? false,
+    internal: options.internal ?? options.role !== undefined,
+    role: options.role,
     parse: (text: string) => (text.length > maxTextLength ? undefined : parse(text.trim())),
   })
 }

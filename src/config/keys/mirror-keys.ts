@@ -1,4 +1,4 @@
-import { enumOf, list, long, string } from './keys.ts'
+import { boolean, enumOf, list, long, string } from './keys.ts'
 
 const mirrorStates = ['following', 'promoting', 'closing', 'promoted'] as const
 export type MirrorState = (typeof mirrorStates)[number]
@@ -7,34 +7,46 @@ export type MirrorState = (typeof mirrorStates)[number]
 export const mirrorTopicKeys = {
   mirrorSource: string('mirror.source', {
     default: '',
-    internal: true,
+    role: 'state',
     doc: 'Set by `rookery mirror`, `restore` and `strays refill`: it names the original topic. Clients cannot write until the promotion',
   }),
   mirrorState: enumOf('mirror.state', {
     oneOf: mirrorStates,
     default: 'following',
-    internal: true,
+    role: 'state',
     doc: 'The state of a topic with mirror.source. While it is promoting or closing, producers and new group members get a retriable error',
   }),
   mirrorCaughtUpMs: long('mirror.caught.up.ms', {
     default: 0,
     min: 0,
-    internal: true,
+    role: 'state',
     doc: 'A time at which the copy of a compacted topic was complete. A mirror that returns much later may have missed tombstones',
   }),
   mirrorPromotedOffsets: list('mirror.promoted.offsets', {
     default: [],
     elements: /^\d{1,16}$/,
     repeats: true,
-    internal: true,
+    role: 'state',
     doc: 'The end offset of each partition at the promotion',
   }),
   mirrorCopied: list('mirror.copied', {
     default: [],
     elements: /^[\w-]{1,32}$/,
     repeats: true,
-    internal: true,
+    role: 'state',
     doc: 'Fingerprints of the settings, groups, ACLs and quotas that a mirror has made here. It removes only these',
+  }),
+  mirrorFinishedOffsets: list('mirror.finished.offsets', {
+    default: [],
+    elements: /^\d{1,16}$/,
+    repeats: true,
+    role: 'state',
+    doc: "The source's end offsets at `rookery mirror finish`. The topic then lists its state only to a request that names the keys",
+  }),
+  mirrorPausedSchedule: boolean('mirror.paused.schedule', {
+    default: false,
+    role: 'state',
+    doc: 'A mirror command has set schedule.paused, because another cluster delivers the records',
   }),
 }
 
@@ -69,4 +81,9 @@ export function isUnpromotedCopy(own: ReadonlyMap<string, string>): boolean {
 export function isPromotingTopic(own: ReadonlyMap<string, string>): boolean {
   const state = own.get(mirrorTopicKeys.mirrorState.name)
   return (state === 'promoting' || state === 'closing') && own.has(mirrorTopicKeys.mirrorSource.name)
+}
+
+/** True after `rookery mirror finish`. `own` holds a topic's own settings. */
+export function isFinishedCopy(own: ReadonlyMap<string, string>): boolean {
+  return Boolean(own.get(mirrorTopicKeys.mirrorFinishedOffsets.name))
 }

@@ -7,7 +7,7 @@ export const scheduleTopicKeys = {
     'schedule.target',
     {
       default: '',
-      internal: true,
+      role: 'setting',
       doc: 'Makes this a schedule topic: each record is delivered to the named topic when it is due. Write access to this topic also grants write access to the target',
     },
     'a topic name',
@@ -15,14 +15,14 @@ export const scheduleTopicKeys = {
   ),
   schedulePaused: boolean('schedule.paused', {
     default: false,
-    internal: true,
+    role: 'setting',
     doc: 'Stops the deliveries of a schedule topic. It still accepts records',
   }),
   scheduleMaxPending: int('schedule.max.pending', {
     default: 2_000_000,
     min: 1,
     max: 10_000_000,
-    internal: true,
+    role: 'setting',
     doc: 'A partition of a schedule topic with this many pending ids rejects new ones. An id takes about 90 bytes of memory on the leader',
   }),
 }

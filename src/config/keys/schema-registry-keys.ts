@@ -12,17 +12,17 @@ export const schemaRegistryKeys = {
 export const schemaTopicKeys = {
   keySchemaValidation: boolean('confluent.key.schema.validation', {
     default: false,
-    internal: true,
+    role: 'setting',
     doc: 'Rejects a record unless its key has the id of a schema in the subject TOPIC-key. Needs the schema registry',
   }),
   valueSchemaValidation: boolean('confluent.value.schema.validation', {
     default: false,
-    internal: true,
+    role: 'setting',
     doc: 'Rejects a record unless its value has the id of a schema in the subject TOPIC-value. Needs the schema registry',
   }),
   schemaRegistryStore: boolean('schema.registry.store', {
     default: false,
-    internal: true,
+    role: 'state',
     doc: 'Set on _schemas by the schema registry: the topic cannot be deleted or get more partitions, and rejects ordinary producers',
   }),
 }

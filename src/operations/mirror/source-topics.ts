@@ -2,7 +2,13 @@
 import type { Uuid } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { describeTopicSettings, expectNoError, RequestRefusedError, topicMatcher } from '../../client/index.ts'
-import { isInternalTopic, validateTopicOverrides } from '../../config/index.ts'
+import {
+  isFinishedCopy,
+  isInternalTopic,
+  mirrorTopicKeys,
+  topicStateKeys,
+  validateTopicOverrides,
+} from '../../config/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { benchTopicPrefix, isBenchTopic } from '../bench/bench-topic.ts'
 import { MirrorError } from './errors.ts'
@@ -91,8 +97,15 @@ export async function describeTopics(
       all.filter((each) => !each.isInternal && isSelected(each.name)).map((each) => [each.name, each]),
     )
     const described = await describeTopicSettings(cluster, [...selected.keys()], null)
+    const hidden = await hiddenStates(
+      cluster,
+      described
+        .filter(({ errorCode, own }) => errorCode === 0 && !own.has(mirrorTopicKeys.mirrorSource.name))
+        .map(({ topic }) => topic),
+    )
     const denied = new Map<string, string>()
-    const topics = described.flatMap(({ topic: name, errorCode, errorMessage, effective, own }) => {
+    const topics = described.flatMap(({ topic: name, errorCode, errorMessage, effective, own: listed }) => {
+      const own = new Map([...listed, ...(hidden.get(name) ?? [])])
       const { topicId, partitions, errorCode: metadataError } = selected.get(name)!
       const subject = `Settings of topic ${name}`
       if (mode === 'skip-denied' && errorCode === ErrorCode.TOPIC_AUTHORIZATION_FAILED) {
@@ -113,6 +126,14 @@ export async function describeTopics(
   })
 }
 
+/** The state of those topics whose move is finished. A broker shows it only to a request that names its keys. */
+async function hiddenStates(cluster: Cluster, names: readonly string[]): Promise<Map<string, DescribedTopic['own']>> {
+  const described = await describeTopicSettings(cluster, names, topicStateKeys)
+  for (const { topic, errorCode, errorMessage } of described)
+    expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
+  return new Map(described.filter(({ own }) => isFinishedCopy(own)).map(({ topic, own }) => [topic, own]))
+}
+
 export async function describeSource(
   source: Cluster,
   isSelected: (name: string) => boolean,
@@ -126,7 +147,7 @@ function copiedSettingsOf({ effective, own }: DescribedTopic): Pick<SourceTopic,
   const settings = new Map([...effective].filter(([key]) => inheritedKeys.includes(key)))
   const skippedSettings: string[] = []
   // A key may be valid only beside another that comes later, so a refused one gets a second try.
-  let rest = [...own].filter(([key]) => !key.startsWith('mirror.'))
+  let rest = [...own].filter(([key]) => !topicStateKeys.includes(key))
   for (let pass = 0; pass < 2; pass++) {
     rest = rest.filter(([key, value]) => {
       const isUsable =

@@ -1,8 +1,10 @@
 /** Mirrors in this process. */
+
 import { onTestFinished } from 'vitest'
-import { Cluster } from '../../../src/client/index.ts'
+import { Cluster, expectNoError } from '../../../src/client/index.ts'
 import { Mirror, type MirrorOptions } from '../../../src/operations/mirror/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
+import { apis, resourceTypes } from '../../../src/protocol/index.ts'
 
 interface Address {
   readonly bootstrapServers: string
@@ -27,4 +29,12 @@ export async function startMirror(from: Address, to: Address, options: Partial<M
   }
   onTestFinished(stop)
   return { mirror, notices, ended, stop }
+}
+
+/** Applies a topic's declared settings as Terraform's provider does: one request replaces them all. */
+export async function replaceSettings(client: Cluster, topic: string, declared: Record<string, string>): Promise<void> {
+  const configs = Object.entries(declared).map(([name, value]) => ({ name, value }))
+  const resources = [{ resourceType: resourceTypes.topic, resourceName: topic, configs }]
+  const { responses } = await (await client.any()).call(apis.AlterConfigs, { resources })
+  expectNoError(`Settings of ${topic}`, responses[0]!.errorCode, responses[0]!.errorMessage)
 }

@@ -11,6 +11,7 @@ import {
   findWaits,
   type LogDir,
 } from '../../../client/index.ts'
+import { isAlterable } from '../../../config/index.ts'
 import { rescueNoteOf, retentionResumesMs } from '../../../metadata/index.ts'
 import type { CallContext } from './call.ts'
 import { imageOf } from './image.ts'
@@ -141,9 +142,10 @@ async function surveyDisks(client: Cluster): Promise<Disks> {
 }
 
 /** The settings of a topic or a broker. Brokers never send sensitive values. */
-export function settings(input: Input, { withClient }: CallContext): Promise<readonly ConfigEntry[]> {
+export async function settings(input: Input, { withClient }: CallContext): Promise<readonly ConfigEntry[]> {
   const resource = input.has('topic')
     ? ({ kind: 'topic', name: input.text('topic') } as const)
     : ({ kind: 'broker', name: String(input.number('broker')) } as const)
-  return withClient((client) => describeConfigs(client, resource))
+  const entries = await withClient((client) => describeConfigs(client, resource))
+  return entries.map((entry) => ({ ...entry, readOnly: !isAlterable(entry) }))
 }
