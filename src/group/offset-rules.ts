@@ -27,29 +27,50 @@ export interface DeletedTopic {
   readonly topicId: Uuid
 }
 
+/** A walk over the groups of one partition that takes several turns. The groups may change between turns. */
+class Sweep {
+  readonly groups: Groups
+  /**
+   * The group with tombstones that did not fit into the last batch. Only its id is kept, because by the next turn the group
+   * may be deleted, or replaced by one with members.
+   */
+  unfinishedId: string | undefined
+  readonly #left: Iterator<Group, undefined>
+
+  constructor(groups: Groups) {
+    this.groups = groups
+    this.#left = groups.values()
+  }
+
+  /** Visits groups until the turn or `batch` is full. `visit` returns how many offsets it looked at. */
+  turn(batch: TombstoneBatch, visit: (group: Group) => number): 'done' | 'more' {
+    for (let looked = 0; looked < offsetsPerTurn && !batch.isFull; ) {
+      const unfinished = this.unfinishedId === undefined ? undefined : this.groups.get(this.unfinishedId)
+      const group = unfinished ?? this.#left.next().value
+      if (group === undefined) return 'done'
+      looked += 1 + visit(group)
+      this.unfinishedId = batch.hasOverflowed ? group.groupId : undefined
+    }
+    return 'more'
+  }
+}
+
 /** Progress of removing deleted topics' offsets from the groups of one partition. */
 export abstract class OffsetRemoval {
-  /** The group whose offsets filled a batch: it may have more. */
-  unfinished: Group | undefined
-  #groups: Groups | undefined
-  #left: Iterator<Group, undefined> = [].values()
+  #sweep: Sweep | undefined
 
   /** False if no offset under this name is covered. */
   abstract concerns(topic: string): boolean
   abstract covers(topic: string, topicId: Uuid): boolean
 
-  /** The remaining groups. Starts over if the groups were reloaded. */
-  begin(groups: Groups): Iterator<Group, undefined> {
-    if (groups !== this.#groups) {
-      this.#groups = groups
-      this.#left = groups.values()
-      this.unfinished = undefined
-    }
-    return this.#left
+  /** Starts over if the groups were reloaded. */
+  sweepOf(groups: Groups): Sweep {
+    if (groups !== this.#sweep?.groups) this.#sweep = new Sweep(groups)
+    return this.#sweep
   }
 
   restart(): void {
-    this.#groups = undefined
+    this.#sweep = undefined
   }
 }
 
@@ -116,10 +137,8 @@ export class OffsetRules {
   readonly #config: GroupConfig
   readonly #groups: Groups
   readonly #members: Sessions
-  /** Groups that the sweep in progress has yet to look at. */
-  #sweep: Iterator<Group, undefined> | undefined
-  /** The group whose offsets filled a batch: it may have more. */
-  #unfinished: Group | undefined
+  /** The expiry in progress. */
+  #sweep: Sweep | undefined
 
   constructor(config: GroupConfig, groups: Groups, members: Sessions) {
     this.#config = config
@@ -249,16 +268,8 @@ export class OffsetRules {
   deleteTopics(deletion: OffsetRemoval, ticket: Ticket<'done' | 'more'>, now: Now): Effects {
     const effects = new Effects(now)
     const batch = new TombstoneBatch()
-    const groups = deletion.begin(this.#groups)
-    let looked = 0
-    let isDone = false
-    while (looked < offsetsPerTurn && !batch.isFull) {
-      const group = deletion.unfinished ?? groups.next().value
-      if (group === undefined) {
-        isDone = true
-        break
-      }
-      looked += 1 + group.offsets.byTopic.size
+    const progress = deletion.sweepOf(this.#groups).turn(batch, (group) => {
+      let looked = group.offsets.byTopic.size
       const forget = (topic: string, partition: number, { topicId }: CommittedOffset) => {
         if (deletion.covers(topic, topicId))
           batch.add({ kind: 'offset', groupId: group.groupId, topic, partition, value: null })
@@ -269,14 +280,14 @@ export class OffsetRules {
         for (const [partition, committed] of partitions) forget(topic, partition, committed)
       }
       for (const pending of group.pendingOffsets.latest()) forget(...pending)
-      deletion.unfinished = batch.isFull ? group : undefined
-    }
+      return looked
+    })
     effects.records.push(...batch.records)
     effects.onRefused = () => {
       deletion.restart()
       return {}
     }
-    return effects.answer(ticket, isDone ? 'done' : 'more')
+    return effects.answer(ticket, progress)
   }
 
   scheduleSweep(effects: Effects, delayMs = this.#config.offsetsRetentionCheckIntervalMs): void {
@@ -286,25 +297,23 @@ export class OffsetRules {
   /** One turn of a sweep over all groups: writes tombstones for what is too old, and goes on in the next turn. */
   onExpireTimer(now: Now): Effects {
     const effects = new Effects(now)
-    this.#sweep ??= this.#groups.values()
+    const sweep = this.#sweep ?? new Sweep(this.#groups)
     const batch = new TombstoneBatch()
-    let looked = 0
-    while (looked < offsetsPerTurn && !batch.isFull) {
-      const group = this.#unfinished ?? this.#sweep.next().value
-      if (group === undefined) {
-        this.#sweep = undefined
-        break
-      }
-      looked += 1 + group.offsets.size
+    const progress = sweep.turn(batch, (group) => {
       this.#expire(group, batch, now.expiryMs)
-      this.#unfinished = batch.isFull ? group : undefined
-    }
+      return group.offsets.size
+    })
+    this.#sweep = progress === 'more' ? sweep : undefined
     effects.records.push(...batch.records)
     this.scheduleSweep(effects, this.#sweep === undefined ? undefined : 0)
-    effects.onRefused = (_reason, later) => {
+    effects.onRefused = (reason, later) => {
+      if (reason === 'record-too-large') {
+        // A new sweep would stop at the same batch, and never reach the groups behind it.
+        sweep.unfinishedId = undefined
+        return {}
+      }
       const next = new Effects(later)
       this.#sweep = undefined
-      this.#unfinished = undefined
       this.scheduleSweep(next)
       return next
     }
@@ -325,7 +334,7 @@ export class OffsetRules {
       }
     }
     if (kept === 0 && pendingOffsets.isEmpty && group.isEmpty && !group.expectsMembers) {
-      batch.addAll(group.tombstones())
+      batch.add(...group.tombstones())
     }
   }
 
@@ -345,22 +354,19 @@ export class OffsetRules {
 /** Tombstones for one append. The first one always fits. */
 class TombstoneBatch {
   readonly records: GroupRecord[] = []
+  /** True once a record was left out. */
+  hasOverflowed = false
   #bytes = 0
 
   get isFull(): boolean {
     return this.#bytes >= tombstoneBatchBytes
   }
 
-  /** Returns false if the batch is full. */
-  add(record: GroupRecord): boolean {
-    if (this.isFull) return false
-    this.#push(record)
-    return true
-  }
-
-  /** Adds all records, or none if the batch is full. */
-  addAll(records: readonly GroupRecord[]): void {
-    if (!this.isFull) for (const record of records) this.#push(record)
+  /** Adds all records, or none if the batch is full. Returns false in that case. */
+  add(...records: readonly GroupRecord[]): boolean {
+    if (this.isFull) this.hasOverflowed = true
+    else for (const record of records) this.#push(record)
+    return !this.hasOverflowed
   }
 
   #push(record: GroupRecord): void {

@@ -17,6 +17,9 @@ import type {
 import { ClassicGroup } from './classic-group.ts'
 import { Member, noBytes, ownProtocols } from './member.ts'
 
+/** The wait for absent static members repeats, so a client's rebalance timeout of 0 would keep the event loop busy. */
+const minRejoinWaitMs = 1000
+
 /**
  * How long a member that doesn't know its id yet may wait in its first join. Its connection may be long gone, which nobody
  * notices while the request waits; its client then joins anew as another member.
@@ -301,7 +304,7 @@ export class ClassicGroups {
     }
     if (!group.electJoinedLeader()) {
       // Only static members that may be restarting: wait until one is back or their sessions end.
-      effects.setTimer(joinKey(groupId), group.rebalanceTimeoutMs, { kind: 'join', groupId })
+      effects.setTimer(joinKey(groupId), Math.max(group.rebalanceTimeoutMs, minRejoinWaitMs), { kind: 'join', groupId })
       return
     }
     group.becomeCompletingRebalance(wallMs)
