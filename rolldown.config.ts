@@ -7,9 +7,8 @@ import type { BuildOptions, ChunkingContext, Plugin } from 'rolldown'
 
 /** Workers look up their tasks by export name, and only an entry keeps all its exports. */
 const workerTasks = {
-  'chunks/compression-task': 'src/protocol/compression.ts',
+  'chunks/recode-task': 'src/protocol/recode.ts',
   'chunks/walk-task': 'src/protocol/compressed-walk.ts',
-  'chunks/repack-task': 'src/log/appends/repack.ts',
   'chunks/schema-task': 'src/schemas/tasks.ts',
 }
 
@@ -20,7 +19,6 @@ const workerTasks = {
 const layers = {
   base: 'src/base/index.ts',
   platform: 'src/platform/index.ts',
-  codecs: 'src/protocol/compression.ts',
   records: 'src/protocol/records.ts',
   'unpack-limits': 'src/protocol/unpack-limits.ts',
   walk: 'src/protocol/compressed-walk.ts',
@@ -31,7 +29,6 @@ const layers = {
   config: 'src/config/index.ts',
   metadata: 'src/metadata/index.ts',
   security: 'src/security/index.ts',
-  repack: 'src/log/appends/repack.ts',
   log: 'src/log/index.ts',
   'control-plane': 'src/control-plane/thread/control-program.ts',
   transaction: 'src/transaction/index.ts',

@@ -39,6 +39,8 @@ export class LogProbe {
   readonly cleanerReadBytes: Counter
   /** Bytes of the segments that compaction put in place. */
   readonly cleanerWrittenBytes: Counter
+  /** Batches that compaction kept because it could not open them. Each cleaning counts them again. */
+  readonly cleanerUnreadableBatches: Counter
   /** Partitions that compaction gave up until the next start. */
   readonly uncleanablePartitions: Gauge
   /** The largest cleanable part of any log at the last check, in percent. */
@@ -76,6 +78,7 @@ export class LogProbe {
     this.segmentsToRecover = metrics.gauge('remainingSegmentsToRecover')
     this.cleanerReadBytes = metrics.counter('LogCleanerReadBytes')
     this.cleanerWrittenBytes = metrics.counter('LogCleanerWrittenBytes')
+    this.cleanerUnreadableBatches = metrics.counter('LogCleanerUnreadableBatches')
     this.uncleanablePartitions = metrics.gauge('uncleanable-partitions-count')
     this.maxDirtyPercent = metrics.gauge('max-dirty-percent')
     this.producerIds = metrics.gauge('ProducerIdCount')

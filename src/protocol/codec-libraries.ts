@@ -13,7 +13,7 @@ let snappy: typeof import('snappy') | undefined
 export const codecLibraries: CodecLibraries = {
   lz4() {
     lz4 ??= loadCodec<typeof import('lz4-napi')>('lz4', 'lz4-napi')
-    return { compress: lz4.compressFrameSync, decompress: lz4.decompressFrameSync }
+    return { compress: lz4.compressFrameSync }
   },
   snappy() {
     snappy ??= loadCodec<typeof import('snappy')>('snappy', 'snappy')

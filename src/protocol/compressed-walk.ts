@@ -1,10 +1,10 @@
 /** Checks the records of a compressed batch while they are decompressed, so that memory doesn't depend on their size. */
 import type { OffloadTask, Platform, Timers } from '../platform/index.ts'
 import { BatchView } from './batch-view.ts'
-import { codecById } from './compression.ts'
-import { decompressInChunks } from './decompress-in-chunks.ts'
+import { codecById, decompressInChunks } from './compression.ts'
 import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from './faults.ts'
 import { walkChunks } from './records.ts'
+import { maxUnpackedBytes } from './unpack-limits.ts'
 
 /**
  * Up to this decompressed size, a walk holds the event loop no longer than the append of an uncompressed batch of 1 MiB.
@@ -19,17 +19,22 @@ const walksOfTurn = new WeakMap<Timers, number>()
 
 type Workers = Pick<Platform, 'offload' | 'timers'>
 
-/** Both are sizes after decompression. */
 interface WalkLimits {
+  /** Both are sizes after decompression. */
   readonly maxBytes: number
   readonly maxRecordBytes: number
+  /**
+   * The legal timestamps of a new batch, both inclusive. Its walk ends early once it has found something to report or to
+   * correct in more than `maxUnpackedBytes`, because the caller must refuse such a batch.
+   */
+  readonly legalTimes?: readonly [min: number, max: number]
 }
 
 const noLimits: WalkLimits = { maxBytes: Number.POSITIVE_INFINITY, maxRecordBytes: Number.POSITIVE_INFINITY }
 
 /** Errors lose their class on the way from a worker, so they travel as values. */
 export type CompressedWalk =
-  | ReturnType<typeof walkChunks>
+  | (ReturnType<typeof walkChunks> & { readonly hasFlaw: boolean })
   | {
       readonly ok: false
       readonly fault: 'invalid-record' | 'undecodable' | 'too-large' | 'missing-codec'
@@ -45,7 +50,7 @@ export function walkCompressed(
   const inlineBytes = codecById(batch.codecId) === 'gzip' ? maxInlineGzipBytes : maxInlineBytes
   const walks = walksOfTurn.get(timers) ?? 0
   if (2 * batch.sizeBytes <= inlineBytes && walks < maxInlineWalksPerTurn) {
-    const walked = walk(batch, Math.min(limits.maxBytes, inlineBytes), limits.maxRecordBytes)
+    const walked = walk(batch, { ...limits, maxBytes: Math.min(limits.maxBytes, inlineBytes) })
     if (walks === 0) timers.defer(() => walksOfTurn.delete(timers))
     walksOfTurn.set(timers, walks + (walked.ok ? walked.sizeBytes / inlineBytes : 1))
     if (walked.ok || walked.fault !== 'too-large') return walked
@@ -61,9 +66,7 @@ export function walkCompressed(
 export async function checkedMaxTimestamp(batch: BatchView, workers?: Workers): Promise<number> {
   const { maxTimestamp, headerTimestamp } = batch
   if (!batch.hasCompressedTimestamps) return maxTimestamp
-  const walked = workers
-    ? await walkCompressed(batch, workers)
-    : walk(batch, noLimits.maxBytes, noLimits.maxRecordBytes)
+  const walked = workers ? await walkCompressed(batch, workers) : walk(batch, noLimits)
   const isUsable = walked.ok && Number.isSafeInteger(walked.maxTimestamp)
   return isUsable ? Math.max(maxTimestamp, walked.maxTimestamp) : headerTimestamp
 }
@@ -77,19 +80,28 @@ function createTask(): OffloadTask<{ readonly bytes: Uint8Array; readonly limits
     module: import.meta.url,
     name: 'walkTask',
     sizeOf: ({ bytes }) => bytes.length,
-    run: ({ bytes, limits }) => walk(new BatchView(Buffer.from(bytes.buffer)), limits.maxBytes, limits.maxRecordBytes),
+    run: ({ bytes, limits }) => walk(new BatchView(Buffer.from(bytes.buffer)), limits),
   }
 }
 
-function walk(batch: BatchView, maxBytes: number, maxRecordBytes: number): CompressedWalk {
+function walk(batch: BatchView, { maxBytes, maxRecordBytes, legalTimes }: WalkLimits): CompressedWalk {
   const codec = codecById(batch.codecId)
   if (codec === undefined || codec === 'none') {
     return { ok: false, fault: 'undecodable', reason: `Codec ${batch.codecId} is no compression codec` }
   }
-  const chunks = decompressInChunks(codec, batch.recordBytes, maxBytes)
+  let hasFlaw = false
+  const chunks = decompressInChunks(codec, batch.recordBytes, maxBytes, (flaw) => {
+    if (flaw === 'zstd-unfinished') throw new UndecodableBatchError('zstd frame ends early')
+    hasFlaw = true
+  })
+  const isRefused = (soFar: ReturnType<typeof walkChunks>): boolean => {
+    if (legalTimes === undefined || soFar.sizeBytes <= maxUnpackedBytes) return false
+    const isIllegal = (time: number) => time !== -1 && (time < legalTimes[0] || time > legalTimes[1])
+    return hasFlaw || soFar.hasWrongOffsets || isIllegal(soFar.minTimestamp) || isIllegal(soFar.maxTimestamp)
+  }
   try {
     try {
-      return walkChunks(batch, chunks, maxRecordBytes)
+      return { ...walkChunks(batch, chunks, maxRecordBytes, isRefused), hasFlaw }
     } finally {
       // A fault of the codec or of the size tells more than the invalid record that it leads to.
       if (Number.isFinite(maxBytes)) for (const _ of chunks);

@@ -1,8 +1,10 @@
-import type { Offload, OffloadTask } from '../platform/index.ts'
 import { codecLibraries } from './codec-libraries.ts'
 import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from './faults.ts'
-import { measureLz4Frame } from './lz4-frame.ts'
-import { packXerial, unpackSnappy } from './snappy-blocks.ts'
+import type { OnFlaw } from './flaws.ts'
+import { gzipChunks } from './gzip-chunks.ts'
+import { lz4Chunks } from './lz4-chunks.ts'
+import { packXerial, snappyChunks } from './snappy-blocks.ts'
+import { zstdChunks } from './zstd-chunks.ts'
 
 /** By the number that a batch's attributes hold. */
 const codecs = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const
@@ -46,81 +48,54 @@ export function compress(codec: CompressionCodec, bytes: Buffer, level?: number)
  * Throws `MissingCodecError` if the codec cannot run here. On the event loop.
  */
 export function decompress(codec: CompressionCodec, bytes: Buffer, maxBytes: number): Buffer {
+  // Only snappy's chunks have memory of their own.
+  const chunks = Array.from(decompressInChunks(codec, bytes, maxBytes), (chunk) =>
+    codec === 'snappy' ? chunk : Buffer.from(chunk),
+  )
+  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)
+}
+
+/**
+ * As `decompress`, a block at a time. The check of a new batch and every later reader come here, so they agree on what is
+ * readable. Each chunk is valid until the next is asked for. Calls must not overlap.
+ */
+export function* decompressInChunks(
+  codec: CompressionCodec,
+  bytes: Buffer,
+  maxBytes: number,
+  onFlaw?: OnFlaw,
+): Generator<Buffer, void> {
   try {
-    switch (codec) {
-      case 'gzip':
-        return zlib().gunzipSync(bytes, { maxOutputLength: maxBytes })
-      case 'zstd':
-        return zstd().zstdDecompressSync(bytes, { maxOutputLength: maxBytes })
-      case 'lz4':
-        // The library has no bound of its own, so the frame is measured first.
-        return codecLibraries.lz4().decompress(bytes.subarray(0, measureLz4Frame(bytes, maxBytes).frameBytes))
-      case 'snappy':
-        return unpackSnappy(bytes, maxBytes, codecLibraries.snappy().decompress)
+    let sizeBytes = 0
+    for (const chunk of chunksOf(codec, bytes, maxBytes, onFlaw)) {
+      sizeBytes += chunk.length
+      if (sizeBytes > maxBytes) throw new BatchTooLargeError(maxBytes)
+      yield chunk
     }
   } catch (error) {
     throw faultOf(error, codec, maxBytes)
   }
 }
 
-export function faultOf(error: unknown, codec: CompressionCodec, maxBytes: number): Error {
+function chunksOf(codec: CompressionCodec, bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): Iterable<Buffer> {
+  switch (codec) {
+    case 'gzip':
+      return gzipChunks(bytes, maxBytes, onFlaw)
+    case 'zstd':
+      zstd() // throws if the runtime lacks it
+      return zstdChunks(bytes, maxBytes, onFlaw)
+    case 'lz4':
+      return lz4Chunks(bytes, maxBytes, onFlaw)
+    case 'snappy':
+      return snappyChunks(bytes, maxBytes, codecLibraries.snappy().decompress)
+  }
+}
+
+function faultOf(error: unknown, codec: CompressionCodec, maxBytes: number): Error {
   if (error instanceof BatchTooLargeError || error instanceof MissingCodecError) return error
   if (error instanceof CorruptBatchError) return new UndecodableBatchError(error.message)
   if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return new BatchTooLargeError(maxBytes)
   return new UndecodableBatchError(`Records are not valid ${codec} data`, { cause: error })
-}
-
-interface DecompressionInput {
-  readonly codec: CompressionCodec
-  readonly bytes: Uint8Array
-  readonly maxBytes: number
-}
-
-/** Errors lose their class on the way from a worker, so they travel as values. */
-type DecompressionResult =
-  | { readonly bytes: Uint8Array }
-  | { readonly fault: 'too-large' }
-  | { readonly fault: 'missing'; readonly reason: string }
-  | { readonly fault: 'corrupt'; readonly message: string }
-
-/** `decompress` off the event loop. `bytes` are copied before it returns. */
-export async function decompressOff(
-  codec: CompressionCodec,
-  bytes: Buffer,
-  maxBytes: number,
-  offload: Offload,
-): Promise<Buffer> {
-  // An exact copy: a slice would be cloned with all of the memory it is part of.
-  const result = await offload.run(decompressionTask, { codec, bytes: new Uint8Array(bytes), maxBytes })
-  if ('bytes' in result) return Buffer.from(result.bytes.buffer, result.bytes.byteOffset, result.bytes.byteLength)
-  if (result.fault === 'too-large') throw new BatchTooLargeError(maxBytes)
-  if (result.fault === 'missing') throw new MissingCodecError(codec, result.reason)
-  throw new CorruptBatchError(result.message)
-}
-
-/** Runs in a worker, which loads this module by itself. */
-export const decompressionTask = /* @__PURE__ */ createTask()
-
-/** A function, so that the client's bundle can drop the task with its `import.meta`. */
-function createTask(): OffloadTask<DecompressionInput, DecompressionResult> {
-  return {
-    module: import.meta.url,
-    name: 'decompressionTask',
-    sizeOf: ({ bytes }) => bytes.length,
-    run: runDecompression,
-  }
-}
-
-function runDecompression(input: DecompressionInput): DecompressionResult {
-  const bytes = Buffer.from(input.bytes.buffer, input.bytes.byteOffset, input.bytes.byteLength)
-  try {
-    return { bytes: decompress(input.codec, bytes, input.maxBytes) }
-  } catch (error) {
-    if (error instanceof BatchTooLargeError) return { fault: 'too-large' }
-    if (error instanceof MissingCodecError) return { fault: 'missing', reason: error.reason }
-    if (error instanceof CorruptBatchError) return { fault: 'corrupt', message: error.message }
-    throw error
-  }
 }
 
 /** Loaded at the first use, because most processes never open a compressed batch. */

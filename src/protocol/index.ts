@@ -85,6 +85,7 @@ export { FrameCheck, takesChecksum } from './frame-checksum.ts'
 export { encodeRequest, encodeResponse, type RequestHeader, readRequestHeader, readResponseHeader } from './frames.ts'
 export { GrowingBatch, partLength, type RecordPart, type RecordParts, setPart } from './growing-batch.ts'
 export { int16At, int32At, int64At, setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
+export { hasLinkedLz4Blocks } from './lz4-chunks.ts'
 export {
   type ApiMessage,
   decodeMessage,
@@ -149,16 +150,15 @@ export { ShareSnapshotKey, ShareSnapshotValue } from './messages/share-group-sta
 export { TransactionLogKey, TransactionLogValue } from './messages/transaction-log-record.ts'
 export { UpdateFeaturesRequest, UpdateFeaturesResponse } from './messages/update-features.ts'
 export { maxStringBytes, Reader } from './reader.ts'
+export { openRecordBytesOff, recode } from './recode.ts'
 export { maxRebaseGrowthBytes, RecordCursor } from './record-cursor.ts'
 export {
   headersAt,
   type KafkaRecord,
   openRecordBytes,
-  openRecordBytesOff,
   type RecordContent,
   type RecordHeader,
   readRecords,
-  renumberRecords,
   walkRecords,
 } from './records.ts'
 export { requestChecksum, responseChecksum } from './replicate-checksum.ts'

@@ -5,6 +5,7 @@
  *     token: 4 bits of literal length, 4 bits of match length | more length | literals | uint16 distance | more length
  */
 import { CorruptBatchError } from './faults.ts'
+import type { OnFlaw } from './flaws.ts'
 
 /** How far back a match may reach. */
 const windowBytes = 64 * 1024
@@ -13,6 +14,9 @@ const maxBlockBytes = 4 * 1024 * 1024
 const stepBytes = 16
 /** From this length on, a native call is faster. */
 const longBytes = 256
+/** After a match, a block must end with this many literals. The match must begin at least `minTailBytes` before the end. */
+const minLastLiterals = 5
+const minTailBytes = 12
 const inputStart = windowBytes + maxBlockBytes + stepBytes
 
 interface Lz4BlockDecoder {
@@ -22,7 +26,7 @@ interface Lz4BlockDecoder {
    * `linkedBytes` counts the bytes of this frame that were linked. The result is valid until the next call, and undefined
    * if it would be larger than `maxBytes`. Throws `CorruptBatchError`.
    */
-  decode(block: Buffer, linkedBytes: number, maxBytes: number): Buffer | undefined
+  decode(block: Buffer, linkedBytes: number, maxBytes: number, onFlaw?: OnFlaw): Buffer | undefined
 }
 
 let decoder: Lz4BlockDecoder | undefined
@@ -54,7 +58,7 @@ function createDecoder(): Lz4BlockDecoder {
     memory.set(kept, windowBytes - kept.length)
   }
 
-  const decode = (block: Buffer, linkedBytes: number, maxBytes: number): Buffer | undefined => {
+  const decode = (block: Buffer, linkedBytes: number, maxBytes: number, onFlaw?: OnFlaw): Buffer | undefined => {
     const end = (inputStart + block.length) | 0
     const limit = (windowBytes + Math.min(maxBytes, maxBlockBytes)) | 0
     const windowStart = Math.max(0, windowBytes - linkedBytes) | 0
@@ -63,6 +67,7 @@ function createDecoder(): Lz4BlockDecoder {
     words.setInt32(end, 0)
     let from = inputStart
     let to = windowBytes
+    let lastMatchAt = 0
     while (from < end) {
       const token = memory[from++]!
       let length = token >> 4
@@ -75,8 +80,12 @@ function createDecoder(): Lz4BlockDecoder {
       else memory.copyWithin(to, from, from + length)
       from += length
       to += length
-      if (from === end) return memory.subarray(windowBytes, to)
+      if (from === end) {
+        if (lastMatchAt > 0 && (length < minLastLiterals || to - lastMatchAt < minTailBytes)) onFlaw?.('lz4-late-match')
+        return memory.subarray(windowBytes, to)
+      }
 
+      lastMatchAt = to
       const distance = words.getUint16(from, true)
       from += 2
       length = (token & 15) + 4

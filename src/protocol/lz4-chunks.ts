@@ -1,16 +1,31 @@
 import { BatchTooLargeError, CorruptBatchError } from './faults.ts'
+import type { OnFlaw } from './flaws.ts'
 import { lz4BlockDecoder } from './lz4-block.ts'
-import { blockAt, blockChecksums, contentChecksum, contentSize, headerBytesOf, independentBlocks } from './lz4-frame.ts'
 import { XxHash32 } from './xxhash32.ts'
 
-/** Decompresses the first frame in `bytes` a block at a time, and checks all that a consumer would. */
-export function* lz4Chunks(bytes: Buffer, maxBytes: number): Iterable<Buffer> {
+/**
+ * LZ4 frame format 1.6, little-endian:
+ *
+ *     uint32 magic | flags | block size code | [uint64 content size] | [uint32 dictionary] | header checksum
+ *     | { uint32 size, high bit: stored as it is | data | [uint32 checksum] }... | uint32 0 | [uint32 checksum]
+ */
+const magic = 0x184d2204
+const independentBlocks = 0x20
+const blockChecksums = 0x10
+const contentSize = 0x08
+const contentChecksum = 0x04
+const dictionary = 0x01
+const storedBit = 0x8000_0000
+
+/** Decompresses the first frame in `bytes` a block at a time. Bytes after it are ignored, as Kafka does. */
+export function* lz4Chunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): Iterable<Buffer> {
   let position = headerBytesOf(bytes)
   const maxBlockBytes = checkHeader(bytes, position)
   const flags = bytes[4]!
   const content = flags & contentChecksum ? new XxHash32() : undefined
   const decoder = lz4BlockDecoder()
-  const isLinked = (flags & independentBlocks) === 0
+  const isLinked = hasLinkedLz4Blocks(bytes)
+  if (isLinked) onFlaw?.('lz4-linked-blocks')
   let unpackedBytes = 0
   for (let block = blockAt(bytes, position); block !== undefined; block = blockAt(bytes, position)) {
     const { start, end } = block
@@ -18,10 +33,11 @@ export function* lz4Chunks(bytes: Buffer, maxBytes: number): Iterable<Buffer> {
     if (chunk.length > maxBlockBytes) throw oversizedBlock()
     if (flags & blockChecksums) checkChecksum(new XxHash32().update(chunk), bytes, end)
     if (!block.isStored) {
-      const decoded = decoder.decode(chunk, isLinked ? unpackedBytes : 0, Math.min(maxBytes, maxBlockBytes))
+      const decoded = decoder.decode(chunk, isLinked ? unpackedBytes : 0, Math.min(maxBytes, maxBlockBytes), onFlaw)
       if (decoded === undefined) throw maxBytes < maxBlockBytes ? new BatchTooLargeError(maxBytes) : oversizedBlock()
       chunk = decoded
     }
+    if (chunk.length === 0) onFlaw?.('lz4-empty-block')
     if (isLinked) decoder.link(chunk)
     content?.update(chunk)
     unpackedBytes += chunk.length
@@ -33,6 +49,29 @@ export function* lz4Chunks(bytes: Buffer, maxBytes: number): Iterable<Buffer> {
   if (claimedBytes > 0 && claimedBytes !== unpackedBytes) {
     throw new CorruptBatchError(`LZ4 frame claims ${claimedBytes} bytes but has ${unpackedBytes}`)
   }
+}
+
+export function hasLinkedLz4Blocks(frame: Buffer): boolean {
+  return (frame[4]! & independentBlocks) === 0
+}
+
+function headerBytesOf(bytes: Buffer): number {
+  if (bytes.length < 7 || bytes.readUInt32LE(0) !== magic) throw new CorruptBatchError('Records are not an LZ4 frame')
+  return 7 + (bytes[4]! & contentSize ? 8 : 0) + (bytes[4]! & dictionary ? 4 : 0)
+}
+
+/** The positions of a block's data, and of the next block. Undefined at the frame's end mark. */
+function blockAt(
+  bytes: Buffer,
+  position: number,
+): { start: number; end: number; next: number; isStored: boolean } | undefined {
+  const start = position + 4
+  if (start > bytes.length) throw new CorruptBatchError('LZ4 frame ends early')
+  const size = bytes.readUInt32LE(position)
+  if (size === 0) return undefined
+  const end = start + (size & ~storedBit)
+  if (end > bytes.length) throw new CorruptBatchError('LZ4 frame ends early')
+  return { start, end, next: end + (bytes[4]! & blockChecksums ? 4 : 0), isStored: size >= storedBit }
 }
 
 function oversizedBlock(): CorruptBatchError {

@@ -1,7 +1,6 @@
-import type { Offload } from '../platform/index.ts'
 import { BatchView } from './batch-view.ts'
 import { ChunkReader } from './chunk-reader.ts'
-import { codecById, decompress, decompressOff } from './compression.ts'
+import { type Codec, codecById, decompress } from './compression.ts'
 import { CorruptBatchError } from './faults.ts'
 import { addTimestamps, type FieldReader, setVarint, VarintReader, varintSize } from './varint.ts'
 
@@ -44,12 +43,6 @@ const noHeaders: readonly RecordHeader[] = []
 export function openRecordBytes(batch: BatchView, maxBytes: number): Buffer {
   const codec = codecOf(batch)
   return codec === 'none' ? batch.recordBytes : decompress(codec, batch.recordBytes, maxBytes)
-}
-
-/** `openRecordBytes` off the event loop. The packed bytes are copied before it returns. */
-export async function openRecordBytesOff(batch: BatchView, maxBytes: number, offload: Offload): Promise<Buffer> {
-  const codec = codecOf(batch)
-  return codec === 'none' ? batch.recordBytes : await decompressOff(codec, batch.recordBytes, maxBytes, offload)
 }
 
 /**
@@ -148,12 +141,20 @@ function summaryOf(
   }
 }
 
-/** As `walkRecords`, for the chunks of a decompression. Throws `CorruptBatchError`, and the errors of `chunks`. */
+type ChunkWalk = RecordWalk & { ok: true; sizeBytes: number; hasWrongOffsets: boolean }
+
+/**
+ * As `walkRecords`, for the chunks of a decompression. Throws `CorruptBatchError`, and the errors of `chunks`.
+ *
+ * About once in a chunk, `isRefused` gets the result so far, with the least size that all records can have. If it returns
+ * true, the walk ends with that result.
+ */
 export function walkChunks(
   batch: BatchView,
   chunks: Iterator<Buffer>,
   maxRecordBytes: number,
-): RecordWalk & { ok: true; sizeBytes: number; hasWrongOffsets: boolean } {
+  isRefused: (soFar: ChunkWalk) => boolean,
+): ChunkWalk {
   const count = batch.recordCount
   const reader = new ChunkReader(chunks)
   const walked: Walked = { keyless: false, timestampDelta: 0, wrongOffset: undefined }
@@ -171,6 +172,13 @@ export function walkChunks(
     if (walked.keyless && firstKeyless < 0) firstKeyless = i
     if (walked.timestampDelta > maxDelta) maxDelta = walked.timestampDelta
     if (walked.timestampDelta < minDelta) minDelta = walked.timestampDelta
+    if (isWhole || i === count - 1) continue
+    const soFar = {
+      ...summaryOf(batch, firstKeyless, minDelta, maxDelta),
+      sizeBytes: reader.position + (count - 1 - i) * minRecordBytes,
+      hasWrongOffsets: walked.wrongOffset !== undefined,
+    }
+    if (isRefused(soFar)) return soFar
   }
   if (reader.hasMore()) throw new CorruptBatchError('Bytes are left after the last record')
   return {
@@ -192,11 +200,18 @@ export function renumberRecords(recordBytes: Buffer, count: number): Buffer {
     const offsetAt = reader.position
     reader.varint()
     at = setVarint(copy, at, offsetAt - attributesAt + varintSize(i) + end - reader.position)
-    at = setVarint(copy, at + recordBytes.copy(copy, at, attributesAt, offsetAt), i)
-    at += recordBytes.copy(copy, at, reader.position, end)
+    at = setVarint(copy, copyBytes(recordBytes, attributesAt, offsetAt, copy, at), i)
+    at = copyBytes(recordBytes, reader.position, end, copy, at)
     reader.position = end
   }
   return copy.subarray(0, at)
+}
+
+/** Returns the end position in `target`. A batch can have millions of tiny records, for which a native call is too slow. */
+function copyBytes(source: Buffer, start: number, end: number, target: Buffer, at: number): number {
+  if (end - start > 32) source.copy(target, at, start, end)
+  else for (let i = start; i < end; i++) target[at + i - start] = source[i]!
+  return at + end - start
 }
 
 /** Per-record output of the walk. One object is reused for the whole batch. */
@@ -261,7 +276,7 @@ function walkPlainRecord(reader: VarintReader, index: number, walked: Walked): b
   return true
 }
 
-function codecOf(batch: BatchView) {
+export function codecOf(batch: BatchView): Codec {
   const codec = codecById(batch.codecId)
   if (codec === undefined) throw new CorruptBatchError(`Batch names codec ${batch.codecId}, which does not exist`)
   return codec

@@ -23,13 +23,7 @@ export function packXerial(bytes: Buffer, compressBlock: (block: Buffer) => Buff
   return Buffer.concat(chunks)
 }
 
-/** Reads either form. The sizes that the blocks claim are added up before any block is unpacked. */
-export function unpackSnappy(bytes: Buffer, maxBytes: number, unpackBlock: (block: Buffer) => Buffer): Buffer {
-  const chunks = [...snappyChunks(bytes, maxBytes, unpackBlock)]
-  return chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks)
-}
-
-/** As `unpackSnappy`, a block at a time. */
+/** Reads either form, a block at a time. The sizes that the blocks claim are added up before any block is unpacked. */
 export function* snappyChunks(
   bytes: Buffer,
   maxBytes: number,

@@ -8,7 +8,8 @@ interface BlockCodec {
 
 /** Algorithms that Node lacks. `lz4` and `snappy` throw `MissingCodecError`, and `crc32c` returns undefined, if they cannot run here. */
 export interface CodecLibraries {
-  lz4(): BlockCodec
+  /** `lz4Chunks` decompresses. */
+  lz4(): Pick<BlockCodec, 'compress'>
   snappy(): BlockCodec
   /** The function may return undefined for input that it cannot handle. */
   crc32c(): ((bytes: Uint8Array, previous: number) => number | undefined) | undefined

@@ -128,6 +128,11 @@ export const nodeMetrics: Sections = {
       'Partitions that are not compacted until the next start, because of an error.',
       probed('uncleanable-partitions-count'),
     ),
+    counter(
+      'rookery_log_cleaner_unreadable_batches_total',
+      'Times that compaction kept [a batch that it cannot open](storage.md#compressed-batches).',
+      probed('LogCleanerUnreadableBatches'),
+    ),
     gauge(
       'rookery_log_journal_state',
       'Log directories in each [state of the journal](storage.md#the-journal).',

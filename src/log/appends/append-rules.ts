@@ -1,19 +1,16 @@
 import { assert, type TopicPartition } from '../../base/index.ts'
 import type { AppendRules } from '../../config/index.ts'
 import {
-  BatchTooLargeError,
   BatchView,
-  CorruptBatchError,
   codecById,
   type KafkaRecord,
-  MissingCodecError,
   maxUnpackedBytes,
   openRecordBytesOff,
   readRecords,
 } from '../../protocol/index.ts'
 import type { LogEnvironment, RecordValidator } from '../environment.ts'
 import type { AppendOptions, AppendRefusal, Refused } from '../types.ts'
-import type { Validation } from './batch-validator.ts'
+import { refusalOfUnreadable, type Validation } from './batch-validator.ts'
 
 const maxRecordErrors = 100
 
@@ -54,7 +51,7 @@ async function checkScheduled(
     const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, environment.platform.offload)
     return (await environment.checkScheduled(log.topic, log.partition, readRecords(view, recordBytes), client)) ?? view
   } catch (error) {
-    return refusalOf(error)
+    return refusalOfUnreadable(error)
   }
 }
 
@@ -86,7 +83,7 @@ function checkSchemas(
   if (codecById(validation.codecId) === 'none') return check.run(validation.recordBytes)
   return openRecordBytesOff(validation, maxUnpackedBytes, environment.platform.offload).then(
     (recordBytes) => check.run(recordBytes),
-    refusalOf,
+    refusalOfUnreadable,
   )
 }
 
@@ -127,13 +124,6 @@ class SchemaCheck {
     const [first] = recordErrors
     return first && { ...refused('invalid-record', `Record ${first.batchIndex}: ${first.message}`), recordErrors }
   }
-}
-
-function refusalOf(error: unknown): Refused {
-  if (error instanceof CorruptBatchError) return refused('corrupt-message', error.message)
-  if (error instanceof BatchTooLargeError) return refused('message-too-large', error.message)
-  if (error instanceof MissingCodecError) return refused('unsupported-compression-type', error.message)
-  throw error
 }
 
 function refused(reason: AppendRefusal, message: string): Refused {

@@ -11,11 +11,10 @@ import {
   CorruptBatchError,
   checkBatch,
   codecById,
+  hasLinkedLz4Blocks,
   MissingCodecError,
   maxUnpackedBytes,
-  openRecordBytesOff,
   readRecords,
-  renumberRecords,
   walkCompressed,
   walkRecords,
 } from '../../protocol/index.ts'
@@ -58,16 +57,18 @@ export function validateBatch(
   if (view.hasLogAppendTime && config.timestampType !== 'LogAppendTime') view.stampCreateTime()
   const mustRepack =
     options.origin === 'client' && config.compressionType !== 'producer' && codecNamed(config.compressionType) !== codec
-  if (codec === 'none' && !mustRepack) return checkRecords(view, undefined, config, nowMs) ?? stamp(view, config, nowMs)
+  if (codec === 'none' && !mustRepack) return checkRecords(view, config, nowMs) ?? stamp(view, config, nowMs)
   const target = mustRepack ? codecNamed(config.compressionType) : undefined
   const { offload } = environment.platform
-  if (codec === 'none') return openAndCheck(view, config, nowMs, target, offload)
+  if (codec === 'none')
+    return checkRecords(view, config, nowMs) ?? repack({ view, config, nowMs, target, offload }, false)
   // Compaction and recompression hold all records of a batch in memory.
   const mustOpen = mustRepack || config.cleanupPolicy.compact
   const { maxDecompressedMessageBytes: maxRecordBytes } = config
   const maySkip = environment.trustsPlausibleHeaders && !mustOpen && maxRecordBytes >= noRecordLimitBytes
   if (maySkip && isHeaderPlausible(view, config, nowMs)) return stamp(view, config, nowMs)
-  const limits = { maxBytes: mustOpen ? maxUnpackedBytes : Number.POSITIVE_INFINITY, maxRecordBytes }
+  const maxBytes = mustOpen ? maxUnpackedBytes : Number.POSITIVE_INFINITY
+  const limits = { maxBytes, maxRecordBytes, legalTimes: legalTimesOf(config, nowMs) }
   return judgeWalk(walkCompressed(view, environment.platform, limits), {
     view,
     config,
@@ -92,7 +93,7 @@ function judgeWalk(
   batch: WalkedBatch,
 ): Validation | Promise<Validation> {
   if (walk instanceof Promise) return walk.then((walked) => judgeWalk(walked, batch))
-  const { view, config, nowMs, target, offload } = batch
+  const { view, config, nowMs, target } = batch
   if (!walk.ok) {
     const isUnverifiable = walk.fault === 'missing-codec' || walk.fault === 'too-large'
     if (batch.mustOpen || !isUnverifiable || !areHeaderTimesLegal(view, config, nowMs)) {
@@ -102,15 +103,24 @@ function judgeWalk(
     if (view.maxTimestamp < view.baseTimestamp) view.stampMaxTimestamp(Math.max(view.baseTimestamp, nowMs))
     return stamp(view, config, nowMs)
   }
-  // Releases up to 0.7 accepted such a batch, so it is corrected and not refused.
-  if (walk.hasWrongOffsets) return openAndCheck(view, config, nowMs, target ?? codecById(view.codecId), offload, true)
   const isCreateTime = config.timestampType !== 'LogAppendTime'
-  const areTimesLegal = isLegalTime(walk.minTimestamp, config, nowMs) && isLegalTime(walk.maxTimestamp, config, nowMs)
-  const hasRecordErrors = (isCreateTime && !areTimesLegal) || (config.cleanupPolicy.compact && walk.firstKeyless >= 0)
-  // The response names the records at fault.
-  if (hasRecordErrors || target !== undefined) return openAndCheck(view, config, nowMs, target, offload)
+  const areTimesLegal =
+    !isCreateTime || (isLegalTime(walk.minTimestamp, config, nowMs) && isLegalTime(walk.maxTimestamp, config, nowMs))
+  // Earlier releases accepted wrong offsets and flaws, so they are corrected and not refused.
+  const needsCorrection = walk.hasWrongOffsets || walk.hasFlaw
+  // In these two cases the walk may have ended early.
+  if (walk.sizeBytes > maxUnpackedBytes && !areTimesLegal) return refused('invalid-timestamp', timeMessage(config))
+  if (walk.sizeBytes > maxUnpackedBytes && needsCorrection) {
+    const fault = walk.hasWrongOffsets ? 'wrong offset deltas' : 'a form of compression that some consumers cannot read'
+    return refused(
+      'message-too-large',
+      `Record batch has ${fault}. The broker corrects that only up to ${maxUnpackedBytes} decompressed bytes`,
+    )
+  }
+  if (!areTimesLegal || (config.cleanupPolicy.compact && !view.isControl && walk.firstKeyless >= 0))
+    return refuseRecords(batch, walk.hasWrongOffsets)
   if (isCreateTime && view.maxTimestamp !== walk.maxTimestamp) view.stampMaxTimestamp(walk.maxTimestamp)
-  return stamp(view, config, nowMs)
+  return needsCorrection || target !== undefined ? repack(batch, walk.hasWrongOffsets) : stamp(view, config, nowMs)
 }
 
 /** A log from `logStartOffset` to `logEndOffset` is empty, and starts within the first of the batches: so the log does that they are of. */
@@ -215,21 +225,16 @@ function checkRest(rest: Buffer): Refused | undefined {
   return refused('not-one-batch', 'Record set holds more than one record batch')
 }
 
-/** Framing, keys and timestamps of the records. `unpacked` is undefined for an uncompressed batch, which needs no slice. */
-function checkRecords(
-  view: BatchView,
-  unpacked: Buffer | undefined,
-  config: TopicConfig,
-  nowMs: number,
-): Refused | undefined {
-  const walk = unpacked === undefined ? walkRecords(view, view.buffer, batchHeaderBytes) : walkRecords(view, unpacked)
+/** Framing, keys and timestamps of the records of an uncompressed batch. */
+function checkRecords(view: BatchView, config: TopicConfig, nowMs: number): Refused | undefined {
+  const walk = walkRecords(view, view.buffer, batchHeaderBytes)
   if (!walk.ok) return refused('invalid-record', walk.reason)
   if (config.cleanupPolicy.compact && !view.isControl && walk.firstKeyless >= 0) {
-    return keyless(view, unpacked ?? view.recordBytes)
+    return keyless(view, view.recordBytes)
   }
   if (config.timestampType === 'LogAppendTime') return undefined
   if (!isLegalTime(walk.minTimestamp, config, nowMs) || !isLegalTime(walk.maxTimestamp, config, nowMs)) {
-    return illegalTimes(view, unpacked ?? view.recordBytes, config, nowMs)
+    return illegalTimes(view, view.recordBytes, config, nowMs)
   }
   // The time index must match the records, even if the producer's header is wrong.
   if (view.maxTimestamp !== walk.maxTimestamp) view.stampMaxTimestamp(walk.maxTimestamp)
@@ -253,6 +258,7 @@ function illegalTimes(view: BatchView, recordBytes: Buffer, config: TopicConfig,
 }
 
 function isHeaderPlausible(view: BatchView, config: TopicConfig, nowMs: number): boolean {
+  if (codecById(view.codecId) === 'lz4' && hasLinkedLz4Blocks(view.recordBytes)) return false
   return view.maxTimestamp >= Math.max(1, view.baseTimestamp) && areHeaderTimesLegal(view, config, nowMs)
 }
 
@@ -265,7 +271,13 @@ function areHeaderTimesLegal(view: BatchView, config: TopicConfig, nowMs: number
 function isLegalTime(timestamp: number, config: TopicConfig, nowMs: number): boolean {
   if (timestamp === -1) return true
   if (!Number.isSafeInteger(timestamp)) return false
-  return nowMs - timestamp <= config.timestampBeforeMaxMs && timestamp - nowMs <= config.timestampAfterMaxMs
+  return timestamp >= nowMs - config.timestampBeforeMaxMs && timestamp <= nowMs + config.timestampAfterMaxMs
+}
+
+/** The limits of `isLegalTime`, for a worker. */
+function legalTimesOf(config: TopicConfig, nowMs: number): [min: number, max: number] {
+  if (config.timestampType === 'LogAppendTime') return [Number.NEGATIVE_INFINITY, Number.POSITIVE_INFINITY]
+  return [nowMs - config.timestampBeforeMaxMs, nowMs + config.timestampAfterMaxMs]
 }
 
 function timeMessage({ timestampBeforeMaxMs: beforeMs, timestampAfterMaxMs: afterMs }: TopicConfig): string {
@@ -296,36 +308,33 @@ function stamp(view: BatchView, config: TopicConfig, nowMs: number): BatchView {
   return view
 }
 
-/** `target`: the codec to pack them with anew. */
-async function openAndCheck(
-  view: BatchView,
-  config: TopicConfig,
-  nowMs: number,
-  target: Codec | undefined,
-  offload: Offload,
-  mustRenumber = false,
-): Promise<Validation> {
-  let recordBytes: Buffer
-  try {
-    recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, offload)
-  } catch (error) {
-    if (error instanceof CorruptBatchError) return refused('corrupt-message', error.message)
-    if (error instanceof BatchTooLargeError) return refused('message-too-large', error.message)
-    if (error instanceof MissingCodecError) return refused('unsupported-compression-type', error.message)
-    throw error
-  }
-  if (mustRenumber) recordBytes = renumberRecords(recordBytes, view.recordCount)
-  const refusal = checkRecords(view, recordBytes, config, nowMs)
-  if (refusal !== undefined) return refusal
-  if (target === undefined) return stamp(view, config, nowMs)
-  const batch = await repackBatch(view, recordBytes, target, config, offload)
-  if (batch.length > config.maxMessageBytes) {
+/** Decompresses a batch whose walk found illegal records, because the response names them. */
+function refuseRecords({ view, config, nowMs, offload }: WalkedBatch, mustRenumber: boolean): Promise<Refused> {
+  return repackBatch(view, 'none', config, offload, mustRenumber).then((opened) => {
+    const refusal = checkRecords(opened, config, nowMs)
+    assert(refusal !== undefined, 'both walks find the same records')
+    return refusal
+  }, refusalOfUnreadable)
+}
+
+/** Packs checked records anew, with the topic's codec or else with their own. */
+function repack(batch: Omit<WalkedBatch, 'mustOpen'>, mustRenumber: boolean): Promise<Validation> {
+  const { view, config, nowMs, target = codecById(view.codecId)!, offload } = batch
+  return repackBatch(view, target, config, offload, mustRenumber).then((repacked) => {
+    if (repacked.sizeBytes <= config.maxMessageBytes) return stamp(repacked, config, nowMs)
     return refused(
       'message-too-large',
-      `Record batch of ${batch.length} bytes after recompression is larger than max.message.bytes=${config.maxMessageBytes}`,
+      `Record batch of ${repacked.sizeBytes} bytes after recompression is larger than max.message.bytes=${config.maxMessageBytes}`,
     )
-  }
-  return stamp(new BatchView(batch), config, nowMs)
+  }, refusalOfUnreadable)
+}
+
+/** Rethrows an error that is not about the batch. */
+export function refusalOfUnreadable(error: unknown): Refused {
+  if (error instanceof CorruptBatchError) return refused('corrupt-message', error.message)
+  if (error instanceof BatchTooLargeError) return refused('message-too-large', error.message)
+  if (error instanceof MissingCodecError) return refused('unsupported-compression-type', error.message)
+  throw error
 }
 
 function codecNamed(compressionType: Exclude<TopicConfig['compressionType'], 'producer'> | 'producer'): Codec {

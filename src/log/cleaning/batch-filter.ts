@@ -2,8 +2,10 @@ import type { Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import type { Offload } from '../../platform/index.ts'
 import {
+  BatchTooLargeError,
   BatchView,
   batchHeaderBytes,
+  CorruptBatchError,
   codecById,
   codecId,
   maxRebaseGrowthBytes,
@@ -38,7 +40,23 @@ export interface CleanedTransactions {
   readonly open: Set<number>
 }
 
+/** The batches that one cleaning has kept so far because it could not open them. */
+export interface UnreadableBatches {
+  count: number
+  first?: { readonly offset: Offset; readonly reason: string }
+}
+
+/**
+ * True if no later cleaning can open the batch either. A missing codec ends the cleaning instead: once it was installed, the
+ * batch would count as cleaned although its keys were never compared.
+ */
+export function staysUnreadable(error: unknown): error is Error {
+  return error instanceof CorruptBatchError || error instanceof BatchTooLargeError
+}
+
 export interface FilterOptions {
+  readonly unreadable: UnreadableBatches
+  readonly logStartOffset: Offset
   readonly keys: DirtyKeys
   readonly config: TopicConfig
   /** Undefined unless the producer may still write. */
@@ -65,6 +83,7 @@ export interface FilterOptions {
  * - Aborted records go at once and replace no others. Committed records are treated like any other.
  * - A marker and its entry in the aborted index stay as long as a cleaning meets a batch of the transaction. Then the entry
  *   goes, and the marker is treated like a tombstone. It is never emptied, because a follower needs its result.
+ * - A batch that cannot be opened stays as it is. It may hold any key, so all later tombstones stay too.
  * - A batch keeps its offsets, and an empty one stays if it alone marks the end of the cleaned range, or if it is one of
  *   its producer's last five: a follower that copies the log may lead next, and get retries of the batches in flight. (Kafka
  *   keeps the last one, and refuses the others then.)
@@ -87,7 +106,20 @@ export class BatchFilter {
   async filter(view: BatchView): Promise<Buffer | undefined> {
     if (view.isTransactional && !view.isControl) this.#transactions.open.add(view.producerId)
     if (view.recordCount === 0) return this.#mustStay(view) ? view.bytes : undefined
-    if (view.isControl) return this.#filterMarker(view)
+    try {
+      return await (view.isControl ? this.#filterMarker(view) : this.#filterRecords(view))
+    } catch (error) {
+      if (!staysUnreadable(error)) throw error
+      const { unreadable, logStartOffset } = this.#options
+      if (view.lastOffset >= logStartOffset) {
+        unreadable.count++
+        unreadable.first ??= { offset: view.baseOffset, reason: error.message }
+      }
+      return view.bytes
+    }
+  }
+
+  async #filterRecords(view: BatchView): Promise<Buffer | undefined> {
     if (this.#transactions.aborted.find(view) !== undefined) return this.#mustStay(view) ? emptied(view) : undefined
     const recordBytes = await this.#unpack(view)
     const retained = new Uint8Array(view.recordCount)
@@ -99,16 +131,14 @@ export class BatchFilter {
     return await this.#rewrite(view, recordBytes, retained, found, horizonMs)
   }
 
-  async #unpack(view: BatchView): Promise<Buffer> {
-    return codecById(view.codecId) === 'none'
-      ? view.recordBytes
-      : await openRecordBytesOff(view, maxUnpackedBytes, this.#options.offload)
+  #unpack(view: BatchView): Promise<Buffer> {
+    return openRecordBytesOff(view, maxUnpackedBytes, this.#options.offload)
   }
 
   async #choose(view: BatchView, recordBytes: Buffer, retained: Uint8Array): Promise<Retained> {
     const { keys, pace } = this.#options
     const { map, latestOffset } = keys
-    const keepsTombstones = !this.#hasExpired(view)
+    const keepsTombstones = !this.#hasExpired(view) || this.#options.unreadable.count > 0
     const cursor = new RecordCursor(view, recordBytes)
     const found: Retained = { count: 0, sizeBytes: 0, hasTombstone: false, maxDelta: -Infinity, minDelta: Infinity }
     for (let i = 0; cursor.next(); i++) {
@@ -169,6 +199,9 @@ export class BatchFilter {
       end = cursor.copyTo(kept, end, shift)
     }
     const codec = codecById(view.codecId) ?? 'none'
+    // A horizon makes the records longer, and the next cleaning must still be able to open them.
+    if (codec !== 'none' && end > maxUnpackedBytes)
+      return await this.#rewrite(view, recordBytes, retained, found, undefined)
     const packed = await packRecords(codec, kept.subarray(0, end), config, offload)
     const batch = headed(view, packed)
     new BatchView(batch).stampFiltered({

@@ -1,16 +1,22 @@
 import type { Offset } from '../../base/index.ts'
 import { trustedNow } from '../../platform/index.ts'
-import { type BatchView, codecById, maxUnpackedBytes, openRecordBytesOff, RecordCursor } from '../../protocol/index.ts'
+import { type BatchView, maxUnpackedBytes, openRecordBytesOff, RecordCursor } from '../../protocol/index.ts'
 import type { DiskScheduler } from '../disk/disk-scheduler.ts'
 import type { DiskUser } from '../disk/disk-types.ts'
 import type { LogEnvironment } from '../environment.ts'
-import { StorageError } from '../errors.ts'
 import type { CommittedBatches } from '../producers/producer-state.ts'
 import type { AbortedIndex } from '../segments/aborted-index.ts'
 import { BatchReader } from '../segments/batch-reader.ts'
 import type { Segment } from '../segments/segment.ts'
 import { AbortedWindow } from './aborted-window.ts'
-import { BatchFilter, type CleanedTransactions, type DirtyKeys, recordUnits } from './batch-filter.ts'
+import {
+  BatchFilter,
+  type CleanedTransactions,
+  type DirtyKeys,
+  recordUnits,
+  staysUnreadable,
+  type UnreadableBatches,
+} from './batch-filter.ts'
 import { CleanedSegment } from './cleaned-segment.ts'
 import type { CleanerPace } from './cleaner-pace.ts'
 import { type CleanableLog, type CleaningPlan, groupSegments } from './cleaning-plan.ts'
@@ -63,6 +69,7 @@ export interface CompactionResult {
   readonly keys: number
   readonly readBytes: number
   readonly writtenBytes: number
+  readonly unreadable: UnreadableBatches
 }
 
 /**
@@ -84,12 +91,13 @@ export async function compact(compaction: Compaction): Promise<CompactionResult>
   await log.confirmRecoveryPoint(segmentsEnd)
   const nowMs = environment.platform.clock.now()
   const transactions = { aborted: new AbortedWindow(aborted), open: new Set<number>() }
+  const unreadable = { count: 0 }
   let writtenBytes = 0
   for (const group of groupSegments(segments, segmentsEnd, log.config)) {
-    writtenBytes += await rewriteGroup(compaction, keys, group, nowMs, transactions)
+    writtenBytes += await rewriteGroup(compaction, keys, group, nowMs, transactions, unreadable)
   }
   const readBytes = environment.probe.cleanerReadBytes.value - readBefore
-  return { endOffset, keys: compaction.map.size, readBytes, writtenBytes }
+  return { endOffset, keys: compaction.map.size, readBytes, writtenBytes, unreadable }
 }
 
 /** The keys of the dirty part from its start on, until the map is full. */
@@ -102,31 +110,21 @@ async function collectKeys(compaction: Compaction, aborted: AbortedWindow): Prom
     const from = segment.baseOffset < plan.firstDirtyOffset ? await segment.positionOf(plan.firstDirtyOffset) : 0
     environment.indexCache.touchIfLoaded(segment)
     const hasAll = await eachBatch(compaction, segment, from, async (view) => {
-      const fits = aborted.find(view) !== undefined || (await collectBatchKeys(compaction, view))
-      if (fits) latestOffset = view.lastOffset
-      return fits
+      latestOffset = aborted.find(view) === undefined ? await collectBatchKeys(compaction, view) : view.lastOffset
+      return latestOffset === view.lastOffset
     })
-    if (hasAll) {
-      // This also skips a hole at the segment's end.
-      latestOffset = endOffset - 1
-      continue
-    }
-    if (latestOffset >= plan.firstDirtyOffset) break
-    throw new StorageError(
-      `A batch at offset ${plan.firstDirtyOffset} or after it has more keys than log.cleaner.dedupe.buffer.size holds`,
-      segment.log.path,
-    )
+    if (!hasAll) break
+    // This also skips a hole at the segment's end.
+    latestOffset = endOffset - 1
   }
   return { map, latestOffset }
 }
 
-/** False when the map is full. Then it may hold some keys of the batch, at the offsets that they have. */
-async function collectBatchKeys({ environment, log, map, pace, plan }: Compaction, view: BatchView): Promise<boolean> {
-  if (view.isControl || view.recordCount === 0) return true
-  const isPacked = codecById(view.codecId) !== 'none'
-  const recordBytes = isPacked
-    ? await openRecordBytesOff(view, maxUnpackedBytes, environment.platform.offload)
-    : view.recordBytes
+/** Returns the last offset whose key is in the map. It lies before the batch's end if the map is full. */
+async function collectBatchKeys(compaction: Compaction, view: BatchView): Promise<Offset> {
+  const { log, map, pace, plan } = compaction
+  const recordBytes = view.isControl || view.recordCount === 0 ? undefined : await openWhole(compaction, view)
+  if (recordBytes === undefined) return view.lastOffset
   const cursor = new RecordCursor(view, recordBytes)
   while (cursor.next()) {
     const turn = pace.spend(recordUnits + cursor.end - cursor.start)
@@ -136,9 +134,24 @@ async function collectBatchKeys({ environment, log, map, pace, plan }: Compactio
     }
     const { offset, keyBytes } = cursor
     if (keyBytes < 0 || offset < plan.firstDirtyOffset) continue
-    if (!map.put(cursor.bytes, cursor.keyStart, keyBytes, offset)) return false
+    if (!map.put(cursor.bytes, cursor.keyStart, keyBytes, offset)) return offset - 1
   }
-  return true
+  return view.lastOffset
+}
+
+/** Undefined unless every record can be read. A key from a batch that consumers cannot read must not replace an older record. */
+async function openWhole({ environment, pace }: Compaction, view: BatchView): Promise<Buffer | undefined> {
+  try {
+    const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, environment.platform.offload)
+    for (const cursor = new RecordCursor(view, recordBytes); cursor.next(); ) {
+      const turn = pace.spend(recordUnits / 4)
+      if (turn !== undefined) await turn
+    }
+    return recordBytes
+  } catch (error) {
+    if (staysUnreadable(error)) return undefined
+    throw error
+  }
 }
 
 /** Rewrites `group` as one segment, and returns its size. */
@@ -148,6 +161,7 @@ async function rewriteGroup(
   group: readonly Segment[],
   nowMs: number,
   transactions: CleanedTransactions,
+  unreadable: UnreadableBatches,
 ): Promise<number> {
   const { environment, log, plan, pace, diskUser, bufferBytes } = compaction
   const { config, signal, committedBatchesOf } = log
@@ -156,6 +170,8 @@ async function rewriteGroup(
   const times = { nowMs, expiryMs: Math.min(nowMs, trustedNow(environment.platform.clock)) }
   const options = {
     keys,
+    unreadable,
+    logStartOffset: log.logStartOffset,
     config,
     committedBatchesOf,
     upTo: plan.upTo,

@@ -139,7 +139,15 @@ export class LogCleaner {
     if (result === undefined) return undefined
     const { topic, partition } = log
     const tookMs = Math.round(clock.monotonic() - startedMs)
-    this.#logger.info({ topic, partition, ...result, tookMs }, 'log compacted')
+    const { unreadable, ...figures } = result
+    this.#logger.info({ topic, partition, ...figures, tookMs }, 'log compacted')
+    if (unreadable.count > 0) {
+      this.#environment.probe.cleanerUnreadableBatches.value += unreadable.count
+      this.#logger.warn(
+        { topic, partition, batches: unreadable.count, ...unreadable.first },
+        'compaction cannot open a batch, so it keeps the batch and all later tombstones',
+      )
+    }
     if (log.config.cleanupPolicy.delete) await enforceRetention(log, trustedNow(clock))
     return result.endOffset
   }

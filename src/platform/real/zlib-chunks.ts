@@ -1,10 +1,10 @@
 /**
- * Decompresses gzip and zstd into one reused buffer. node:zlib has no synchronous call for that, so this file drives a
+ * Decompresses deflate and zstd into one reused buffer. node:zlib has no synchronous call for that, so this file drives a
  * stream's native handle, as `gunzipSync` does.
  */
-import type { Gunzip, ZlibReset } from 'node:zlib'
+import type { InflateRaw } from 'node:zlib'
 
-interface Engine extends Gunzip, ZlibReset {
+interface Engine extends InflateRaw {
   readonly _handle: {
     writeSync(
       flush: number,
@@ -18,7 +18,6 @@ interface Engine extends Gunzip, ZlibReset {
   }
   /** After a write: the room that is left in the output, and the bytes that are left of the input. */
   readonly _writeState: Uint32Array
-  readonly _finishFlushFlag: number
 }
 
 interface Decoder {
@@ -26,49 +25,68 @@ interface Decoder {
   readonly output: Buffer
 }
 
-type ZlibCodec = 'gzip' | 'zstd'
+type ZlibCodec = 'deflate' | 'zstd'
+
+interface Input {
+  /** The bytes that are still unread. */
+  rest: Buffer
+}
 
 /** The largest block of zstd. */
 const chunkBytes = 128 * 1024
 const idle: { [Codec in ZlibCodec]?: Decoder | undefined } = {}
 
-/** Each chunk is valid until the next is asked for. Undefined if this runtime's streams are not those of Node. */
-export function zlibChunks(codec: ZlibCodec, bytes: Buffer): Iterable<Buffer> | undefined {
-  if ('Bun' in globalThis || 'Deno' in globalThis) return undefined
+/** Z_NO_FLUSH and ZSTD_e_continue. With it, no version of Node fails for a stream that is cut short. */
+const noFlush = 0
+/** The most that a runtime without Node's handles decompresses, because it must hold all of it. */
+const maxWholeBytes = 256 * 1024 * 1024
+
+/**
+ * Decompresses one deflate stream or zstd frame, and moves `input` behind it. The caller checks that it was complete. Each
+ * chunk is valid until the next is asked for. Other runtimes than Node yield one chunk, of at most `maxBytes`.
+ */
+export function zlibChunks(codec: ZlibCodec, input: Input, maxBytes: number): Iterable<Buffer> {
   const decoder = idle[codec] ?? createDecoder(codec)
   idle[codec] = undefined
-  return decoder && decode(codec, decoder, bytes)
+  return decoder === undefined ? decodeWhole(codec, input, maxBytes) : decode(codec, decoder, input)
 }
 
 function createDecoder(codec: ZlibCodec): Decoder | undefined {
+  if ('Bun' in globalThis || 'Deno' in globalThis) return undefined
   const zlib = process.getBuiltinModule('node:zlib')
-  const engine = (codec === 'gzip' ? zlib.createGunzip() : zlib.createZstdDecompress?.()) as Engine | undefined
-  if (engine === undefined) return undefined
-  const isKnown = typeof engine._handle?.writeSync === 'function' && engine._writeState?.length === 2
-  if (!isKnown || typeof engine._finishFlushFlag !== 'number') return undefined
+  const engine = (codec === 'deflate' ? zlib.createInflateRaw() : zlib.createZstdDecompress()) as Engine
+  if (typeof engine._handle?.writeSync !== 'function' || engine._writeState?.length !== 2) return undefined
   // `decode` throws the error before the event comes.
   engine.on('error', () => {})
   return { engine, output: Buffer.allocUnsafeSlow(chunkBytes) }
 }
 
-function* decode(codec: ZlibCodec, decoder: Decoder, bytes: Buffer): Iterable<Buffer> {
+function* decode(codec: ZlibCodec, decoder: Decoder, input: Input): Iterable<Buffer> {
   const { engine, output } = decoder
-  let isComplete = false
+  let isReusable = false
   try {
-    for (let left = bytes.length; !isComplete; ) {
-      engine._handle.writeSync(engine._finishFlushFlag, bytes, bytes.length - left, left, output, 0, chunkBytes)
+    for (let room = 0; room === 0; ) {
+      const { rest } = input
+      engine._handle.writeSync(noFlush, rest, 0, rest.length, output, 0, chunkBytes)
       if (engine.errored) throw engine.errored
-      const room = engine._writeState[0]!
-      const isStuck = engine._writeState[1] === left && room === chunkBytes
-      left = engine._writeState[1]!
+      room = engine._writeState[0]!
+      input.rest = rest.subarray(rest.length - engine._writeState[1]!)
       if (room < chunkBytes) yield output.subarray(0, chunkBytes - room)
-      // Consumers ignore bytes after a gzip stream, but take those after a zstd frame for another frame.
-      isComplete = room > 0 && (left === 0 || codec === 'gzip')
-      if (isStuck && !isComplete) throw new Error('Bytes are left after the last frame')
     }
     engine.reset()
     idle[codec] = decoder
+    isReusable = true
   } finally {
-    if (!isComplete) engine.close()
+    if (!isReusable) engine.close()
   }
+}
+
+function decodeWhole(codec: ZlibCodec, input: Input, maxBytes: number): Buffer[] {
+  const zlib = process.getBuiltinModule('node:zlib')
+  const options = { info: true, finishFlush: noFlush, maxOutputLength: Math.min(maxBytes, maxWholeBytes) }
+  const result = (codec === 'deflate' ? zlib.inflateRawSync : zlib.zstdDecompressSync)(input.rest, options)
+  // Node's types leave out the effect of `info`.
+  const { buffer, engine } = result as unknown as { buffer: Buffer; engine: InflateRaw }
+  input.rest = input.rest.subarray(engine.bytesWritten)
+  return buffer.length > 0 ? [buffer] : []
 }

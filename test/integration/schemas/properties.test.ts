@@ -3,7 +3,7 @@ import { Ajv2019 } from 'ajv/dist/2019.js'
 import avsc from 'avsc'
 import { expect, test } from 'vitest'
 import { createRealPlatform } from '../../../src/platform/index.ts'
-import { compress, decompressOff } from '../../../src/protocol/compression.ts'
+import { compress, recode } from '../../../src/protocol/index.ts'
 import { createSchemaEngine } from '../../../src/schemas/index.ts'
 import { Prng } from '../../simulation/platform/prng.ts'
 import { scaled } from '../../support/scale.ts'
@@ -86,7 +86,9 @@ test('decompression in the same worker pool does not wait for a queue of hard sc
   }
   const engines = [createSchemaEngine(counted), createSchemaEngine(counted)]
   const refusals = Promise.all([...engines, ...engines].map((each) => refusalOf(each.decode({ source, payload }))))
-  expect(String(await decompressOff('gzip', compress('gzip', Buffer.from('text')), 100, offload))).toBe('text')
+  expect(
+    String(await recode(compress('gzip', Buffer.from('text')), { from: 'gzip', to: 'none', maxBytes: 100 }, offload)),
+  ).toBe('text')
   expect(new Set(await refusals)).toEqual(
     new Set(['limit-exceeded: The data has too many values: the limit is 1000000 steps']),
   )

@@ -3,7 +3,7 @@ import { gzipSync, zstdCompressSync } from 'node:zlib'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Offload } from '../../../src/platform/index.ts'
-import { type CompressionCodec, compress, decompress, decompressionTask } from '../../../src/protocol/compression.ts'
+import { type CompressionCodec, compress, decompress } from '../../../src/protocol/compression.ts'
 import {
   BatchTooLargeError,
   BatchView,
@@ -14,7 +14,7 @@ import {
   openRecordBytes,
   openRecordBytesOff,
 } from '../../../src/protocol/index.ts'
-import { measureLz4Frame } from '../../../src/protocol/lz4-frame.ts'
+import { recodeTask } from '../../../src/protocol/recode.ts'
 
 const load = createRequire(import.meta.url)
 const snappy = load('snappy') as { compressSync(bytes: Buffer): Buffer }
@@ -111,11 +111,11 @@ test('a snappy block that claims 4 GiB is refused by its claim', () => {
   expect(() => decompress('snappy', xerial(Buffer.from('0000', 'hex')), 1 << 20)).toThrow(CorruptBatchError)
 })
 
-test('an lz4 frame is measured without unpacking it, with and without checksums', () => {
+test('an lz4 frame is read up to its end, with and without checksums', () => {
   for (const bytes of [...samples, Buffer.alloc(3 << 20, 'abcdefghij')]) {
     for (const options of [{}, { contentChecksum: true }, { blockChecksums: true }]) {
       const frame = lz4.compressFrameSync(bytes, options)
-      expect(measureLz4Frame(frame, 4 << 20)).toEqual({ frameBytes: frame.length, unpackedBytes: bytes.length })
+      if (bytes.length > 1) expect(() => decompress('lz4', frame, bytes.length - 1)).toThrow(BatchTooLargeError)
       expect(decompress('lz4', Buffer.concat([frame, Buffer.from('rest')]), 4 << 20)).toEqual(bytes)
     }
   }
@@ -148,6 +148,6 @@ test('a codec that does not exist is a corrupt batch', () => {
 })
 
 test('a worker finds the task by its name', async () => {
-  const module = (await import(decompressionTask.module)) as Record<string, unknown>
-  expect(module[decompressionTask.name]).toBe(decompressionTask)
+  const module = (await import(recodeTask.module)) as Record<string, unknown>
+  expect(module[recodeTask.name]).toBe(recodeTask)
 })

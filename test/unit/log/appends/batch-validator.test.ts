@@ -7,11 +7,13 @@ import {
   batchHeaderBytes,
   buildBatch,
   type Codec,
+  type CompressionCodec,
   codecId,
   compress,
   openRecordBytes,
 } from '../../../../src/protocol/index.ts'
 import { createSimulation } from '../../../simulation/platform/index.ts'
+import { compressedForms, withPackedRecords } from '../../../support/storage/compressed-forms.ts'
 import { batchWithWrongHeader } from '../../../support/storage/wrong-headers.ts'
 import { epoch, type Keys, topicConfig } from '../support.ts'
 
@@ -40,10 +42,7 @@ function recordBytesOf(count: number, valueBytes: number): Buffer {
 
 /** A batch whose header claims three records. */
 function batchAround(codec: Codec, packed: Buffer): Buffer {
-  const header = buildBatch({ records: times.map(() => ({ timestamp: nowMs })) }).subarray(0, batchHeaderBytes)
-  const batch = Buffer.concat([header, packed])
-  new BatchView(batch).stampPacked(codecId(codec), batch.length)
-  return batch
+  return withPackedRecords(buildBatch({ records: times.map(() => ({ timestamp: nowMs })) }), codec, packed)
 }
 
 describe.each(['gzip', 'snappy', 'lz4', 'zstd'] as const)('a %s batch', (codec) => {
@@ -156,4 +155,50 @@ test('a real worker loads the walk, and returns its result', async () => {
     limits: { maxBytes: 100, maxRecordBytes: 50 },
   })
   expect(walked).toMatchObject({ ok: true, minTimestamp: nowMs - 30, maxTimestamp: nowMs - 10 })
+})
+
+/** The stored form of the records, or the reason of the refusal. */
+async function storedOf(...args: Parameters<typeof start>): Promise<Buffer | string> {
+  const result = await simulation.run(Promise.resolve(start(...args)))
+  return result instanceof BatchView ? result.recordBytes : result.reason
+}
+
+test.each(compressedForms)('$name is $outcome', async ({ codec, outcome, of }) => {
+  for (const recordBytes of [recordBytesOf(3, 10), recordBytesOf(3, 100_000)]) {
+    const batch = of(batchAround('none', recordBytes))
+    const expected = {
+      stored: batch.subarray(batchHeaderBytes),
+      repacked: compress(codec as CompressionCodec, recordBytes),
+      refused: 'corrupt-message',
+    }
+    expect(await storedOf(batch)).toEqual(expected[outcome as keyof typeof expected])
+    if (outcome !== 'refused') expect(openRecordBytes(new BatchView(batch), 2 ** 20)).toEqual(recordBytes)
+  }
+})
+
+test('linked lz4 blocks are repacked with compressed.batch.validation=suspect too', async () => {
+  const { of } = compressedForms.find(({ name }) => name.includes('linked'))!
+  const recordBytes = recordBytesOf(3, 10)
+  expect(await storedOf(of(batchAround('none', recordBytes)), {}, true)).toEqual(compress('lz4', recordBytes))
+})
+
+test('an lz4 block whose last match is too late for liblz4 is repacked', async () => {
+  const recordBytes = recordBytesOf(3, 10)
+  // 46 literals, a match of four zeros, and one more literal.
+  const [head, tail] = ['04224d1860707334000000f01f', '0100100000000000'].map((hex) => Buffer.from(hex, 'hex'))
+  const frame = Buffer.concat([head!, recordBytes.subarray(0, 46), tail!])
+  expect(await storedOf(batchAround('lz4', frame))).toEqual(compress('lz4', recordBytes))
+})
+
+test.each([
+  ['wrong offsets', nowMs, 'message-too-large'],
+  ['an illegal timestamp', nowMs + 86_400_000, 'invalid-timestamp'],
+])('a huge batch with %s is refused before the rest of it is read', async (_, timestamp, reason) => {
+  const one = buildBatch({ records: [{ timestamp }] })
+  const first = compress('zstd', Buffer.alloc(7 * 50_000, one.subarray(batchHeaderBytes)))
+  // The last offset delta, and the count.
+  one.writeInt32BE(20_000_000 - 1, 23)
+  one.writeInt32BE(20_000_000, 57)
+  const batch = withPackedRecords(one, 'zstd', Buffer.concat([first, Buffer.alloc(600_000, 'never read')]))
+  expect(await storedOf(batch)).toBe(reason)
 })

@@ -2,9 +2,17 @@ import { beforeEach, describe, expect, test, vi } from 'vitest'
 import { deferred, type Offset } from '../../../../src/base/index.ts'
 import type { LogManager, PartitionLog } from '../../../../src/log/index.ts'
 import { Segment } from '../../../../src/log/segments/segment.ts'
-import { BatchView, buildBatch, buildControlBatch, type Codec } from '../../../../src/protocol/index.ts'
+import {
+  BatchView,
+  batchHeaderBytes,
+  buildBatch,
+  buildControlBatch,
+  type Codec,
+  compress,
+} from '../../../../src/protocol/index.ts'
 import { Metrics } from '../../../../src/telemetry/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
+import { compressedForms, withPackedRecords } from '../../../support/storage/compressed-forms.ts'
 import { deleteBefore, startOverAt, truncateTo } from '../../../support/storage/removals.ts'
 import { append, directory, idempotent, type Keys, openLog, openLogs, readAll, recordsOf } from '../support.ts'
 
@@ -606,6 +614,75 @@ describe('a cleaning under way', () => {
     expect(bytes).toBeGreaterThan(10_000)
     expect(nowMs() - startedMs).toBeGreaterThan((bytes / 20_000) * 1000 * 0.8)
   })
+})
+
+describe('a batch that an earlier release stored', () => {
+  const batchOf = (...keys: string[]) =>
+    buildBatch({
+      records: keys.map((key) => ({ timestamp: nowMs(), key: Buffer.from(key), value: Buffer.from('old') })),
+    })
+
+  function store(batch: Buffer): void {
+    const view = new BatchView(batch)
+    view.stampBaseOffset(log.logEndOffset)
+    view.stampLeaderEpoch(log.latestEpoch)
+    log.appendAsFollower(batch)
+  }
+
+  async function cleanThrice(): Promise<BatchView[]> {
+    for (let round = 0; round < 3; round++) {
+      await roll()
+      await clean()
+      await simulation.runFor(10)
+    }
+    return (await simulation.run(readAll(log))).map((batch) => new BatchView(batch))
+  }
+
+  const readable = compressedForms.filter(({ name, outcome }) => outcome !== 'refused' || name.includes('last block'))
+  test.each(readable)('as $name is compacted', async ({ of }) => {
+    await start()
+    await put(['a=1'])
+    store(of(batchOf('a', 'a')))
+    await roll()
+    await clean()
+    expect((await contents())[0]).toBe('2:a=old')
+  })
+
+  test.each([
+    ['invalid compression', () => Buffer.from('no gzip')],
+    ['a cut last record', () => compress('gzip', batchOf('a', 'b').subarray(batchHeaderBytes, -2))],
+  ])('with %s is kept with all later tombstones, and the rest is compacted', async (_, packed) => {
+    await start({ ...compacted, 'delete.retention.ms': 1 })
+    for (const text of ['a=1', 'early', 'c=1']) await put([text])
+    const unreadable = withPackedRecords(batchOf('a', 'b'), 'gzip', packed())
+    store(unreadable)
+    for (const text of ['c=2', 'c=3', 'b']) await put([text])
+    const kept = await cleanThrice()
+    expect(kept.map(({ baseOffset }) => baseOffset).filter((offset) => offset < 8)).toEqual([0, 3, 6, 7])
+    expect(kept[1]!.bytes).toEqual(unreadable)
+    expect(metrics.snapshot()).toMatchObject({ LogCleanerUnreadableBatches: 3, 'uncleanable-partitions-count': 0 })
+  })
+
+  test('and that cannot be opened keeps the marker of its transaction', async () => {
+    await start({ ...compacted, 'delete.retention.ms': 1 })
+    await put(['a=1'])
+    const producer = idempotent(7, 0, 0)
+    const header = buildBatch({ records: [{ timestamp: nowMs() }], ...producer, transactional: true })
+    store(withPackedRecords(header, 'gzip', Buffer.from('no gzip')))
+    store(
+      buildControlBatch({ producerId: 7, producerEpoch: 0, timestamp: nowMs(), type: 'commit', coordinatorEpoch: 0 }),
+    )
+    await put(['b=1'], { producer: [7, 1, 0] })
+    expect((await cleanThrice()).slice(0, 4).map(({ baseOffset }) => baseOffset)).toEqual([0, 1, 2, 3])
+  })
+})
+
+test('a batch with more keys than log.cleaner.dedupe.buffer.size holds is compacted in several cleanings', async () => {
+  await start({ ...compacted, 'internal.segment.bytes': 100_000 }, { 'log.cleaner.dedupe.buffer.size': 1 })
+  for (const round of [0, 1]) await put(Array.from({ length: 4500 }, (_, key) => `${key}=${round}`))
+  await roll(99_900)
+  await clean()
+  expect((await contents()).slice(0, -2)).toEqual(Array.from({ length: 4500 }, (_, key) => `${4500 + key}:${key}=1`))
 })
 
 describe('what goes wrong', () => {

@@ -1,0 +1,64 @@
+/** Decompresses and compresses the records of a batch in a worker. */
+import type { Offload, OffloadTask } from '../platform/index.ts'
+import type { BatchView } from './batch-view.ts'
+import { type Codec, compress, decompress } from './compression.ts'
+import { BatchTooLargeError, CorruptBatchError, MissingCodecError } from './faults.ts'
+import { codecOf, renumberRecords } from './records.ts'
+
+interface Recoding {
+  readonly from: Codec
+  readonly to: Codec
+  readonly level?: number | undefined
+  /** The limit of the decompressed records, also after they were renumbered. */
+  readonly maxBytes: number
+  /** The number of records, if they need the offset deltas 0, 1, 2 ... */
+  readonly renumberedCount?: number | undefined
+}
+
+type RecodeInput = Recoding & { readonly bytes: Uint8Array }
+
+/** Errors lose their class on the way from a worker, so they travel as values. */
+type RecodeResult =
+  | { readonly bytes: Uint8Array }
+  | { readonly fault: 'too-large' }
+  | { readonly fault: 'missing'; readonly codec: string; readonly reason: string }
+  | { readonly fault: 'corrupt'; readonly message: string }
+
+/** `openRecordBytes` off the event loop. The packed bytes are copied before it returns. */
+export async function openRecordBytesOff(batch: BatchView, maxBytes: number, offload: Offload): Promise<Buffer> {
+  const from = codecOf(batch)
+  return from === 'none' ? batch.recordBytes : await recode(batch.recordBytes, { from, to: 'none', maxBytes }, offload)
+}
+
+/** `bytes` are copied before it returns. Throws the errors of `decompress`. */
+export async function recode(bytes: Buffer, recoding: Recoding, offload: Offload): Promise<Buffer> {
+  // An exact copy: a slice would be cloned with all of the memory it is part of.
+  const result = await offload.run(recodeTask, { ...recoding, bytes: new Uint8Array(bytes) })
+  if ('bytes' in result) return Buffer.from(result.bytes.buffer, result.bytes.byteOffset, result.bytes.byteLength)
+  if (result.fault === 'too-large') throw new BatchTooLargeError(recoding.maxBytes)
+  if (result.fault === 'missing') throw new MissingCodecError(result.codec, result.reason)
+  throw new CorruptBatchError(result.message)
+}
+
+/** Runs in a worker, which loads this module by itself. */
+export const recodeTask = /* @__PURE__ */ createTask()
+
+/** A function, so that the client's bundle can drop the task with its `import.meta`. */
+function createTask(): OffloadTask<RecodeInput, RecodeResult> {
+  return { module: import.meta.url, name: 'recodeTask', sizeOf: ({ bytes }) => bytes.length, run }
+}
+
+function run({ bytes, from, to, level, maxBytes, renumberedCount }: RecodeInput): RecodeResult {
+  let records = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  try {
+    if (from !== 'none') records = decompress(from, records, maxBytes)
+    if (renumberedCount !== undefined) records = renumberRecords(records, renumberedCount)
+    if (records.length > maxBytes) return { fault: 'too-large' }
+    return { bytes: to === 'none' ? records : compress(to, records, level) }
+  } catch (error) {
+    if (error instanceof BatchTooLargeError) return { fault: 'too-large' }
+    if (error instanceof MissingCodecError) return { fault: 'missing', codec: error.codec, reason: error.reason }
+    if (error instanceof CorruptBatchError) return { fault: 'corrupt', message: error.message }
+    throw error
+  }
+}
