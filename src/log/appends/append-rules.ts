@@ -119,7 +119,7 @@ class SchemaCheck {
         batchIndex++
       }
     } catch (error) {
-      return refusalOf(error)
+      return refusalOfUnreadable(error)
     }
     const [first] = recordErrors
     return first && { ...refused('invalid-record', `Record ${first.batchIndex}: ${first.message}`), recordErrors }
