@@ -17,7 +17,7 @@ export function connected(command: Command, json = 'print JSON instead of a tabl
     .addOption(bootstrapServer())
     .addOption(commandConfig())
     .addOption(profile())
-    .option('--timeout <seconds>', 'how long to wait for a response', wholeNumber(1), 30)
+    .option('--timeout <seconds>', 'how long to wait for a response', durationIn('seconds', 1), 30)
     .option('--json', json)
     .hook('preAction', async () => {
       const options = command.opts()
@@ -132,6 +132,18 @@ export function duration(text: string): number {
   const ms = parseDuration(text)
   if (ms !== undefined) return ms
   throw new InvalidArgumentError('Expected a duration such as 90s, 5m, 12h or 7d.')
+}
+
+const unitsMs = { seconds: 1000, minutes: 60_000, hours: 3_600_000 }
+
+/** For an option that counts in `unit`: a bare whole number has that unit, and a duration with units is converted to it. */
+export function durationIn(unit: keyof typeof unitsMs, min: 0 | 1, maxDigits = 10): (text: string) => number {
+  return (text) => {
+    const count = /^\d+$/.test(text) ? Number(text) : (parseDuration(text) ?? Number.NaN) / unitsMs[unit]
+    if (Math.ceil(count) >= min && count < 10 ** maxDigits) return count
+    const range = `from ${min} to ${10 ** maxDigits - 1}`
+    throw new InvalidArgumentError(`Expected a whole number of ${unit} ${range}, or a duration such as 90s, 5m or 2h.`)
+  }
 }
 
 export function percentage(text: string): number {

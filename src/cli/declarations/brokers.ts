@@ -1,11 +1,12 @@
 /** Declares `brokers` and `rebalance`. */
+
 import { Argument, type Command } from 'commander'
 import type { RemoveOptions } from '../commands/brokers.ts'
 import type { LogLevelOptions } from '../commands/log-level.ts'
 import type { RebalanceOptions } from '../commands/rebalance.ts'
 import type { ClusterCommandOptions } from '../connect.ts'
 import type { MoveOptions } from '../moves.ts'
-import { collectList, collectNumbers, connected, moving, topicPatterns, wholeNumber } from '../options.ts'
+import { collectList, collectNumbers, connected, durationIn, moving, topicPatterns } from '../options.ts'
 
 export function addBrokers(program: Command): void {
   const brokers = program.command('brokers').description('list, drain and remove brokers, and change their log level')
@@ -31,7 +32,7 @@ export function addBrokers(program: Command): void {
       .argument('<brokers...>', 'node ids', collectNumbers),
   )
     .option('--execute', 'remove the nodes')
-    .option('--wait <seconds>', 'how long to wait for running brokers to be stopped', wholeNumber(0), 60)
+    .option('--wait <seconds>', 'how long to wait for running brokers to be stopped', durationIn('seconds', 0), 60)
     .action(async (ids: number[], options: RemoveOptions) =>
       (await import('../commands/brokers.ts')).remove(ids, options),
     )

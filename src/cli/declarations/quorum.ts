@@ -1,10 +1,11 @@
 /** Declares `quorum`. */
+
 import type { Command } from 'commander'
 import type { AddVoterOptions, RemoveVoterOptions } from '../commands/quorum.ts'
 import type { FormAnewOptions } from '../commands/quorum-form-anew.ts'
 import type { RescueOptions } from '../commands/quorum-rescue.ts'
 import type { ClusterCommandOptions } from '../connect.ts'
-import { collect, collectNumbers, connected, directoryId, wholeNumber } from '../options.ts'
+import { collect, collectNumbers, connected, directoryId, durationIn, wholeNumber } from '../options.ts'
 
 export function addQuorum(program: Command): void {
   const quorum = program.command('quorum').description('show and change the voters of the metadata quorum')
@@ -41,7 +42,7 @@ export function addQuorum(program: Command): void {
     .option(
       '--pause-retention <hours>',
       'how long retention and compaction pause afterwards (default: 24)',
-      wholeNumber(0, 4),
+      durationIn('hours', 0, 4),
     )
     .option('--execute', 'apply the change; without this option, only preview it')
     .option('--json', 'print JSON instead of text')

@@ -1,7 +1,8 @@
 /** Declares `schemas`. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type * as schemaCommands from '../commands/schemas.ts'
-import { choice, collect, commandConfig, profile, skipsQuestion, wholeNumber } from '../options.ts'
+import { choice, collect, commandConfig, durationIn, profile, skipsQuestion, wholeNumber } from '../options.ts'
 
 export function addSchemas(program: Command): void {
   const schemas = program.command('schemas').description('list, get, add, check and delete schemas in a registry')
@@ -13,7 +14,7 @@ export function addSchemas(program: Command): void {
       .addOption(new Option('--url <urls>', urlHelp).env('SCHEMA_REGISTRY_URL'))
       .addOption(commandConfig())
       .addOption(profile())
-      .option('--timeout <seconds>', 'how long to wait for a response', wholeNumber(1, 6), 30)
+      .option('--timeout <seconds>', 'how long to wait for a response', durationIn('seconds', 1, 6), 30)
       .option('--json', 'print JSON instead of text')
       .hook('preAction', async () => (await load()).chooseRegistry(command))
   }

@@ -1,7 +1,8 @@
 /** Declares `start` and `health`. */
+
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { HealthOptions } from '../commands/health.ts'
-import { choice, collect, wholeNumber } from '../options.ts'
+import { choice, collect, durationIn } from '../options.ts'
 import type { StartOptions } from '../start/settings.ts'
 
 export function addStart(program: Command, version: string): void {
@@ -73,14 +74,14 @@ export function addHealth(program: Command): void {
     .description('check whether a node is ready, on its HTTP port; exit with 1 if not')
     .addOption(new Option('--live', 'check only that the process responds').conflicts('rolling'))
     .option('--rolling', 'also check that the node is in sync and safe to restart')
-    .option('--wait <seconds>', 'retry until the check passes, for at most this long', wholeNumber(0))
+    .option('--wait <seconds>', 'retry until the check passes, for at most this long', durationIn('seconds', 0))
     .option('--host <host>', "the node's name or address", 'localhost')
     .addOption(
       new Option('--http-port <port>', "the node's HTTP port; by default 9644, then 9640")
         .argParser(port)
         .env('ROOKERY_HTTP_PORT'),
     )
-    .option('--timeout <seconds>', 'how long to wait for a response', wholeNumber(1, 6), 5)
+    .option('--timeout <seconds>', 'how long to wait for a response', durationIn('seconds', 1, 6), 5)
     .option('--json', 'print JSON instead of text')
     .addHelpText(
       'after',

@@ -1,8 +1,9 @@
 /** Declares `transactions`. */
+
 import { type Command, Option } from 'commander'
 import type * as transactionCommands from '../commands/transactions.ts'
 import type { ClusterCommandOptions } from '../connect.ts'
-import { collectList, connected, skipsQuestion, wholeNumber } from '../options.ts'
+import { collectList, connected, durationIn, skipsQuestion } from '../options.ts'
 
 export function addTransactions(program: Command): void {
   const transactions = program.command('transactions').description('list, describe and abort transactions')
@@ -10,7 +11,12 @@ export function addTransactions(program: Command): void {
     connected(command)
       .option('--hanging', 'transactions that are open in a partition and unknown to their coordinator')
       .option('-t, --topic <topic>', 'with --hanging: search only this topic; repeatable', collectList)
-      .option('--idle <minutes>', 'with --hanging: only if the last record is at least this old', wholeNumber(0), 15)
+      .option(
+        '--idle <minutes>',
+        'with --hanging: only if the last record is at least this old',
+        durationIn('minutes', 0),
+        15,
+      )
   withHanging(
     transactions.command('list', { isDefault: true }).description('list transactional ids and their states'),
   ).action(async (options: transactionCommands.ListOptions) =>

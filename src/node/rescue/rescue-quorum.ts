@@ -65,7 +65,8 @@ export function rescueQuorum(environment: RescueEnvironment, request: RescueRequ
     const withMetadata = new Set([...survivors, ...request.survivors, ...survey.controllers.map((each) => each.nodeId)])
     const { epochsAhead, ...stored } = await inspectRecords(environment, image)
     const timeMs = platform.clock.now()
-    const retentionResumesMs = timeMs + (request.retentionPauseHours ?? defaultRetentionPauseHours) * 3_600_000
+    const retentionResumesMs =
+      timeMs + Math.round((request.retentionPauseHours ?? defaultRetentionPauseHours) * 3_600_000)
     const plan = {
       ...copy.report(lost),
       ...stored,
