@@ -6,6 +6,7 @@ import { alterLoggers } from './broker-loggers.ts'
 import { alterWithCertificates } from './certificate-changes.ts'
 import { errorCodeOf, errorMessageOf } from './errors.ts'
 import { lockOutFault } from './lock-outs.ts'
+import { mirrorLedgerDenial } from './mirror-access.ts'
 import { scheduleTargetDenial } from './schedule-access.ts'
 
 /** The requested changes to one resource. */
@@ -45,7 +46,10 @@ export async function alterResources<Resource extends AskedResource>(
   const outcomes = resources.map((resource) => {
     if (times.get(nameOf(resource)) !== 1) return invalid('Duplicate resource in the request')
     const isTopic = resource.resourceType === resourceTypes.topic
-    const denial = isTopic ? scheduleTargetDenial(resource.resourceName, resource.configs, context) : undefined
+    const denial = isTopic
+      ? (scheduleTargetDenial(resource.resourceName, resource.configs, context) ??
+        mirrorLedgerDenial(resource.configs, context))
+      : undefined
     if (denial !== undefined) return { ok: false, reason: 'denied', message: denial } as const
     const request = requestOf(resource, changesOf, validateOnly, context)
     if ('ok' in request) return request

@@ -24,3 +24,12 @@ export function isBase64(text: string): boolean {
   const digits = text.replace(/=+$/, '').length
   return digits % 4 !== 1 && (text.length === digits || text.length % 4 === 0)
 }
+
+/** `1.5 MiB` */
+export function sizeText(bytes: number): string {
+  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
+  let unit = 0
+  let size = bytes
+  for (; size >= 1024 && unit < units.length - 1; unit++) size /= 1024
+  return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`
+}

@@ -1,7 +1,16 @@
 /** The texts of `rookery mirror`, some of which `backup` and `restore` share. */
 import { counted, partitionName } from '../base/index.ts'
 import { parseFrom } from '../client/index.ts'
-import { type MirrorStatus, type Promotion, resumeCommand, type WayBack } from '../operations/mirror/index.ts'
+import {
+  type Finding,
+  type FinishedMove,
+  isProblem,
+  type MirrorStatus,
+  type MoveCheck,
+  type Promotion,
+  resumeCommand,
+  type WayBack,
+} from '../operations/mirror/index.ts'
 import { UsageError } from './exit.ts'
 import { table } from './output.ts'
 import { printable } from './table.ts'
@@ -23,12 +32,32 @@ export function timeOption(flag: string, text: string | undefined): number | und
   )
 }
 
-export function statusText({ topics, groups, missingUsers, leftOut }: MirrorStatus): string {
+function findingsText(findings: readonly Finding[]): string {
+  return linesOf(findings.flatMap(({ severity, effect, remedy }) => [`${severity}  ${effect}`, `         ${remedy}`]))
+}
+
+export function checkText({ topics, findings }: MoveCheck): string {
+  const problems = findings.filter(isProblem).length
+  const counts = `${counted(problems, 'problem')}, ${counted(findings.length - problems, 'warning')}`
+  return `${findingsText(findings)}Checked ${counted(topics.length, 'topic')}: ${counts}. Nothing was changed\n`
+}
+
+export function finishText({ topics, appendedRecords, findings }: FinishedMove): string {
+  const summary = linesOf([
+    ...(appendedRecords > 0 ? [`Appended ${counted(appendedRecords, 'late record')}`] : []),
+    topics.length === 0
+      ? 'No moved topic was found'
+      : `The move of ${counted(topics.length, 'topic')} is finished: ${topics.join(', ')}`,
+  ])
+  return summary + findingsText(findings)
+}
+
+export function statusText({ topics, groups, findings }: MirrorStatus): string {
   if (topics.length === 0) return 'The source has no such topics\n'
   const topicTable = table(
     [
       { title: 'TOPIC', value: (each) => each.name },
-      { title: 'STATE', value: (each) => each.state },
+      { title: 'STATE', value: (each) => (each.isFinished ? 'finished' : each.state) },
       { title: 'PARTITIONS', value: (each) => each.partitions },
       { title: 'LAG', value: (each) => each.lag },
     ],
@@ -42,14 +71,7 @@ export function statusText({ topics, groups, missingUsers, leftOut }: MirrorStat
     ],
     groups,
   )
-  const remarks = linesOf([
-    ...topics.flatMap(({ problems }) => problems),
-    ...topics.flatMap(({ name, skippedSettings }) =>
-      listed(`Settings of ${name} that are not copied`, skippedSettings),
-    ),
-    ...listed('Users to create here, since passwords cannot be copied', missingUsers),
-    ...leftOut,
-  ])
+  const remarks = findingsText(findings)
   return [topicTable, groups.length > 0 ? groupTable : '', remarks].filter((part) => part !== '').join('\n')
 }
 

@@ -1,4 +1,4 @@
-import { listText } from '../base/index.ts'
+import { listText, sizeText } from '../base/index.ts'
 import { exitCodes } from './exit.ts'
 import { type Column, formatTable, printableJson, printableLines, printableTables } from './table.ts'
 
@@ -146,14 +146,7 @@ export function clearProgress(): void {
   isProgressDrawn = false
 }
 
-/** `1.5 MiB` */
-export function sizeText(bytes: number): string {
-  const units = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
-  let unit = 0
-  let size = bytes
-  for (; size >= 1024 && unit < units.length - 1; unit++) size /= 1024
-  return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`
-}
+export { sizeText }
 
 /** A column of sizes, with a dash for an unknown one. */
 export function sizeColumn<Row>(title: string, bytesOf: (row: Row) => number | null): Column<Row> {

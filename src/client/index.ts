@@ -57,6 +57,7 @@ export {
 } from './admin/diagnosis.ts'
 export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/features.ts'
 export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
+export type { GroupListing } from './admin/groups.ts'
 export {
   deleteGroup,
   describeGroup,
@@ -67,6 +68,7 @@ export {
   listGroups,
 } from './admin/groups.ts'
 export {
+  describeProducers,
   endHanging,
   findHanging,
   type HangingTransaction,

@@ -84,6 +84,7 @@ export {
 } from './keys/keys.ts'
 export {
   closingWriterOf,
+  copiedLetters,
   isFinishedCopy,
   isPromotingTopic,
   isUnpromotedCopy,

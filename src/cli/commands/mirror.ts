@@ -1,9 +1,16 @@
 import { counted, dashed } from '../../base/index.ts'
 import type { Address, Cluster } from '../../client/index.ts'
 import {
+  checkMove,
   copyBack,
   copyOnce,
+  defaultFindings,
+  deletingDefaults,
+  findingText,
+  finishMove,
+  forceFinish,
   forcePromotion,
+  isProblem,
   Mirror,
   MirrorError,
   type MirrorOptions,
@@ -13,17 +20,18 @@ import {
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { progressOf, runCopyJob } from '../copy-job.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { backText, promotionText, statusText, timeOption } from '../mirror-text.ts'
+import { backText, checkText, finishText, promotionText, statusText, timeOption } from '../mirror-text.ts'
 import { withOtherCluster } from '../other-cluster.ts'
 import { confirmed, note, Progress, show, write } from '../output.ts'
 
-interface SourceOptions extends ClusterCommandOptions {
+export interface SourceOptions extends ClusterCommandOptions {
   readonly from?: string
   readonly fromConfig?: string
 }
 
 export interface RunOptions extends SourceOptions {
   readonly acls?: boolean
+  readonly defaults?: boolean
   readonly quotas?: boolean
   readonly skipDeleted?: boolean
   readonly adopt?: boolean
@@ -45,9 +53,18 @@ function withMirror<T>(
   selection: Pick<MirrorOptions, 'topics' | 'optionalTopics' | 'overrides' | 'sinceMs'>,
   work: (mirror: Mirror, clusters: Clusters) => Promise<T>,
 ): Promise<T> {
-  const { acls, quotas, adopt: adopts, skipDeleted: skipsDeleted } = options
+  const { acls, quotas, defaults, adopt: adopts, skipDeleted: skipsDeleted } = options
   return withClusters(options, async (clusters) => {
-    const mirror = await Mirror.open({ ...clusters, ...selection, acls, quotas, adopts, skipsDeleted, onNotice: note })
+    const mirror = await Mirror.open({
+      ...clusters,
+      ...selection,
+      acls,
+      quotas,
+      defaults,
+      adopts,
+      skipsDeleted,
+      onNotice: note,
+    })
     const job = {
       kind: 'mirror',
       follower: mirror.follower,
@@ -59,8 +76,15 @@ function withMirror<T>(
   })
 }
 
+export async function check(topics: readonly string[], options: SourceOptions): Promise<void> {
+  const found = await withClusters(options, (clusters) => checkMove(clusters, topics))
+  await show(options, found, () => checkText(found))
+  if (found.findings.some(isProblem)) process.exitCode = exitCodes.fault
+}
+
 export async function run(topics: readonly string[], options: RunOptions): Promise<void> {
-  await withMirror(options, { topics }, async (mirror) => {
+  await withMirror(options, { topics }, async (mirror, clusters) => {
+    mirror.report(await defaultFindings(clusters, mirror.pairs))
     const count = new Set(mirror.follower.partitions.map(({ topic }) => topic)).size
     note(`Following ${counted(count, 'topic')}. \`rookery mirror status\` shows the lag`)
     const report = () =>
@@ -94,20 +118,32 @@ export async function status(topics: readonly string[], options: StatusOptions):
 export interface PromoteOptions extends RunOptions {
   /** In seconds. */
   readonly wait: number
+  readonly ignoreGroup?: readonly string[]
   readonly force?: boolean
   readonly yes?: boolean
 }
 
 export async function promote(topics: readonly string[], options: PromoteOptions): Promise<void> {
   if (options.force === true) return await force(topics, options)
+  const { ignoreGroup: ignoredGroups, skipDeleted: skipsDeleted } = options
+  if (options.yes !== true && options.defaults !== true && !(await acceptsDefaults(topics, options))) return
   const promotion = await withMirror(options, { topics }, (mirror, clusters) =>
-    promoteMirror(mirror, clusters, waitingUpTo(options.wait)),
+    promoteMirror(mirror, { ...clusters, ignoredGroups, skipsDeleted }, waitingUpTo(options.wait)),
   )
   await show(options, promotion, () => promotionText(promotion, 'promoted'))
 }
 
+/** Asks at a terminal if a default of the target would delete more than the source's. */
+async function acceptsDefaults(topics: readonly string[], options: SourceOptions): Promise<boolean> {
+  const findings = await withClusters(options, (clusters) => deletingDefaults(clusters, topics))
+  for (const finding of findings) note(findingText(finding))
+  return findings.length === 0 || (await confirmed('Promote with these defaults?'))
+}
+
 async function force(topics: readonly string[], options: PromoteOptions): Promise<void> {
-  const unusable = (['acls', 'quotas', 'adopt', 'skipDeleted'] as const).find((name) => options[name] === true)
+  const unusable = (['acls', 'quotas', 'defaults', 'adopt', 'skipDeleted', 'ignoreGroup'] as const).find(
+    (name) => options[name] !== undefined,
+  )
   if (unusable !== undefined)
     throw new UsageError(`--${dashed(unusable)} needs the source, and --force does not ask it`)
   await withCluster(options, async (target: Cluster) => {
@@ -125,7 +161,10 @@ function waitingUpTo(seconds: number): (reason: string) => void {
   return (reason) => {
     sinceMs ??= performance.now()
     if (performance.now() - sinceMs > seconds * 1000) {
-      throw new MirrorError(`${reason} after ${seconds} s (--wait). Stop the applications, and run this again`)
+      const passing = reason.startsWith('Group ') ? '. --ignore-group passes a group that uses none of the topics' : ''
+      throw new MirrorError(
+        `${reason} after ${seconds} s (--wait). Stop the applications, and run this again${passing}`,
+      )
     }
     if (!told.has(reason)) note(`Waiting: ${reason}`)
     told.add(reason)
@@ -156,6 +195,8 @@ export async function copy(topics: readonly string[], options: CopyOptions): Pro
 export interface BackOptions extends ClusterCommandOptions {
   readonly to?: string
   readonly toConfig?: string
+  readonly ignoreGroup?: readonly string[]
+  readonly keepLate?: boolean
   /** In seconds. */
   readonly wait: number
 }
@@ -166,9 +207,39 @@ export async function back(topics: readonly string[], options: BackOptions): Pro
   const onProgress = (done: number, total: number) => progress.show(() => `${done} of ${total} offsets`, done / total)
   const result = await withOtherCluster(other, (former) =>
     withCluster(options, (current) =>
-      copyBack({ current, former, topics, onBusy: waitingUpTo(options.wait), onNotice: note, onProgress }),
+      copyBack({
+        current,
+        former,
+        topics,
+        ignoredGroups: options.ignoreGroup,
+        keepsLate: options.keepLate,
+        onBusy: waitingUpTo(options.wait),
+        onNotice: note,
+        onProgress,
+      }),
     ),
   )
   progress.clear()
   await show(options, result, () => backText(result))
+}
+
+export interface FinishOptions extends SourceOptions {
+  readonly appendLate?: boolean
+  readonly force?: boolean
+  readonly yes?: boolean
+}
+
+export async function finish(topics: readonly string[], options: FinishOptions): Promise<void> {
+  const { force = false, appendLate = false } = options
+  if (force && appendLate)
+    throw new UsageError('--append-late keeps late records, and --force gives them up: choose one')
+  const question = 'Records that reached the source after the promotion stay there. Finish without them?'
+  if (force && options.yes !== true && !(await confirmed(question))) return
+  const finished =
+    force && (options.from ?? options.fromConfig) === undefined
+      ? await withCluster(options, (target) => forceFinish(target, topics))
+      : await withClusters(options, (clusters) =>
+          force ? forceFinish(clusters.target, topics, clusters.source) : finishMove(clusters, topics, appendLate),
+        )
+  await show(options, finished, () => finishText(finished))
 }

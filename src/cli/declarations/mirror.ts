@@ -1,7 +1,17 @@
 /** Declares `mirror`. */
+
 import type { Command } from 'commander'
 import type * as mirrorCommands from '../commands/mirror.ts'
-import { collectList, connected, metricsAddress, skipsQuestion, topicPatterns, wholeNumber } from '../options.ts'
+import {
+  collect,
+  collectList,
+  connected,
+  durationIn,
+  metricsAddress,
+  skipsQuestion,
+  topicPatterns,
+  wholeNumber,
+} from '../options.ts'
 
 const load = () => import('../commands/mirror.ts')
 
@@ -19,13 +29,27 @@ export function addMirror(program: Command): void {
     command
       .option('--acls', "add the source's ACLs too")
       .option('--quotas', "set the source's quotas too")
+      .option('--defaults', "set the source's defaults for topics too, unless they would harm other topics here")
       .option('--skip-deleted', 'go on after records that the source deleted before they were copied')
   const adopt = [
     '--adopt',
     "continue topics here that have the source's first records, and replace their groups' offsets",
   ] as const
-  const wait = ['--wait <seconds>', 'how long to wait for the applications to stop', wholeNumber(1), 600] as const
+  const wait = [
+    '--wait <seconds>',
+    'how long to wait for the applications to stop',
+    durationIn('seconds', 1),
+    600,
+  ] as const
+  const ignoreGroup = [
+    '--ignore-group <group>',
+    "don't wait for this group, which uses none of the topics; repeatable",
+    collect,
+  ] as const
 
+  subcommand('check', 'list what would not move or would behave otherwise, and change nothing', 'from').action(
+    async (topics: string[], options: mirrorCommands.SourceOptions) => (await load()).check(topics, options),
+  )
   copying(subcommand('run', 'follow the source until its topics are promoted', 'from', 'print progress as JSON lines'))
     .option(...adopt)
     .addOption(metricsAddress())
@@ -36,13 +60,21 @@ export function addMirror(program: Command): void {
   copying(subcommand('promote', 'wait until the source is unused, copy the rest, and make the topics writable', 'from'))
     .option(...adopt)
     .option(...wait)
+    .option(...ignoreGroup)
     .option('--force', 'the source is gone: take the topics as they are, and abort their open transactions')
     .option('-y, --yes', skipsQuestion)
     .action(async (topics: string[], options: mirrorCommands.PromoteOptions) => (await load()).promote(topics, options))
+  subcommand('finish', "end the way back, and hide the topics' mirror.* settings from other tools", 'from')
+    .option('--append-late', 'append the records that reached the source after the promotion')
+    .option('--force', 'give up those records; without --from if the source is gone')
+    .option('-y, --yes', skipsQuestion)
+    .action(async (topics: string[], options: mirrorCommands.FinishOptions) => (await load()).finish(topics, options))
   copying(subcommand('copy', 'copy topics once, and make them writable', 'from'))
     .option('--since <time>', 'only records from this time on: 2026-01-31T12:00:00Z, or 90m for that long ago')
     .action(async (topics: string[], options: mirrorCommands.CopyOptions) => (await load()).copy(topics, options))
   subcommand('back', 'produce the records since the promotion to the former source, and move the groups', 'to')
     .option(...wait)
+    .option(...ignoreGroup)
+    .option('--keep-late', 'go on after records that only the former source got since the promotion')
     .action(async (topics: string[], options: mirrorCommands.BackOptions) => (await load()).back(topics, options))
 }

@@ -146,6 +146,14 @@ export async function openTransactions(
   cluster: Cluster,
   places: readonly TopicPartition[],
 ): Promise<readonly OpenTransaction[]> {
+  return (await describeProducers(cluster, places)).filter(({ startOffset }) => startOffset >= 0)
+}
+
+/** The idempotent producers that the leaders remember. `startOffset` is -1 for one without an open transaction. */
+export async function describeProducers(
+  cluster: Cluster,
+  places: readonly TopicPartition[],
+): Promise<readonly OpenTransaction[]> {
   return await cluster.retrying(async () => {
     const byLeader = [...(await groupByLeader(cluster, places))]
     return (await Promise.all(byLeader.map(([leaderId, led]) => askLeader(cluster, leaderId, led)))).flat()
@@ -163,7 +171,7 @@ async function askLeader(
   return answer.topics.flatMap(({ name: topic, partitions }) =>
     partitions.flatMap(({ partitionIndex: partition, errorCode, errorMessage, activeProducers }) => {
       expectNoError(`Producers of ${topic}-${partition}`, errorCode, errorMessage)
-      return activeProducers.flatMap((producer) => {
+      return activeProducers.map((producer) => {
         const {
           producerId,
           producerEpoch,
@@ -171,9 +179,7 @@ async function askLeader(
           currentTxnStartOffset: startOffset,
           lastTimestamp,
         } = producer
-        return startOffset < 0
-          ? []
-          : [{ topic, partition, producerId, producerEpoch, coordinatorEpoch, startOffset, lastTimestamp }]
+        return { topic, partition, producerId, producerEpoch, coordinatorEpoch, startOffset, lastTimestamp }
       })
     }),
   )

@@ -87,3 +87,6 @@ export function isPromotingTopic(own: ReadonlyMap<string, string>): boolean {
 export function isFinishedCopy(own: ReadonlyMap<string, string>): boolean {
   return Boolean(own.get(mirrorTopicKeys.mirrorFinishedOffsets.name))
 }
+
+/** The first letter of an entry of `mirror.copied`. */
+export const copiedLetters = { topicSettings: 't', groups: 'o', groupSettings: 'g', acls: 'a', quotas: 'q' } as const

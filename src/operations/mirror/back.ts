@@ -1,10 +1,10 @@
 /** The way back to a cluster that cannot be told offsets: the records since the promotion are produced there. */
 import {
+  counted,
   forEachBounded,
   type Offset,
-  parseDelay,
   partitionName,
-  scheduleHeaders,
+  suggested,
   type TopicPartition,
 } from '../../base/index.ts'
 import {
@@ -12,25 +12,25 @@ import {
   type Commit,
   commitOffsets,
   earliest,
-  expectNoError,
   type FetchedRecord,
-  fetchRaw,
   listOffsets,
-  RequestRefusedError,
-  recordsOf,
-  TopicWriter,
+  type TopicWriter,
 } from '../../client/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+import { apis } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
+import { findingText, refuseProblems } from './finding.ts'
 import { readGroups } from './group-offsets.ts'
+import { LiveGroups } from './live-groups.ts'
+import { lostStateFindings } from './lost-state.ts'
 import { pairTopics, type TopicPair } from './plan.ts'
-import { endOffsets, findActiveGroup, firstDifference, waitUntilQuiet } from './quiet.ts'
-import { noBytes } from './raw-fetch.ts'
+import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
+import { flushBytes, maxConcurrentPartitions, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
 import { hasSameContent } from './resume-point.ts'
 import { isScheduleTopic, pauseSchedules, resumeCommand } from './schedules.ts'
 import { readShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
 import { type DescribedTopic, describeTopics, policiesOf, selectorOf, tombstoneLifeMsOf } from './source-topics.ts'
-import { placesOf } from './target-topics.ts'
+import { movedEndOf, placesOf } from './target-topics.ts'
+import { unprovenCopyFindings } from './topic-owners.ts'
 
 export interface BackOptions {
   /** The cluster whose topics were promoted. */
@@ -38,6 +38,10 @@ export interface BackOptions {
   /** Their former source. */
   readonly former: Cluster
   readonly topics: readonly string[]
+  /** Groups whose members are not waited for, in either cluster. */
+  readonly ignoredGroups?: readonly string[] | undefined
+  /** Records that only the former cluster got since the promotion are no conflict. The copied ones follow them. */
+  readonly keepsLate?: boolean | undefined
   readonly onBusy: (reason: string) => void
   readonly onNotice: (text: string) => void
   /** `done` of `total` offsets. */
@@ -60,17 +64,21 @@ export interface WayBack {
   readonly leftOut: readonly string[]
 }
 
-const flushBytes = 4 * 1024 * 1024
-const maxConcurrentPartitions = 8
-
 /** Waits until the applications have stopped. A repeated call finds the records that are there, and goes on after them. */
 export async function copyBack(options: BackOptions): Promise<WayBack> {
-  const { current, former, topics, onBusy, onNotice, onProgress } = options
+  const { current, former, topics, ignoredGroups, keepsLate = false, onBusy, onNotice, onProgress } = options
   const isSelected = selectorOf(topics)
   const { pairs: all } = await pairTopics(former, current, isSelected)
   const pairs = all.filter(({ relation }) => relation === 'promoted')
+  const clusters = { source: former, target: current }
+  const namesakes = await lostStateFindings(clusters, all, 'promoted')
+  refuseProblems(namesakes)
   for (const pair of all) checkPair(pair)
-  if (pairs.length === 0) throw new MirrorError('None of these topics was promoted from the cluster of --to')
+  refuseProblems(await unprovenCopyFindings(clusters, pairs, topics, 'write'))
+  if (pairs.length === 0)
+    throw new MirrorError(
+      ['None of these topics was promoted from the cluster of --to', ...namesakes.map(findingText)].join('\n'),
+    )
   const names = new Set(pairs.map(({ name }) => name))
   const places = placesOf(pairs.map((pair) => pair.target!))
   await pauseSchedules(
@@ -86,15 +94,17 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   // An interruption or a conflict leaves them paused.
   for (const name of paused)
     onNotice(`This cluster delivers no more records of ${name}. If you stay, run here: ${resumeCommand(name)}`)
-  const ends = await waitUntilQuiet(current, places, onBusy)
+  const ends = await waitUntilQuiet(current, places, new LiveGroups(current, names, ignoredGroups).reason, onBusy)
   const leftOut = new Set([
     'Settings, ACLs, quotas and users that were changed since the promotion are not copied back',
+    ...namesakes.map(findingText),
   ])
   const onLeftOut = (text: string) => void leftOut.add(text)
   const groups = await readGroups(current, names, true)
   const shared = await readShareGroups(current, names, { onLeftOut })
-  const reading = await findActiveGroup(former, names)
-  if (reading !== undefined) throw new MirrorError(`Group ${reading} has members in the cluster of --to: stop them`)
+  const reading = await new LiveGroups(former, names, ignoredGroups).reason()
+  if (reading !== undefined)
+    throw new MirrorError(`${reading} in the cluster of --to: stop them, or use --ignore-group`)
   // A start offset moves like a committed one.
   const shareStarts = new Map(
     shared
@@ -110,14 +120,19 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   const returns = pairs.flatMap(({ source, target, settings }) =>
     placesOf([target!]).map((place) => {
       const name = partitionName(place)
-      const promoted = settings!.promotedOffsets[place.partition] ?? 0
+      const promoted = movedEndOf(settings!, place.partition)
       const here = { cluster: current, from: Math.max(promoted, starts.get(name)!), end: ends.get(name)! }
       const there = { cluster: former, from: Math.max(promoted, formerStarts.get(name)!), end: formerEnds.get(name)! }
       return new PartitionReturn(place, promoted, here, { ...there, topic: source }, commits.get(name) ?? [])
     }),
   )
   // All comparisons first, so that a conflict changes nothing.
-  await forEachBounded(returns, maxConcurrentPartitions, (each) => each.compare())
+  await forEachBounded(returns, maxConcurrentPartitions, (each) => each.compare(keepsLate))
+  for (const { place, lateRecords } of returns.filter((each) => each.lateRecords > 0)) {
+    onLeftOut(
+      `${partitionName(place)} keeps ${counted(lateRecords, 'late record')} in the former cluster. A group that has read newer records here skips them`,
+    )
+  }
   const left = () => returns.reduce((sum, each) => sum + each.offsetsLeft, 0)
   const total = left()
   await forEachBounded(returns, maxConcurrentPartitions, (each) => each.write(() => onProgress(total - left(), total)))
@@ -173,6 +188,12 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
 function checkPair(pair: TopicPair): void {
   const { name, relation, source, target, settings, sourceId } = pair
   if (relation !== 'promoted') return
+  if (settings!.finishedOffsets.length > 0) {
+    const command = suggested`rookery configs alter topic ${name} --delete mirror.finished.offsets`
+    throw new MirrorError(
+      `The move of ${name} is finished. Name only the other topics, or reopen its way back with \`${command}\``,
+    )
+  }
   if (settings!.source !== sourceId)
     throw new MirrorError(`The cluster of --to has deleted and recreated topic ${name}`)
   if (source.partitionCount < target!.partitionCount) {
@@ -194,13 +215,6 @@ function lostTombstonesText({ name, source }: TopicPair): string {
   return `Topic ${name} was promoted more than delete.retention.ms ago, so compaction may have removed tombstones. ${effect}`
 }
 
-interface Range {
-  readonly cluster: Cluster
-  readonly from: Offset
-  /** Exclusive. */
-  readonly end: Offset
-}
-
 interface FormerRange extends Range {
   readonly topic: DescribedTopic
 }
@@ -210,6 +224,8 @@ class PartitionReturn {
   readonly place: TopicPartition
   readonly movedCommits = new Map<Commit, Offset>()
   records = 0
+  /** Those that only the former cluster has. */
+  lateRecords = 0
   differsFrom: Offset | null = null
   readonly #here: Range
   /** The former cluster's end, once all is written. */
@@ -238,29 +254,32 @@ class PartitionReturn {
     return this.#here.end - this.#nextOffset
   }
 
-  /** Passes over the records that the former cluster has already. Throws if it has others. */
-  async compare(): Promise<void> {
-    const ours = committedRecords(this.place, this.#here)
-    for await (const theirs of committedRecords(this.place, this.#there)) {
-      const { value: record } = await ours.next()
-      if (record === undefined || !hasSameContent(record, theirs)) {
+  /** Passes over the records that the former cluster has already. Throws if it has others, unless `keepsLate`. */
+  async compare(keepsLate: boolean): Promise<void> {
+    const ours = recordsIn(this.place, this.#here)
+    let record: FetchedRecord | undefined
+    for await (const theirs of recordsIn(this.place, this.#there)) {
+      record ??= (await ours.next()).value
+      const hasOtherTime = keepsLate && !theirs.hasLogAppendTime && theirs.timestamp !== record?.timestamp
+      if (record !== undefined && hasSameContent(record, theirs) && !hasOtherTime) {
+        this.#note(record, theirs.offset)
+        record = undefined
+      } else if (keepsLate) this.lateRecords++
+      else {
         const where = `${partitionName(this.place)} has a record at offset ${theirs.offset} in the cluster of --to`
-        throw new MirrorError(`${where} that this cluster lacks. Both were written after the promotion`)
+        throw new MirrorError(
+          `${where} that this cluster lacks. Both were written after the promotion. --keep-late puts this cluster's records after it`,
+        )
       }
-      this.#note(record, theirs.offset)
     }
   }
 
   async write(onProgress: () => void): Promise<void> {
-    const { topic, partition } = this.place
-    const limits = ['max.message.bytes', 'segment.bytes'].map((key) =>
-      Number(this.#there.topic.effective.get(key) ?? 2 ** 31),
-    )
-    const maxBatchBytes = Math.min(...limits)
+    const { partition } = this.place
     let producer: TopicWriter | undefined
     let offset = this.#there.end
-    for await (const record of committedRecords(this.place, { ...this.#here, from: this.#nextOffset })) {
-      producer ??= await TopicWriter.open(this.#there.cluster, { topic, maxBatchBytes })
+    for await (const record of recordsIn(this.place, { ...this.#here, from: this.#nextOffset })) {
+      producer ??= await writerOf(this.#there.cluster, this.#there.topic)
       producer.add(isScheduleTopic(this.#there.topic) ? withDueTime(record) : record, partition)
       this.#note(record, offset++)
       if (producer.pendingBytes < flushBytes) continue
@@ -283,37 +302,5 @@ class PartitionReturn {
     if (offset !== formerOffset) this.differsFrom ??= offset
     this.records++
     this.#nextOffset = offset + 1
-  }
-}
-
-/** A delay counts from the append, so it would begin again in the former cluster. */
-function withDueTime(record: FetchedRecord): FetchedRecord {
-  const headers = record.headers.map((header) => {
-    const delay = header.key === scheduleHeaders.after ? parseDelay(String(header.value)) : undefined
-    return delay?.ok === true
-      ? { key: scheduleHeaders.at, value: Buffer.from(String(record.timestamp + delay.ms)) }
-      : header
-  })
-  return { ...record, headers }
-}
-
-const readLimits = { maxWaitMs: 100, maxBytes: 1 << 20, partitionMaxBytes: 1 << 20, isolationLevel: 1 } as const
-
-async function* committedRecords(
-  place: TopicPartition,
-  { cluster, from, end }: Range,
-): AsyncGenerator<FetchedRecord, undefined> {
-  const name = partitionName(place)
-  for (let fetchOffset = from; fetchOffset < end; ) {
-    const slice = await cluster.retrying(async () => {
-      const leader = await cluster.leaderOf(place.topic, place.partition)
-      const fetched = (await fetchRaw(leader, [{ ...place, fetchOffset }], readLimits)).get(name)
-      expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
-      const found = recordsOf(fetched!.records ?? noBytes, place, fetched!.abortedTransactions)
-      if (found.nextOffset > fetchOffset) return found
-      throw new RequestRefusedError(`Fetch of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE, 'A transaction is open')
-    })
-    for (const record of slice.records) if (record.offset >= fetchOffset && record.offset < end) yield record
-    fetchOffset = slice.nextOffset
   }
 }

@@ -75,3 +75,14 @@ export async function readBrokerSettingKeys(cluster: Cluster): Promise<readonly 
   }
   return [...keys].sort()
 }
+
+/** The values of one broker's settings, by key. Undefined if this user may not read them. */
+export async function readBrokerSettings(cluster: Cluster): Promise<ReadonlyMap<string, string> | undefined> {
+  const entries = await readIfAllowed(cluster, async () => {
+    const brokerId = Math.min(...(await cluster.refresh([])).brokers.map(({ nodeId }) => nodeId))
+    return await describeConfigs(cluster, { kind: 'broker', name: String(brokerId) })
+  })
+  return entries === null
+    ? undefined
+    : new Map(entries.flatMap(({ key, value }) => (value === null ? [] : [[key, value]])))
+}

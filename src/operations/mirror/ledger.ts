@@ -1,10 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { Cluster } from '../../client/index.ts'
+import { copiedLetters as letters } from '../../config/index.ts'
 import type { DescribedTopic } from './source-topics.ts'
 import { mirrorKeys, setTopicSettings } from './target-topics.ts'
-
-/** The first letter of an entry. */
-const letters = { topicSettings: 't', groups: 'o', groupSettings: 'g', acls: 'a', quotas: 'q' } as const
 
 /** Topic settings and groups belong to a topic. The other kinds belong to the cluster, and have no `topic`. */
 export interface Scope {
@@ -18,7 +16,8 @@ const isOfTopic = (entry: string): boolean => entry[0] === letters.topicSettings
 
 /**
  * Remembers what mirrors have made in the target, so that they remove that and nothing else. It is stored as fingerprints
- * in the `mirror.copied` setting of the copies, which needs no further permission, and reaches the next command.
+ * in the `mirror.copied` setting of the copies, and so reaches the next command. A topic's owner can write that setting:
+ * brokers guard the entries for ACLs and quotas, and those for groups need a look at `claimantsOf`.
  */
 export class Ledger {
   readonly #target: Cluster
@@ -29,6 +28,10 @@ export class Ledger {
   #stored = new Map<string, string>()
   /** By topic; '' has the entries of the cluster. */
   readonly #entries = new Map<string, Set<string>>()
+  /** The topics that hold each stored entry for a group's setting. */
+  #holders = new Map<string, string[]>()
+  /** The entries that this process has added itself, each after its topic and a blank. */
+  readonly #added = new Set<string>()
 
   constructor(target: Cluster, isStored: boolean) {
     this.#target = target
@@ -39,10 +42,16 @@ export class Ledger {
   load(sourceClusterId: string, all: readonly DescribedTopic[], following: ReadonlySet<string>): void {
     this.#sourceClusterId = sourceClusterId
     this.#stored = new Map()
+    this.#holders = new Map()
+    // Another mirror may have removed entries, and this user may lack the permission to store them anew.
+    for (const entry of this.#entriesOf()) if (!this.#added.has(` ${entry}`)) this.#entriesOf().delete(entry)
     for (const { name, own } of all) {
       const text = own.get(mirrorKeys.copied) ?? ''
       if (following.has(name)) this.#stored.set(name, text)
-      for (const entry of text.split(',').filter(Boolean)) this.#entriesOf(isOfTopic(entry) ? name : '').add(entry)
+      for (const entry of text.split(',').filter(Boolean)) {
+        this.#entriesOf(isOfTopic(entry) ? name : '').add(entry)
+        if (entry[0] === letters.groupSettings) this.#holders.set(entry, [...(this.#holders.get(entry) ?? []), name])
+      }
     }
     for (const name of this.#entries.keys()) if (name !== '' && !following.has(name)) this.#entries.delete(name)
   }
@@ -51,28 +60,47 @@ export class Ledger {
     return this.#entriesOf(scope.topic).has(this.#entryOf(scope, id))
   }
 
+  /** The topics whose settings are the only evidence for a group's entry. Undefined if this process has added it. */
+  claimantsOf(scope: Scope, id: string): readonly string[] | undefined {
+    const entry = this.#entryOf(scope, id)
+    if (this.#added.has(`${scope.topic ?? ''} ${entry}`)) return undefined
+    return scope.topic === undefined ? (this.#holders.get(entry) ?? []) : [scope.topic]
+  }
+
   /** True if the scope has an entry that is none of `ids`. */
   hasOthers(scope: Scope, ids: Iterable<string> = []): boolean {
     return this.#others(scope, ids).length > 0
   }
 
   add(scope: Scope, ids: Iterable<string>): void {
-    for (const id of ids) this.#entriesOf(scope.topic).add(this.#entryOf(scope, id))
+    for (const id of ids) {
+      const entry = this.#entryOf(scope, id)
+      this.#entriesOf(scope.topic).add(entry)
+      this.#added.add(`${scope.topic ?? ''} ${entry}`)
+    }
   }
 
   /** Forgets the scope's other entries. */
   retain(scope: Scope, ids: Iterable<string>): void {
-    for (const entry of this.#others(scope, ids)) this.#entriesOf(scope.topic).delete(entry)
+    for (const entry of this.#others(scope, ids)) {
+      this.#entriesOf(scope.topic).delete(entry)
+      this.#added.delete(`${scope.topic ?? ''} ${entry}`)
+    }
   }
 
   /** Entries that find no room are not stored. A promotion names what is then left over. */
   async save(): Promise<void> {
     if (!this.#isStored) return
-    const ofCluster = [...this.#entriesOf()].sort()
+    // A claim stays on its topic. On another one it would pass for the claim of that topic's owners.
+    const isClaim = (entry: string) => this.#holders.has(entry) && !this.#added.has(` ${entry}`)
+    const claims = [...this.#entriesOf()].filter(isClaim)
+    const ofCluster = [...this.#entriesOf()].filter((entry) => !isClaim(entry)).sort()
     const changes = new Map<string, string>()
     for (const [name, stored] of this.#stored) {
-      const own = [...this.#entriesOf(name)].sort().slice(0, maxEntriesOfTopic)
-      const text = [...own, ...ofCluster.splice(0, maxEntriesOfTopic - own.length)].join()
+      const own = [...this.#entriesOf(name), ...claims.filter((entry) => this.#holders.get(entry)!.includes(name))]
+        .sort()
+        .slice(0, maxEntriesOfTopic)
+      const text = [...own, ...ofCluster.splice(0, maxEntriesOfTopic - own.length)].sort().join()
       if (text !== stored) changes.set(name, text)
     }
     const settings = [...changes].map(([name, text]) => [name, new Map([[mirrorKeys.copied, text || null]])] as const)

@@ -1,10 +1,13 @@
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, latest, listOffsets, RequestRefusedError } from '../../client/index.ts'
+import { connectionFaultText, RequestRefusedError } from '../../client/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
+import { conflictOf } from './conflicts.ts'
+import { copyDefaults } from './defaults.ts'
 import { adviceFor, isTransient, MirrorError } from './errors.ts'
+import { type Finding, findingText } from './finding.ts'
 import { Follower } from './follower.ts'
 import type { CopiedGroups } from './group-offsets.ts'
 import { Ledger } from './ledger.ts'
@@ -12,9 +15,9 @@ import { MirroredGroups, type SourceGroups } from './mirrored-groups.ts'
 import { Notices } from './notices.ts'
 import { planAcls, planQuotas } from './permissions.ts'
 import { followedTopicOf, isFollowing, layoutOf, type Pairs, pairTopics, type TopicPair } from './plan.ts'
-import { findResumePoints } from './resume-point.ts'
 import { pausedKey } from './schedules.ts'
 import { checkReadable, copySelectorOf, type DescribedTopic, inheritedKeys, policiesOf } from './source-topics.ts'
+import { settingFindings, unselectedFindings } from './survey.ts'
 import { TargetLog } from './target-log.ts'
 import {
   checkTarget,
@@ -25,7 +28,6 @@ import {
   mirrorSettingsOf,
   placesOf,
   setTopicSettings,
-  weakeningsOf,
 } from './target-topics.ts'
 
 export interface MirrorOptions {
@@ -39,6 +41,8 @@ export interface MirrorOptions {
   readonly overrides?: ReadonlyMap<string, string>
   readonly sinceMs?: number | undefined
   readonly acls?: boolean | undefined
+  /** The target's brokers get the source's defaults for topics. */
+  readonly defaults?: boolean | undefined
   readonly quotas?: boolean | undefined
   /** A topic of the target that has the source's first records becomes a copy, and its groups get the source's offsets. */
   readonly adopts?: boolean | undefined
@@ -57,7 +61,6 @@ export class Mirror {
   readonly follower: Follower
   readonly #options: MirrorOptions
   readonly #isSelected: (name: string) => boolean
-  readonly #log: TargetLog
   readonly #ledger: Ledger
   readonly #groups: MirroredGroups
   readonly #notices: Notices
@@ -83,13 +86,13 @@ export class Mirror {
     this.#ledger = new Ledger(target, targetLevel >= metadataVersion.mirrorLedger)
     const adopts = options.adopts === true
     this.#groups = new MirroredGroups({ source, target, adopts, ledger: this.#ledger, notices: this.#notices })
-    this.#log = new TargetLog(target, (name) => {
+    const log = new TargetLog(target, (name) => {
       const pair = this.#pairs.get(name)
       return pair && { writer: pair.sourceId, ...policiesOf(pair.source.settings) }
     })
     this.follower = new Follower({
       source,
-      sink: this.#log,
+      sink: log,
       onStopped: (place, stop) =>
         this.#notices.once(`${partitionName(place)} has stopped. ${stop.reason}. ${adviceFor(place, stop)}`),
       onSkipped: (place, fromOffset, endOffset) =>
@@ -178,6 +181,10 @@ export class Mirror {
     this.#notices.once(text)
   }
 
+  report(findings: readonly Finding[]): void {
+    for (const finding of findings) this.notify(findingText(finding))
+  }
+
   /** Looks at the source's topics, settings, ACLs and quotas again, and brings the target in step. */
   async sync(): Promise<void> {
     await this.#syncTopics(false)
@@ -212,12 +219,15 @@ export class Mirror {
     const blocked = new Map(found.denied)
     const open: TopicPair[] = []
     for (const pair of pairs) {
-      const conflict = await this.#conflictOf(pair)
+      const finding = await conflictOf(this.#options, pair)
+      const conflict = finding && findingText(finding)
       if (conflict !== undefined && isStart && pair.relation === 'unrelated') throw new MirrorError(conflict)
       if (conflict !== undefined) blocked.set(pair.name, conflict)
       else if (pair.relation !== 'closing' && pair.relation !== 'promoted') open.push(pair)
     }
     const syncPermissions = isStart ? await this.#planPermissions() : undefined
+    if (isStart && this.#options.defaults === true)
+      for (const text of await copyDefaults(this.#options, pairs)) this.notify(text)
     const wanted = isStart ? await this.#ensure(open) : await this.#ensureEach(open, blocked)
     const isChanged = (pair: TopicPair) =>
       !isFollowing(pair) || pair.target!.partitionCount < pair.source.partitionCount
@@ -233,9 +243,7 @@ export class Mirror {
     await syncPermissions?.()
     for (const reason of blocked.values()) this.#notices.once(reason)
     for (const { name } of found.orphans) this.#notices.once(`The source has no topic ${name} any more. Its copy stays`)
-    if (topics.length === 0 && found.unselected.length > 0) {
-      this.#notices.once(`These topics are copied only by name: ${found.unselected.join(', ')}`)
-    }
+    this.report(unselectedFindings(found.unselected, topics))
   }
 
   async #checkPermissions({ pairs, orphans }: Pairs): Promise<void> {
@@ -291,7 +299,7 @@ export class Mirror {
     const keysOf = (pair: TopicPair) => [...pair.source.settings.keys()].filter((key) => !inheritedKeys.includes(key))
     for (const pair of pairs) {
       const scope = { kind: 'topicSettings', topic: pair.name } as const
-      for (const text of weakeningsOf(pair.source, pair.target!)) this.#notices.once(text)
+      this.report(settingFindings(pair))
       this.#ledger.add(scope, keysOf(pair))
       const gone = [...pair.target!.own.keys()].filter(
         (key) => !pair.source.settings.has(key) && this.#ledger.has(scope, key),
@@ -334,8 +342,7 @@ export class Mirror {
   async #ensure(pairs: readonly TopicPair[]): Promise<readonly TopicPair[]> {
     const { target } = this.#options
     const wanted = pairs.map((pair) => {
-      const { name, partitionCount, skippedSettings } = pair.source
-      if (skippedSettings.length > 0) this.#notices.once(`Topic ${name}: not copied: ${skippedSettings.join(', ')}`)
+      const { name, partitionCount } = pair.source
       return { name, partitionCount, settings: this.#settingsOf(pair) }
     })
     await ensureTopics(target, wanted, new Map(pairs.flatMap(({ target: copy }) => (copy ? [[copy.name, copy]] : []))))
@@ -352,39 +359,6 @@ export class Mirror {
     settings.set(mirrorKeys.caughtUpMs, String(target.platform.clock.now()))
     if (pair.target?.own.has(mirrorKeys.promotedOffsets) === true) settings.set(mirrorKeys.promotedOffsets, '')
     return settings
-  }
-
-  /** The reason why the target's topic cannot be a copy of the source's, if any. */
-  async #conflictOf(pair: TopicPair): Promise<string | undefined> {
-    const { source, target, adopts } = this.#options
-    const { name, relation, target: copy, settings } = pair
-    const remedy = `Delete ${name} in the target to copy it anew`
-    if (relation === 'recreated') return `The source has deleted and recreated topic ${name}. ${remedy}`
-    if (relation !== 'unrelated' || copy === undefined) return undefined
-    if (settings !== undefined && settings.state !== 'promoted') {
-      return `Topic ${name} of the target is a copy from another cluster (${mirrorKeys.source}=${settings.source})`
-    }
-    if (copy.partitionCount > pair.source.partitionCount) {
-      return `Topic ${name} has ${copy.partitionCount} partitions in the target and ${pair.source.partitionCount} in the source. ${remedy}`
-    }
-    const places: TopicPartition[] = placesOf([copy])
-    if ([...(await listOffsets(target, places, latest)).values()].every((end) => end === 0)) return undefined
-    if (adopts !== true) {
-      return `Topic ${name} of the target has records of its own. ${remedy}, or use --adopt if the source continues them`
-    }
-    const of = followedTopicOf(pair, this.#options)
-    const points = await target.retrying(async () => {
-      const found = await findResumePoints(
-        source,
-        this.#log,
-        places.map((place) => ({ ...place, of })),
-      )
-      for (const point of found.values()) if (point instanceof Error) throw point
-      return found
-    })
-    for (const [place, point] of points)
-      if ('reason' in point) return `${place} cannot be adopted. ${point.reason}. ${remedy}`
-    return undefined
   }
 
   /** A mirror that starts later needs the time, to know whether it may have missed tombstones. */

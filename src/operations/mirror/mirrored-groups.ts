@@ -7,6 +7,7 @@ import { readGroupSettings, setGroupSettings } from './group-settings.ts'
 import type { Ledger } from './ledger.ts'
 import type { Notices } from './notices.ts'
 import { readShareGroups, ShareGroupCopier } from './share-groups.ts'
+import { Grants } from './topic-owners.ts'
 
 /** The groups of some topics in the source. */
 export interface SourceGroups {
@@ -22,6 +23,8 @@ interface MirroredGroupsOptions {
   readonly ledger: Ledger
   readonly notices: Notices
 }
+
+const unprovenText = "A topic's mirror.copied calls that a copy, but the topic's owner may have written it"
 
 /** Keeps the target's consumer groups, share groups and group settings in step with the source's. */
 export class MirroredGroups {
@@ -91,8 +94,14 @@ export class MirroredGroups {
     })
     const consumers = await readGroups(source, topics, false, asking(false))
     const theirs = idsByTopic({ consumers, shared: await readShareGroups(source, topics, asking(true)) })
+    const isTrusted = this.#trust()
     for (const { groupId, protocolType } of copies.filter((each) => !denied.has(each.groupId))) {
-      const gone = [...topics].filter((topic) => isCopied(groupId, topic) && theirs.get(topic)?.has(groupId) !== true)
+      const gone: string[] = []
+      for (const topic of topics) {
+        if (!isCopied(groupId, topic) || theirs.get(topic)?.has(groupId) === true) continue
+        if (await isTrusted(ledger.claimantsOf({ kind: 'groups', topic }, groupId), 'delete', groupId)) gone.push(topic)
+        else this.#onLeftOut(`Group ${groupId} keeps its offsets in ${topic}, which the source lacks. ${unprovenText}`)
+      }
       try {
         if (gone.length > 0) await deleteOffsets(target, groupId, protocolType === 'share', gone)
       } catch (error) {
@@ -103,6 +112,23 @@ export class MirroredGroups {
       }
     }
     for (const topic of topics) ledger.retain({ kind: 'groups', topic }, [...(theirs.get(topic) ?? []), ...denied])
+  }
+
+  /** Returns a check of a ledger entry: it counts if all owners of a topic that holds it could change the group themselves. */
+  #trust() {
+    let reading: Promise<Grants | undefined> | undefined
+    return async (
+      claimants: readonly string[] | undefined,
+      operation: 'delete' | 'alterConfigs',
+      groupId: string,
+    ): Promise<boolean> => {
+      if (claimants === undefined) return true
+      reading ??= Grants.read(this.#options.target)
+      const grants = await reading
+      return claimants.some((topic) =>
+        grants?.ownersOf(topic).every((owner) => grants.has(owner, operation, 'group', groupId)),
+      )
+    }
   }
 
   /** Of the groups in `groupIds`, or of all. A key that the target had by itself keeps its value. */
@@ -117,14 +143,20 @@ export class MirroredGroups {
     if (theirs.size === 0 && earlier.length === 0) return
     const here = new Map((await readHere([...theirs.keys(), ...knownIds])).map((each) => [each.groupId, each.settings]))
     const remaining: string[] = []
+    const isTrusted = this.#trust()
     for (const groupId of new Set([...theirs.keys(), ...here.keys()])) {
       const [wanted, present] = [theirs.get(groupId) ?? {}, here.get(groupId) ?? {}]
       const changes = new Map<string, string | null>()
       for (const key of new Set([...Object.keys(wanted), ...Object.keys(present)])) {
         const [id, value] = [`${key} ${groupId}`, wanted[key]]
         if (value !== undefined || denied.has(groupId)) remaining.push(id)
+        if (value === present[key] && ledger.has(scope, id)) ledger.add(scope, [id])
         if (value === present[key] || denied.has(groupId)) continue
-        if (ledger.has(scope, id)) changes.set(key, value ?? null)
+        const isListed = ledger.has(scope, id)
+        if (isListed && (await isTrusted(ledger.claimantsOf(scope, id), 'alterConfigs', groupId)))
+          changes.set(key, value ?? null)
+        else if (isListed && value === undefined)
+          this.#onLeftOut(`Group ${groupId} keeps ${key}=${present[key]}, which the source lacks. ${unprovenText}`)
         else if (value === undefined || groupIds?.has(groupId) === false) continue
         else if (present[key] === undefined) changes.set(key, value)
         else this.#onLeftOut(`Group ${groupId} keeps ${key}=${present[key]}. The source has ${value}`)
@@ -171,6 +203,7 @@ async function deleteOffsets(
   const topics = held
     .filter(({ name }) => names.includes(name))
     .map(({ name, partitions }) => ({ name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex })) }))
+  if (topics.length === 0) return
   if (topics.length === held.length) return await deleteGroup(cluster, groupId)
   await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)

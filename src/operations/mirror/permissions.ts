@@ -1,17 +1,16 @@
 /** ACLs, quotas and users of a source. Only what a mirror has made in the target is ever removed there. */
 
+import { nameText } from '../../base/index.ts'
 import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { alterQuotas, listQuotas, listUsers } from '../../client/index.ts'
 import { clusterState, readBrokerSettingKeys, readIfAllowed } from './cluster-state.ts'
+import { type Finding, namesText, warning } from './finding.ts'
 import type { Ledger } from './ledger.ts'
+import type { Clusters } from './plan.ts'
 import { describeTopics } from './source-topics.ts'
 import { mirrorSettingsOf } from './target-topics.ts'
-
-interface Clusters {
-  readonly source: Cluster
-  readonly target: Cluster
-}
+import { covers } from './topic-owners.ts'
 
 interface Change {
   readonly ledger: Ledger
@@ -72,11 +71,7 @@ async function promotedTopics({ source, target }: Clusters): Promise<string[]> {
  * their users' ACLs on groups, transactional ids and the cluster.
  */
 function inUseBy(topics: readonly string[], all: readonly Acl[]): (acl: Acl) => boolean {
-  const coversOne = ({ resourceType, patternType, resourceName }: Acl) =>
-    resourceType === 'topic' &&
-    topics.some((name) =>
-      patternType === 'prefixed' ? name.startsWith(resourceName) : ['*', name].includes(resourceName),
-    )
+  const coversOne = (acl: Acl) => topics.some((name) => covers(acl, 'topic', name))
   const principals = new Set(all.filter(coversOne).map(({ principal }) => principal))
   return (acl) => (acl.resourceType === 'topic' ? coversOne(acl) : principals.has(acl.principal))
 }
@@ -123,34 +118,57 @@ export async function missingUsers({ source, target }: Clusters): Promise<readon
   return theirs === null || here === null ? null : theirs.filter((name) => !here.includes(name))
 }
 
-const maxNamed = 20
-
-/** Sentences that name the ACLs, quotas and settings of brokers in which the clusters differ. */
-export async function clusterDifferences({ source, target }: Clusters): Promise<string[]> {
+/** The users, ACLs, quotas and settings of brokers in which the clusters differ. */
+export async function clusterFindings({ source, target }: Clusters): Promise<Finding[]> {
   const readers = {
     acls: async (cluster: Cluster) => [...(await aclsOf(cluster)).keys()],
     quotas: async (cluster: Cluster) => [...(await quotasOf(cluster)).keys()],
     brokerSettings: readBrokerSettingKeys,
   }
-  const sentences: string[] = []
-  const name = (lead: string, ids: readonly string[]) => {
-    const more = ids.length > maxNamed ? `, and ${ids.length - maxNamed} more` : ''
-    if (ids.length > 0) sentences.push(`${lead}: ${ids.slice(0, maxNamed).join(', ')}${more}`)
+  const users = (await missingUsers({ source, target })) ?? []
+  const findings =
+    users.length === 0
+      ? []
+      : [
+          warning(
+            'user',
+            'target',
+            `Users to create here, since passwords cannot be copied: ${users.map(nameText).join(', ')}`,
+            'See `rookery users`',
+          ),
+        ]
+  const name = (side: keyof Clusters, lead: string, ids: readonly string[], remedy: string) => {
+    if (ids.length > 0) findings.push(warning('cluster', side, `${lead}: ${namesText(ids.map(nameText))}`, remedy))
   }
   for (const kind of ['acls', 'quotas', 'brokerSettings'] as const) {
     const { title } = clusterState[kind]
     const theirs = await readIfAllowed(source, () => readers[kind](source))
     const here = await readIfAllowed(target, () => readers[kind](target))
     if (theirs === null || here === null) {
-      sentences.push(`${title} were not compared: this user lacks Describe or DescribeConfigs on a cluster`)
+      const side = theirs === null ? 'source' : 'target'
+      findings.push(
+        warning(
+          'permission',
+          side,
+          `${title} were not compared`,
+          `Grant this user Describe and DescribeConfigs on the ${side} cluster`,
+        ),
+      )
       continue
     }
     const only = (left: readonly string[], right: ReadonlySet<string>) => left.filter((id) => !right.has(id))
-    name(
-      `${title} that only the source has${kind === 'brokerSettings' ? '' : ` (see --${kind})`}`,
-      only(theirs, new Set(here)),
-    )
-    if (kind !== 'brokerSettings') name(`${title} that only this cluster has`, only(here, new Set(theirs)))
+    const remedy =
+      kind === 'brokerSettings'
+        ? 'Set those that you need with `rookery configs alter broker`'
+        : `Give the mirror --${kind}`
+    name('source', `${title} that only the source has`, only(theirs, new Set(here)), remedy)
+    if (kind !== 'brokerSettings')
+      name(
+        'target',
+        `${title} that only this cluster has`,
+        only(here, new Set(theirs)),
+        'Delete any that the source has revoked',
+      )
   }
-  return sentences
+  return findings
 }

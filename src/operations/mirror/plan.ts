@@ -14,10 +14,15 @@ import { type MirrorSettings, mirrorKeys, mirrorSettingsOf, sourceIdOf } from '.
 
 /**
  * - `missing`: the target has no such topic.
- * - `unrelated`: its topic is no copy of this one.
+ * - `unrelated`: its topic is no copy of this one, or has lost the settings that say so.
  * - `recreated`: it is the copy of an earlier topic of this name.
  */
 export type Relation = 'missing' | 'unrelated' | 'recreated' | MirrorSettings['state']
+
+export interface Clusters {
+  readonly source: Cluster
+  readonly target: Cluster
+}
 
 export interface TopicPair {
   readonly name: string
@@ -54,8 +59,10 @@ export async function pairTopics(
   const pairs = theirs.topics.map((topic): TopicPair => {
     const copy = here.get(topic.name)
     here.delete(topic.name)
-    const settings = copy && mirrorSettingsOf(copy)
     const sourceId = sourceIdOf(theirs.clusterId, topic)
+    // Such a copy may have been promoted, so it does not count as following.
+    const hasLostState = copy?.own.get(mirrorKeys.source) === sourceId && !copy.own.has(mirrorKeys.state)
+    const settings = copy === undefined || hasLostState ? undefined : mirrorSettingsOf(copy)
     let relation: Relation = copy === undefined ? 'missing' : 'unrelated'
     if (settings?.source === sourceId) relation = settings.state
     else if (isOfSource(settings) === true) relation = settings!.state === 'promoted' ? 'promoted' : 'recreated'

@@ -1,22 +1,28 @@
 /** Ends a mirror: the copies become ordinary topics. */
+
 import { type Offset, partitionName, suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { type OpenTransaction, openTransactions, RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
 import { closingWriterOf } from '../../config/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
+import { defaultFindings } from './defaults.ts'
 import { MirrorError } from './errors.ts'
+import { type Finding, findingText, refuseProblems, warning } from './finding.ts'
 import type { CopiedGroups } from './group-offsets.ts'
 import { promotedLedgerOf } from './ledger.ts'
-import type { Mirror, MirrorOptions } from './mirror.ts'
-import { clusterDifferences, missingUsers } from './permissions.ts'
-import { isFollowing } from './plan.ts'
-import { endOffsets, findActiveGroup, firstDifference, waitUntilQuiet } from './quiet.ts'
+import { LiveGroups } from './live-groups.ts'
+import type { Mirror } from './mirror.ts'
+import { clusterFindings } from './permissions.ts'
+import { type Clusters, isFollowing } from './plan.ts'
+import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
 import { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
 import { activeShareGroups } from './share-groups.ts'
 import { type DescribedTopic, describeTopics, selectorOf } from './source-topics.ts'
+import { expiredCopyFindings } from './survey.ts'
 import { barrierAt, markerChunk, TargetLog } from './target-log.ts'
 import { mirrorKeys, mirrorSettingsOf, placesOf, setMirrorState, setTopicSettings } from './target-topics.ts'
+import { producerFindings } from './writers.ts'
 
 export interface Promotion {
   readonly topics: readonly { readonly name: string; readonly endOffsets: readonly Offset[] }[]
@@ -28,23 +34,31 @@ export interface Promotion {
   readonly pausedTopics: readonly string[]
   /** Sentences that name what else the source has and the target lacks. */
   readonly leftOut: readonly string[]
+  /** The same as data. */
+  readonly findings: readonly Finding[]
 }
 
-type Clusters = Pick<MirrorOptions, 'source' | 'target'>
-type Opened = Omit<Promotion, 'groups' | 'leftOut'>
+interface PromoteOptions extends Clusters {
+  /** Groups of the source whose members are not waited for. */
+  readonly ignoredGroups?: readonly string[] | undefined
+  readonly skipsDeleted?: boolean | undefined
+}
+
+type Opened = Omit<Promotion, 'groups' | 'leftOut' | 'findings'>
 
 const pollMs = 200
 
 /** Waits until the applications have left the source, copies the rest, and opens the topics. */
 export async function promote(
   mirror: Mirror,
-  clusters: Clusters,
+  clusters: PromoteOptions,
   onBusy: (reason: string) => void,
 ): Promise<Promotion> {
   const wait = (reason: string): void => {
     mirror.follower.requireRunning()
     onBusy(reason)
   }
+  mirror.report(await producerFindings(clusters.source, mirror.pairs.filter(isFollowing)))
   const groups = await mirror.follower.whileRunning(async () => {
     for (;;) {
       try {
@@ -64,14 +78,14 @@ export async function promote(
     abandoned.map(({ name }) => name),
     'following',
   )
-  const leftOut = await leftOutOf(mirror, clusters)
-  return { ...(await closeAll(mirror, clusters.target)), groups, leftOut }
+  const findings = await leftOutOf(mirror, clusters)
+  return { ...(await closeAll(mirror, clusters.target)), groups, leftOut: findings.map(findingText), findings }
 }
 
 /** Undefined if the source has changed meanwhile. */
 async function copyRest(
   mirror: Mirror,
-  { source, target }: Clusters,
+  { source, target, ignoredGroups, skipsDeleted }: PromoteOptions,
   wait: (reason: string) => void,
 ): Promise<CopiedGroups | undefined> {
   const layout = checkedLayoutOf(mirror)
@@ -82,7 +96,11 @@ async function copyRest(
     await mirror.sync()
     return checkedLayoutOf(mirror) === layout
   }
+  const requireWhole = async () => {
+    if (skipsDeleted !== true) refuseProblems(await expiredCopyFindings({ source, target }, pairs))
+  }
   await mirror.follower.catchUp(await endOffsets(source, places))
+  await requireWhole()
   // The target holds back only the members of groups that it knows.
   await mirror.copyGroups(await mirror.readGroups(), 'settings')
   const names = pairs.map(({ name }) => name)
@@ -101,7 +119,8 @@ async function copyRest(
       `The source delivers no more records of ${name}. If you give up the promotion, run there: ${resumeCommand(name)}`,
     )
   }
-  const ends = await waitUntilQuiet(source, places, wait)
+  const live = new LiveGroups(source, new Set(names), ignoredGroups)
+  const ends = await waitUntilQuiet(source, places, live.reason, wait)
   if (!(await isUnchanged())) return undefined
   await mirror.follower.catchUp(ends)
   const groups = await mirror.readGroups(true)
@@ -113,7 +132,8 @@ async function copyRest(
     wait(`Share group ${early.groupId} has members in the target, which must be restarted`)
   }
   const copied = await mirror.copyGroups(groups, 'final')
-  if (!(await isUnchanged()) || (await findActiveGroup(source, groups.topics)) !== undefined) return undefined
+  if (!(await isUnchanged()) || (await live.reason()) !== undefined) return undefined
+  await requireWhole()
   return firstDifference(ends, await endOffsets(source, places)) === undefined ? copied : undefined
 }
 
@@ -137,21 +157,34 @@ export async function copyOnce(mirror: Mirror, clusters: Clusters): Promise<Prom
     await mirror.follower.catchUp(await endOffsets(clusters.source, places))
     return await mirror.copyGroups(read, 'settings')
   })
-  const leftOut = [...mirror.blocked.values(), ...(await leftOutOf(mirror, clusters))]
-  return { ...(await closeAll(mirror, clusters.target, 'pause-schedules')), groups, leftOut }
+  const findings = await leftOutOf(mirror, clusters)
+  const leftOut = [...mirror.blocked.values(), ...findings.map(findingText)]
+  return { ...(await closeAll(mirror, clusters.target, 'pause-schedules')), groups, leftOut, findings }
 }
 
-async function leftOutOf(mirror: Mirror, clusters: Clusters): Promise<string[]> {
-  const users = (await missingUsers(clusters)) ?? []
-  const late = mirror.pairs.filter(({ relation }) => relation === 'promoted').length > 0
+async function leftOutOf(mirror: Mirror, clusters: Clusters): Promise<Finding[]> {
+  const late = mirror.pairs.some(({ relation }) => relation === 'promoted')
   return [
-    ...mirror.orphans.map(
-      ({ name }) =>
-        `The source has deleted ${name}. \`${suggested`rookery mirror promote --force ${name}`}\` opens its copy`,
+    ...(await defaultFindings(clusters, mirror.pairs)),
+    ...mirror.orphans.map(({ name }) =>
+      warning(
+        'topic',
+        name,
+        `The source has deleted ${name}`,
+        `\`${suggested`rookery mirror promote --force ${name}`}\` opens its copy`,
+      ),
     ),
-    ...(late ? ['`rookery mirror status` shows whether the source was written after an earlier promotion'] : []),
-    ...(users.length > 0 ? [`Users to create here, since passwords cannot be copied: ${users.join(', ')}`] : []),
-    ...(await clusterDifferences(clusters)),
+    ...(late
+      ? [
+          warning(
+            'producer',
+            'source',
+            'The source may have been written after an earlier promotion',
+            '`rookery mirror status` shows that',
+          ),
+        ]
+      : []),
+    ...(await clusterFindings(clusters)),
   ]
 }
 
@@ -162,7 +195,7 @@ export async function forcePromotion(target: Cluster, patterns: readonly string[
   const unknown = patterns.find((name) => !name.includes('*') && !copies.some((topic) => topic.name === name))
   if (unknown !== undefined) throw new MirrorError(`This cluster has no mirrored topic ${unknown}`)
   if (copies.length === 0) throw new MirrorError('This cluster has no such mirrored topics')
-  return { ...(await openCopies(target, copies, 'pause-schedules')), groups: null, leftOut: [] }
+  return { ...(await openCopies(target, copies, 'pause-schedules')), groups: null, leftOut: [], findings: [] }
 }
 
 async function closeAll(mirror: Mirror, target: Cluster, mode?: 'pause-schedules'): Promise<Opened> {

@@ -3,8 +3,6 @@ import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText, latest, probeOffsets } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { isTransient } from './errors.ts'
-import { readGroups } from './group-offsets.ts'
-import { readShareGroups } from './share-groups.ts'
 
 /** A producer that is still running usually writes within this time. */
 const quietMs = 2000
@@ -61,16 +59,16 @@ export function firstDifference(
 }
 
 /**
- * Waits until nobody uses the partitions: their ends stand, no transaction is open, and their groups have no members.
+ * Waits until nobody uses the partitions: their ends stand, no transaction is open, and `findLiveGroup` gives no reason.
  * Returns the ends. `onBusy` gets each reason to wait, and may throw to give up.
  */
 export async function waitUntilQuiet(
   cluster: Cluster,
   places: readonly TopicPartition[],
+  findLiveGroup: () => Promise<string | undefined>,
   onBusy: (reason: string) => void,
 ): Promise<ReadonlyMap<string, Offset>> {
   const { clock, timers } = cluster.platform
-  const topics = new Set(places.map(({ topic }) => topic))
   let ends = await endOffsets(cluster, places)
   let movedMs = clock.monotonic()
   for (;;) {
@@ -84,15 +82,9 @@ export async function waitUntilQuiet(
     }
     if (clock.monotonic() - movedMs < quietMs) continue
     const open = firstDifference(ends, await endOffsets(cluster, places, 1))
-    const reading = await findActiveGroup(cluster, topics)
+    const reading = await findLiveGroup()
     if (open !== undefined) onBusy(`${open} has an open transaction`)
-    else if (reading !== undefined) onBusy(`Group ${reading} has members`)
+    else if (reading !== undefined) onBusy(reading)
     else return ends
   }
-}
-
-/** The id of a consumer group or share group of the topics that has members. */
-export async function findActiveGroup(cluster: Cluster, topics: ReadonlySet<string>): Promise<string | undefined> {
-  const groups = [...(await readGroups(cluster, topics)), ...(await readShareGroups(cluster, topics))]
-  return groups.find(({ hasMembers }) => hasMembers)?.groupId
 }

@@ -2,11 +2,12 @@
 
 import { suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { RequestRefusedError } from '../../client/index.ts'
+import { alterTopicSettings, expectNoError, RequestRefusedError } from '../../client/index.ts'
 import { scheduleTargetOf } from '../../config/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 import { isTransient, MirrorError } from './errors.ts'
 import type { DescribedTopic } from './source-topics.ts'
-import { setTopicSettings } from './target-topics.ts'
+import { mirrorKeys, setTopicSettings } from './target-topics.ts'
 
 export const pausedKey = 'schedule.paused'
 
@@ -35,5 +36,10 @@ export async function pauseSchedules(
       `Scheduled records would be delivered twice unless ${where} is paused. ${way}. ${error.message}`,
     )
   }
+  // The mark keeps the pause when a tool replaces the topic's settings. Brokers up to 0.8.0 refuse it, and pause without it.
+  const marks = new Map(names.map((name) => [name, new Map([[mirrorKeys.pausedSchedule, 'true']])]))
+  await alterTopicSettings(cluster, marks, ({ topic, errorCode, errorMessage }) => {
+    if (errorCode !== ErrorCode.INVALID_CONFIG) expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
+  })
   return names
 }

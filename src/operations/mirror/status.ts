@@ -1,21 +1,28 @@
 import { type Offset, partitionName } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText } from '../../client/index.ts'
+import { isFinishedCopy } from '../../config/index.ts'
+import { conflictOf } from './conflicts.ts'
 import { adviceFor } from './errors.ts'
+import { type Finding, findingText, isProblem, problem } from './finding.ts'
 import { readGroups } from './group-offsets.ts'
-import { clusterDifferences, missingUsers } from './permissions.ts'
-import { followedTopicOf, isFollowing, pairTopics, type Relation, type TopicPair } from './plan.ts'
+import { lostStateFindings } from './lost-state.ts'
+import { missingUsers } from './permissions.ts'
+import { followedTopicOf, isFollowing, pairTopics, type Relation } from './plan.ts'
 import { endOffsets } from './quiet.ts'
 import { findResumePoints } from './resume-point.ts'
 import { readShareGroups } from './share-groups.ts'
 import { checkReadable, copySelectorOf } from './source-topics.ts'
+import { expiredCopyFindings, survey } from './survey.ts'
 import { TargetLog } from './target-log.ts'
-import { placesOf, weakeningsOf } from './target-topics.ts'
+import { movedEndOf, placesOf } from './target-topics.ts'
 
 interface TopicStatus {
   readonly name: string
   /** `deleted`: the source has no such topic any more. */
   readonly state: Relation | 'deleted'
+  /** True after `mirror finish`. The state stays `promoted`. */
+  readonly isFinished: boolean
   readonly partitions: number
   /** Offsets of the source that the copy lacks. After a promotion these are writes that came too late. */
   readonly lag: number | null
@@ -37,6 +44,8 @@ export interface MirrorStatus {
   readonly missingUsers: readonly string[] | null
   /** Sentences that name the other differences between the clusters. */
   readonly leftOut: readonly string[]
+  /** The topics' problems, and then all differences. */
+  readonly findings: readonly Finding[]
 }
 
 /** Compares both clusters. It needs no running mirror, and changes nothing. */
@@ -57,49 +66,71 @@ export async function mirrorStatus(
   })
   const points = await findResumePoints(source, new TargetLog(target, () => undefined), followed)
   const sourceEnds = await endOffsets(source, placesOf(pairs.map((pair) => pair.source)))
+  const clusters = { source, target }
+  const reachable = pairs.filter(
+    (pair) => !placesOf([pair.source]).some((place) => points.get(partitionName(place)) instanceof Error),
+  )
+  const states = [...(await lostStateFindings(clusters, pairs)), ...(await expiredCopyFindings(clusters, reachable))]
+  for (const pair of pairs) if (pair.relation === 'recreated') states.push((await conflictOf(clusters, pair))!)
+  const findings: Finding[] = []
   const topics = pairs.map((pair): TopicStatus => {
     const { name, relation, source: topic, settings } = pair
-    const problems = [problemOf(pair) ?? []].flat()
+    const problems = states.filter((each) => each.subject === name && isProblem(each))
+    const add = (effect: string, remedy: string) => problems.push(problem('topic', name, effect, remedy))
+    if (relation === 'closing') add(`The promotion of ${name} is unfinished`, 'Run `mirror promote` again')
     let lag = 0
     for (const place of placesOf([topic])) {
       const point = points.get(partitionName(place))
-      let copied: Offset = settings?.promotedOffsets[place.partition] ?? 0
-      if (point instanceof Error) problems.push(`${partitionName(place)}: ${connectionFaultText(point)}`)
-      else if (point !== undefined && 'cause' in point) {
-        problems.push(`${partitionName(place)} cannot go on. ${point.reason}. ${adviceFor(place, point)}`)
-      } else if (point !== undefined) copied = point.fetchOffset
+      let copied: Offset = settings?.promotedOffsets.length ? movedEndOf(settings, place.partition) : 0
+      if (point instanceof Error)
+        add(`${partitionName(place)}: ${connectionFaultText(point)}`, 'Check both clusters with `rookery doctor`')
+      else if (point !== undefined && 'cause' in point)
+        add(`${partitionName(place)} cannot go on. ${point.reason}`, adviceFor(place, point))
+      else if (point !== undefined) copied = point.fetchOffset
       lag += Math.max(0, sourceEnds.get(partitionName(place))! - copied)
     }
-    const isKnown = problems.length === 0 && relation !== 'unrelated' && relation !== 'closing'
+    const isKnown = problems.length === 0 && relation !== 'unrelated'
     if (isKnown && relation === 'promoted' && lag > 0) {
-      problems.push(`The source has ${lag} offsets of ${name} from after the promotion, which the target lacks`)
+      add(
+        `The source has ${lag} offsets of ${name} from after the promotion, which the target lacks`,
+        'Move their producer. `rookery mirror finish --append-late` appends them here',
+      )
     }
+    findings.push(...problems)
     const { partitionCount: partitions, skippedSettings } = topic
-    return { name, state: relation, partitions, lag: isKnown ? lag : null, skippedSettings, problems }
+    const isFinished = relation === 'promoted' && isFinishedCopy(pair.target!.own)
+    return {
+      name,
+      state: relation,
+      isFinished,
+      partitions,
+      lag: isKnown ? lag : null,
+      skippedSettings,
+      problems: problems.map(findingText),
+    }
   })
-  for (const { name, partitionCount: partitions } of orphans) {
-    topics.push({ name, state: 'deleted', partitions, lag: null, skippedSettings: [], problems: [] })
+  for (const { name, partitionCount: partitions, own } of orphans) {
+    topics.push({
+      name,
+      state: 'deleted',
+      isFinished: isFinishedCopy(own),
+      partitions,
+      lag: null,
+      skippedSettings: [],
+      problems: [],
+    })
   }
-  const names = new Set(pairs.filter(isFollowing).map(({ name }) => name))
-  const leftOut = [
-    ...(unselected.length > 0 && patterns.length === 0
-      ? [`Topics that are copied only by name: ${unselected.join(', ')}`]
-      : []),
-    ...pairs.filter(isFollowing).flatMap((pair) => weakeningsOf(pair.source, pair.target!)),
-    ...(await clusterDifferences({ source, target })),
+  const differences = [
+    ...states.filter((each) => !isProblem(each)),
+    ...(await survey(clusters, { pairs, unselected }, patterns)),
   ]
   return {
     topics,
-    groups: await groupsOf(source, target, names),
-    missingUsers: await missingUsers({ source, target }),
-    leftOut,
+    groups: await groupsOf(source, target, new Set(pairs.filter(isFollowing).map(({ name }) => name))),
+    missingUsers: await missingUsers(clusters),
+    leftOut: differences.filter(({ kind }) => !['user', 'producer', 'group'].includes(kind)).map(findingText),
+    findings: [...findings, ...differences],
   }
-}
-
-function problemOf({ name, relation }: TopicPair): string | undefined {
-  if (relation === 'recreated')
-    return `The source has deleted and recreated ${name}. The copy may be the last one of the old records. If they are not needed, delete it, and the topic is copied anew`
-  return relation === 'closing' ? `The promotion of ${name} is unfinished. Run \`mirror promote\` again` : undefined
 }
 
 async function groupsOf(

@@ -1,5 +1,5 @@
 /** The copies of topics in the target, and their `mirror.*` settings. */
-import type { Offset, TopicPartition } from '../../base/index.ts'
+import { assert, type Offset, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import {
   alterTopicSettings,
@@ -10,7 +10,7 @@ import {
   RequestRefusedError,
   type TopicResult,
 } from '../../client/index.ts'
-import { type MirrorState, mirrorTopicKeys } from '../../config/index.ts'
+import { isFinishedCopy, type MirrorState, mirrorTopicKeys } from '../../config/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
@@ -22,6 +22,8 @@ export const mirrorKeys = {
   caughtUpMs: mirrorTopicKeys.mirrorCaughtUpMs.name,
   promotedOffsets: mirrorTopicKeys.mirrorPromotedOffsets.name,
   copied: mirrorTopicKeys.mirrorCopied.name,
+  finishedOffsets: mirrorTopicKeys.mirrorFinishedOffsets.name,
+  pausedSchedule: mirrorTopicKeys.mirrorPausedSchedule.name,
 } as const
 
 export interface MirrorSettings {
@@ -31,18 +33,28 @@ export interface MirrorSettings {
   readonly caughtUpMs: number
   /** By partition. Empty before the promotion. */
   readonly promotedOffsets: readonly Offset[]
+  /** The source's ends at `mirror finish`. Empty before it. */
+  readonly finishedOffsets: readonly Offset[]
 }
 
 /** Undefined for a topic that was never a copy. */
 export function mirrorSettingsOf({ own }: DescribedTopic): MirrorSettings | undefined {
   const source = own.get(mirrorKeys.source)
   if (source === undefined) return undefined
+  const offsetsOf = (key: string) => (own.get(key) ?? '').split(',').filter(Boolean).map(Number)
   return {
     source,
     state: (own.get(mirrorKeys.state) ?? 'following') as MirrorState,
     caughtUpMs: Number(own.get(mirrorKeys.caughtUpMs) ?? 0),
-    promotedOffsets: (own.get(mirrorKeys.promotedOffsets) ?? '').split(',').filter(Boolean).map(Number),
+    promotedOffsets: offsetsOf(mirrorKeys.promotedOffsets),
+    finishedOffsets: offsetsOf(mirrorKeys.finishedOffsets),
   }
+}
+
+/** The source's records from this offset on are late. It is 0 for a partition that was added after the promotion. */
+export function movedEndOf({ promotedOffsets, finishedOffsets }: MirrorSettings, partition: number): Offset {
+  assert(promotedOffsets.length > 0, 'missing offsets are reported, and never read as 0')
+  return finishedOffsets[partition] ?? promotedOffsets[partition] ?? 0
 }
 
 export function sourceIdOf(clusterId: string, { topicId }: { readonly topicId: string }): string {
@@ -105,7 +117,7 @@ export async function checkWritable(
       expectAllowed('Delete', name, partitions)
   })
   // With the two addresses swapped, the next error would advise deleting Kafka's topic.
-  await setMirrorState(target, existing.slice(0, 1), 'following', true)
+  await setMirrorState(target, existing.slice(0, 1), 'promoted', true)
 }
 
 function notRookery(): MirrorError {
@@ -164,13 +176,14 @@ export async function ensureTopics(
     if (error === undefined || error.errorCode === ErrorCode.TOPIC_ALREADY_EXISTS) continue
     throw isUnknownMirrorKey(error.errorCode, error.message) ? notRookery() : error
   }
-  const changes = new Map<string, ReadonlyMap<string, string>>()
+  const changes = new Map<string, ReadonlyMap<string, string | null>>()
   for (const { name, partitionCount, settings } of wanted) {
     const there = existing.get(name)
     if (there === undefined) continue
-    const differing = [...fittingSettings(settings, there.replicationFactor)].filter(
+    const differing: [string, string | null][] = [...fittingSettings(settings, there.replicationFactor)].filter(
       ([key, value]) => there.own.get(key) !== value,
     )
+    if (settings.has(mirrorKeys.source) && isFinishedCopy(there.own)) differing.push([mirrorKeys.finishedOffsets, null])
     if (differing.length > 0) changes.set(name, new Map(differing))
     if (there.partitionCount >= partitionCount) continue
     const { error } = (await createPartitions(target, [name], partitionCount))[0]!
@@ -213,7 +226,10 @@ export async function setTopicSettings(
   validateOnly = false,
 ): Promise<void> {
   const check = ({ topic, errorCode, errorMessage }: TopicResult): void => {
-    if (isUnknownMirrorKey(errorCode, errorMessage)) throw notRookery()
+    if (isUnknownMirrorKey(errorCode, errorMessage)) {
+      if (!changes.get(topic)?.has(mirrorKeys.finishedOffsets)) throw notRookery()
+      throw new MirrorError('This cluster runs a release that cannot finish a move. Upgrade all its nodes first')
+    }
     expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
   }
   await alterTopicSettings(target, changes, check, validateOnly)

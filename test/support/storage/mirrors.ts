@@ -35,6 +35,6 @@ export async function startMirror(from: Address, to: Address, options: Partial<M
 export async function replaceSettings(client: Cluster, topic: string, declared: Record<string, string>): Promise<void> {
   const configs = Object.entries(declared).map(([name, value]) => ({ name, value }))
   const resources = [{ resourceType: resourceTypes.topic, resourceName: topic, configs }]
-  const { responses } = await (await client.any()).call(apis.AlterConfigs, { resources })
+  const { responses } = await (await client.any()).call(apis.AlterConfigs, { resources, validateOnly: false })
   expectNoError(`Settings of ${topic}`, responses[0]!.errorCode, responses[0]!.errorMessage)
 }

@@ -1,0 +1,40 @@
+import { copiedLetters, mirrorTopicKeys } from '../config/index.ts'
+import type { ConfigsImage, MetadataImage } from '../metadata/index.ts'
+import type { RequestContext } from './api.ts'
+
+const key = mirrorTopicKeys.mirrorCopied.name
+const guarded = [
+  { letter: copiedLetters.acls, title: 'an ACL', operation: 'alter', permission: 'Alter' },
+  { letter: copiedLetters.quotas, title: 'a quota', operation: 'alterConfigs', permission: 'AlterConfigs' },
+] as const
+
+/**
+ * The reason why the caller may not give a topic this `mirror.copied`, if any. A mirror deletes the ACLs and quotas that the
+ * setting lists, so a new entry needs the permission to delete those. Mirrors move stored entries between topics, which needs none.
+ */
+export function mirrorLedgerDenial(
+  configs: readonly { readonly name: string; readonly value: string | null }[],
+  { permissions, services }: RequestContext,
+): string | undefined {
+  const entries = configs.flatMap(({ name, value }) => (name === key ? entriesOf(value) : []))
+  for (const { letter, title, operation, permission } of guarded) {
+    const isNew = (entry: string) => entry[0] === letter && !storedIn(services.coordination.image).has(entry)
+    if (entries.some(isNew) && !permissions.authorize(operation, 'cluster')) {
+      return `An entry for ${title} in ${key} needs the permission ${permission} on the cluster`
+    }
+  }
+  return undefined
+}
+
+const stored = new WeakMap<ConfigsImage, ReadonlySet<string>>()
+
+function storedIn({ topics, configs }: MetadataImage): ReadonlySet<string> {
+  if (!stored.has(configs)) {
+    stored.set(configs, new Set([...topics.all()].flatMap(({ name }) => entriesOf(configs.of('topic', name).get(key)))))
+  }
+  return stored.get(configs)!
+}
+
+function entriesOf(text: string | null | undefined): string[] {
+  return text?.split(',').map((entry) => entry.trim()) ?? []
+}

@@ -1,0 +1,108 @@
+import { createHash } from 'node:crypto'
+import { partitionName, type TopicPartition } from '../../base/index.ts'
+import { type FetchedRecord, listOffsets } from '../../client/index.ts'
+import type { TopicPair } from './plan.ts'
+import { flushBytes, fromOffset, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
+import { isScheduleTopic } from './schedules.ts'
+import { policiesOf } from './source-topics.ts'
+
+/** Marks an appended record in a topic with LogAppendTime, where its timestamp cannot identify it. */
+const originHeader = 'mirror-source-offset'
+
+/**
+ * The committed records that one partition of the source got after its promotion. They are looked up in the target before
+ * they are appended, so an interrupted append needs no state to go on.
+ */
+export class LateRecords {
+  readonly pair: TopicPair
+  readonly place: TopicPartition
+  /** Records of a compacted topic whose key has a newer record in the target. They would bring back an old value. */
+  superseded = 0
+  readonly #theirs: Range
+  readonly #ours: Range
+  /** The source's offsets of the records that the target lacks. */
+  readonly #missing = new Set<number>()
+
+  /** `theirs` holds the late records, and `ours` the target's records since the promotion. */
+  constructor(pair: TopicPair, place: TopicPartition, theirs: Range, ours: Range) {
+    this.pair = pair
+    this.place = place
+    this.#theirs = theirs
+    this.#ours = ours
+  }
+
+  get count(): number {
+    return this.#missing.size
+  }
+
+  async compare(): Promise<void> {
+    const { isCompacted } = policiesOf(this.pair.target!.effective)
+    const byContent = new Map<string, number[]>()
+    const byKey = new Map<string, { offset: number; timestamp: number }[]>()
+    let oldestMs = Number.POSITIVE_INFINITY
+    for await (const record of recordsIn(this.place, this.#theirs)) {
+      const { offset, timestamp, key } = record
+      this.#missing.add(offset)
+      add(byContent, this.#identityOf(this.#toAppend(record)), offset)
+      if (isCompacted) add(byKey, digestOf([key]), { offset, timestamp })
+      oldestMs = Math.min(oldestMs, timestamp)
+    }
+    if (this.count === 0) return
+    const outdated = new Set<number>()
+    for await (const record of recordsIn(this.place, await this.#oursSince(oldestMs))) {
+      const original = byContent.get(this.#identityOf(record))?.shift()
+      if (original !== undefined) this.#missing.delete(original)
+      for (const { offset, timestamp } of isCompacted ? (byKey.get(digestOf([record.key])) ?? []) : []) {
+        if (original === undefined ? timestamp <= record.timestamp : offset < original) outdated.add(offset)
+      }
+    }
+    for (const offset of outdated) if (this.#missing.delete(offset)) this.superseded++
+  }
+
+  async append(): Promise<void> {
+    const writer = await writerOf(this.#ours.cluster, this.pair.target!)
+    for await (const record of recordsIn(this.place, this.#theirs)) {
+      if (this.#missing.has(record.offset)) writer.add(this.#toAppend(record), this.place.partition)
+      if (writer.pendingBytes >= flushBytes) await writer.flush()
+    }
+    await writer.flush()
+  }
+
+  get #hasAppendTime(): boolean {
+    return this.pair.target!.effective.get('message.timestamp.type') === 'LogAppendTime'
+  }
+
+  async #oursSince(timestampMs: number): Promise<Range> {
+    if (this.#hasAppendTime || timestampMs < 0) return this.#ours
+    const first = (await listOffsets(this.#ours.cluster, [this.place], BigInt(timestampMs))).get(
+      partitionName(this.place),
+    )!
+    return fromOffset(this.#ours, first < 0 ? this.#ours.end : first)
+  }
+
+  #toAppend(record: FetchedRecord): FetchedRecord {
+    if (!this.#hasAppendTime) return record
+    const { headers } = isScheduleTopic(this.pair.target!) ? withDueTime(record) : record
+    return { ...record, headers: [...headers, { key: originHeader, value: Buffer.from(String(record.offset)) }] }
+  }
+
+  #identityOf({ timestamp, key, value, headers }: FetchedRecord): string {
+    return digestOf([
+      this.#hasAppendTime ? null : String(timestamp),
+      key,
+      value,
+      ...headers.flatMap((each) => [each.key, each.value]),
+    ])
+  }
+}
+
+function digestOf(parts: readonly (Buffer | string | null)[]): string {
+  const hash = createHash('sha256')
+  for (const part of parts) hash.update(`${part?.length}:`).update(part ?? '')
+  return hash.digest('base64')
+}
+
+function add<Item>(lists: Map<string, Item[]>, key: string, item: Item): void {
+  if (lists.has(key)) lists.get(key)!.push(item)
+  else lists.set(key, [item])
+}

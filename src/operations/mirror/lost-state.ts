@@ -1,0 +1,113 @@
+/** Finds copies whose `mirror.*` settings another tool has deleted, and works out those settings from the records. */
+import { forEachBounded, type Offset, suggested, type TopicPartition } from '../../base/index.ts'
+import { type Finding, problem, warning } from './finding.ts'
+import type { Clusters, TopicPair } from './plan.ts'
+import { firstRecordIn, maxConcurrentPartitions, type Range, rangesIn } from './record-ranges.ts'
+import { hasSameContent } from './resume-point.ts'
+import { mirrorKeys, placesOf } from './target-topics.ts'
+
+/** One finding for each of the target's topics that has a part of its state, or has none and a namesake in the source. */
+export async function lostStateFindings(
+  clusters: Clusters,
+  pairs: readonly TopicPair[],
+  assumed: 'following' | 'promoted' = 'following',
+): Promise<Finding[]> {
+  const lacking = pairs.filter((pair) => missingKeysOf(pair).length > 0)
+  const histories = await sharedHistories(clusters, lacking)
+  return lacking.map((pair) => findingOf(pair, histories.get(pair.name)!, assumed))
+}
+
+/** Empty also for a topic that came from elsewhere. */
+export function missingKeysOf({ target, source, sourceId }: TopicPair): string[] {
+  if (target === undefined) return []
+  const { own, topicId } = target
+  const isOriginal = source.own.get(mirrorKeys.source)?.endsWith(`/${topicId}`) === true
+  if (own.get(mirrorKeys.source) ? own.get(mirrorKeys.source) !== sourceId : isOriginal) return []
+  const offsets = own.get(mirrorKeys.state) === 'promoted' ? [mirrorKeys.promotedOffsets] : []
+  return [mirrorKeys.source, mirrorKeys.state, ...offsets].filter((key) => !own.get(key))
+}
+
+function findingOf(pair: TopicPair, histories: readonly SharedHistory[], assumed: string): Finding {
+  const { name, sourceId } = pair
+  const { own } = pair.target!
+  const repair = (state: string): string => {
+    const wanted = { [mirrorKeys.source]: sourceId, [mirrorKeys.state]: state, [mirrorKeys.caughtUpMs]: '0' }
+    if (state === 'promoted') wanted[mirrorKeys.promotedOffsets] = histories.map(({ endOffset }) => endOffset).join()
+    const settings = Object.entries(wanted).flatMap(([key, value]) => (own.get(key) ? [] : `${key}=${value}`))
+    return `\`${suggested`rookery configs alter topic ${name} --set ${settings}`}\``
+  }
+  const isPartial = [mirrorKeys.source, mirrorKeys.state, mirrorKeys.caughtUpMs, mirrorKeys.promotedOffsets].some(
+    (key) => own.get(key),
+  )
+  if (!isPartial && !histories.some(({ isShared }) => isShared)) {
+    const effect = `Both clusters have a topic ${name}, but nothing shows that one is a copy of the other`
+    return warning('state', name, effect, `If it was promoted here, run ${repair('promoted')}`)
+  }
+  const effect = isPartial
+    ? `Topic ${name} has lost ${missingKeysOf(pair).join(' and ')}, so its records cannot be moved in either direction`
+    : `Topic ${name} shares records with its namesake but has no mirror.* settings, so its records cannot be moved in either direction`
+  const wasPromoted = own.get(mirrorKeys.promotedOffsets) || histories.some(({ hasOwnRecords }) => hasOwnRecords)
+  const known = own.get(mirrorKeys.state) ?? (wasPromoted ? 'promoted' : undefined)
+  const otherwise =
+    assumed === 'promoted'
+      ? `was never promoted, run ${repair('following')}`
+      : `was promoted already, run ${repair('promoted')}`
+  const remedy = `Keep other tools from deleting those settings, and run ${repair(known ?? assumed)}`
+  return problem('state', name, effect, known === undefined ? `${remedy}. If it ${otherwise} instead` : remedy)
+}
+
+interface SharedHistory {
+  /** Some offset has the same record in both clusters. */
+  readonly isShared: boolean
+  /** The clusters agree below it. */
+  readonly endOffset: Offset
+  /** The target goes on after `endOffset`. */
+  readonly hasOwnRecords: boolean
+}
+
+/** By topic, for each partition that both clusters have. */
+export async function sharedHistories(
+  { source, target }: Clusters,
+  pairs: readonly TopicPair[],
+): Promise<Map<string, SharedHistory[]>> {
+  const histories = new Map(pairs.map(({ name }) => [name, [] as SharedHistory[]]))
+  if (pairs.length === 0) return histories
+  const places = placesOf(
+    pairs.map((pair) => (pair.source.partitionCount < pair.target!.partitionCount ? pair.source : pair.target!)),
+  )
+  const [theirs, ours] = [await rangesIn(source, places), await rangesIn(target, places)]
+  await forEachBounded(places, maxConcurrentPartitions, async (place) => {
+    histories.get(place.topic)![place.partition] = await sharedHistoryOf(place, theirs(place), ours(place))
+  })
+  return histories
+}
+
+/** A binary search. In doubt the end is too low: `copyBack` then reports a conflict, where a high one would skip records. */
+async function sharedHistoryOf(place: TopicPartition, theirs: Range, ours: Range): Promise<SharedHistory> {
+  const end = Math.min(theirs.end, ours.end)
+  let low = Math.min(end, Math.max(theirs.from, ours.from))
+  let [isShared, differs] = [false, false]
+  // The last offset comes first, since it usually settles the search.
+  for (let [high, from] = [end, end - 1]; low < high; from = Math.floor((low + high) / 2)) {
+    const found = await compareFirst(place, { ...theirs, from, end: high }, { ...ours, from, end: high })
+    isShared ||= found?.isSame === true
+    differs ||= found?.isSame === false
+    if (found?.isSame === true) low = found.offset + 1
+    else high = from
+  }
+  // Markers and compacted records may follow the last common record.
+  const endOffset = differs ? low : ((await firstRecordIn(place, { ...ours, from: low, end }))?.offset ?? end)
+  return { isShared, endOffset, hasOwnRecords: ours.end > endOffset }
+}
+
+/** Compares the records at the first offset that has one in both ranges. */
+async function compareFirst(place: TopicPartition, theirs: Range, ours: Range) {
+  for (let { from } = ours; ; ) {
+    const own = await firstRecordIn(place, { ...ours, from })
+    const other = own && (await firstRecordIn(place, { ...theirs, from: own.offset }))
+    if (own === undefined || other === undefined) return undefined
+    from = other.offset
+    if (from === own.offset)
+      return { offset: from, isSame: own.timestamp === other.timestamp && hasSameContent(own, other) }
+  }
+}

@@ -1,0 +1,85 @@
+/** Reads and produces single records, where batches cannot be copied with their offsets. */
+import { type Offset, parseDelay, partitionName, scheduleHeaders, type TopicPartition } from '../../base/index.ts'
+import {
+  type Cluster,
+  earliest,
+  expectNoError,
+  type FetchedRecord,
+  fetchRaw,
+  listOffsets,
+  RequestRefusedError,
+  recordsOf,
+  TopicWriter,
+} from '../../client/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
+import { endOffsets } from './quiet.ts'
+import { noBytes } from './raw-fetch.ts'
+import type { DescribedTopic } from './source-topics.ts'
+
+export interface Range {
+  readonly cluster: Cluster
+  readonly from: Offset
+  /** Exclusive. */
+  readonly end: Offset
+}
+
+/** Returns a look-up of the whole range of each of the partitions. */
+export async function rangesIn(
+  cluster: Cluster,
+  places: readonly TopicPartition[],
+): Promise<(place: TopicPartition) => Range> {
+  const [starts, ends] = [await listOffsets(cluster, places, earliest), await endOffsets(cluster, places)]
+  return (place) => ({ cluster, from: starts.get(partitionName(place))!, end: ends.get(partitionName(place))! })
+}
+
+export function fromOffset(range: Range, offset: Offset): Range {
+  return { ...range, from: Math.max(range.from, offset) }
+}
+
+export const flushBytes = 4 * 1024 * 1024
+export const maxConcurrentPartitions = 8
+
+/** A writer whose batches fit the topic's limits. */
+export function writerOf(cluster: Cluster, { name: topic, effective }: DescribedTopic): Promise<TopicWriter> {
+  const limits = ['max.message.bytes', 'segment.bytes'].map((key) => Number(effective.get(key) ?? 2 ** 31))
+  return TopicWriter.open(cluster, { topic, maxBatchBytes: Math.min(...limits) })
+}
+
+/** A delay counts from the append, so it would begin again in the other cluster. */
+export function withDueTime(record: FetchedRecord): FetchedRecord {
+  const headers = record.headers.map((header) => {
+    const delay = header.key === scheduleHeaders.after ? parseDelay(String(header.value)) : undefined
+    return delay?.ok === true
+      ? { key: scheduleHeaders.at, value: Buffer.from(String(record.timestamp + delay.ms)) }
+      : header
+  })
+  return { ...record, headers }
+}
+
+/** The first record of the range, committed or not. */
+export async function firstRecordIn(place: TopicPartition, range: Range): Promise<FetchedRecord | undefined> {
+  return (await recordsIn(place, range, 0, 4096).next()).value
+}
+
+/** By default only the committed records. */
+export async function* recordsIn(
+  place: TopicPartition,
+  { cluster, from, end }: Range,
+  isolationLevel: 0 | 1 = 1,
+  maxBytes = 1 << 20,
+): AsyncGenerator<FetchedRecord, undefined> {
+  const readLimits = { maxWaitMs: 100, maxBytes, partitionMaxBytes: maxBytes, isolationLevel }
+  const name = partitionName(place)
+  for (let fetchOffset = from; fetchOffset < end; ) {
+    const slice = await cluster.retrying(async () => {
+      const leader = await cluster.leaderOf(place.topic, place.partition)
+      const fetched = (await fetchRaw(leader, [{ ...place, fetchOffset }], readLimits)).get(name)
+      expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
+      const found = recordsOf(fetched!.records ?? noBytes, place, fetched!.abortedTransactions)
+      if (found.nextOffset > fetchOffset) return found
+      throw new RequestRefusedError(`Fetch of ${name}`, ErrorCode.OFFSET_NOT_AVAILABLE, 'A transaction is open')
+    })
+    for (const record of slice.records) if (record.offset >= fetchOffset && record.offset < end) yield record
+    fetchOffset = slice.nextOffset
+  }
+}

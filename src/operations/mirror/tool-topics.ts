@@ -1,0 +1,70 @@
+/** Recognizes the topics in which Kafka Connect and schema registries keep their state. Users choose those topics' names. */
+import { forEachBounded } from '../../base/index.ts'
+import { type Cluster, isPermissionFault } from '../../client/index.ts'
+import { firstRecordIn, maxConcurrentPartitions, rangesIn, recordsIn } from './record-ranges.ts'
+import { type DescribedTopic, policiesOf } from './source-topics.ts'
+import { placesOf } from './target-topics.ts'
+
+/** The start of a record's key in each kind of topic. */
+const keyPatterns = {
+  status: /^status-(?:connector|task|topic)-/,
+  connect: /^(?:connector-|tasks?-|commit-|target-state-|session-key|\["|\{"schema":null,"payload":\[)/,
+  schemas: /^\{.*"keytype"/,
+} as const
+
+/** An empty compacted topic may be any tool's. */
+type ToolTopicKind = keyof typeof keyPatterns | 'empty'
+
+/** The kinds by topic. Other topics are left out, as are those that this user may not read. */
+export async function toolTopicsOf(
+  cluster: Cluster,
+  topics: readonly DescribedTopic[],
+): Promise<Map<string, ToolTopicKind>> {
+  const compacted = topics.filter(({ effective }) => policiesOf(effective).isCompacted)
+  const rangeOf = await rangesIn(cluster, placesOf(compacted))
+  const kinds = new Map<string, ToolTopicKind>()
+  await forEachBounded(compacted, maxConcurrentPartitions, async (topic) => {
+    try {
+      for (const place of placesOf([topic])) {
+        const record = await firstRecordIn(place, rangeOf(place))
+        if (record === undefined) continue
+        const [kind] = Object.entries(keyPatterns).find(([, pattern]) => pattern.test(String(record.key))) ?? []
+        if (kind !== undefined) kinds.set(topic.name, kind as ToolTopicKind)
+        return
+      }
+      kinds.set(topic.name, 'empty')
+    } catch (error) {
+      if (!isPermissionFault(error)) throw error
+    }
+  })
+  return kinds
+}
+
+export interface ConnectStatus {
+  /** Each as `host:port`. */
+  readonly workerIds: readonly string[]
+  /** The topics that its connectors have used (KIP-558). Undefined if a connector has reported none. */
+  readonly topics: readonly string[] | undefined
+}
+
+export async function readConnectStatus(cluster: Cluster, topic: DescribedTopic): Promise<ConnectStatus> {
+  const places = placesOf([topic])
+  const rangeOf = await rangesIn(cluster, places)
+  const values = new Map<string, string>()
+  for (const place of places) {
+    for await (const { key, value } of recordsIn(place, rangeOf(place), 0)) {
+      if (value === null) values.delete(String(key))
+      else values.set(String(key), String(value))
+    }
+  }
+  const matches = (texts: Iterable<string>, pattern: RegExp) =>
+    [...texts].map((text) => pattern.exec(text)).filter((match) => match !== null)
+  const uses = matches(values.keys(), /^status-topic-([^:]+):connector-(.*)/)
+  const isKnown = matches(values.keys(), /^status-connector-(.*)/).every(([, name]) =>
+    uses.some(([, , connector]) => connector === name),
+  )
+  return {
+    workerIds: matches(values.values(), /"worker_id":"([^"]+)"/).map(([, id]) => id!),
+    topics: isKnown ? uses.map(([, name]) => name!) : undefined,
+  }
+}
