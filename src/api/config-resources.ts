@@ -5,9 +5,9 @@ import type { RequestContext } from './api.ts'
 import { alterLoggers } from './broker-loggers.ts'
 import { alterWithCertificates } from './certificate-changes.ts'
 import { errorCodeOf, errorMessageOf } from './errors.ts'
+import { targetDenial } from './indirect-writes.ts'
 import { lockOutFault } from './lock-outs.ts'
 import { mirrorLedgerDenial } from './mirror-access.ts'
-import { scheduleTargetDenial } from './schedule-access.ts'
 
 /** The requested changes to one resource. */
 export interface AskedResource {
@@ -45,11 +45,10 @@ export async function alterResources<Resource extends AskedResource>(
   const wanted: AlterConfigRequest[] = []
   const outcomes = resources.map((resource) => {
     if (times.get(nameOf(resource)) !== 1) return invalid('Duplicate resource in the request')
-    const isTopic = resource.resourceType === resourceTypes.topic
-    const denial = isTopic
-      ? (scheduleTargetDenial(resource.resourceName, resource.configs, context) ??
-        mirrorLedgerDenial(resource.configs, context))
-      : undefined
+    const kind = (['topic', 'group'] as const).find((each) => resourceTypes[each] === resource.resourceType)
+    const denial =
+      (kind && targetDenial(kind, resource.resourceName, resource.configs, context)) ??
+      (kind === 'topic' ? mirrorLedgerDenial(resource.configs, context) : undefined)
     if (denial !== undefined) return { ok: false, reason: 'denied', message: denial } as const
     const request = requestOf(resource, changesOf, validateOnly, context)
     if ('ok' in request) return request

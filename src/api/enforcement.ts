@@ -3,9 +3,9 @@
 import type { Uuid } from '../base/index.ts'
 import { isScheduleTransactionalId } from '../config/index.ts'
 import { ErrorCode, resourceTypes } from '../protocol/index.ts'
-import { type Operation, type ResourceType, unrestricted } from '../security/index.ts'
+import { type Operation, type Permissions, type ResourceType, unrestricted } from '../security/index.ts'
 import { type Access, elementsOf, type Fields, fieldOf, joinAnswers, type SubjectList, topicOf } from './access.ts'
-import type { Reply, RequestContext, ServedApi } from './api.ts'
+import type { DataContext, Reply, RequestContext, ServedApi } from './api.ts'
 
 const denialCodes: Readonly<Record<ResourceType, ErrorCode>> = {
   user: ErrorCode.DELEGATION_TOKEN_AUTHORIZATION_FAILED,
@@ -114,4 +114,9 @@ const closed = { close: 'Produce with acks=0 was rejected: not authorized' }
 
 function refusal(request: Fields, body: Fields): Reply<never> {
   return request.acks === 0 ? closed : { body: body as never }
+}
+
+/** The client's permissions now. Those of the context are from the request's start, and a fetch may wait for hours. */
+export function currentPermissions({ services, session }: DataContext): Permissions {
+  return services.authorizer?.permissionsOf(session, services.coordination.image) ?? unrestricted
 }

@@ -110,6 +110,7 @@ const codes: Readonly<Record<Refusal, ErrorCode>> = {
   'eligible-leaders-not-available': ErrorCode.ELIGIBLE_LEADERS_NOT_AVAILABLE,
   'no-reassignment-in-progress': ErrorCode.NO_REASSIGNMENT_IN_PROGRESS,
   'invalid-update-version': ErrorCode.INVALID_UPDATE_VERSION,
+  'topic-authorization-failed': ErrorCode.TOPIC_AUTHORIZATION_FAILED,
   'broker-not-registered': ErrorCode.BROKER_ID_NOT_REGISTERED,
   'controller-not-registered': ErrorCode.CONTROLLER_ID_NOT_REGISTERED,
   'unsupported-sasl-mechanism': ErrorCode.UNSUPPORTED_SASL_MECHANISM,

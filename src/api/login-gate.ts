@@ -60,6 +60,7 @@ export class LoginGate implements Conversation {
   /** Monotonic time; undefined if the session does not expire. */
   #expiresMs: number | undefined
   #deadline: Timer
+  #stopWatchingUser: (() => void) | undefined
   #versionRequests = 0
   #isFailureNoted = false
 
@@ -77,6 +78,7 @@ export class LoginGate implements Conversation {
   close(): void {
     this.#state = { name: 'closed' }
     this.#deadline.cancel()
+    this.#stopWatchingUser?.()
     this.#inner.close?.()
   }
 
@@ -173,6 +175,10 @@ export class LoginGate implements Conversation {
     this.#expiresMs = expires ? this.#authenticator.time.clock.monotonic() + sessionMs : undefined
     this.#session.principal = { type: 'User', name: user }
     this.#authenticator.noteSuccess({ peer: this.#session.connection.peer, mechanism, user })
+    this.#stopWatchingUser ??= this.#authenticator.sessions?.watch(user, mechanism, () => {
+      this.#refuse('The user was deleted')
+      this.#session.connection.destroy()
+    })
     return expires ? sessionMs : 0
   }
 

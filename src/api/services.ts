@@ -144,6 +144,7 @@ export interface ApiServicesOptions {
     | 'nowMs'
     | 'survey'
     | 'shardStarts'
+    | 'allStarts'
   >
   readonly producerIds: ProducerIds
   /** Sends a request over this broker's own link. Without it, nothing is relayed. */

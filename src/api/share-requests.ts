@@ -5,7 +5,9 @@ import { ErrorCode, type ErrorName, type ShareAcknowledgeRequest } from '../prot
 import type { AcknowledgeRequest, PartitionAnswer, ShareStateResult } from '../share/index.ts'
 import type { RequestContext } from './api.ts'
 import type { LeaderHints } from './endpoints.ts'
+import { currentPermissions } from './enforcement.ts'
 import { errorMessageOf } from './errors.ts'
+import { deadLettersPastDeny } from './indirect-writes.ts'
 
 /** The length of a UUID as text. Kafka has the same limit. */
 const maxMemberIdLength = 36
@@ -35,12 +37,15 @@ export function checkShareRequest(
   }
   // A session may have thousands of partitions of a few topics.
   const refusals = new Map<string, ErrorName | undefined>()
+  let decidedWith = permissions
   const refusalOf = (topic: string) => {
+    const current = currentPermissions(context)
+    if (current !== decidedWith) refusals.clear()
+    decidedWith = current
     if (!refusals.has(topic)) {
-      refusals.set(
-        topic,
-        permissions.authorize('read', 'topic', topic) ? injectedError?.(topic) : 'TOPIC_AUTHORIZATION_FAILED',
-      )
+      const isAllowed =
+        current.authorize('read', 'topic', topic) && !deadLettersPastDeny(groupId, topic, current, context)
+      refusals.set(topic, isAllowed ? injectedError?.(topic) : 'TOPIC_AUTHORIZATION_FAILED')
     }
     return refusals.get(topic)
   }

@@ -7,3 +7,7 @@ export function addressText({ host, port }: { readonly host: string; readonly po
 export function isEveryAddress(host: string): boolean {
   return host === '::' || host === '0.0.0.0' || host === ''
 }
+
+export function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || /^(?:::ffff:)?127\.[\d.]+$/.test(host)
+}

@@ -4,7 +4,7 @@
  * Row 0 of the layers. Nothing here reads a clock, draws randomness or does I/O.
  */
 
-export { addressText, isEveryAddress } from './address.ts'
+export { addressText, isEveryAddress, isLoopback } from './address.ts'
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { forEachBounded } from './bounded.ts'
 export { type BrokerCondition, brokerConditionKinds, conditionText } from './broker-condition.ts'

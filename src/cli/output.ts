@@ -71,7 +71,7 @@ export function endWithReader(): void {
 
 /** Asks for confirmation at a terminal. Without one, the answer is yes. */
 export async function confirmed(question: string): Promise<boolean> {
-  if (process.stdin.isTTY !== true || process.stderr.isTTY !== true) return true
+  if (!canAsk()) return true
   const { createInterface } = await import('node:readline/promises')
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   try {
@@ -84,6 +84,18 @@ export async function confirmed(question: string): Promise<boolean> {
   } finally {
     terminal.close()
   }
+}
+
+/** Like `confirmed`, but without a terminal the answer is no, and the command fails. */
+export async function agreed(question: string): Promise<boolean> {
+  if (canAsk()) return await confirmed(question)
+  note('rookery: Nothing was changed. To go on all the same, add --yes')
+  process.exitCode = exitCodes.fault
+  return false
+}
+
+function canAsk(): boolean {
+  return process.stdin.isTTY === true && process.stderr.isTTY === true
 }
 
 /** A remark beside the result, on the standard error. */

@@ -76,7 +76,7 @@ export {
   openTransactions,
 } from './admin/hanging-transactions.ts'
 export { changeJob } from './admin/job-changes.ts'
-export { discardJobs, type RetryResult, retryJobs } from './admin/job-retries.ts'
+export { discardJobs, type LetterCheck, type RetryResult, retryJobs } from './admin/job-retries.ts'
 export { findOverloadedLeader, overloadedLeaderAdvice, overloadedLeaderText } from './admin/leader-spread.ts'
 export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
@@ -107,6 +107,7 @@ export {
   throttleOf,
 } from './admin/replication-throttle.ts'
 export { describeRescue, findRescueWarnings } from './admin/rescue.ts'
+export { findRetentionHolders } from './admin/retention-holders.ts'
 export { alterShareOffsets, fetchShareOffsets } from './admin/share-offsets.ts'
 export { describeTiering, type TieringDescription } from './admin/tiering.ts'
 export { readersOf } from './admin/topic-readers.ts'

@@ -96,5 +96,24 @@ export function checkSchemaRegistryAccess(
     } else if (secured && !hasTls) {
       warnings.push(`${setting} sends schemas and passwords unencrypted, although the listener ${secured.name} has TLS`)
     }
+    const weaker = hasLogins
+      ? weakerProof(hasTls ? clientAuthOf(schemaRegistryListenerName) : undefined, kafkaListeners, clientAuthOf)
+      : undefined
+    if (weaker !== undefined) warnings.push(`${setting} asks for less than the Kafka listeners: ${weaker}`)
   }
+}
+
+/** A way into the registry that no Kafka listener offers, on a node with logins. */
+function weakerProof(
+  clientAuth: string | undefined,
+  kafkaListeners: readonly ListenerConfig[],
+  clientAuthOf: (listenerName: string) => string | undefined,
+): string | undefined {
+  const withLogin = kafkaListeners.filter(({ securityProtocol }) => securityProtocol.startsWith('SASL_'))
+  if (clientAuth !== 'required' && withLogin.every(({ name }) => clientAuthOf(name) === 'required')) {
+    return 'the registry takes a password without a client certificate'
+  }
+  const takesCertificates = clientAuth === 'required' || clientAuth === 'requested'
+  const isOffered = kafkaListeners.some(({ securityProtocol }) => securityProtocol === 'SSL')
+  return takesCertificates && !isOffered ? 'the registry takes a client certificate without a password' : undefined
 }

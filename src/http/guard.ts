@@ -13,6 +13,7 @@ const guessWindowMs = 10_000
 export interface GuardOptions {
   readonly mode: 'auto' | 'read-write' | 'read-only' | 'off'
   readonly password: string | undefined
+  readonly metricsPassword?: string | undefined
   /** A secret first segment of the path, which stands in for the password. */
   readonly secret: string | undefined
   /** `http.host` as written, and the address that it was bound to. */
@@ -62,6 +63,10 @@ export class Guard {
     const { logger, host, mode, restrictsClients, hidesNames } = this.#options
     if (this.#isProtected || (this.#isLoopback && !restrictsClients())) return
     const reason = this.offReason
+    if (this.#options.metricsPassword !== undefined) {
+      if (reason === undefined) logger.warn({ host, mode, advice: 'set http.password' }, 'console has no password')
+      return
+    }
     const advice = 'set http.hide.names=true to keep the names of topics and groups out of the metrics'
     const more = restrictsClients() && !hidesNames ? { advice } : {}
     if (reason !== undefined) logger.warn({ host, reason, ...more }, 'metrics have no password, and the console is off')
@@ -82,7 +87,9 @@ export class Guard {
     if (reason !== undefined) return textReply(403, `The console is off: ${reason}`)
     if (isFromOtherSite(visitor.headers)) return textReply(403, 'Cross-site requests are rejected')
     if (visitor.knowsSecret) return undefined
-    if (this.#isProtected) return this.#checkPassword(visitor)
+    const { password, metricsPassword } = this.#options
+    const passwords = [password, area === 'metrics' ? metricsPassword : undefined].filter((each) => each !== undefined)
+    if (this.#isProtected || passwords.length > 0) return this.#checkPassword(visitor, passwords)
     // Prometheus reaches other machines under names that the node cannot know.
     return area === 'metrics' && !this.#isLoopback ? undefined : this.#checkHost(visitor.headers)
   }
@@ -95,9 +102,9 @@ export class Guard {
     return textReply(403, `Host ${name}: without http.password, expected localhost, an IP address or http.host`)
   }
 
-  #checkPassword({ headers, address }: Visitor): Reply | undefined {
+  #checkPassword({ headers, address }: Visitor, passwords: readonly string[]): Reply | undefined {
     const { password, clock, logger } = this.#options
-    if (password === undefined) return textReply(403, 'Open the full URL that console() returned')
+    if (passwords.length === 0) return textReply(403, 'Open the full URL that console() returned')
     if (clock.monotonic() >= this.#windowEndMs) {
       this.#guesses.clear()
       this.#windowEndMs = clock.monotonic() + guessWindowMs
@@ -106,12 +113,15 @@ export class Guard {
     if (guesses >= maxGuesses) return textReply(429, `Too many wrong passwords: wait ${guessWindowMs / 1000} s`)
     const given = passwordOf(headers)
     if (given !== undefined) {
-      if (isSame(given, password)) return undefined
+      if (passwords.some((each) => isSame(given, each))) return undefined
       if (this.#guesses.size === 0) logger.warn({ address }, 'wrong http password')
       this.#guesses.set(address, guesses + 1)
     }
     return {
-      ...textReply(401, 'Log in with any user name and the value of http.password'),
+      ...textReply(
+        401,
+        `Log in with any user name and the value of ${password === undefined ? 'http.metrics.password' : 'http.password'}`,
+      ),
       headers: { 'www-authenticate': 'Basic realm="Rookery", charset="UTF-8"' },
     }
   }

@@ -62,11 +62,12 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
   const server = await listen(host, port)
   const bound = server.address() as AddressInfo
   const platform = createRealPlatform()
-  const { httpConsole: mode, httpPassword } = node.config.values
+  const { httpConsole: mode, httpPassword, httpMetricsPassword } = node.config.values
   const guard = new Guard({
     mode,
     // An unset variable in a compose file arrives as empty text.
     password: httpPassword || undefined,
+    metricsPassword: httpMetricsPassword || undefined,
     secret,
     host,
     boundAddress: bound.address,

@@ -39,6 +39,8 @@ export interface RegistryRequest {
   /** The path and the query, percent-encoded. */
   readonly url: string
   readonly body: Readonly<Record<string, unknown>>
+  /** For the audit log, if it should name another than the principal. */
+  readonly by?: string | undefined
   readonly principal: Principal
   readonly remoteAddress: string
   /** For the audit log. */

@@ -10,7 +10,7 @@ import {
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import { LoopScheduler, type WorkKind } from '../network/index.ts'
 import { type Platform, readUrl } from '../platform/index.ts'
-import { openAuthenticators } from '../security/index.ts'
+import { openAuthenticators, ScramSessions } from '../security/index.ts'
 import { Listeners, type ListenersOptions } from './listeners.ts'
 import { MetadataAccount } from './metadata-account.ts'
 import { type NodeTime, waitPlatformOf } from './node-time.ts'
@@ -70,7 +70,16 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
   options.logs.setRetentionPause(retentionPauseOf(image, (time?.rules ?? platform).clock))
   const account = new MetadataAccount(options.heap, config.nodeId, options.threadCount)
   const keyRefreshes = new AbortController()
-  const logins = { platform, logger, metrics, readUrl, signal: keyRefreshes.signal, image }
+  const sessions = config.values.connectionsCloseDeletedUsers ? new ScramSessions(image) : undefined
+  const logins = {
+    platform,
+    logger,
+    metrics,
+    readUrl,
+    signal: keyRefreshes.signal,
+    image,
+    sessions,
+  }
   return {
     replicas,
     scheduler,
@@ -88,6 +97,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     },
     openAuthenticators: () => openAuthenticators(config.saslListeners, logins),
     applyDelta(delta, next) {
+      sessions?.apply(next)
       account.applyDelta(delta, next)
       replicas.manager.applyDelta(delta, next)
       replicas.applyConfig(next)

@@ -11,7 +11,7 @@ type Methods = Readonly<Partial<Record<string, Handler>>>
 const config = { GET: getConfig, PUT: setConfig, DELETE: deleteConfig }
 const mode = { GET: getMode, PUT: setMode, DELETE: deleteMode }
 
-const paths: Readonly<Record<string, Methods>> = {
+export const paths: Readonly<Record<string, Methods>> = {
   '/schemas/ids/:id': { GET: reads.getSchema },
   '/schemas/ids/:id/schema': { GET: reads.getSchemaText },
   '/schemas/ids/:id/subjects': { GET: reads.listSubjectsOfSchema },

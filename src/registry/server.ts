@@ -186,13 +186,16 @@ export class RegistryServer {
     }
   }
 
-  #route({ method, url, body, principal, remoteAddress, clientId }: RegistryRequest): { handler: Handler; call: Call } {
+  #route({ method, url, body, principal, remoteAddress, clientId, by = principal.name }: RegistryRequest): {
+    handler: Handler
+    call: Call
+  } {
     const access = new Access(this.#host, principal, remoteAddress)
     // Not with `URL`, which would resolve a subject named "..".
     const [, path = '', search = ''] = /^([^?]*)\??(.*)$/s.exec(url) ?? []
     const { handler, params } = routeOf(method === 'HEAD' ? 'GET' : method, path)
     const change = auditedChange(this.#parts.store, this.#host.audit, {
-      by: principal.name,
+      by,
       address: remoteAddress,
       clientId,
     })

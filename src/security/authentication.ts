@@ -6,12 +6,14 @@ import { scramMechanisms } from '../protocol/index.ts'
 import type { Counter, Logger, Metrics } from '../telemetry/index.ts'
 import { type LoginStep, plainLogin, scramLogin, tokenLogin } from './authentication-steps.ts'
 import { readUnsignedToken, type TokenSurroundings, TokenVerifier } from './oauth-tokens.ts'
+import type { ScramSessions } from './scram-sessions.ts'
 
 interface AuthenticatorOptions extends Pick<TokenSurroundings, 'readUrl' | 'signal'> {
   readonly platform: Pick<Platform, 'clock' | 'timers' | 'random'>
   readonly logger: Logger
   readonly metrics: Metrics
   readonly image: () => MetadataImage
+  readonly sessions?: ScramSessions | undefined
 }
 
 /** A mechanism that a listener offers. */
@@ -51,6 +53,8 @@ export class Authenticator {
   readonly mechanisms: readonly OfferedMechanism[]
   /** Real time even under a manual clock, because clients and identity providers use their own clocks. */
   readonly time: Time
+  /** Undefined without `connections.close.deleted.users`. */
+  readonly sessions: ScramSessions | undefined
   readonly #logger: Logger
   readonly #successes: Counter
   readonly #failures: Counter
@@ -60,10 +64,11 @@ export class Authenticator {
     listener: string,
     config: SaslListenerConfig,
     mechanisms: readonly OfferedMechanism[],
-    { platform, logger, metrics }: Pick<AuthenticatorOptions, 'platform' | 'logger' | 'metrics'>,
+    { platform, logger, metrics, sessions }: Pick<AuthenticatorOptions, 'sessions' | 'platform' | 'logger' | 'metrics'>,
   ) {
     this.config = config
     this.mechanisms = mechanisms
+    this.sessions = sessions
     this.time = platform
     this.#lines = new RepeatedLines(platform.clock)
     this.#logger = logger.child({ listener })

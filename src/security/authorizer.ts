@@ -10,10 +10,17 @@ export interface Permissions {
   /** For filtering a list, or where another permission would do too. Logs nothing. */
   has(operation: Operation, type: ResourceType, name?: string): boolean
   hasOnAnyTopic(operation: Operation): boolean
+  /** For a topic that the broker writes on the client's behalf: true if a DENY forbids that. A refusal is logged. */
+  isDeniedWrite(topic: string): boolean
 }
 
 /** The permissions of a super user, and of everyone on a broker without an authorizer. */
-export const unrestricted: Permissions = { authorize: () => true, has: () => true, hasOnAnyTopic: () => true }
+export const unrestricted: Permissions = {
+  authorize: () => true,
+  has: () => true,
+  hasOnAnyTopic: () => true,
+  isDeniedWrite: () => false,
+}
 
 interface AuthorizerOptions {
   /** Each as `User:name`. */
@@ -96,6 +103,19 @@ class AclPermissions implements Permissions {
     for (const name of sampleTopics(this.#acls, this.#requester, operation))
       if (this.has(operation, 'topic', name)) return true
     return false
+  }
+
+  isDeniedWrite(topic: string): boolean {
+    const isDenied = decide(this.#acls, this.#requester, 'write', 'topic', topic) === 'denied'
+    if (isDenied)
+      this.#options.denials.add({
+        requester: this.#requester,
+        operation: 'write',
+        type: 'topic',
+        name: topic,
+        verdict: 'denied',
+      })
+    return isDenied
   }
 
   #allows(decided: Verdict | undefined, type: ResourceType, name: string): boolean {

@@ -58,7 +58,8 @@ export class ShareStateMachine implements StateMachine<ShareRecord, never> {
 
   /** A group that has not chosen its start offset yet may need every record. */
   starts(): PartitionStart[] {
-    return [...this.#states.values()].map(({ key: { topicId, partition }, value }) => ({
+    return [...this.#states.values()].map(({ key: { groupId, topicId, partition }, value }) => ({
+      groupId,
       topicId,
       partition,
       startOffset: Math.max(0, value.startOffset),

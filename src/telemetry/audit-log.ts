@@ -18,10 +18,24 @@ export interface Change {
   readonly outcome?: 'unknown'
 }
 
-const maxLinesPerRequest = 1000
+export const consoleClientId = 'rookery-console'
+
+/** The client id of the console while it acts for a user who has logged in. */
+export function consoleClientIdFor(user: string | undefined): string {
+  return user === undefined ? consoleClientId : `${consoleClientId}:${user}`
+}
+
+/** Undefined for other clients than the console. */
+export function consoleUserOf(clientId: string | null): string | undefined {
+  if (clientId === consoleClientId) return 'console'
+  return clientId?.startsWith(`${consoleClientId}:`) ? clientId.slice(consoleClientId.length + 1) : undefined
+}
+
+/** The controller takes no more changes in one request. */
+const maxLinesPerRequest = 10_000
 const maxTextLength = 300
 /** Fields and elements of one value, at all depths together. */
-const maxValueEntries = 200
+export const maxAuditEntries = 200
 
 /** Says who changed what: one line for each changed resource, in the logger `audit`. */
 export class AuditLog {
@@ -35,7 +49,7 @@ export class AuditLog {
   write({ by, address, clientId }: Actor, message: string, changes: readonly Change[]): void {
     const actor = { by: clipped(by), address, clientId: clientId && clipped(clientId) }
     for (const change of changes.slice(0, maxLinesPerRequest)) {
-      const value = change.value === undefined ? {} : { value: bounded(change.value, { left: maxValueEntries }) }
+      const value = change.value === undefined ? {} : { value: bounded(change.value, { left: maxAuditEntries }) }
       this.#logger.info({ ...actor, ...change, resource: clipped(change.resource), ...value }, message)
     }
     const omitted = changes.length - maxLinesPerRequest

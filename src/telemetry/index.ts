@@ -16,7 +16,15 @@
  *
  * Everything runs on the event loop and is synchronous.
  */
-export { type Actor, AuditLog, type Change } from './audit-log.ts'
+export {
+  type Actor,
+  AuditLog,
+  type Change,
+  consoleClientId,
+  consoleClientIdFor,
+  consoleUserOf,
+  maxAuditEntries,
+} from './audit-log.ts'
 export { Histogram, type HistogramData } from './histogram.ts'
 export { LogLevels, rootLogger } from './log-levels.ts'
 export {

@@ -51,11 +51,11 @@ export const clusterRules: readonly AuditRule[] = [
     api: apis.AlterUserScramCredentials,
     message: 'users changed',
     attempts({ deletions, upsertions }, response) {
-      const codes = codesBy(response?.results, ({ user }) => user)
+      const takeCode = codesBy(response?.results, ({ user }) => user)
       const attemptOf = ({ name, mechanism }: (typeof deletions)[number], password: string): Attempt => ({
         resource: `user ${name}`,
         value: { mechanism: scramMechanisms.find(({ id }) => id === mechanism)?.name, password },
-        errorCode: codes.get(name),
+        errorCode: takeCode(name),
       })
       return [
         ...deletions.map((each) => attemptOf(each, 'deleted')),

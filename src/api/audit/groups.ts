@@ -1,17 +1,18 @@
 /** Audit rules for consumer groups and share groups. */
-import { partitionName, type Uuid, zeroUuid } from '../../base/index.ts'
+import { chunksOf, partitionName, type Uuid, zeroUuid } from '../../base/index.ts'
 import { apis } from '../../protocol/index.ts'
+import { maxAuditEntries } from '../../telemetry/index.ts'
 import type { RequestContext } from '../api.ts'
 import type { Session } from '../session.ts'
-import { type Attempt, type AuditRule, codesBy, defineRule, partitionCodes } from './rule.ts'
+import { type Attempt, type AuditRule, codesBy, defineRule, partitionCodes, type Results } from './rule.ts'
 
 export const groupRules: readonly AuditRule[] = [
   defineRule({
     api: apis.DeleteGroups,
     message: 'group deleted',
     attempts({ groupsNames }, response) {
-      const codes = codesBy(response?.results, ({ groupId }) => groupId)
-      return [...new Set(groupsNames)].map((id) => ({ resource: `group ${id}`, errorCode: codes.get(id) }))
+      const takeCode = codesBy(response?.results, ({ groupId }) => groupId)
+      return [...new Set(groupsNames)].map((id) => ({ resource: `group ${id}`, errorCode: takeCode(id) }))
     },
   }),
   defineRule({
@@ -85,17 +86,19 @@ export const groupRules: readonly AuditRule[] = [
   }),
 ]
 
-/** One attempt for each error code, so that all offsets that were changed share a line. */
+/** Offsets with the same error code share a line, as far as the line holds them. */
 function ofGroup(
   groupId: string,
   offsets: readonly (readonly [name: string, offset: number | null])[],
-  codes: ReadonlyMap<unknown, number>,
+  takeCode: Results<number>,
 ): Attempt[] {
-  return [...Map.groupBy(offsets, ([name]) => codes.get(name))].map(([errorCode, entries]) => ({
-    resource: `group ${groupId}`,
-    value: Object.fromEntries(entries),
-    errorCode,
-  }))
+  return [...Map.groupBy(offsets, ([name]) => takeCode(name))].flatMap(([errorCode, all]) =>
+    chunksOf(all, maxAuditEntries).map((entries) => ({
+      resource: `group ${groupId}`,
+      value: Object.fromEntries(entries),
+      errorCode,
+    })),
+  )
 }
 
 /** A series of commits ends with such a pause. */

@@ -1,6 +1,6 @@
 import { isSecretBrokerKey, namesSecret } from '../../config/index.ts'
 import { type Api, type ApiMessage, ErrorCode, type MessageInput, type MessageType } from '../../protocol/index.ts'
-import type { Actor, Change } from '../../telemetry/index.ts'
+import { type Actor, type Change, consoleUserOf } from '../../telemetry/index.ts'
 import type { RequestContext, ServedApi } from '../api.ts'
 
 /** A change that a request asked for, with the code that it got. Undefined if the response does not have it. */
@@ -29,7 +29,9 @@ export function defineRule<Request extends ApiMessage, Response extends ApiMessa
 }
 
 export function actorOf({ session, connection, clientId }: RequestContext): Actor {
-  return { by: session.principal.name, address: connection.remoteAddress, clientId }
+  // Only this node's own code chooses the client id of a connection in the process.
+  const visitor = connection.isInProcess ? consoleUserOf(clientId) : undefined
+  return { by: visitor ?? session.principal.name, address: connection.remoteAddress, clientId }
 }
 
 /** Logs the changes after the handler. A request that timed out may still take effect, so it is logged too. */
@@ -71,18 +73,37 @@ interface Coded {
   readonly errorCode?: number | undefined
 }
 
+/** Takes the next result with a key. So a resource that a request repeats gets its results by position. */
+export type Results<Result> = (key: unknown) => Result | undefined
+
+/** If a handler has merged the repeats, they share its last result. */
+export function resultsBy<Element>(
+  elements: readonly Element[] | undefined,
+  keyOf: (element: Element) => unknown,
+): Results<Element> {
+  const stacks = Map.groupBy(elements?.toReversed() ?? [], keyOf)
+  return (key) => {
+    const stack = stacks.get(key) ?? []
+    return stack.length > 1 ? stack.pop() : stack[0]
+  }
+}
+
 /** The error codes of a response's list, by a key of its elements. */
 export function codesBy<Element extends Coded>(
   elements: readonly Element[] | undefined,
   keyOf: (element: Element) => unknown,
-): ReadonlyMap<unknown, number> {
-  return new Map(elements?.map((each) => [keyOf(each), each.errorCode ?? ErrorCode.NONE]))
+): Results<number> {
+  const take = resultsBy(elements, keyOf)
+  return (key) => {
+    const result = take(key)
+    return result && (result.errorCode ?? ErrorCode.NONE)
+  }
 }
 
 /** The error codes of a response's partitions, by `topic-partition`. */
 export function partitionCodes<
   Topic extends { readonly partitions?: readonly (Coded & { readonly partitionIndex?: number })[] },
->(topics: readonly Topic[] | undefined, nameOf: (topic: Topic) => string | undefined): ReadonlyMap<unknown, number> {
+>(topics: readonly Topic[] | undefined, nameOf: (topic: Topic) => string | undefined): Results<number> {
   const partitions = topics?.flatMap(
     (topic) => topic.partitions?.map((each) => ({ ...each, key: `${nameOf(topic)}-${each.partitionIndex}` })) ?? [],
   )

@@ -1,7 +1,7 @@
 /** Audit rules for topics, their replicas and their records. */
 import { partitionName } from '../../base/index.ts'
 import { apis } from '../../protocol/index.ts'
-import { type AuditRule, codesBy, defineRule, partitionCodes, shownSetting } from './rule.ts'
+import { type AuditRule, codesBy, defineRule, partitionCodes, resultsBy, shownSetting } from './rule.ts'
 
 export const topicRules: readonly AuditRule[] = [
   defineRule({
@@ -24,11 +24,11 @@ export const topicRules: readonly AuditRule[] = [
     api: apis.CreatePartitions,
     message: 'partitions added',
     attempts({ topics }, response) {
-      const codes = codesBy(response?.results, ({ name }) => name)
+      const takeCode = codesBy(response?.results, ({ name }) => name)
       return topics.map(({ name, count }) => ({
         resource: `topic ${name}`,
         value: { partitions: count },
-        errorCode: codes.get(name),
+        errorCode: takeCode(name),
       }))
     },
   }),
@@ -46,15 +46,16 @@ export const topicRules: readonly AuditRule[] = [
     api: apis.DeleteRecords,
     message: 'records deleted',
     attempts({ topics }, response) {
-      const answers = new Map(
+      const takeResult = resultsBy(
         response?.topics.flatMap(({ name, partitions }) =>
-          partitions.map((each) => [partitionName(name, each.partitionIndex), each] as const),
+          partitions.map((each) => ({ ...each, key: partitionName(name, each.partitionIndex) })),
         ),
+        ({ key }) => key,
       )
       return topics.flatMap(({ name, partitions }) =>
         partitions.map(({ partitionIndex, offset }) => {
           const partition = partitionName(name, partitionIndex)
-          const { lowWatermark = -1, errorCode } = answers.get(partition) ?? {}
+          const { lowWatermark = -1, errorCode } = takeResult(partition) ?? {}
           const value = { beforeOffset: lowWatermark < 0 ? offset : lowWatermark }
           return { resource: `partition ${partition}`, value, errorCode }
         }),
@@ -65,12 +66,12 @@ export const topicRules: readonly AuditRule[] = [
     api: apis.AlterPartitionReassignments,
     message: 'reassignment changed',
     attempts({ topics }, response) {
-      const codes = partitionCodes(response?.responses, ({ name }) => name)
+      const takeCode = partitionCodes(response?.responses, ({ name }) => name)
       return topics.flatMap(({ name, partitions }) =>
         partitions.map(({ partitionIndex, replicas }) => ({
           resource: `partition ${partitionName(name, partitionIndex)}`,
           value: replicas === null ? 'cancelled' : { replicas },
-          errorCode: codes.get(partitionName(name, partitionIndex)),
+          errorCode: takeCode(partitionName(name, partitionIndex)),
         })),
       )
     },
@@ -79,11 +80,11 @@ export const topicRules: readonly AuditRule[] = [
     api: apis.AlterReplicaLogDirs,
     message: 'log directory of a replica changed',
     attempts({ dirs }, response) {
-      const codes = partitionCodes(response?.results, ({ topicName }) => topicName)
+      const takeCode = partitionCodes(response?.results, ({ topicName }) => topicName)
       return dirs.flatMap(({ path, topics }) =>
         topics
           .flatMap(({ name, partitions }) => partitions.map((index) => partitionName(name, index)))
-          .map((name) => ({ resource: `partition ${name}`, value: { directory: path }, errorCode: codes.get(name) })),
+          .map((name) => ({ resource: `partition ${name}`, value: { directory: path }, errorCode: takeCode(name) })),
       )
     },
   }),
@@ -109,15 +110,16 @@ export const topicRules: readonly AuditRule[] = [
   defineRule({
     api: apis.WriteTxnMarkers,
     message: 'transaction ended on request',
-    // A coordinator sends its broker epoch. One of an earlier release is known only by its client id.
-    applies: ({ senderEpoch }, { clientId }) => senderEpoch < 0 && clientId?.startsWith('broker-') !== true,
+    // A coordinator sends its broker epoch. One of an earlier release has only its client id.
+    applies: ({ senderEpoch }, { clientId, permissions }) =>
+      !permissions.has('clusterAction', 'cluster') || (senderEpoch < 0 && clientId?.startsWith('broker-') !== true),
     attempts: ({ markers }, response) =>
       markers.flatMap(({ producerId, transactionResult, topics }, i) => {
-        const codes = partitionCodes(response?.markers[i]?.topics, ({ name }) => name)
+        const takeCode = partitionCodes(response?.markers[i]?.topics, ({ name }) => name)
         const value = { producerId, result: transactionResult ? 'commit' : 'abort' }
         return topics
           .flatMap(({ name, partitionIndexes }) => partitionIndexes.map((index) => partitionName(name, index)))
-          .map((name) => ({ resource: `partition ${name}`, value, errorCode: codes.get(name) }))
+          .map((name) => ({ resource: `partition ${name}`, value, errorCode: takeCode(name) }))
       }),
   }),
 ]

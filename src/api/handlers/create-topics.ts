@@ -10,9 +10,9 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
+import { targetDenial } from '../indirect-writes.ts'
 import { mirrorLedgerDenial } from '../mirror-access.ts'
 import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
-import { scheduleTargetDenial } from '../schedule-access.ts'
 
 /**
  * CreateTopics, 2 to 7.
@@ -49,7 +49,7 @@ export const createTopics = defineApi({
       const message = faultOf(topic)
       if (message !== undefined) refused.set(topic.name, { errorCode: ErrorCode.INVALID_REQUEST, message })
       const denial =
-        scheduleTargetDenial(topic.name, topic.configs, context) ?? mirrorLedgerDenial(topic.configs, context)
+        targetDenial('topic', topic.name, topic.configs, context) ?? mirrorLedgerDenial(topic.configs, context)
       if (denial !== undefined) {
         refused.set(topic.name, { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: denial })
       }

@@ -37,9 +37,8 @@ export const describeConfigs = defineApi({
   versions: { min: 1, max: 4 },
   access: { list: { kind: 'topic', requestFields: ['resources'], responseField: 'results' }, each: 'describeConfigs' },
   async handle(request, context) {
-    return {
-      body: { results: await inTurns(askedResources(request), context, (each) => describe(each, request, context)) },
-    }
+    const results = await inTurns(askedResources(request), context, (each) => describe(each, request, context))
+    return { body: request.asksHolds ? { results, holds: await holdsOf(request, context) } : { results } }
   },
   errorResponse: (request, errorCode) => ({
     results: request.resources.map((resource) => refused(resource, errorCode, errorMessageOf(errorCode))),
@@ -68,6 +67,23 @@ function askedResources({ resources }: DescribeConfigsRequest): readonly AskedRe
     else for (const key of keys) before.keys?.add(key)
   }
   return [...asked.values()]
+}
+
+/** Whoever sets a topic's retention may learn which group overrides it. Others learn only the groups that they may describe. */
+async function holdsOf({ resources }: DescribeConfigsRequest, { permissions, services }: RequestContext) {
+  if (services.config.values.logRetentionShareExtensionMs === 0) return []
+  const asked = new Set(
+    resources.flatMap((each) => (each.resourceType === resourceTypes.topic ? each.resourceName : [])),
+  )
+  const starts = await services.share.allStarts()
+  if (starts === undefined) return null
+  return starts.flatMap(({ groupId, topicId, partition, startOffset }) => {
+    const topic = services.coordination.image.topics.byId(topicId)?.name
+    if (topic === undefined || !asked.has(topic)) return []
+    const isShown =
+      permissions.has('alterConfigs', 'topic', topic) || permissions.has('describe', 'group', groupId ?? '')
+    return { topic, partition, startOffset, groupId: isShown ? groupId : null }
+  })
 }
 
 const settingCache = new ElementCache(DescribeConfigsResponse, DescribeConfigsResponse.fields.results.fields.configs!)

@@ -15,6 +15,7 @@ import {
 import { type Quota, unrestricted } from '../../security/index.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { LeaderHints } from '../endpoints.ts'
+import { currentPermissions } from '../enforcement.ts'
 import { errorCodeOf } from '../errors.ts'
 import { PreferredReplicas } from '../preferred-replicas.ts'
 import { charge, quotaOf } from '../throttling.ts'
@@ -88,7 +89,8 @@ async function answerFull(request: FetchRequest, context: DataContext, wantsSess
   const quota = consumerQuota(request, context)
   const answered = await fetchFairly(context, readRequest(request, context, known, endsNow, quota))
   context.session.fetchAnsweredMs = services.platform.clock.monotonic()
-  if (isWithheld(answered, quota, context)) return emptyAnswer(noSession, answered)
+  if (isRevoked(request, known, context) || isWithheld(answered, quota, context))
+    return emptyAnswer(noSession, answered)
   context.session.postponedPartition = answered.firstPostponed
   const answers = new PartitionAnswers(request, context)
   let next = 0
@@ -226,13 +228,14 @@ async function answerIncremental(
     const errorCode = ErrorCode.INVALID_FETCH_SESSION_EPOCH
     return { body: { errorCode, sessionId: session.id, responses: [] }, release }
   }
-  if (isWithheld(answered, quota, context)) return emptyAnswer(session.id, answered)
+  const asked = changes?.taken ?? readable
+  if (isRevoked(request, asked, context) || isWithheld(answered, quota, context))
+    return emptyAnswer(session.id, answered)
   const answers = new PartitionAnswers(request, context)
   const responses: TopicAnswer[] = []
   let last: TopicAnswer | undefined
   let lastName = ''
   let next = 0
-  const asked = changes?.taken ?? readable
   const told = asked === readable ? partitions : [...new Set([...asked, ...partitions])].sort(byPlace)
   for (const each of told) {
     const isFound = isKnown(each)
@@ -272,6 +275,14 @@ function readPermission(request: FetchRequest, { permissions, apiVersion }: Data
     last = { topic, mayRead: decided.get(topic)! }
     return last.mayRead
   }
+}
+
+/** True if the client has lost a permission while its fetch waited. Its next fetch gets the error. */
+function isRevoked(request: FetchRequest, read: readonly FetchPartition[], context: DataContext): boolean {
+  const permissions = currentPermissions(context)
+  if (permissions === context.permissions) return false
+  const mayRead = readPermission(request, { ...context, permissions })
+  return !read.every(({ topic }) => mayRead(topic))
 }
 
 /** Replication has throttles of its own. */

@@ -12,6 +12,7 @@ import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { LeaderHints } from '../endpoints.ts'
 import { errorCodeOf, type Refusal } from '../errors.ts'
 import { heapClientOf } from '../heap-client.ts'
+import { schedulesPastDeny } from '../indirect-writes.ts'
 import { charge, quotaOf } from '../throttling.ts'
 
 /**
@@ -70,7 +71,7 @@ async function answer(
     const name = topicNameOf(topic, context)
     if (name === undefined) return { ok: false, reason: 'unknown-topic-id' }
     if (isInternalTopic(name) && clientId !== '__admin_client') return { ok: false, reason: 'internal-topic' }
-    if (isForbiddenCopy(name, topic, context)) return { ok: false, reason: 'topic-authorization-failed' }
+    if (isForbidden(name, topic, context)) return { ok: false, reason: 'topic-authorization-failed' }
     return { topic: name, batches: topic.partitionData }
   })
   const outcomes = await services.replicas.appendAll({
@@ -110,7 +111,13 @@ function topicNameOf(
   return apiVersion >= 13 ? services.coordination.image.topics.byId(topicId)?.name : name
 }
 
-function isForbiddenCopy(name: string, topic: ProduceRequest['topicData'][number], context: DataContext): boolean {
+/** True if Write on the topics is not enough for some part of the request. */
+export function needsMoreThanWrite({ topicData }: ProduceRequest, context: DataContext): boolean {
+  return topicData.some((topic) => isForbidden(topicNameOf(topic, context) ?? '', topic, context))
+}
+
+function isForbidden(name: string, topic: ProduceRequest['topicData'][number], context: DataContext): boolean {
+  if (schedulesPastDeny(name, context)) return true
   const isCopy = topic.partitionData.some(({ mirrorSource }) => mirrorSource !== null)
   return isCopy && !context.permissions.authorize('alterConfigs', 'topic', name)
 }
@@ -158,8 +165,6 @@ function partitionAnswer(
     return { index, errorCode: ErrorCode.NONE, baseOffset, logAppendTimeMs, logStartOffset }
   }
   if (outcome.reason === 'internal-topic') return refusedPartition(index, ErrorCode.INVALID_TOPIC_EXCEPTION)
-  if (outcome.reason === 'topic-authorization-failed')
-    return refusedPartition(index, ErrorCode.TOPIC_AUTHORIZATION_FAILED)
   const errorCode = errorCodeOf(reasonFor(apiVersion, outcome.reason))
   const currentLeader =
     apiVersion >= 10 && errorCode === ErrorCode.NOT_LEADER_OR_FOLLOWER ? hints.leaderOf(topic, index) : undefined

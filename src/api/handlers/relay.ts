@@ -1,6 +1,13 @@
 import type { BrokerId } from '../../base/index.ts'
 import { KafkaClientError } from '../../network/index.ts'
-import { decodeVersioned, ErrorCode, encodeVersioned, MalformedRequestError, ownApis } from '../../protocol/index.ts'
+import {
+  decodeVersioned,
+  ErrorCode,
+  encodeVersioned,
+  MalformedRequestError,
+  ownApis,
+  type ProduceRequest,
+} from '../../protocol/index.ts'
 import { defineApi, type ServedApi } from '../api.ts'
 import { isPermittedWhole } from '../enforcement.ts'
 import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
@@ -8,7 +15,7 @@ import { apiVersions } from './api-versions.ts'
 import { endTxn } from './end-txn.ts'
 import { initProducerId } from './init-producer-id.ts'
 import { listOffsets } from './list-offsets.ts'
-import { produce } from './produce.ts'
+import { needsMoreThanWrite, produce } from './produce.ts'
 import { shareGroupStateApis } from './share-group-state.ts'
 import { writeTxnMarkers } from './write-txn-markers.ts'
 
@@ -46,7 +53,10 @@ export const relay = defineApi({
       const body = decodeVersioned(api.request, request)
       const version = request.readInt16BE(0)
       if (version < versions.min) return { body: failure(ErrorCode.INVALID_REQUEST) }
-      if (!isPermittedWhole(access, body, context)) return { body: failure(ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
+      const inner = { ...context, apiVersion: version }
+      const isForbidden = served === produce && needsMoreThanWrite(body as ProduceRequest, inner)
+      if (isForbidden || !isPermittedWhole(access, body, context))
+        return { body: failure(ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
       const response = await services.askBroker(targetId as BrokerId, api, version, body)
       return { body: { errorCode: ErrorCode.NONE, response: encodeVersioned(api.response, version, response) } }
     } catch (error) {

@@ -11,6 +11,9 @@ import { type ErrorFields, refusalFields, shareGroupsOff } from '../share-group-
  * Epoch 0 joins, -1 leaves, and any other renews the session. The assignment is null unless it changed or the request has
  * all fields. The first assignment of a topic is empty: its partitions follow once their state is stored.
  *
+ * That state holds the topic's records, so only a member with Read on the topic starts it. Another member can join, as in
+ * Kafka, but its next heartbeat gets the TOPIC_AUTHORIZATION_FAILED that Kafka gives to its first fetch.
+ *
  * A member that is not in the group gets FENCED_MEMBER_EPOCH and joins again. Kafka responds with UNKNOWN_MEMBER_ID, or with
  * GROUP_ID_NOT_FOUND if the group is gone, which stops a client for good.
  */
@@ -30,7 +33,8 @@ export const shareGroupHeartbeat = defineApi({
       return { body: refused(errorFieldsOf(ErrorCode.COORDINATOR_LOAD_IN_PROGRESS)) }
     }
     const client = { clientId: clientId ?? '', clientHost: `/${connection.remoteAddress}` }
-    const heartbeat = () => services.shareGroups.heartbeat({ ...request, ...client })
+    const mayRead = (topic: string) => permissions.authorize('read', 'topic', topic)
+    const heartbeat = () => services.shareGroups.heartbeat({ ...request, ...client, mayRead })
     const response = await (request.memberEpoch === 0
       ? withinGroupBudget(context, request.groupId, heartbeat)
       : heartbeat())

@@ -25,7 +25,9 @@ export const writeTxnMarkers = defineApi({
     if (!permissions.has('alter', 'cluster') && !permissions.authorize('clusterAction', 'cluster')) {
       return { body: refused(request, ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
     }
-    if (isOvertaken(request, services)) return { body: refused(request, ErrorCode.NETWORK_EXCEPTION) }
+    // Only a broker may make the requests with its epoch stale.
+    if (permissions.has('clusterAction', 'cluster') && isOvertaken(request, services))
+      return { body: refused(request, ErrorCode.NETWORK_EXCEPTION) }
     const markers = await writeInTurns(request.markers, context, async (asked) => {
       const { producerId, coordinatorEpoch, transactionVersion } = asked
       const result = asked.transactionResult ? 'commit' : 'abort'

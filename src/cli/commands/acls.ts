@@ -6,6 +6,7 @@ import { checkOperation, namedResources, parseOperation, type ResourceOptions } 
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { confirmed, note, show, table } from '../output.ts'
+import { grantLines, noteSchedulesOfAcls } from '../schedule-grants.ts'
 
 export interface AclOptions extends ClusterCommandOptions, ResourceOptions {
   readonly user?: readonly string[]
@@ -23,8 +24,16 @@ export async function list(options: AclOptions): Promise<void> {
     (filter): AclFilter =>
       filter.patternType === 'literal' && options.pattern === undefined ? { ...filter, patternType: 'match' } : filter,
   )
-  const acls = await withCluster(options, (cluster) => listAcls(cluster, filters))
-  await show(options, acls, () => (acls.length === 0 ? 'No ACLs\n' : aclTable(acls)))
+  await withCluster(options, async (cluster) => {
+    const acls = await listAcls(cluster, filters)
+    const grants = await grantLines(cluster, options.topic ?? [])
+    await show(
+      options,
+      acls,
+      () => (acls.length === 0 ? 'No ACLs\n' : aclTable(acls)) + grants.map((line) => `${line}\n`).join(''),
+    )
+    if (options.json) for (const line of grants) note(line)
+  })
 }
 
 export async function add(options: AclOptions): Promise<void> {
@@ -42,8 +51,14 @@ export async function add(options: AclOptions): Promise<void> {
       throw new UsageError(`--topic ${resourceName}: expected one name, a prefix such as 'orders-*', or '*'`)
     }
   }
-  await withCluster(options, (cluster) => createAcls(cluster, acls))
-  await show(options, acls, () => `${aclTable(acls)}${counted(acls.length, 'ACL')} added\n`)
+  await withCluster(options, async (cluster) => {
+    await createAcls(cluster, acls)
+    await show(options, acls, () => `${aclTable(acls)}${counted(acls.length, 'ACL')} added\n`)
+    await noteSchedulesOfAcls(
+      cluster,
+      acls.filter(({ permission }) => permission === 'deny'),
+    )
+  })
 }
 
 export async function remove(options: AclOptions): Promise<void> {
@@ -60,6 +75,10 @@ export async function remove(options: AclOptions): Promise<void> {
     if (!options.yes && !(await confirmed(`${aclTable(found)}Delete ${counted(found.length, 'ACL')}?`))) return
     const deleted = await deleteAcls(cluster, filters)
     await show(options, deleted, () => `${aclTable(deleted)}${counted(deleted.length, 'ACL')} deleted\n`)
+    await noteSchedulesOfAcls(
+      cluster,
+      deleted.filter(({ permission }) => permission === 'allow'),
+    )
   })
 }
 

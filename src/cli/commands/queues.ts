@@ -1,4 +1,4 @@
-import { counted } from '../../base/index.ts'
+import { counted, nameText } from '../../base/index.ts'
 import {
   type Cluster,
   discardJobs,
@@ -12,9 +12,10 @@ import {
   retryJobs,
   wholeTopicScan,
 } from '../../client/index.ts'
+import { retryRiskOf } from '../../operations/writers/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes } from '../exit.ts'
-import { note, show, table, timeText } from '../output.ts'
+import { agreed, note, show, table, timeText } from '../output.ts'
 import { printable } from '../table.ts'
 
 export interface ListJobsOptions extends ClusterCommandOptions {
@@ -23,6 +24,8 @@ export interface ListJobsOptions extends ClusterCommandOptions {
 
 export interface RetryOptions extends ClusterCommandOptions {
   readonly execute?: boolean
+  readonly yes?: boolean
+  readonly trustLetters?: boolean
 }
 
 const previewedJobs = 20
@@ -88,14 +91,25 @@ export function retry(groupId: string, names: readonly string[], options: RetryO
     const otherGroups = (await listGroupLags(cluster))
       .filter((group) => group.groupId !== groupId && group.topics.some((topic) => topics.has(topic)))
       .map((group) => group.groupId)
-    const isExecuted = options.execute === true
-    const result = isExecuted ? await retryJobs(cluster, groupId, jobs) : { retried: [], failures: [] }
-    await show(options, { groupId, isExecuted, jobs: jobs.map(({ name }) => name), otherGroups, ...result }, () =>
-      isExecuted ? `Retried ${counted(result.retried.length, 'job')}\n` : failedTable(jobs.slice(-previewedJobs)),
+    const { check, warning } = await retryRiskOf(cluster, jobs)
+    if (warning !== undefined) note(`Warning: ${warning}`)
+    const isExecuted =
+      options.execute === true && (warning === undefined || options.yes === true || (await agreed('Retry the jobs?')))
+    const result = isExecuted
+      ? await retryJobs(cluster, groupId, jobs, options.trustLetters ? 'none' : check)
+      : { retried: [], failures: [] }
+    await show(
+      options,
+      { groupId, isExecuted, jobs: jobs.map(({ name }) => name), topics: [...topics], otherGroups, ...result },
+      () =>
+        isExecuted ? `Retried ${counted(result.retried.length, 'job')}\n` : failedTable(jobs.slice(-previewedJobs)),
     )
     if (otherGroups.length > 0)
       note(`These groups read the topic too, and get the jobs again: ${otherGroups.join(', ')}`)
-    if (!isExecuted && jobs.length > 0) note(`Nothing was changed. --execute retries ${counted(jobs.length, 'job')}`)
+    if (!options.execute && jobs.length > 0)
+      note(
+        `Nothing was changed. --execute retries ${counted(jobs.length, 'job')} in ${nameText([...topics].join(', '))}`,
+      )
     for (const { name, error } of result.failures) note(`rookery: ${name} was not retried: ${error}`)
     if (result.failures.length > 0) process.exitCode = exitCodes.fault
   })

@@ -170,9 +170,9 @@ export async function refill(topics: readonly string[], options: RefillOptions):
 }
 
 function planRowsOf({ topics }: RefillPlan) {
-  return topics.flatMap(({ name: topic, topicId, state, replicas, logs }) =>
+  return topics.flatMap(({ name: topic, formerName, topicId, state, replicas, logs }) =>
     [...replicas].map(([partition, { startOffset, endOffset, leaderEpoch, log }]) => ({
-      ...{ topic, partition, topicId, state, startOffset, endOffset, leaderEpoch },
+      ...{ topic, formerName, partition, topicId, state, startOffset, endOffset, leaderEpoch },
       ...{ brokerId: log.brokerId, path: log.path, sizeBytes: log.sizeBytes },
       copies: logs.filter((each) => each.partition === partition).length,
     })),
@@ -184,6 +184,9 @@ function planText(rows: ReturnType<typeof planRowsOf>): string {
   return table(
     [
       { title: 'PARTITION', value: (row) => partitionName(row) },
+      ...(rows.some(({ topic, formerName }) => topic !== formerName)
+        ? [{ title: 'FROM TOPIC', value: (row: (typeof rows)[number]) => row.formerName }]
+        : []),
       { title: 'IN CLUSTER', value: (row) => row.state },
       { title: 'FIRST OFFSET', value: (row) => row.startOffset },
       { title: 'END OFFSET', value: (row) => row.endOffset },

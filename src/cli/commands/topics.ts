@@ -1,4 +1,4 @@
-import { counted, listText, nearestOf } from '../../base/index.ts'
+import { counted, listText, nameText, nearestOf } from '../../base/index.ts'
 import {
   alterConfigs,
   type Cluster,
@@ -7,6 +7,7 @@ import {
   createTopics,
   deleteTopics,
   describeTopic,
+  findRetentionHolders,
   matchingTopics,
   RequestRefusedError,
   settingsWarnings,
@@ -173,6 +174,7 @@ export async function describe(patterns: readonly string[], options: DescribeOpt
       partitions.map(({ partition }) => ({ topic: name, partition })),
     )
     const sizes = await sizesForListing(cluster, places)
+    const holders = await findRetentionHolders(cluster, topics)
     const sized = topics.map((topic): SizedTopic => {
       const placeOf = ({ partition }: { partition: number }) => ({ topic: topic.name, partition })
       const isTiered = topic.partitions.some((each) => sizes.inStore(placeOf(each)) !== undefined)
@@ -183,6 +185,7 @@ export async function describe(patterns: readonly string[], options: DescribeOpt
       }))
       return {
         ...topic,
+        ...(holders.has(topic.name) && { heldBy: holders.get(topic.name)! }),
         partitions,
         sizeBytes: totalBytes(partitions.map(({ sizeBytes }) => sizeBytes)),
         ...(isTiered && { remoteSizeBytes: totalBytes(partitions.map((each) => each.remoteSizeBytes ?? null)) }),
@@ -200,10 +203,20 @@ interface Sizes {
 }
 
 interface SizedTopic extends TopicDescription, Sizes {
+  /** The share groups that keep records beyond `retention.ms`, if any. */
+  readonly heldBy?: readonly (string | null)[]
   readonly partitions: readonly (TopicDescription['partitions'][number] & Sizes)[]
 }
 
-function describedText({ name, partitions, configs, configSources, sizeBytes, remoteSizeBytes }: SizedTopic): string {
+function describedText({
+  name,
+  partitions,
+  configs,
+  configSources,
+  sizeBytes,
+  remoteSizeBytes,
+  heldBy = [],
+}: SizedTopic): string {
   const records = partitions.reduce((sum, { firstOffset, endOffset }) => sum + (endOffset ?? 0) - (firstOffset ?? 0), 0)
   const settings = Object.entries(configs).map(([key, value]) => {
     const source = configSources[key]
@@ -225,7 +238,11 @@ function describedText({ name, partitions, configs, configSources, sizeBytes, re
     ...(isTiered ? [sizeColumn('REMOTE', (each: (typeof partitions)[number]) => each.remoteSizeBytes ?? null)] : []),
   ]
   const errors = partitions.flatMap(({ error }) => (error === null ? [] : [`${error}\n`]))
-  return `${head}${settings.map(printableLine).join('')}${table(columns, partitions)}${errors.map(printableLine).join('')}`
+  const holds = heldBy.map(
+    (groupId) =>
+      `${groupId === null ? 'A share group' : `Share group ${nameText(groupId)}`} keeps its unfinished records beyond retention.ms\n`,
+  )
+  return `${head}${settings.map(printableLine).join('')}${table(columns, partitions)}${[...errors, ...holds].map(printableLine).join('')}`
 }
 
 function stateOf({ leader, replicas, isr, isUnderReplicated, error }: TopicDescription['partitions'][number]): string {

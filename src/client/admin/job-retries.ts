@@ -1,7 +1,16 @@
-import { chunksOf, jobHeaders, messageOf, partitionName, UsageError } from '../../base/index.ts'
+import {
+  chunksOf,
+  forEachBounded,
+  jobHeaders,
+  messageOf,
+  partitionName,
+  RookeryError,
+  UsageError,
+} from '../../base/index.ts'
 import type { RecordInput } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
+import { isPermissionFault } from '../errors.ts'
 import { isShareGroup } from '../membership.ts'
 import { latest, listOffsets } from '../offsets.ts'
 import { Producer } from '../producer/producer.ts'
@@ -17,6 +26,12 @@ export interface RetryResult {
   readonly failures: readonly { readonly name: string; readonly error: string }[]
 }
 
+/**
+ * When a dead letter's copy must equal the job's record. 'if-present' trusts the copy if the record is deleted or may not
+ * be read. 'none' always trusts it.
+ */
+export type LetterCheck = 'none' | 'if-present' | 'always'
+
 /** An interruption repeats at most this many jobs at the next retry. */
 const jobsPerStep = 500
 
@@ -24,7 +39,12 @@ const jobsPerStep = 500
  * Adds failed jobs of one group to their topics again. No dead letter is deleted: a record after them lists the retried
  * jobs. It is written last, so an interruption loses no job.
  */
-export async function retryJobs(cluster: Cluster, groupId: string, jobs: readonly FailedJob[]): Promise<RetryResult> {
+export async function retryJobs(
+  cluster: Cluster,
+  groupId: string,
+  jobs: readonly FailedJob[],
+  check: LetterCheck,
+): Promise<RetryResult> {
   // Whoever may write a dead letter must not be able to choose a topic for the user who retries it.
   const isQueue = await isShareGroup(cluster, groupId)
   const offsets = isQueue ? await fetchShareOffsets(cluster, groupId) : await fetchCommitted(cluster, groupId, false)
@@ -34,13 +54,15 @@ export async function retryJobs(cluster: Cluster, groupId: string, jobs: readonl
   const failures: RetryResult['failures'][number][] = []
   for (const step of chunksOf(jobs, jobsPerStep)) {
     const added: FailedJob[] = []
+    const needsOriginal = (job: FailedJob) => ownTopics.has(job.topic) && (check !== 'none' || !isWhole(job))
+    const originals = await originalsOf(cluster, step.filter(needsOriginal))
     const retry = async (job: FailedJob) => {
       try {
         if (!ownTopics.has(job.topic)) {
           const reason = isQueue ? 'does not read' : 'has no committed offset in'
           throw new UsageError(`Group ${groupId} ${reason} ${job.topic}`)
         }
-        await send(job.topic, job.partition, await contentOf(cluster, job))
+        await send(job.topic, job.partition, withOwnHeaders(contentOf(job, originals.get(job.name), check)))
         added.push(job)
       } catch (error) {
         failures.push({ name: job.name, error: messageOf(error) })
@@ -85,13 +107,36 @@ async function unlist(
 }
 
 /** A worker's letter is a whole copy. The broker's lacks the job's headers, and perhaps its key and value. */
-async function contentOf(cluster: Cluster, job: FailedJob): Promise<Omit<RecordInput, 'timestamp'>> {
+function isWhole({ letter }: FailedJob): boolean {
+  return headerOf(letter, `${deadLetterPrefix}timestamp`) !== undefined
+}
+
+/** The record at a job's offset, or the error of reading it. 'unwritten': the partition ends before the offset. */
+type Original = FetchedRecord | RookeryError | 'unwritten'
+
+/** `original` is undefined if the record is deleted, or was not looked for. */
+function contentOf(job: FailedJob, original: Original | undefined, check: LetterCheck): FetchedRecord {
   const { letter } = job
-  const isWhole = headerOf(letter, `${deadLetterPrefix}timestamp`) !== undefined
-  const original = isWhole ? undefined : await originalOf(cluster, job)
-  if (original !== undefined) return withOwnHeaders(original)
-  if (!isWhole && letter.value === null) throw new UsageError('Its record is deleted, and its dead letter has no copy')
-  return withOwnHeaders(letter)
+  if (original instanceof RookeryError) {
+    if (check === 'if-present' && isWhole(job) && isPermissionFault(original)) return letter
+    throw original
+  }
+  if (typeof original === 'object' && isRecordOf(job, original)) return original
+  if (!isWhole(job) && letter.value === null)
+    throw new UsageError('Its record is deleted, and its dead letter has no copy')
+  if (check === 'none' || (check === 'if-present' && original === undefined)) return letter
+  const reason =
+    original === undefined
+      ? 'Its record is deleted, so its dead letter cannot be checked'
+      : `Its dead letter is no copy of a record of ${job.topic}`
+  throw new UsageError(`${reason}. If you trust the letter's text, use rookery queues retry with --trust-letters`)
+}
+
+/** In a topic that was made again, the offset belongs to another record. */
+function isRecordOf(job: FailedJob, { value, timestamp }: FetchedRecord): boolean {
+  const { letter } = job
+  if (letter.value !== null) return value?.equals(letter.value) === true
+  return isWhole(job) ? value === null : timestamp <= letter.timestamp
 }
 
 /** Without the time of the next occurrence, since a worker would skip the job for that one. */
@@ -100,15 +145,31 @@ function withOwnHeaders({ key, value, headers }: FetchedRecord): Omit<RecordInpu
   return { key, value, headers: headers.filter((header) => isOwn(header.key)) }
 }
 
-async function originalOf(cluster: Cluster, job: FailedJob): Promise<FetchedRecord | undefined> {
-  const { topic, partition, offset, letter } = job
-  if (offset >= ((await listOffsets(cluster, [job], latest)).get(partitionName(job)) ?? 0)) return undefined
-  const found: FetchedRecord[] = []
-  await readRanges(cluster, [{ topic, partition, nextOffset: offset, endOffset: offset + 1 }], (each) =>
-    found.push(each),
-  )
-  // In a topic that was made again, the offset belongs to another record.
-  return found.find(({ value, timestamp }) =>
-    letter.value === null ? timestamp <= letter.timestamp : value?.equals(letter.value),
-  )
+/** Jobs within this many offsets are read together. */
+const offsetsPerRead = 500
+
+/** By the names of the jobs. A deleted record has no entry. */
+async function originalsOf(cluster: Cluster, jobs: readonly FailedJob[]): Promise<Map<string, Original>> {
+  const originals = new Map<string, Original>()
+  const reads = Map.groupBy(jobs, (job) => `${partitionName(job)} ${Math.floor(job.offset / offsetsPerRead)}`)
+  await forEachBounded(reads.values(), 8, async (own) => {
+    const place = { topic: own[0]!.topic, partition: own[0]!.partition }
+    try {
+      const logEnd = (await listOffsets(cluster, [place], latest)).get(partitionName(place)) ?? 0
+      const names = new Map<number, string>()
+      for (const { name, offset } of own) {
+        if (offset < logEnd) names.set(offset, name)
+        else originals.set(name, 'unwritten')
+      }
+      if (names.size === 0) return
+      const range = { ...place, nextOffset: Math.min(...names.keys()), endOffset: Math.max(...names.keys()) + 1 }
+      await readRanges(cluster, [range], (record) => {
+        if (names.has(record.offset)) originals.set(names.get(record.offset)!, record)
+      })
+    } catch (error) {
+      if (!(error instanceof RookeryError)) throw error
+      for (const { name } of own) originals.set(name, error)
+    }
+  })
+  return originals
 }

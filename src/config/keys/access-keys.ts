@@ -15,6 +15,10 @@ export const accessKeys = {
     default: false,
     doc: 'Allows everyone to access a resource that has no ACL',
   }),
+  connectionsCloseDeletedUsers: boolean('connections.close.deleted.users', {
+    default: false,
+    doc: 'Closes the connections of a SCRAM user when the user is deleted. A new password closes none. Only Rookery has this key',
+  }),
   quotaWindowNum: int('quota.window.num', {
     default: 11,
     min: 1,

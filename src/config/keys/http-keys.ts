@@ -16,6 +16,10 @@ export const httpKeys = {
     default: null,
     doc: 'The password of the console and /metrics, sent as Basic with any user name or as Bearer. Health checks never need it. Only Rookery has this key',
   }),
+  httpMetricsPassword: password('http.metrics.password', {
+    default: null,
+    doc: 'A password for Prometheus, which opens /metrics but not the console. Only Rookery has this key',
+  }),
   httpHideNames: boolean('http.hide.names', {
     default: false,
     doc: 'Leaves the names of topics and groups out of /metrics and /readyz?rolling, with all series that have them. Only Rookery has this key',

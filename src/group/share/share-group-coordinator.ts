@@ -92,7 +92,7 @@ export class ShareGroupCoordinator {
       machine.shareMembers.heartbeat({ ...request, clientId }, this.#options.maxSize, ticket, now),
     )
     if (response.ok && response.lacksState && !this.#changes.has(groupId)) {
-      void this.#inOrder(groupId, () => this.#initializeSubscribed(groupId))
+      void this.#inOrder(groupId, () => this.#initializeSubscribed(request))
     }
     return response
   }
@@ -163,9 +163,9 @@ export class ShareGroupCoordinator {
     return result.ok ? null : (deletionRefusals.find((each) => each === result.reason) ?? 'unknown-server-error')
   }
 
-  async #initializeSubscribed(groupId: string): Promise<void> {
+  async #initializeSubscribed({ groupId, mayRead }: ShareHeartbeatRequest): Promise<void> {
     const result = await this.#initialize(groupId, (machine, now, ticket) =>
-      machine.shareState.beginInitialization(groupId, ticket, now),
+      machine.shareState.beginInitialization(groupId, ticket, now, mayRead),
     )
     const error = result.ok ? [...result.topics.values()].find((each) => each !== undefined) : undefined
     if (error === undefined || this.#stopping.signal.aborted) return

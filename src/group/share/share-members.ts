@@ -83,6 +83,16 @@ export class ShareMembers {
     const member = updatedMember(group, before, request)
     const members = member === before ? group.members : new Map(group.members).set(memberId, member)
     const view = member === before ? group.view(topics) : group.viewWith(members, topics)
+    const isForbidden = (name: string) =>
+      member.subscribedTopicNames.includes(name) && request.mayRead?.(name) === false
+    const forbidden = request.memberEpoch > 0 ? view.lacking.find(({ name }) => isForbidden(name)) : undefined
+    if (forbidden !== undefined) {
+      return {
+        ok: false,
+        reason: 'topic-authorization-failed',
+        message: `The member needs Read on topic ${forbidden.name}`,
+      }
+    }
 
     let { epoch, assignmentEpoch } = group
     const reason = epochReason(before, member) ?? (view.hash === group.metadataHash ? undefined : 'topics-changed')

@@ -38,10 +38,16 @@ export class StateChanges {
   }
 
   /** For the subscribed partitions that have no state. */
-  beginInitialization(groupId: string, ticket: Ticket<ShareResult<Initialization>>, now: Now): Effects {
+  beginInitialization(
+    groupId: string,
+    ticket: Ticket<ShareResult<Initialization>>,
+    now: Now,
+    mayRead: (topic: string) => boolean = () => true,
+  ): Effects {
     const group = this.#groups.find(groupId, ShareGroup)
     if (group === undefined) return new Effects(now).answer(ticket, noShareGroup(this.#groups, groupId))
-    return this.#initialize(group, group.view(this.#context.topics()).lacking, [], ticket, now)
+    const topics = group.view(this.#context.topics()).lacking.filter(({ name }) => mayRead(name))
+    return this.#initialize(group, topics, [], ticket, now)
   }
 
   /** Sets start offsets, and creates the group if it is missing. The group must have no members. */

@@ -14,6 +14,7 @@ export type ShareRefusal =
   | 'unknown-member-id'
   | 'fenced-member-epoch'
   | 'group-max-size-reached'
+  | 'topic-authorization-failed'
 
 export interface ShareRefused {
   readonly ok: false
@@ -24,6 +25,8 @@ export interface ShareRefused {
 export type ShareResult<T> = ({ readonly ok: true } & T) | ShareRefused
 
 export interface ShareHeartbeatRequest {
+  /** False for a topic on which the sender lacks Read. Such a member must not start a hold on the topic's records. */
+  readonly mayRead?: (topic: string) => boolean
   readonly groupId: string
   /** Chosen by the client. */
   readonly memberId: string

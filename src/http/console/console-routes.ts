@@ -1,10 +1,10 @@
-import { RookeryError, UsageError } from '../../base/index.ts'
+import { RepeatedLines, RookeryError, UsageError } from '../../base/index.ts'
 import { RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
 import type { NodeView } from '../../node/index.ts'
 import type { Platform } from '../../platform/index.ts'
-import { AuditLog, type Logger } from '../../telemetry/index.ts'
+import { AuditLog, consoleClientId, type Logger } from '../../telemetry/index.ts'
 import { type Reply, type RouteRequest, textReply, wrongMethod } from '../route.ts'
-import { type Call, type CallContext, consoleClientId } from './api/call.ts'
+import type { Call, CallContext } from './api/call.ts'
 import { changes, questions } from './api/calls.ts'
 import { ClientPool } from './api/client-pool.ts'
 import { History } from './api/history.ts'
@@ -20,10 +20,19 @@ const maxBodyBytes = 4 * 1024 * 1024
 
 const calls = new Map<string, Call>(Object.entries({ ...questions, ...changes }))
 
+/** The calls that show records, each with the field of its input that names them. */
+const recordReaders = new Map<Call, string>([
+  [questions.messages, 'topic'],
+  [questions.message, 'topic'],
+  [questions.download, 'topic'],
+  [questions.queue, 'group'],
+])
+
 /** Serves the page and its calls. A call is a POST of JSON to /api/NAME. A failure is answered as plain text. */
 export class ConsoleRoutes {
   readonly #context: Omit<CallContext, 'withClient' | 'address' | 'audit'>
   readonly #audit: AuditLog
+  readonly #reads: RepeatedLines
   readonly #pool: ClientPool
   #runningCalls = 0
 
@@ -38,6 +47,7 @@ export class ConsoleRoutes {
       surveys: new Surveys(node, clock),
     }
     this.#audit = new AuditLog(logger)
+    this.#reads = new RepeatedLines(clock, { windowMs: 60_000, maxLines: 10_000 })
     this.#pool = new ClientPool(node, platform)
   }
 
@@ -56,6 +66,17 @@ export class ConsoleRoutes {
 
   close(): void {
     this.#pool.close()
+  }
+
+  /** The console reads records past the ACLs. A page that follows a topic gets one line a minute. */
+  #auditRead(call: Call, input: Input, address: string): void {
+    const kind = recordReaders.get(call)
+    if (kind === undefined || !this.#context.node.restrictsClients) return
+    const resource = `${kind} ${input.text(kind)}`
+    if (!this.#reads.admits(`${address} ${resource}`)) return
+    this.#audit.write({ by: 'console', address, clientId: consoleClientId }, 'records were read from the console', [
+      { resource },
+    ])
   }
 
   async #call({ method, path, headers, body, address, signal }: RouteRequest): Promise<Reply> {
@@ -80,8 +101,9 @@ export class ConsoleRoutes {
         address,
         audit: (message, change, by = 'console') =>
           this.#audit.write({ by, address, clientId: consoleClientId }, message, [change]),
-        withClient: (work, isolation) => this.#pool.lend(work, signal, isolation),
+        withClient: (work, isolation, user) => this.#pool.lend(work, signal, isolation, user),
       })
+      this.#auditRead(call, input, address)
       if (Buffer.isBuffer(result)) return { status: 200, contentType: 'application/octet-stream', body: result }
       const json = JSON.stringify(result)
       // The page paces itself by this. Unlike the time that it sees, this leaves out the network and waits for other nodes.

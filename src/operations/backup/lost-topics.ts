@@ -73,9 +73,13 @@ export async function checkSameCluster(
 ): Promise<void> {
   const known = new Set([...base.witnessIds, ...base.topics.map(({ topicId }) => topicId)])
   if (base.topics.length === 0 || listed.some(({ topicId }) => known.has(topicId))) return
-  const copies = described.flatMap((topic) => mirrorSettingsOf(topic) ?? [])
-  const restored = new Set(copies.filter(({ state }) => state === 'promoted').map((each) => each.source))
-  if (base.topics.every((topic) => restored.has(sourceIdOf(base.clusterId, topic)))) return
+  // A restore keeps the names. Under another name, any topic's owner could claim to have the copy.
+  const copies = new Map(described.map((topic) => [topic.name, mirrorSettingsOf(topic)]))
+  const isRestored = (topic: Snapshot['topics'][number]) => {
+    const copy = copies.get(topic.name)
+    return copy?.state === 'promoted' && copy.source === sourceIdOf(base.clusterId, topic)
+  }
+  if (base.topics.every(isRestored)) return
   // A job with another user may see other topics.
   if ((await confirmDeleted(source, base.topics)).length === 0) return
   const names = base.topics.map(({ name }) => name)

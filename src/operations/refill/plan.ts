@@ -1,5 +1,6 @@
 import {
   isUuid,
+  listText,
   type Offset,
   partitionName,
   suggested,
@@ -22,7 +23,7 @@ import { type BestReplica, bestReplicasOf } from './best-replica.ts'
 import { DecidedCommits, type FormerGroups, readFormerGroups } from './coordinator-state.ts'
 import { chooseSources, withLiveTopicId } from './cut-copies.ts'
 import { type FoundLog, locationOf } from './found-logs.ts'
-import { compareRecords } from './presence.ts'
+import { compareRecords, standsInFor } from './presence.ts'
 import { findUploaded } from './uploaded-copy.ts'
 
 export interface PlanOptions {
@@ -109,16 +110,43 @@ export async function planRefill(options: PlanOptions): Promise<RefillPlan> {
   const onLeftOut = (text: string) => void leftOut.push(text)
   const decided = await DecidedCommits.read(logs, onLeftOut)
   // The cluster may have lost only the offsets topic, or a topic's logs may be discarded already.
-  const live = described.flatMap(({ name, topicId, own }) =>
-    isSelected(name) && wantedId === undefined && into === undefined
-      ? { name, formerName: name, topicId: refillSourceOf(own)?.topicId ?? topicId }
-      : [],
-  )
+  const isWhole = wantedId === undefined && into === undefined
+  const live = isWhole
+    ? withFormerIds(
+        described.filter(({ name }) => isSelected(name)),
+        logs,
+        onLeftOut,
+      )
+    : []
   const refilled = planned.filter(({ state }) => state !== 'refused')
   const former = await readFormerGroups(logs, [...live, ...refilled], decided, onLeftOut)
   const fresh = refilled.filter(({ state, existing, topicId }) => state === 'missing' && existing?.topicId !== topicId)
   const inUse = new Set(described.map(({ name }) => name).filter((name) => !fresh.some((each) => each.name === name)))
   return { topics: planned, groups: await withoutKnown(target, former, inUse), decided, leftOut }
+}
+
+/** A topic's claim to be a refill counts unless a log has that id under another name, or another topic claims it too. */
+function withFormerIds(
+  topics: readonly DescribedTopic[],
+  logs: readonly FoundLog[],
+  onLeftOut: (text: string) => void,
+): Pick<TopicPlan, 'name' | 'formerName' | 'topicId'>[] {
+  const formerNames = new Map([
+    ...logs.map(({ topicId, topic }) => [topicId, topic] as const),
+    ...topics.map(({ topicId, name }) => [topicId, name] as const),
+  ])
+  const byClaim = Map.groupBy(topics, ({ own, topicId }) => (refillSourceOf(own)?.topicId ?? topicId) as Uuid)
+  return [...byClaim].flatMap(([claimedId, claimants]) => {
+    const names = claimants.map(({ name }) => name)
+    const owner = formerNames.get(claimedId) ?? (names.length === 1 ? names[0] : undefined)
+    if (owner === undefined)
+      onLeftOut(`${listText(names)} are refills of one topic. To give one of them that topic's groups, name it`)
+    return claimants.map(({ name, topicId }) => ({
+      name,
+      formerName: name,
+      topicId: name === owner ? claimedId : (topicId as Uuid),
+    }))
+  })
 }
 
 /** In the topics that are in use, an offset that a group has is newer than the former one. */
@@ -163,7 +191,8 @@ async function planTopic(
 ): Promise<TopicPlan> {
   const [formerName, topicId] = [logs[0]!.topic, logs[0]!.topicId!]
   const isRefillOfIt = ({ own }: DescribedTopic) => refillSourceOf(own)?.topicId === topicId
-  const name = into ?? described.find(isRefillOfIt)?.name ?? formerName
+  const refills = described.filter(isRefillOfIt).map((topic) => topic.name)
+  const name = into ?? (refills.includes(formerName) ? formerName : (refills[0] ?? formerName))
   const existing = described.find((topic) => topic.name === name)
   const replicas = await bestReplicasOf(logs)
   const prefixes = new Set<string>()
@@ -177,6 +206,13 @@ async function planTopic(
   if (existing === undefined) return { ...plan, state: 'missing' }
   const isRelated = existing.topicId === topicId || isRefillOfIt(existing)
   const verdict = await target.retrying(() => compare(target, existing, replicas, isRelated))
+  // A topic's owner can set mirror.source, so only the operator can send records to another name.
+  const isChosen = name === (into ?? formerName)
+  if (!isChosen && (verdict !== 'present' || !(await standsInFor(target, name, formerName)))) {
+    const way = (to: string) => suggested`rookery strays refill ${formerName} --topic-id=${topicId} --into ${to}`
+    const reason = `The mirror.source of ${name} says that it is a refill of ${formerName}. To refill ${formerName} itself, run \`${way(formerName)}\`. Only if you began that other refill, run \`${way(name)}\``
+    return { ...plan, state: 'refused', reason }
+  }
   if (verdict === 'missing' || verdict === 'present') return { ...plan, state: verdict }
   const way = suggested`rookery strays refill ${formerName} --into NEW-NAME`
   return { ...plan, state: 'refused', reason: `${verdict.obstacle}. To keep both, run: ${way}` }

@@ -19,6 +19,7 @@ import { hasSameContent } from '../mirror/resume-point.ts'
 import { type DescribedTopic, policiesOf } from '../mirror/source-topics.ts'
 import { TargetLog } from '../mirror/target-log.ts'
 import { mirrorSettingsOf } from '../mirror/target-topics.ts'
+import { findOutsiders } from '../writers/index.ts'
 import { BestReplica, type Loss } from './best-replica.ts'
 import type { FoundLog } from './found-logs.ts'
 
@@ -55,6 +56,7 @@ export async function presenceOf(
   )
   const found: Presence[] = []
   for (const topic of holders) {
+    if (!(await standsInFor(target, topic.name, log.topic))) continue
     const place = { topic: topic.name, partition: log.partition }
     const bounds = await target.retrying(async () => {
       const position = (await new TargetLog(target, () => undefined).locate([place])).get(partitionName(place))!
@@ -64,6 +66,11 @@ export async function presenceOf(
     if (bounds.endOffset >= copy.endOffset) found.push(await compareRecords(target, topic, bounds, copy))
   }
   return (['present', 'damaged', 'expired'] as const).find((presence) => found.includes(presence)) ?? 'missing'
+}
+
+/** False if another team can write to `name`. That team could make a copy, have the last log discarded, and delete the copy. */
+export async function standsInFor(target: Cluster, name: string, formerName: string): Promise<boolean> {
+  return name === formerName || !(await findOutsiders(target, name, formerName))?.length
 }
 
 /** Compares the records that `copy` has on disk below the partition's end. */

@@ -1,5 +1,5 @@
 import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, cacheableArray, int8, int16, int32, string } from '../schema.ts'
+import { array, arrayOf, boolean, cacheableArray, int8, int16, int32, int64, string } from '../schema.ts'
 
 export const DescribeConfigsRequest = request({
   apiKey: 32,
@@ -14,6 +14,8 @@ export const DescribeConfigsRequest = request({
     }),
     includeSynonyms: boolean({ default: false }),
     includeDocumentation: boolean({ versions: '3+' }),
+    /** Only Rookery has it. Asks for `holds`. */
+    asksHolds: boolean({ versions: '4+', default: false, tag: 10_000 }),
   },
 })
 export type DescribeConfigsRequest = MessageType<typeof DescribeConfigsRequest>
@@ -45,6 +47,14 @@ export const DescribeConfigsResponse = response({
         documentation: string({ versions: '3+', nullable: true, ignorable: true }),
       }),
     }),
+    /**
+     * Only Rookery has it. The offsets from which share groups keep the records of these topics beyond `retention.ms`.
+     * Null without `asksHolds`, and while a share coordinator does not respond.
+     */
+    holds: array(
+      { topic: string(), partition: int32(), startOffset: int64(), groupId: string({ nullable: true }) },
+      { versions: '4+', nullable: true, default: null, tag: 10_000 },
+    ),
   },
 })
 export type DescribeConfigsResponse = MessageType<typeof DescribeConfigsResponse>

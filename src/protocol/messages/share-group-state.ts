@@ -85,7 +85,15 @@ export const ReadShareGroupStateSummaryResponse = response({
      * Null without `asksShards`, and from release 0.4.
      */
     shards: array(
-      { shard: int32(), starts: array({ topicId: uuid(), partition: int32(), startOffset: int64() }) },
+      {
+        shard: int32(),
+        starts: array({
+          topicId: uuid(),
+          partition: int32(),
+          startOffset: int64(),
+          groupId: string({ nullable: true, default: null, tag: 10_000 }),
+        }),
+      },
       { nullable: true, default: null, tag: 10_000 },
     ),
   },

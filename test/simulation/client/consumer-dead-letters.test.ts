@@ -30,7 +30,7 @@ test.each([false, true])(
     isDown = false
     const orders = { kind: 'topic', name: 'orders' } as const
     await run(alterConfigs(cluster, orders, [{ operation: 'set', key: 'max.message.bytes', value: '2000000' }], false))
-    expect((await run(retryJobs(cluster, 'billing', letters))).failures).toEqual([])
+    expect((await run(retryJobs(cluster, 'billing', letters, 'always'))).failures).toEqual([])
     await until(() => handled.length === 2)
     expect([handled, await failed()]).toEqual([['anna 5', `anna ${large.length}`], []])
   },

@@ -670,6 +670,7 @@ function shareOf(coordination: Pick<Coordination, 'image'>): Parameters<typeof c
     countsOf: async () => undefined,
     survey: async () => undefined,
     nowMs: 0,
+    allStarts: async () => [],
     shardStarts: async () => [],
   }
 }

@@ -7,7 +7,7 @@ import { silentLogger } from '../../../src/telemetry/index.ts'
 import { ManualTime } from '../../support/fakes/manual-time.ts'
 
 const { key, response } = apis.ReadShareGroupStateSummary
-const start = { topicId: zeroUuid, partition: 0, startOffset: 7 }
+const start = { groupId: 'mailers', topicId: zeroUuid, partition: 0, startOffset: 7 }
 
 /** Broker 2 has loaded the first partition of the state topic. Broker 3 leads the second, and responds with `body`. */
 function serviceOf(body: object, clock = new ManualTime(), logger: object = silentLogger) {

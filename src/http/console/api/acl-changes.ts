@@ -1,7 +1,9 @@
 import { isIP } from 'node:net'
 import { UsageError } from '../../../base/index.ts'
 import { createAcls, deleteAcls } from '../../../client/admin/acls/index.ts'
+import type { Cluster } from '../../../client/index.ts'
 import { type Acl, aclOperations, clusterResourceName } from '../../../metadata/index.ts'
+import { anonymous } from '../../../security/index.ts'
 import type { CallContext } from './call.ts'
 import type { Input } from './input.ts'
 import { requireAlterCluster, visitorOf } from './visitor.ts'
@@ -24,12 +26,14 @@ export async function changeAcls(input: Input, context: CallContext): Promise<ob
   }
   requireAlterCluster(principal, context)
   const { audit, withClient } = context
-  await withClient(async (cluster) => {
+  const user = principal === anonymous ? undefined : principal.name
+  const change = async (cluster: Cluster) => {
     // Logged first, because one step may succeed although the other fails.
-    audit('changing ACLs from the console', { resource: 'cluster', value: { added, removed } }, principal.name)
+    audit('changing ACLs from the console', { resource: 'cluster', value: { added, removed } }, user)
     if (added.length > 0) await createAcls(cluster, added)
     if (removed.length > 0) await deleteAcls(cluster, removed)
-  })
+  }
+  await withClient(change, undefined, user)
   return {}
 }
 

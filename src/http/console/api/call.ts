@@ -10,8 +10,6 @@ import type { Surveys } from './surveys.ts'
 /** Answers one call of the page. A `Buffer` is sent as it is, anything else as JSON. The page shows the message of a thrown `RookeryError`. */
 export type Call = (input: Input, context: CallContext) => Promise<object>
 
-export const consoleClientId = 'rookery-console'
-
 export interface CallContext {
   readonly node: NodeView
   readonly platform: Platform
@@ -23,6 +21,10 @@ export interface CallContext {
   readonly address: string
   /** Logs a change. `by` is the Kafka user, where the call needs one: the console's own password names nobody. */
   audit(message: string, change: Change, by?: string): void
-  /** Lends a Kafka client, which is closed if the visitor leaves or the work takes too long. */
-  withClient<T>(work: (cluster: Cluster) => Promise<T>, isolation?: ClusterOptions['isolation']): Promise<T>
+  /** Lends a Kafka client, which is closed if the visitor leaves or the work takes too long. The audit log names `user` for its requests. */
+  withClient<T>(
+    work: (cluster: Cluster) => Promise<T>,
+    isolation?: ClusterOptions['isolation'],
+    user?: string,
+  ): Promise<T>
 }

@@ -3,7 +3,7 @@ import { Cluster, type ClusterOptions, ClusterUnreachableError } from '../../../
 import type { NodeView } from '../../../node/index.ts'
 import { brokerClientOptions } from '../../../node/index.ts'
 import type { Platform, Timer } from '../../../platform/index.ts'
-import { consoleClientId } from './call.ts'
+import { consoleClientIdFor } from '../../../telemetry/index.ts'
 
 const requestTimeoutMs = 5000
 const workTimeoutMs = 25_000
@@ -26,9 +26,11 @@ export class ClientPool {
     work: (cluster: Cluster) => Promise<T>,
     signal: AbortSignal,
     isolation: ClusterOptions['isolation'],
+    /** The visitor whom the audit log names. Such a client is not kept. */
+    user?: string,
   ): Promise<T> {
     const home = addressText(this.#access.address)
-    const cluster = await this.#take(home, isolation)
+    const cluster = await this.#take(home, isolation, user)
     const { timers } = this.#platform
     const late = new AbortController()
     const timer = timers.set(workTimeoutMs, () =>
@@ -37,7 +39,7 @@ export class ClientPool {
     try {
       const result = await unlessAborted(unlessAborted(work(cluster), signal), late.signal)
       cluster.forgetTopics()
-      if (this.#idle.size >= maxIdleClients) cluster.close()
+      if (user !== undefined || this.#idle.size >= maxIdleClients) cluster.close()
       else this.#idle.set(cluster, { home, timer: timers.set(maxIdleMs, () => this.#remove(cluster).close()) })
       return result
     } catch (error) {
@@ -61,15 +63,15 @@ export class ClientPool {
     return brokerAccess
   }
 
-  async #take(home: string, isolation: ClusterOptions['isolation']): Promise<Cluster> {
+  async #take(home: string, isolation: ClusterOptions['isolation'], user: string | undefined): Promise<Cluster> {
     const level = isolation === 'read_committed' ? 1 : 0
     for (const [cluster, idle] of this.#idle) {
-      if (idle.home === home && cluster.isolationLevel === level) return this.#remove(cluster)
+      if (user === undefined && idle.home === home && cluster.isolationLevel === level) return this.#remove(cluster)
     }
     return await Cluster.connect({
       ...brokerClientOptions(this.#platform, () => this.#access),
       timeoutMs: requestTimeoutMs,
-      clientId: consoleClientId,
+      clientId: consoleClientIdFor(user),
       isolation,
     })
   }

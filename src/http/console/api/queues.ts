@@ -12,6 +12,7 @@ import {
   retryJobs as retryFailedJobs,
   surveyGroups,
 } from '../../../client/index.ts'
+import { retryRiskOf } from '../../../operations/writers/index.ts'
 import type { CallContext } from './call.ts'
 import { readGently } from './gentle-reader.ts'
 import type { Input } from './input.ts'
@@ -128,16 +129,23 @@ export function queue(input: Input, context: CallContext) {
   })
 }
 
-/** Retries the jobs that the visitor saw, and not those that have failed since. */
-export async function retryJobs(input: Input, context: CallContext): Promise<RetryResult> {
+/** Retries the jobs that the visitor saw, and not those that have failed since. With a `warning`, it has retried none. */
+export async function retryJobs(
+  input: Input,
+  context: CallContext,
+): Promise<RetryResult & { readonly warning?: string }> {
   const groupId = input.text('group')
   const names = jobNames(input)
-  const result = await context.withClient(async (cluster) => {
+  return await context.withClient(async (cluster) => {
     const jobs = await gentleSurvey(cluster, context).survey.failedJobs(groupId, names)
-    return await retryFailedJobs(cluster, groupId, jobs)
+    const { check, warning } = await retryRiskOf(cluster, jobs)
+    if (warning !== undefined && !input.flag('isWarned')) {
+      return { retried: [], failures: jobs.map(({ name }) => ({ name, error: warning })), warning }
+    }
+    const result = await retryFailedJobs(cluster, groupId, jobs, check)
+    context.audit('failed jobs were retried from the console', { resource: `group ${groupId}`, value: { jobs: names } })
+    return result
   }, 'read_committed')
-  context.audit('failed jobs were retried from the console', { resource: `group ${groupId}`, value: { jobs: names } })
-  return result
 }
 
 export async function discardJobs(input: Input, context: CallContext): Promise<{ readonly discarded: number }> {

@@ -1,7 +1,9 @@
 /** Changes of schemas. They are requests to this node's registry, so its rules and the visitor's ACLs apply. */
 import { UsageError } from '../../../base/index.ts'
 import { levels } from '../../../schemas/topic/index.ts'
-import { type CallContext, consoleClientId } from './call.ts'
+import { anonymous } from '../../../security/index.ts'
+import { consoleClientId } from '../../../telemetry/index.ts'
+import type { CallContext } from './call.ts'
 import { currentSchemas } from './decoding.ts'
 import type { Input } from './input.ts'
 import { detailsOf, type VersionDetails } from './schemas.ts'
@@ -79,6 +81,7 @@ async function registryOf(input: Input, context: CallContext) {
       url,
       body,
       principal,
+      by: principal === anonymous ? 'console' : undefined,
       remoteAddress: context.address,
       clientId: consoleClientId,
     })

@@ -136,7 +136,7 @@ function explain(fault: Fault, ids: readonly number[], { offline }: Tally): { ti
   const isOne = ids.length === 1
   const nodes = `${isOne ? 'node' : 'nodes'} ${listText(ids)}`
   const subject = `N${nodes.slice(1)}`
-  const [are, id] = isOne ? ['is', ids[0]] : ['are', 'ID']
+  const [are, id] = isOne ? ['is', ids[0]!] : ['are', 'ID']
   switch (fault) {
     case 'down':
       return {

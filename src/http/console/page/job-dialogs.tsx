@@ -1,3 +1,4 @@
+import { useState } from 'preact/hooks'
 import { type Answers, call } from './calls.ts'
 import { counted, numberText, visible } from './format.ts'
 import { Confirm, Dialog } from './parts.tsx'
@@ -19,15 +20,29 @@ interface FailedProps extends DialogProps {
 }
 
 export function Retry({ group, jobs, onDone, onClose }: FailedProps) {
+  const [isWarned, setWarned] = useState(false)
   const retry = async () => {
-    const { retried, failures } = await call('retryJobs', { group, jobs: jobs.map(({ name }) => ({ name })) })
+    const { retried, failures, warning } = await call('retryJobs', {
+      group,
+      jobs: jobs.map(({ name }) => ({ name })),
+      isWarned,
+    })
+    if (warning !== undefined) {
+      setWarned(true)
+      throw new Error(visible(`${warning}. Nothing was retried.`))
+    }
     onDone()
     const [first] = failures
     if (first === undefined) return `Retried ${counted(retried.length, 'job')}`
     throw new Error(visible(`${counted(failures.length, 'job')} could not be retried. ${first.name}: ${first.error}`))
   }
   return (
-    <Confirm title={`Retry ${counted(jobs.length, 'job')}?`} verb="Retry now" onConfirm={retry} onClose={onClose}>
+    <Confirm
+      title={`Retry ${counted(jobs.length, 'job')}?`}
+      verb={isWarned ? 'Retry all the same' : 'Retry now'}
+      onConfirm={retry}
+      onClose={onClose}
+    >
       <JobValues jobs={jobs} />
       <p>
         A retry adds a job to <b>{visible([...new Set(jobs.map(({ topic }) => topic))].join(', '))}</b> again. Every

@@ -85,6 +85,8 @@ describe('the declared keys', () => {
         'http.host',
         'http.metrics.max.partitions',
         'http.password',
+        'http.metrics.password',
+        'connections.close.deleted.users',
         'http.port',
         'log.journal.mode',
         'log.scrub.interval.ms',

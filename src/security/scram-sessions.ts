@@ -1,0 +1,41 @@
+import { findCredential, type MetadataImage } from '../metadata/index.ts'
+import { scramMechanisms } from '../protocol/index.ts'
+
+interface ScramSession {
+  readonly user: string
+  readonly mechanismId: number
+  end(): void
+}
+
+/** The SCRAM logins of one thread that end when their user is deleted. */
+export class ScramSessions {
+  readonly #image: () => MetadataImage
+  readonly #sessions = new Set<ScramSession>()
+  #credentials: MetadataImage['security']['credentials'] | undefined
+
+  constructor(image: () => MetadataImage) {
+    this.#image = image
+  }
+
+  /** Calls `end` once the user has no password for the mechanism. The result stops the watch. Other mechanisms are not watched. */
+  watch(user: string, mechanism: string, end: () => void): (() => void) | undefined {
+    const mechanismId = scramMechanisms.find(({ name }) => name === mechanism)?.id
+    if (mechanismId === undefined) return undefined
+    const session = { user, mechanismId, end }
+    this.#sessions.add(session)
+    this.#check(session, this.#image())
+    return () => void this.#sessions.delete(session)
+  }
+
+  apply(image: MetadataImage): void {
+    if (image.security.credentials === this.#credentials) return
+    this.#credentials = image.security.credentials
+    for (const session of this.#sessions) this.#check(session, image)
+  }
+
+  #check(session: ScramSession, { security }: MetadataImage): void {
+    if (findCredential(security, session.user, session.mechanismId) !== undefined) return
+    this.#sessions.delete(session)
+    session.end()
+  }
+}
