@@ -1,5 +1,5 @@
 import { Cluster, type ClusterOptions } from '../client/index.ts'
-import { type TargetOptions, targetOf } from './client-settings.ts'
+import { type Target, type TargetOptions, targetOf } from './client-settings.ts'
 import { endWithReader, note, type OutputOptions } from './output.ts'
 
 /** The options of every command that asks a broker. */
@@ -11,17 +11,18 @@ export interface ClusterCommandOptions extends OutputOptions, TargetOptions, Pic
 /** Runs `work` with a cluster that is closed afterwards. */
 export async function withCluster<T>(
   options: ClusterCommandOptions,
-  work: (cluster: Cluster) => Promise<T>,
+  work: (cluster: Cluster, target: Target) => Promise<T>,
 ): Promise<T> {
   endWithReader()
+  const target = await targetOf(options)
   const cluster = await Cluster.connect({
-    ...(await targetOf(options)),
+    ...target,
     timeoutMs: options.timeout * 1000,
     isolation: options.isolation,
     onWaiting: (reason) => note(`rookery: ${reason}`),
   })
   try {
-    return await work(cluster)
+    return await work(cluster, target)
   } finally {
     cluster.close()
   }

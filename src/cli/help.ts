@@ -5,6 +5,10 @@ import { withoutKeyMaterial } from '../base/index.ts'
 /** A command's help shows the lines that begin with its name. A command with subcommands shows the first line of each. */
 const examples = [
   'start --topic orders:3',
+  'init kafka-1 kafka-2 kafka-3',
+  'init --add kafka-4',
+  'init --replace kafka-3 kafka-5',
+  'init --renew',
   'topics create orders --partitions 3 --config retention.ms=86400000',
   'topics list -b localhost:19092',
   "topics describe 'orders-*'",
@@ -50,6 +54,7 @@ const examples = [
   'offsets orders --at 2026-01-31T12:00:00Z',
   'configs alter topic orders --set cleanup.policy=compact',
   'configs describe broker 1 --all',
+  'users add shop --client-settings shop',
   'users add app',
   'users list --command-config admin.properties',
   'users delete app',

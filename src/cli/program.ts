@@ -7,6 +7,7 @@ import { addClients, addCluster, addDoctor, addFeatures } from './declarations/c
 import { addCompletion } from './declarations/completion.ts'
 import { addConfigs } from './declarations/configs.ts'
 import { addGroups } from './declarations/groups.ts'
+import { addInit } from './declarations/init.ts'
 import { addLog } from './declarations/log.ts'
 import { addMirror } from './declarations/mirror.ts'
 import { addProfiles } from './declarations/profiles.ts'
@@ -34,9 +35,10 @@ import { endWithReader, note } from './output.ts'
  *     commands/      the implementations
  *     options.ts     options and value parsers that several commands share
  *     client-settings.ts   --command-config: addresses, TLS and login
- *     profiles.ts, profile-files.ts   named files of client settings
+ *     profiles.ts, private-files.ts   named files of client settings
  *     moves.ts       shows and runs a plan that moves replicas
  *     start/         parts of `rookery start`: its settings, its log output, the local cluster of --nodes
+ *     init/          the files of `rookery init`; client-files.ts has those of an application
  *     kafka-tools/   kafka-topics and eight more of Kafka's tools, with Kafka's flags and output
  *     log-files/     a data folder read without a broker: batches, and whether all is as it should be
  *     schemas/       the client of a schema registry, and schema files
@@ -104,6 +106,7 @@ export function createProgram(first?: string): Command {
 }
 
 function addOtherCommands(program: Command): void {
+  addInit(program)
   addHealth(program)
   addTopics(program)
   addProduce(program)

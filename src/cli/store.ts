@@ -1,3 +1,5 @@
+import { readdir } from 'node:fs/promises'
+import { isAbsolute } from 'node:path'
 import { createRealPlatform, type ObjectStore, openObjectStore } from '../platform/index.ts'
 
 export interface StoreOptions {
@@ -20,4 +22,22 @@ export async function withStore<T>(
   } finally {
     store.close()
   }
+}
+
+/** Like `withStore`, but only this user can read what `work` puts into a new or empty directory. */
+export function withPrivateStore<T>(
+  location: string,
+  options: StoreOptions,
+  work: (store: ObjectStore) => Promise<T>,
+): Promise<T> {
+  return withStore(location, options, async (store) => {
+    const isNew =
+      isAbsolute(store.url) && (await readdir(store.url).catch(() => [])).every((name) => name === 'lost+found')
+    const umask = isNew ? process.umask(0o077) : undefined
+    try {
+      return await work(store)
+    } finally {
+      if (umask !== undefined) process.umask(umask)
+    }
+  })
 }

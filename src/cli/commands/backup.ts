@@ -13,7 +13,8 @@ import { runCopyJob } from '../copy-job.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { linesOf, listed, pausedLines, timeOption } from '../mirror-text.ts'
 import { note, type OutputOptions, Progress, show, sizeText, table, timeText, write } from '../output.ts'
-import { type StoreOptions, withStore } from '../store.ts'
+import { type StoreOptions, withPrivateStore, withStore } from '../store.ts'
+import { printableJson } from '../table.ts'
 
 export interface CreateOptions extends ClusterCommandOptions, StoreOptions {
   readonly to: string
@@ -43,9 +44,9 @@ export async function create(topics: readonly string[], options: CreateOptions):
     if (result.expiryError !== null) note(`Old objects were not deleted. ${result.expiryError}`)
     if (follow !== true && (result.failedTopics.length > 0 || result.expiryError !== null))
       process.exitCode = exitCodes.fault
-    return write(`${options.json === true ? JSON.stringify(result) : text}\n`)
+    return write(`${options.json === true ? printableJson(result) : text}\n`)
   }
-  await withStore(options.to, options, (store) =>
+  await withPrivateStore(options.to, options, (store) =>
     withCluster(options, async (source) => {
       const backup = await Backup.open({ source, store, topics, keepMs, shortensKeep, acceptsLoss, onNotice: note })
       const job = {

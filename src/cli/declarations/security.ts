@@ -20,6 +20,10 @@ function addUsers(users: Command): void {
   connected(users.command('add').description('add a user, or change a password').argument('<name>'))
     .option('--password <text>', 'the password, visible to other processes (default: prompt, or read standard input)')
     .addOption(choice('--mechanism <name>', 'the SCRAM mechanism (default: both)', ['SCRAM-SHA-256', 'SCRAM-SHA-512']))
+    .option(
+      '--client-settings <folder>',
+      'write settings for Java, librdkafka and Node there, by default with a random password',
+    )
     .option('--iterations <count>', 'rounds of password hashing, up to 16384', wholeNumber(4096, 5), 4096)
     .action(async (name: string, options: userCommands.AddOptions) => (await load()).add(name, options))
   connected(users.command('delete').alias('remove').description('delete users; their ACLs stay').argument('<names...>'))

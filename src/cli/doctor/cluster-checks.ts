@@ -145,9 +145,7 @@ export async function checkReplication(
   // Replicas are also placed on brokers that are down.
   const count = (await registeredBrokers(cluster)).length
   const findings: DoctorFinding[] = []
-  const id = await Promise.any(
-    [...cluster.addresses.keys()].map((each) => cluster.broker(each).then(() => each)),
-  ).catch(() => undefined)
+  const id = await reachableBroker(cluster)
   if (id === undefined) return [warn('replication', 'Unknown: no broker is reachable', 'See the addresses above')]
   const configs = await describeConfigs(cluster, { kind: 'broker', name: String(id) })
   const value = (key: string) => Number(configs.find((each) => each.key === key)?.value ?? Number.NaN)
@@ -198,6 +196,12 @@ export async function checkReplication(
   if (findings.length > 0) return findings
   const plain = `default.replication.factor=${factor}, min.insync.replicas=${minIsr}, ${count === 1 ? 'one broker' : `${count} brokers`}`
   return [ok('replication', plain)]
+}
+
+export function reachableBroker(cluster: Cluster): Promise<number | undefined> {
+  return Promise.any([...cluster.addresses.keys()].map((id) => cluster.broker(id).then(() => id))).catch(
+    () => undefined,
+  )
 }
 
 /** Partitions that acks=all can't be written to. */

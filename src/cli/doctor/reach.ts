@@ -1,6 +1,6 @@
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { addressText } from '../../base/index.ts'
+import { addressText, isLoopback } from '../../base/index.ts'
 import {
   type Address,
   advertisedFaultText,
@@ -153,10 +153,6 @@ async function ipsOf(host: string): Promise<readonly string[]> {
 
 async function isThisMachine(host: string): Promise<boolean> {
   return isLoopback(host) || (await ipsOf(host)).some(isLoopback)
-}
-
-function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^(?:::ffff:)?127\./.test(host)
 }
 
 function isUnspecified(host: string): boolean {

@@ -1,4 +1,4 @@
-import { RookeryError, suggested } from '../../base/index.ts'
+import { nameText, RookeryError, suggested } from '../../base/index.ts'
 import {
   type Cluster,
   describeTopicSettings,
@@ -68,7 +68,7 @@ async function recordsFinding(cluster: Cluster, topic: string, target: string): 
   if (first === undefined) return ok(check, `${topic} delivers to ${target}: ${count} pending, none overdue`)
   const state =
     first.dueTimestamp === null ? 'has no valid time' : `is ${durationText(nowMs - first.dueTimestamp)} late`
-  const message = `${topic} has not delivered ${stuck.length} of ${count} pending records to ${target}; the id ${first.id} ${state}`
+  const message = `${topic} has not delivered ${stuck.length} of ${count} pending records to ${target}; the id ${nameText(`${first.id}`)} ${state}`
   return fail(check, message, "The log of the partition's leader has the cause. Fix that, or replace or cancel the ids")
 }
 

@@ -1,8 +1,15 @@
-import { counted, dashed } from '../../base/index.ts'
-import { type Cluster, expectNoError, isPermissionFault, type SecurityError } from '../../client/index.ts'
+import { counted, dashed, isLoopback } from '../../base/index.ts'
+import {
+  type Cluster,
+  describeConfigs,
+  expectNoError,
+  isPermissionFault,
+  type SecurityError,
+} from '../../client/index.ts'
 import { type Acl, aclCodes, aclOperations, grantCommand } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Target } from '../client-settings.ts'
+import { reachableBroker } from './cluster-checks.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 
 /** One finding for each step of a connection after its address, up to the step that failed. */
@@ -29,6 +36,32 @@ export function securityFindings(
   if (login === undefined) return findings
   const who = 'username' in login ? `user ${login.username}` : 'the token'
   return [...findings, ok('login', `${address} accepts ${who} with ${login.mechanism}`)]
+}
+
+/** One warning for all listeners of one broker that other machines can use without a login or a client certificate. */
+export async function checkOpenListeners(cluster: Cluster): Promise<readonly DoctorFinding[]> {
+  const id = await reachableBroker(cluster)
+  if (id === undefined) return []
+  const settings = new Map(
+    (await describeConfigs(cluster, { kind: 'broker', name: `${id}` })).map(({ key, value }) => [key, value]),
+  )
+  const itemsOf = (key: string) => (settings.get(key) ?? '').split(',').flatMap((each) => each.trim() || [])
+  const hasQuorum = ['voters', 'bootstrap.servers'].some((key) => itemsOf(`controller.quorum.${key}`).length > 0)
+  const open = itemsOf('listeners').filter((text) => {
+    const [, name = '', host = ''] = /^(.*):\/\/\[?(.*?)\]?:\d+$/.exec(text) ?? []
+    if (isLoopback(host) || (!hasQuorum && itemsOf('controller.listener.names').includes(name))) return false
+    const prefix = `${name.toUpperCase()}:`
+    const mapped = itemsOf('listener.security.protocol.map').find((each) => each.toUpperCase().startsWith(prefix))
+    const protocol = (mapped?.slice(prefix.length).trim() ?? name).toUpperCase()
+    if (protocol !== 'SSL') return !protocol.startsWith('SASL_')
+    return (
+      (settings.get(`listener.name.${name.toLowerCase()}.ssl.client.auth`) ?? settings.get('ssl.client.auth')) !==
+      'required'
+    )
+  })
+  if (open.length === 0) return []
+  const advice = 'Use a private network, or let `rookery init` set up a secured cluster'
+  return [warn('login', `Other machines can connect to broker ${id} without a login: ${open.join(', ')}`, advice)]
 }
 
 /** The operations on the cluster that the doctor needs and this user lacks. */

@@ -1,3 +1,4 @@
+import { isLoopback } from '../../base/index.ts'
 import {
   bitnamiUsers,
   ConfigError,
@@ -87,6 +88,11 @@ function lastByName<T extends { readonly name: string }>(declared: readonly T[])
 export function logSettings(config: ParsedConfig, logger: Logger, format: 'human' | 'json'): void {
   const { unused, controllerListeners, isAlone } = config
   for (const warning of config.warnings) logger.warn({ warning }, 'check this setting')
+  const open = openListenersOf(config)
+  if (open.length > 0) {
+    const advice = 'use a private network, or let rookery init set up a secured cluster'
+    logger.warn({ listeners: open, advice }, 'other machines can connect without a login')
+  }
   if (unused.length > 0 && format === 'json') {
     const advice = threadAdviceOf(config)
     logger.warn({ keys: unused, ...(advice && { advice }) }, 'these Kafka settings have no effect')
@@ -98,6 +104,14 @@ export function logSettings(config: ParsedConfig, logger: Logger, format: 'human
       'controller listener not opened: neither controller.quorum.bootstrap.servers nor controller.quorum.voters is set',
     )
   }
+}
+
+/** The listeners beyond loopback that ask for neither a login nor a client certificate. */
+function openListenersOf({ listeners, controllerListeners, isAlone, listenerTls }: ParsedConfig): string[] {
+  return [...listeners, ...(isAlone ? [] : controllerListeners)]
+    .filter(({ host, securityProtocol }) => !isLoopback(host) && !securityProtocol.startsWith('SASL_'))
+    .map(({ name }) => name)
+    .filter((name) => listenerTls.get(name)?.config.clientAuth !== 'required')
 }
 
 /** The banner's line about settings without effect, if there are any. */

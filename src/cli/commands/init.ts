@@ -1,0 +1,142 @@
+import { resolve } from 'node:path'
+import { suggested } from '../../base/index.ts'
+import { createRealPlatform } from '../../platform/index.ts'
+import { UsageError } from '../exit.ts'
+import { ClusterFolder } from '../init/cluster-folder.ts'
+import { type Machine, parseHost, planFormat, voterAddresses } from '../init/cluster-plan.ts'
+import { startCommand } from '../init/machine-files.ts'
+import { type OutputOptions, show, table } from '../output.ts'
+import { randomPassword } from '../private-files.ts'
+
+export interface InitOptions extends OutputOptions {
+  readonly dir: string
+  readonly port: number
+  readonly httpPort: number
+  /** In milliseconds. */
+  readonly validFor: number
+  readonly add?: boolean
+  readonly replace?: string
+  readonly renew?: boolean
+}
+
+/** The machines whose folders have changed, and the lines that say what to do next. */
+interface Outcome {
+  readonly folder: ClusterFolder
+  readonly machines: readonly Machine[]
+  readonly steps: readonly string[]
+}
+
+const voterCount = 3
+const install = ['Copy each folder to its machine, and run this in it:', '  sudo sh install.sh']
+const start = [...install, 'Without systemd, run this instead:', `  ${startCommand}`]
+
+/** Writes the files of a secured cluster, or changes its machines. Contacts no machine. */
+export async function init(texts: readonly string[], options: InitOptions): Promise<void> {
+  if (options.dir === '') throw new UsageError('--dir is empty: expected a folder')
+  if (options.validFor < 3_600_000)
+    throw new UsageError(`--valid-for ${options.validFor}ms: expected 1h or more, such as 730d`)
+  const action = options.renew ? renew : options.add ? add : options.replace === undefined ? create : replace
+  const { folder, machines, steps } = await action(texts.map(parseHost), options)
+  const rows = machines.map((each) => ({
+    ...each,
+    folder: folder.pathOf(each),
+    expires: folder.expiryOf(each).toISOString(),
+  }))
+  await show(options, { machines: rows, operatorFolder: folder.operatorPath() }, () => {
+    const folders = table(
+      [
+        { title: 'FOLDER', value: (row) => row.folder, isWhole: true },
+        { title: 'MACHINE', value: (row) => row.host },
+        { title: 'NODE', value: (row) => row.nodeId },
+        { title: 'CERTIFICATE EXPIRES', value: (row) => row.expires.slice(0, 10) },
+      ],
+      rows,
+    )
+    return `${folders}\n${steps.join('\n')}\n`
+  })
+}
+
+async function create(hosts: readonly string[], { dir, port, httpPort, validFor }: InitOptions): Promise<Outcome> {
+  if (hosts.length === 0)
+    throw new UsageError('No hosts given: name the machines, as in `rookery init kafka-1 kafka-2 kafka-3`')
+  if (hosts.length === 2 && hosts[0] !== hosts[1])
+    throw new UsageError('Two machines cannot survive the loss of one: expected one host, or three or more')
+  if (port > 65_534)
+    throw new UsageError(`--port ${port}: expected at most 65534, since the controllers take the next port`)
+  if (httpPort > 65_535 || [port, port + 1].includes(httpPort))
+    throw new UsageError(`--http-port ${httpPort}: expected a port up to 65535, other than ${port} and ${port + 1}`)
+  const machines = hosts.map((host, index) => ({ nodeId: index + 1, host, isVoter: index < voterCount }))
+  const passwords = {
+    admin: randomPassword(),
+    node: randomPassword(),
+    console: randomPassword(),
+    metrics: randomPassword(),
+  }
+  const clusterId = createRealPlatform().random.uuid()
+  const folder = await ClusterFolder.create(
+    dir,
+    { format: planFormat, clusterId, port, httpPort, passwords, machines },
+    validFor,
+  )
+  const steps = [
+    ...start,
+    ...adminSteps(folder, 'rookery doctor'),
+    '',
+    `Clients need port ${port}, and the nodes also ${port + 1}. The console and the metrics have port ${httpPort}.`,
+    `Keep ${folder.operatorPath()} secret, and back it up. It has the CA's key, and all passwords in cluster.json.`,
+  ]
+  return { folder, machines, steps }
+}
+
+async function add(hosts: readonly string[], { dir, validFor }: InitOptions): Promise<Outcome> {
+  if (hosts.length === 0) throw new UsageError('--add needs the hosts of the new machines')
+  const folder = ClusterFolder.open(dir, validFor)
+  const firstId = Math.max(0, ...folder.plan.machines.map(({ nodeId }) => nodeId)) + 1
+  const machines = hosts.map((host, index) => ({ nodeId: firstId + index, host, isVoter: false }))
+  await folder.add(machines)
+  return { folder, machines, steps: [...start, ...adminSteps(folder, 'rookery rebalance --execute')] }
+}
+
+async function replace(hosts: readonly string[], options: InitOptions): Promise<Outcome> {
+  if (hosts.length > 1) throw new UsageError(`--replace takes at most one new host, and got ${hosts.join(', ')}`)
+  const folder = ClusterFolder.open(options.dir, options.validFor)
+  const old = folder.machineOf(parseHost(options.replace!))
+  if (old.isVoter && voterAddresses(folder.plan).length === 1) {
+    throw new UsageError(
+      `${old.host} is the only controller, so a new machine would start an empty cluster. Move its data, or restore a backup`,
+    )
+  }
+  const machine = { ...old, host: hosts[0] ?? old.host }
+  await (machine.host === old.host ? folder.renew([machine], 'new-keys') : folder.add([machine]))
+  const vote = old.isVoter ? [suggested`rookery quorum add-voter ${old.nodeId} --replace`] : []
+  const steps = [
+    `Make sure that the old ${old.host} cannot come back.`,
+    ...start,
+    ...adminSteps(folder, ...vote, 'rookery cluster --check'),
+  ]
+  if (machine.host !== old.host) {
+    const nodes = old.isVoter ? ", and in the other machines' controller.quorum.bootstrap.servers" : ''
+    steps.push(
+      '',
+      `Before you replace another machine, write ${machine.host} for ${old.host} in the clients' settings${nodes}.`,
+    )
+  }
+  return { folder, machines: [machine], steps }
+}
+
+async function renew(hosts: readonly string[], { dir, validFor }: InitOptions): Promise<Outcome> {
+  const folder = ClusterFolder.open(dir, validFor)
+  const machines = hosts.length === 0 ? folder.plan.machines : [...new Set(hosts)].map((host) => folder.machineOf(host))
+  await folder.renew(machines, 'same-keys')
+  const steps = [
+    ...install,
+    "Without systemd, copy only node.pem over the running node's file.",
+    'Each node logs "certificates reloaded", and needs no restart.',
+  ]
+  return { folder, machines, steps }
+}
+
+function adminSteps(folder: ClusterFolder, ...commands: readonly string[]): string[] {
+  const variable = suggested`export ROOKERY_COMMAND_CONFIG=${resolve(folder.operatorPath('admin.properties'))}`
+  return ['Then run this here:', ...[variable, ...commands].map((command) => `  ${command}`)]
+}

@@ -1,0 +1,96 @@
+/** The facts from which `rookery init` makes all files. They are stored as `operator/cluster.json`. */
+import { isIP } from 'node:net'
+import { addressText, ipAddressOf, isEveryAddress, isLoopback, isUuid } from '../../base/index.ts'
+import { UsageError } from '../exit.ts'
+
+export const planFormat = 1
+export const operatorFolder = 'operator'
+
+export interface ClusterPlan {
+  readonly format: typeof planFormat
+  readonly clusterId: string
+  /** For clients. Controllers have the next port. */
+  readonly port: number
+  readonly httpPort: number
+  readonly passwords: Readonly<Record<'admin' | 'node' | 'console' | 'metrics', string>>
+  readonly machines: readonly Machine[]
+}
+
+export interface Machine {
+  readonly nodeId: number
+  readonly host: string
+  readonly isVoter: boolean
+}
+
+export function clientAddresses({ machines, port }: ClusterPlan): string[] {
+  return machines.map(({ host }) => addressText({ host, port }))
+}
+
+export function voterAddresses({ machines, port }: ClusterPlan): string[] {
+  return machines.flatMap(({ host, isVoter }) => (isVoter ? addressText({ host, port: port + 1 }) : []))
+}
+
+/** Windows and scp take no colon in a path. */
+export function folderOf(host: string): string {
+  return host.replaceAll(':', '_')
+}
+
+const hostName = /^(?=.{1,253}$)(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?(?:\.(?!$)|$))+$/
+/** Resolvers read a name with such a last label as an address. */
+const numericEnd = /(?:^|\.)(?:\d+|0x[\da-f]*)$/
+
+/** A host in its one usual spelling. Throws `UsageError`. */
+export function parseHost(text: string): string {
+  const refuse = (reason: string) => new UsageError(`Host ${JSON.stringify(text)}: ${reason}`)
+  const plain = text
+    .trim()
+    .toLowerCase()
+    .replace(/^\[(.*)\]$/, '$1')
+  const isAddress = isIP(plain) !== 0 && !plain.includes('%')
+  if (!isAddress && (!hostName.test(plain) || numericEnd.test(plain))) {
+    throw refuse(
+      'expected an IP address, or a name of letters, digits, hyphens and dots. Put blanks between hosts, and give a port with --port',
+    )
+  }
+  const host = isIP(plain) === 6 ? new URL(`tcp://[${plain}]`).hostname.slice(1, -1) : plain
+  if (isEveryAddress(host)) throw refuse('expected the address at which clients reach one machine')
+  if (host === operatorFolder)
+    throw refuse("that is the name of the operator's folder. Use the machine's full name or its address")
+  return host
+}
+
+/** Throws `UsageError` unless the machines can form one cluster. */
+export function checkMachines(machines: readonly Machine[]): void {
+  const hosts = machines.map(({ host }) => host)
+  const keys = hosts.map((host) => ipAddressOf(host === 'localhost' ? '127.0.0.1' : host) ?? host)
+  const repeated = hosts.find((_, index) => keys.indexOf(keys[index]!) < index)
+  if (repeated !== undefined)
+    throw new UsageError(`Host ${repeated} would be in the cluster twice: each node needs a machine of its own`)
+  const local = hosts.find(isLoopback)
+  if (local !== undefined && !hosts.every(isLoopback))
+    throw new UsageError(`Host ${local}: the other machines cannot reach a loopback address`)
+}
+
+/** Throws `UsageError`, which quotes no password. */
+export function parsePlan(text: string, path: string): ClusterPlan {
+  const damaged = new UsageError(`${path} is damaged: restore it from a copy`)
+  let plan: ClusterPlan | null
+  try {
+    plan = JSON.parse(text)
+  } catch {
+    throw damaged
+  }
+  if (plan !== null && plan.format > planFormat)
+    throw new UsageError(
+      `${path} has format ${plan.format}, and this release reads format ${planFormat}: use a newer Rookery`,
+    )
+  const isMachine = (each: Machine | null) =>
+    Number.isInteger(each?.nodeId) && typeof each?.host === 'string' && parseHost(each.host) === each.host
+  if (plan?.format !== planFormat || !Array.isArray(plan.machines) || !plan.machines.every(isMachine)) throw damaged
+  const { clusterId, port, httpPort, passwords } = plan
+  const hasPasswords = (['admin', 'node', 'console', 'metrics'] as const).every((name) =>
+    /^[^\s"\\]+$/.test(passwords?.[name] ?? ''),
+  )
+  if (!hasPasswords || !isUuid(`${clusterId}`) || ![port, httpPort].every(Number.isInteger)) throw damaged
+  return plan
+}

@@ -1,0 +1,144 @@
+import { X509Certificate } from 'node:crypto'
+import { appendFileSync, cpSync, existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, expect, test } from 'vitest'
+import { parseConfig } from '../../../src/config/index.ts'
+import { issueCertificate } from '../../../src/platform/index.ts'
+import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { inlineCommand } from '../../support/manual/readme.ts'
+import { describeWithPeer } from '../../support/processes/peers.ts'
+import { runPeer } from '../../support/processes/programs.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
+
+const folder = await temporaryFolder()
+afterAll(() => folder[Symbol.asyncDispose]())
+
+function clusterIn(name: string) {
+  const path = (file = '') => join(folder.path, name, file)
+  const read = (file: string) => readFileSync(path(file), 'utf8')
+  return {
+    path,
+    read,
+    init: (line: string) => rookeryInProcess('init', '--dir', path(), ...line.split(' ').filter(Boolean)),
+    files: () => Object.fromEntries(globSync('*/*', { cwd: path() }).map((file) => [file, read(file)])),
+    configOf: (host: string) => parseConfig({ file: read(`${host}/node.properties`) }),
+  }
+}
+
+const first = clusterIn('first')
+await first.init('Kafka-1 192.0.2.2 [2001:DB8:0::3]')
+
+function copy(name: string) {
+  cpSync(first.path(), clusterIn(name).path(), { recursive: true })
+  return clusterIn(name)
+}
+
+const refusal = (text: string) => ({ code: 2, stderr: expect.stringContaining(text) })
+
+test.each([
+  ['', 'No hosts'],
+  ['a b', 'three or more'],
+  ['a b A', 'twice'],
+  ['::5 b 0::0:5', 'twice'],
+  ['a b localhost', 'loopback'],
+  ['0.0.0.0', 'one machine'],
+  ['operator', "operator's folder"],
+  ...['a:9092', 'a,b,c', '../a', 'a_b', '10.0.0.256', 'a.', '*.a', 'fe80::1%eth0'].map((host) => [
+    host,
+    'expected an IP address',
+  ]),
+  ['a --port 9643', '--http-port 9644'],
+  ['--renew', 'does not exist'],
+])('init %s is refused, and writes nothing', async (line, text) => {
+  const cluster = clusterIn('refused')
+  expect(await cluster.init(line)).toMatchObject(refusal(text))
+  expect(existsSync(cluster.path())).toBe(false)
+})
+
+test('only the owner can read the files, and a node takes the settings without a remark', () => {
+  for (const file of ['', ...globSync('**', { cwd: first.path() })])
+    expect(statSync(first.path(file)).mode & 0o077, file).toBe(0)
+  expect(first.configOf('2001_db8__3')).toMatchObject({
+    nodeId: 3,
+    warnings: [],
+    unused: [],
+    listeners: [{ advertisedHost: '2001:db8::3' }],
+  })
+})
+
+describeWithPeer('openssl', 'a certificate', (openssl) => {
+  test.each([
+    ['hostname', 'kafka-1'],
+    ['ip', '192.0.2.2'],
+    ['ip', '2001:db8::3'],
+  ])('passes the strict check for the %s %s alone, also if the clock is behind', async (kind, host) => {
+    const time = `${Math.floor(Date.now() / 1000) - 3600}`
+    const verify = async (...names: string[]) => {
+      const args = ['verify', '-x509_strict', '-attime', time, '-CAfile', 'ca.pem', ...names, 'node.pem']
+      return (await runPeer(openssl, args, { cwd: first.path(host.replaceAll(':', '_')) })).exitCode
+    }
+    expect([await verify(`-verify_${kind}`, host), await verify('-verify_hostname', 'localhost')]).toEqual([0, 2])
+  })
+})
+
+test.each([
+  ['a b c', 'is in use'],
+  ['--add kafka-1', 'twice'],
+  ['--replace other', 'not in this cluster'],
+  ['--replace kafka-1 192.0.2.2', 'twice'],
+])('init %s leaves an existing folder as it is', async (line, text) => {
+  const before = first.files()
+  expect(await first.init(line)).toMatchObject(refusal(text))
+  expect(first.files()).toEqual(before)
+})
+
+test('a renewal changes only the certificate, and a replacement the key too', async () => {
+  const cluster = copy('renewed')
+  const name = 'kafka-1/node.pem'
+  const hasFirstKey = () =>
+    new X509Certificate(cluster.read(name)).publicKey.equals(new X509Certificate(first.read(name)).publicKey)
+  await cluster.init('--renew kafka-1 --valid-for 30d')
+  expect(cluster.files()).toEqual({ ...first.files(), [name]: expect.any(String) })
+  expect((new X509Certificate(cluster.read(name)).validToDate.getTime() - Date.now()) / 86_400_000).toBeCloseTo(30, 1)
+  expect(hasFirstKey()).toBe(true)
+  await cluster.init('--replace kafka-1')
+  expect(hasFirstKey()).toBe(false)
+})
+
+test('a renewal replaces no certificate if one is from another CA', async () => {
+  const cluster = copy('foreign')
+  const other = cluster.read('kafka-1/node.pem').split(/(?=-----BEGIN CERT)/)
+  const { key, certificate } = issueCertificate({ key: other[0]!, certificate: other[1]! }, '192.0.2.2', 1e9)
+  writeFileSync(cluster.path('192.0.2.2/node.pem'), key + certificate)
+  const before = cluster.files()
+  expect(await cluster.init('--renew')).toMatchObject(refusal('another CA'))
+  expect(cluster.files()).toEqual(before)
+})
+
+test('a replacement updates the addresses in unedited files, and names the edited ones', async () => {
+  const cluster = copy('replaced')
+  appendFileSync(cluster.path('kafka-1/node.properties'), 'num.partitions=3\n')
+  const edited = cluster.read('kafka-1/node.properties')
+  expect((await cluster.init('--replace 2001:db8::3 kafka-5')).stderr).toMatch(
+    /kafka-1.node.properties was edited.*kafka-5:9093/,
+  )
+  expect(cluster.read('kafka-1/node.properties')).toBe(edited)
+  expect(cluster.read('192.0.2.2/node.properties')).toContain('kafka-5:9093')
+  expect(cluster.read('operator/admin.properties')).toContain('kafka-5:9092')
+  expect(cluster.configOf('kafka-5')).toMatchObject({ nodeId: 3, roles: { controller: true } })
+})
+
+test('a folder of format 1 gets another broker, and a newer format is refused by name', async () => {
+  const cluster = copy('format-1')
+  const stored = readFileSync(new URL('../../fixtures/init-cluster-1.json', import.meta.url), 'utf8')
+  writeFileSync(cluster.path('operator/cluster.json'), stored)
+  await cluster.init(inlineCommand('rookery init --add kafka-4').replace('rookery init', ''))
+  expect(cluster.configOf('kafka-4')).toMatchObject({
+    nodeId: 4,
+    roles: { controller: false },
+    warnings: [],
+    values: { httpPassword: 'console-secret' },
+  })
+  writeFileSync(cluster.path('operator/cluster.json'), stored.replace('"format": 1', '"format": 2'))
+  expect(await cluster.init('--renew')).toMatchObject(refusal('has format 2'))
+})
