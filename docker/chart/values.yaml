@@ -53,6 +53,16 @@ logins:
   # Commands in a pod log in as `admin`. Use passwords without double quotes, backslashes, commas and white space.
   # The users are created once, so a password that changes only in the Secret locks the pods out.
   secret: ""
+  # The pods log in as the first of these users, and accept all. The Secret needs NAME-password for each.
+  # docs/reference/deployment.md says how to change the nodes' password with this.
+  nodeUsers: [node]
+
+# Only the nodes reach the controllers' port. It needs a network plugin that enforces policies.
+networkPolicy:
+  enabled: false
+  # Who else reaches port 9092, and port 9644, as in a policy's `from`. Empty is everybody. `external` stays open to all.
+  clients: []
+  monitoring: []
 
 # Clients outside of Kubernetes. Each broker gets a Service of its own. {id} stands for its node id.
 external:
@@ -76,6 +86,10 @@ tiering:
 
 console:
   # A Secret with the key `password`. Turns on the console on port 9644, and guards /metrics.
+  secret: ""
+
+metrics:
+  # A Secret with the key `password`, which opens /metrics but not the console. The PodMonitor then uses this one.
   secret: ""
 
 # Runs `rookery quorum rescue` at the next start of some pods. See docs/runbooks/lost-majority.md.

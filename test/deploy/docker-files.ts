@@ -55,7 +55,7 @@ interface Container {
 export const namespace = 'streaming'
 
 /** A container's variables, with those of the downward API and references expanded. A Secret's key `k` holds `secret-k`. */
-function variablesOf({ env, resources }: Container): Record<string, string> {
+export function variablesOf({ env, resources }: Container): Record<string, string> {
   const fields: Record<string, string> = {
     'metadata.namespace': namespace,
     "metadata.labels['topology.kubernetes.io/zone']": 'zone-a',

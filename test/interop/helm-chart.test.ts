@@ -1,11 +1,22 @@
 /** docker/chart, as Helm renders it and as Rookery reads the result. test/deploy installs it. */
 import { cp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { parse, parseAllDocuments, stringify } from 'yaml'
-import { checkout, namespace, podConfigs, readDockerFile, type StatefulSet } from '../deploy/docker-files.ts'
+import { javaProperties } from '../../src/cli/client-files.ts'
+import { connect } from '../../src/client.ts'
+import {
+  checkout,
+  namespace,
+  podConfigs,
+  readDockerFile,
+  type StatefulSet,
+  variablesOf,
+} from '../deploy/docker-files.ts'
+import { openGuideShell } from '../support/manual/guide-shell.ts'
+import { freePorts } from '../support/processes/free-ports.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
-import { runPeer, runProgram } from '../support/processes/programs.ts'
+import { type RunningProgram, rookeryMain, runPeer, runProgram, startProgram } from '../support/processes/programs.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
 
 const chart = join(checkout, 'docker/chart')
@@ -157,6 +168,76 @@ describeWithPeer('helm', 'the Helm chart', (helm) => {
       selector: { 'statefulset.kubernetes.io/pod-name': `${sets.at(-1)!.metadata.name}-3` },
       ports: [{ nodePort: 30_095, targetPort: listeners[1]!.port }],
     })
+  })
+
+  test("opens the controllers' port only to the nodes, and gives Prometheus a password of its own", async () => {
+    expect((await render({})).ofKind('NetworkPolicy')).toEqual([])
+    const monitoring = [{ namespaceSelector: { matchLabels: { name: 'monitoring' } } }]
+    const secrets = { console: { secret: 'console' }, metrics: { secret: 'metrics' } }
+    const { ofKind, sets } = await render({
+      networkPolicy: { enabled: true, monitoring },
+      podMonitor: { enabled: true },
+      ...secrets,
+    })
+    const podSelector = { matchExpressions: [{ key: 'app', operator: 'In', values: ['rookery'] }] }
+    expect(ofKind('NetworkPolicy')[0].spec.ingress).toEqual([
+      { from: [{ podSelector }] },
+      { ports: [{ port: 9092 }] },
+      { ports: [{ port: 9644 }], from: monitoring },
+    ])
+    expect(ofKind('PodMonitor')[0].spec.podMetricsEndpoints[0].authorization.credentials.name).toBe('metrics')
+    expect((await podConfigs(sets[0]!))[0]!.values.httpMetricsPassword).toBe('secret-password')
+  })
+
+  test("changes the nodes' password in three rollouts, without a failed write", {
+    tags: ['long'],
+    timeout: 600_000,
+  }, async () => {
+    await using shell = await openGuideShell()
+    const ports = await freePorts(9)
+    const address = (index: number) => `127.0.0.1:${ports[index]}`
+    const pods: RunningProgram[] = []
+    onTestFinished(() => void pods.map((pod) => pod.kill('SIGKILL')))
+    const start = async (index: number, nodeUsers: string[]) => {
+      const { sets } = await render({ logins: { secret: 'logins', nodeUsers } })
+      const env = {
+        ...variablesOf(sets[0]!.spec.template.spec.containers[0]!),
+        ROOKERY_NODE_ID: `${index + 1}`,
+        ROOKERY_LISTENERS: `SASL_PLAINTEXT://${address(index)},CONTROLLER://${address(index + 3)}`,
+        ROOKERY_CONTROLLER_QUORUM_VOTERS: [1, 2, 3].map((id) => `${id}@${address(id + 2)}`).join(),
+        ROOKERY_LOG_DIRS: join(shell.path, `data-${index}`),
+        ROOKERY_HTTP_HOST: '127.0.0.1',
+        ROOKERY_HTTP_PORT: `${ports[index + 6]}`,
+      }
+      pods[index] = startProgram(process.execPath, [rookeryMain, 'start'], { env })
+      await pods[index].until(({ stdout }) => stdout.includes('"serving"'), 'the pod serves')
+    }
+    await Promise.all([0, 1, 2].map((index) => start(index, ['node'])))
+    const sasl = { mechanism: 'SCRAM-SHA-512', username: 'admin', password: 'secret-admin-password' } as const
+    const servers = [0, 1, 2].map(address)
+    await writeFile(join(shell.path, 'admin'), javaProperties({ servers, tls: undefined, ...sasl }))
+    const admin = (line: string) => shell.run(`rookery ${line} --command-config admin`)
+    await admin('topics create orders --partitions 3')
+    await admin('users add node2 --password secret-node2-password')
+    await using client = await connect({ bootstrapServers: servers, sasl })
+    let isDone = false
+    const write = async () => {
+      for (let count = 0; !isDone; count++) await client.send('orders', { key: `${count}`, value: 'tea' })
+    }
+    const roll = async () => {
+      for (const nodeUsers of [['node', 'node2'], ['node2', 'node'], ['node2']]) {
+        for (const index of [2, 1, 0]) {
+          await shell.run(`rookery health --rolling --wait 120 --http-port ${ports[index + 6]}`)
+          pods[index]!.kill('SIGTERM')
+          expect((await pods[index]!.ended()).stdout).not.toMatch(/login failed|access denied/)
+          await start(index, nodeUsers)
+        }
+      }
+      await admin('users delete node')
+    }
+    await Promise.all([write(), roll().finally(() => (isDone = true))])
+    for (const pod of pods) pod.kill('SIGKILL')
+    await Promise.all(pods.map((pod) => pod.ended()))
   })
 
   test('listens on every address of IPv4 and IPv6', async () => {

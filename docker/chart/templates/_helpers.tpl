@@ -92,17 +92,21 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 {{- $brokerCount := int $values.brokers.count -}}
 {{- $defaults := dict "default.replication.factor" (min 3 $brokerCount) "min.insync.replicas" (ge $brokerCount 3 | ternary 2 1) -}}
 {{- if $values.logins.secret -}}
-  {{- $login := `org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="$(NODE_PASSWORD)";` -}}
+  {{- $users := $values.logins.nodeUsers | default (list "node") -}}
+  {{- $login := printf `org.apache.kafka.common.security.scram.ScramLoginModule required username="%s" password="$(%s_PASSWORD)"` (first $users) (first $users | upper) -}}
+  {{- /* The controllers must log in to each other before they can read the cluster's users. */ -}}
+  {{- $accepted := "" -}}
+  {{- range rest $users }}{{ $accepted = printf `%s user_%s="$(%s_PASSWORD)"` $accepted . (upper .) }}{{ end -}}
+  {{- $_ := set $defaults "listener.name.controller.scram-sha-512.sasl.jaas.config" (print $login $accepted ";") -}}
   {{- $own = merge $own (dict
     "sasl.mechanism.controller.protocol" "SCRAM-SHA-512"
-    "listener.name.controller.scram-sha-512.sasl.jaas.config" $login
     "authorizer.class.name" "org.apache.kafka.metadata.authorizer.StandardAuthorizer") -}}
   {{- if .set.isBroker -}}
     {{- $_ := set $own "sasl.mechanism.inter.broker.protocol" "SCRAM-SHA-512" -}}
-    {{- $_ := set $own (printf "listener.name.%s.scram-sha-512.sasl.jaas.config" (lower $protocol)) $login -}}
+    {{- $_ := set $defaults (printf "listener.name.%s.scram-sha-512.sasl.jaas.config" (lower $protocol)) (print $login ";") -}}
   {{- end -}}
-  {{- $defaults = merge $defaults (dict "sasl.enabled.mechanisms" "SCRAM-SHA-512" "super.users" "User:admin;User:node") -}}
-  {{- if not $values.console.secret }}{{ $_ := set $defaults "http.hide.names" true }}{{ end -}}
+  {{- $defaults = merge $defaults (dict "sasl.enabled.mechanisms" "SCRAM-SHA-512" "super.users" (print "User:admin;User:" (join ";User:" $users))) -}}
+  {{- if not (or $values.console.secret ($values.metrics).secret) }}{{ $_ := set $defaults "http.hide.names" true }}{{ end -}}
 {{- end -}}
 {{- if $values.tiering.url -}}
   {{- $_ := set $own "remote.log.storage.system.enable" true -}}
@@ -110,7 +114,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
     {{- if $value }}{{ $_ := set $own (print "remote.log.storage." $key) $value }}{{ end -}}
   {{- end -}}
 {{- end -}}
-{{- $derived := list "node.id" "advertised.listeners" ($values.zones | ternary "broker.rack" "") ($values.console.secret | empty | ternary "" "http.password") -}}
+{{- $derived := list "node.id" "advertised.listeners" ($values.zones | ternary "broker.rack" "") ($values.console.secret | empty | ternary "" "http.password") (($values.metrics).secret | empty | ternary "" "http.metrics.password") -}}
 {{- range $key, $value := $values.settings -}}
   {{- if or (hasKey $own $key) (has $key $derived) }}{{ fail (printf "settings has %s, which the chart sets itself: remove it" $key) }}{{ end -}}
   {{- /* Helm reads a number as a float, and would write a large one with an exponent. Kafka's largest is rounded up. */ -}}

@@ -12,6 +12,15 @@
 {{- if and (not .tiering.url) (or .tiering.endpoint .tiering.region .tiering.secret) -}}
   {{- fail "The other values of tiering need tiering.url" -}}
 {{- end -}}
+{{- if and (not (.networkPolicy).enabled) (or (.networkPolicy).clients (.networkPolicy).monitoring) -}}
+  {{- fail "The other values of networkPolicy need networkPolicy.enabled=true" -}}
+{{- end -}}
+{{- range $user := without (.logins.nodeUsers | default list) "node" -}}
+  {{- if not $.Values.logins.secret }}{{ fail "logins.nodeUsers needs logins.secret" }}{{ end -}}
+  {{- with get $.Values.settings "super.users" -}}
+    {{- if not (has (print "User:" $user) (nospace . | splitList ";")) }}{{ fail (printf "settings has super.users, so add User:%s to it" $user) }}{{ end -}}
+  {{- end -}}
+{{- end -}}
 {{- if and .zones (semverCompare "<1.35.0-0" $.Capabilities.KubeVersion.Version) -}}
   {{- fail (printf "zones=true needs Kubernetes 1.35, and this is %s" $.Capabilities.KubeVersion.Version) -}}
 {{- end -}}

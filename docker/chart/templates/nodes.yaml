@@ -1,4 +1,5 @@
 {{- $values := .Values }}
+{{- $nodeUsers := $values.logins.nodeUsers | default (list "node") }}
 {{- range include "rookery.sets" . | fromJsonArray }}
 ---
 apiVersion: policy/v1
@@ -87,7 +88,7 @@ spec:
               : "${ROOKERY_BROKER_RACK:?the pod has no label topology.kubernetes.io/zone}"
               {{- end }}
               {{- if $values.logins.secret }}
-              case $NODE_PASSWORD$ADMIN_PASSWORD in *[\"\\[:space:]]*)
+              case {{ range $nodeUsers }}${{ upper . }}_PASSWORD{{ end }}$ADMIN_PASSWORD in *[\"\\[:space:]]*)
                 echo 'The passwords of logins.secret must have no double quote, backslash or white space' >&2; exit 2
               esac
               {{- end }}
@@ -126,14 +127,21 @@ spec:
             {{- end }}
             {{- with include "rookery.clientVariables" $ }}{{ trim . | nindent 12 }}{{ end }}
             {{- with $values.logins.secret }}
-            - name: NODE_PASSWORD
+            {{- range $nodeUsers }}
+            - name: {{ upper . }}_PASSWORD
               valueFrom:
-                secretKeyRef: { name: {{ quote . }}, key: node-password }
+                secretKeyRef: { name: {{ quote $values.logins.secret }}, key: {{ . }}-password }
+            {{- end }}
             - name: ROOKERY_USERS
-              value: "admin=$(ADMIN_PASSWORD)\nnode=$(NODE_PASSWORD)"
+              value: "admin=$(ADMIN_PASSWORD){{ range $nodeUsers }}\n{{ . }}=$({{ upper . }}_PASSWORD){{ end }}"
             {{- end }}
             {{- with $values.console.secret }}
             - name: ROOKERY_HTTP_PASSWORD
+              valueFrom:
+                secretKeyRef: { name: {{ quote . }}, key: password }
+            {{- end }}
+            {{- with ($values.metrics).secret }}
+            - name: ROOKERY_HTTP_METRICS_PASSWORD
               valueFrom:
                 secretKeyRef: { name: {{ quote . }}, key: password }
             {{- end }}

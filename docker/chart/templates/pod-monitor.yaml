@@ -15,7 +15,7 @@ spec:
           {{- end }}
   podMetricsEndpoints:
     - port: http
-      {{- with .Values.console.secret }}
+      {{- with or (.Values.metrics).secret .Values.console.secret }}
       authorization:
         credentials: { name: {{ quote . }}, key: password }
       {{- end }}
