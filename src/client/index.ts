@@ -128,6 +128,15 @@ export {
   surveyOpenTransactions,
   type TransactionDescription,
 } from './admin/transactions.ts'
+export {
+  type AilingPartition,
+  type Cause,
+  causesOf,
+  downVoterCause,
+  type Fault,
+  offlineTopics,
+  unreadableAdvice,
+} from './admin/trouble.ts'
 export { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from './admin/users.ts'
 export { findWaits, type Wait, type WaitingPartition, waitsOf } from './admin/waiting-partitions.ts'
 export { backoffLimits, backoffMs } from './backoff.ts'

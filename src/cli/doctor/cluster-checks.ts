@@ -3,12 +3,14 @@ import {
   askQuorum,
   type Cluster,
   type ConfigEntry,
+  causesOf,
   describeConfigs,
   describeHealth,
   describeQuorum,
   diskAdvice,
   diskSpaceOf,
   downNodesText,
+  downVoterCause,
   findBrokerConditions,
   findDownNodes,
   findFullNodes,
@@ -24,11 +26,12 @@ import {
   registeredBrokers,
   type TopicMetadata,
   takesWrites,
+  unreadableAdvice,
 } from '../../client/index.ts'
 import { offsetsTopic, transactionsTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
 import { durationText, sizeText } from '../output.ts'
-import { leaderlessAdvice, unreadableAdvice } from './awaited-brokers.ts'
+import { adviceText, causesText, partitionCauses } from './causes.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 
 /** Clock skew that gets a warning, and skew at which brokers refuse records (message.timestamp.after.max.ms). */
@@ -45,7 +48,10 @@ export async function checkNodes(cluster: Cluster): Promise<readonly DoctorFindi
     .map(({ summary, advice }) => warn('nodes', summary, advice))
   if (down.length > 0) {
     const full = await findFullNodes(cluster)
-    const advice = full.length > 0 ? roomAdvice : `Start ${down.length === 1 ? 'it' : 'them'} before another node fails`
+    const registered = (await registeredBrokers(cluster)).map(({ id }) => id)
+    const { brokers = [], voters = [] } = Object.groupBy(down, (id) => (registered.includes(id) ? 'brokers' : 'voters'))
+    const causes = [...causesOf(brokers, []), ...voters.map(downVoterCause)]
+    const advice = full.length > 0 ? roomAdvice : adviceText(causes.flatMap((cause) => cause.advice))
     findings.push(warn('nodes', downNodesText(down, full), advice))
   }
   return findings.length > 0 ? findings : [ok('nodes', 'No node is known to be down')]
@@ -93,6 +99,8 @@ export async function checkPartitions(
 ): Promise<readonly DoctorFinding[]> {
   const { offline, failed, underReplicated, partitions } = await describeHealth(cluster, topics)
   const findings: DoctorFinding[] = []
+  const explain = (names: readonly string[]) =>
+    causesText(partitionCauses(topics, names, (id) => cluster.addresses.has(id)))
   if (offline.length > 0) {
     const message = `${offline.length} of ${partitions} partitions have no leader: ${someOf(offline)}`
     const allDown = topics.flatMap((topic) =>
@@ -102,7 +110,7 @@ export async function checkPartitions(
     )
     const waits = await findWaits(cluster, new Set(allDown))
     const advice = waits.flatMap(({ summary, advice }) => [summary, ...advice]).join('. ')
-    findings.push(fail('partitions', message, advice || leaderlessAdvice(topics, (id) => cluster.addresses.has(id))))
+    findings.push(fail('partitions', message, advice || explain(offline)))
   }
   if (failed.length > 0) {
     const message = `${failed.length} of ${partitions} partitions cannot be read or written to: ${someOf(failed.map(({ partition, errorName }) => `${partition} (${errorName})`))}`
@@ -110,9 +118,7 @@ export async function checkPartitions(
   }
   if (underReplicated.length > 0) {
     const message = `${underReplicated.length} of ${partitions} partitions are under-replicated: ${someOf(underReplicated)}`
-    findings.push(
-      warn('partitions', message, 'A broker is down or too slow; `rookery cluster` shows which brokers are reachable'),
-    )
+    findings.push(warn('partitions', message, explain(underReplicated)))
   }
   if (findings.length === 0)
     findings.push(ok('partitions', `All ${partitions} partitions have a leader and all their replicas in sync`))

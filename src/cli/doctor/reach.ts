@@ -7,6 +7,7 @@ import {
   advisedFaultText,
   BrokerConnection,
   type Cluster,
+  connectionFaultText,
   parseBootstrapServers,
   SecurityError,
 } from '../../client/index.ts'
@@ -31,9 +32,13 @@ const maxConnectMs = 5000
 /** Each address that was given on the command line. */
 export async function checkBootstrap(target: Target, timeoutMs: number): Promise<readonly DoctorFinding[]> {
   const findings: DoctorFinding[] = []
-  for (const address of parseBootstrapServers(target.bootstrapServers)) {
-    const reached = await reach(address, target, timeoutMs)
-    const name = addressText(address)
+  const all = await Promise.all(
+    parseBootstrapServers(target.bootstrapServers).map((address) => reach(address, target, timeoutMs)),
+  )
+  // Beside a cluster that responds, a plain `rookery start` would begin another cluster.
+  const isClusterUp = all.some(({ fault }) => fault === undefined || fault instanceof SecurityError)
+  for (const reached of all) {
+    const name = addressText(reached.address)
     if (reached.fault === undefined) {
       findings.push(
         ok('bootstrap', `${name} is a broker${ipsText(reached)}`),
@@ -48,7 +53,7 @@ export async function checkBootstrap(target: Target, timeoutMs: number): Promise
       findings.push(
         fail(
           'bootstrap',
-          advisedFaultText(reached.fault, connectionFlags),
+          isClusterUp ? connectionFaultText(reached.fault) : advisedFaultText(reached.fault, connectionFlags),
           `Is the broker running, and does it listen on ${name}?`,
         ),
       )

@@ -4,6 +4,7 @@ import { networkInterfaces } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, describe, expect, test } from 'vitest'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
+import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { freePorts } from '../../support/processes/free-ports.ts'
 import { rookery } from '../../support/processes/rookery-process.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
@@ -229,4 +230,15 @@ describe('rookery cluster', () => {
     expect(stdout).toMatch(/ no$/m)
     expect(stdout).toContain(`Node 1: Broker 1 advertises localhost:${port}, where nothing is listening`)
   })
+})
+
+test('doctor warns once of a listener without a login, and suggests no new broker beside one that responds', async () => {
+  const [port, closedPort] = await freePorts(2)
+  await using open = await startBroker({
+    config: { listeners: `PLAINTEXT://:${port}`, 'advertised.listeners': `PLAINTEXT://127.0.0.1:${port}` },
+  })
+  const alone = await rookeryInProcess('doctor', '-b', open.bootstrapServers)
+  expect([alone.code, alone.stdout.match(/WARN +login .*without a login/g)?.length]).toEqual([0, 1])
+  const { code, stdout } = await rookeryInProcess('doctor', '-b', `127.0.0.1:${closedPort},${open.bootstrapServers}`)
+  expect([code, stdout]).toEqual([1, expect.not.stringContaining('rookery start')])
 })

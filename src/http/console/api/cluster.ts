@@ -1,5 +1,6 @@
 import { RookeryError } from '../../../base/index.ts'
 import {
+  type Cause,
   type Cluster,
   type ClusterDescription,
   type ConfigEntry,
@@ -18,7 +19,7 @@ import { imageOf } from './image.ts'
 import type { Input } from './input.ts'
 import { isProtectedTopic } from './topic-changes.ts'
 import { topicRows } from './topics.ts'
-import { type Cause, conditionCause, diskCauses, metadataCauses, probedCauses, spaceOf, waitCauses } from './trouble.ts'
+import { conditionCause, diskCauses, metadataCauses, probedCauses, spaceOf, waitCauses } from './trouble.ts'
 import { needsLogin } from './visitor.ts'
 
 interface Status {

@@ -1,5 +1,5 @@
+import type { Cause } from '../../../client/index.ts'
 import { sortedBy } from '../api/order.ts'
-import type { Cause } from '../api/trouble.ts'
 import { link } from './address.ts'
 import { briefList, counted } from './format.ts'
 import { Prose } from './parts.tsx'

@@ -1,15 +1,20 @@
 import { expect, test } from 'vitest'
 import { zeroUuid } from '../../../../src/base/index.ts'
-import { leaderlessAdvice, unreadableAdvice } from '../../../../src/cli/doctor/awaited-brokers.ts'
+import { causesText, partitionCauses } from '../../../../src/cli/doctor/causes.ts'
+import { unreadableAdvice } from '../../../../src/client/index.ts'
 
 test.each([
-  { isr: [1], up: [2], advice: 'Start broker 1, last in sync.' },
-  { isr: [1], up: [1], advice: 'Start brokers 2 and 3: no running replica is known to be complete' },
-  { isr: [1], up: [1, 2, 3], advice: 'look for a damaged log' },
+  { isr: [1], up: [2], advice: 'Node 1 is down: 1 partition is offline. Start node 1.' },
+  { isr: [1], up: [1], advice: 'Start nodes 2 and 3.' },
+  { isr: [1], up: [1, 2, 3], advice: 'Node 1 cannot lead' },
 ])('doctor says whom a partition with ISR $isr waits for while $up are up', ({ isr, up, advice }) => {
   const partitions = [{ partition: 0, leaderId: -1, replicas: [1, 2, 3], isr, offlineReplicas: [], leaderEpoch: 0 }]
   expect(
-    leaderlessAdvice([{ name: 'orders', topicId: zeroUuid, isInternal: false, partitions }], (id) => up.includes(id)),
+    causesText(
+      partitionCauses([{ name: 'orders', topicId: zeroUuid, isInternal: false, partitions }], ['orders-0'], (id) =>
+        up.includes(id),
+      ),
+    ),
   ).toContain(advice)
 })
 
