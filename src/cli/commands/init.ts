@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { suggested } from '../../base/index.ts'
+import { addressText, suggested } from '../../base/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { ClusterFolder } from '../init/cluster-folder.ts'
@@ -108,7 +108,9 @@ async function replace(hosts: readonly string[], options: InitOptions): Promise<
   }
   const machine = { ...old, host: hosts[0] ?? old.host }
   await (machine.host === old.host ? folder.renew([machine], 'new-keys') : folder.add([machine]))
-  const vote = old.isVoter ? [suggested`rookery quorum add-voter ${old.nodeId} --replace`] : []
+  // The quorum describes one address for each node id, which is still that of the old voter.
+  const endpoint = addressText({ host: machine.host, port: folder.plan.port + 1 })
+  const vote = old.isVoter ? [suggested`rookery quorum add-voter ${old.nodeId} --replace --endpoint ${endpoint}`] : []
   const steps = [
     `Make sure that the old ${old.host} cannot come back.`,
     ...start,

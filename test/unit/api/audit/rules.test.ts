@@ -261,9 +261,9 @@ describe('the audit log', () => {
   test('bounds the lines of a request, and the size of a line', async () => {
     const { ask, lines } = broker()
     const configs = Array.from({ length: 500 }, (_, i) => ({ name: `key-${i}`, value: 'x'.repeat(1000) }))
-    const topics = Array.from({ length: 1200 }, (_, i) => ({ ...newTopic(`t-${i}`), configs: i === 0 ? configs : [] }))
-    await ask('CreateTopics', 4, { topics, timeoutMs })
-    expect(lines()).toHaveLength(1001)
+    await ask('CreateTopics', 4, { topics: [{ ...newTopic('first'), configs }], timeoutMs })
+    await ask('DeleteGroups', 2, { groupsNames: Array.from({ length: 10_200 }, (_, i) => `g-${i}`) })
+    expect(lines()).toHaveLength(1 + 10_001)
     expect(lines().at(-1)).toMatchObject({ omitted: 200 })
     expect(lines()[0]).toMatchObject({ value: { configs: { 'key-0': `${'x'.repeat(300)}...`, '...': '303 more' } } })
   })
