@@ -4,6 +4,8 @@ type Crc32c = (bytes: Uint8Array, previous: number) => number | undefined
 
 const polynomial = 0x82f63b78
 const slices = 16
+/** Up to this size, the call into native code takes longer than the table code. */
+const maxTableBytes = 256
 /** `tables[k * 256 + b]`: the CRC of byte `b` followed by `k` zero bytes. */
 let tables: Int32Array | undefined
 let implementation: Crc32c | undefined
@@ -13,6 +15,7 @@ let implementation: Crc32c | undefined
  * chunks. Native code is about six times faster than the table code below, and WebAssembly twice as fast.
  */
 export function crc32c(bytes: Uint8Array, previous = 0): number {
+  if (bytes.length <= maxTableBytes) return tableCrc32c(bytes, previous)
   implementation ??= codecLibraries.crc32c() ?? tableCrc32c
   return implementation(bytes, previous) ?? tableCrc32c(bytes, previous)
 }

@@ -1,6 +1,7 @@
 import { type Uuid, uuidFromBytes, zeroUuid } from '../base/index.ts'
 import { MalformedRequestError } from './faults.ts'
 import { int16At, int32At, int64At } from './int64.ts'
+import { textAt } from './recent-texts.ts'
 
 /** Strings are at most this many bytes on the wire, in either encoding. */
 export const maxStringBytes = 32767
@@ -206,7 +207,7 @@ export class Reader {
     if (length === 0) return ''
     if (length > maxStringBytes) this.#badLength('String', length)
     const position = this.#take(length)
-    return this.#buffer.toString('utf8', position, position + length)
+    return textAt(this.#buffer, position, length)
   }
 
   #slice(length: number): Buffer | null {
