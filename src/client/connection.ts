@@ -5,6 +5,7 @@ import {
   type Api,
   type ApiMessage,
   apis,
+  ErrorCode,
   type MessageInput,
   type MessageType,
   type VersionRange,
@@ -12,6 +13,9 @@ import {
 import { ClusterUnreachableError, expectNoError } from './errors.ts'
 import { explainConnectFault, explainMissingLogin } from './security-faults.ts'
 import { Silence } from './silence.ts'
+
+/** Brokers show this in their metrics (KIP-511), and Rookery in `rookery clients`. */
+export const clientSoftware = { clientSoftwareName: 'rookery-client', clientSoftwareVersion: '1' }
 
 export interface ConnectionOptions {
   readonly platform: Pick<Platform, 'network' | 'clock' | 'timers' | 'random'>
@@ -74,8 +78,12 @@ export class BrokerConnection {
     const timeoutMs = given.connectTimeoutMs ?? given.timeoutMs
     try {
       client = await KafkaClient.connect({ ...options, loginTimeoutMs: timeoutMs, requestTimers: silence })
-      // Only version 0 is understood by every broker, and it has all the fields needed here.
-      const { errorCode, apiKeys } = await client.request(apis.ApiVersions, 0, {}, { timeoutMs })
+      const named = await client.request(apis.ApiVersions, 3, clientSoftware, { timeoutMs })
+      // Only version 0 is understood by every broker.
+      const { errorCode, apiKeys } =
+        named.errorCode === ErrorCode.UNSUPPORTED_VERSION
+          ? await client.request(apis.ApiVersions, 0, {}, { timeoutMs })
+          : named
       expectNoError(`${addressText(options)} did not report its API versions`, errorCode)
       const served = new Map(apiKeys.map((each) => [each.apiKey, { min: each.minVersion, max: each.maxVersion }]))
       silence.onResponse({})

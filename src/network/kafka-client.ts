@@ -321,7 +321,9 @@ export class KafkaClient {
     }
     if (api !== apis.ApiVersions && takesChecksum(api.response, version))
       this.#check.verify(frame, frame.length - reader.remaining)
-    const response = decodeMessage(api.response, version, reader)
+    // A broker that lacks the asked version of ApiVersions responds in version 0 (KIP-511).
+    const isFallback = api === apis.ApiVersions && frame.readInt16BE(4) === ErrorCode.UNSUPPORTED_VERSION
+    const response = decodeMessage(api.response, isFallback ? 0 : version, reader)
     if (this.#memory !== undefined && api === apis.Fetch) this.#recordFrames[0] = frame
     else if (this.#memory !== undefined && api === ownApis.Replicate) this.#recordFrames.push(frame)
     this.#pending.shift()

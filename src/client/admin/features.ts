@@ -1,6 +1,6 @@
 import { apis } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import type { BrokerConnection } from '../connection.ts'
+import { type BrokerConnection, clientSoftware } from '../connection.ts'
 import { expectNoError } from '../errors.ts'
 
 export interface Feature {
@@ -32,8 +32,7 @@ export async function highestKnownLevel(cluster: Cluster, name: string): Promise
 export async function featuresOf(
   connection: BrokerConnection,
 ): Promise<Record<'finalized' | 'supported', ReadonlyMap<string, number>>> {
-  const request = { clientSoftwareName: 'rookery-cli', clientSoftwareVersion: '1' }
-  const { errorCode, finalizedFeatures, supportedFeatures } = await connection.call(apis.ApiVersions, request)
+  const { errorCode, finalizedFeatures, supportedFeatures } = await connection.call(apis.ApiVersions, clientSoftware)
   expectNoError('Features', errorCode)
   return {
     finalized: new Map(finalizedFeatures.map(({ name, maxVersionLevel }) => [name, maxVersionLevel])),

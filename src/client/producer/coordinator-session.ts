@@ -2,7 +2,7 @@ import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { pause } from '../../platform/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import type { BrokerConnection } from '../connection.ts'
+import { type BrokerConnection, clientSoftware } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
 import { groupByTopic } from '../offsets.ts'
 import type { ProducerIdentity } from './partition-queue.ts'
@@ -234,8 +234,7 @@ export class CoordinatorSession implements ProducerTransaction {
 }
 
 async function transactionVersionOf(connection: BrokerConnection): Promise<1 | 2> {
-  const request = { clientSoftwareName: 'rookery-client', clientSoftwareVersion: '1' }
-  const { finalizedFeatures } = await connection.call(apis.ApiVersions, request, { newestVersion: 3 })
+  const { finalizedFeatures } = await connection.call(apis.ApiVersions, clientSoftware, { newestVersion: 3 })
   const level = finalizedFeatures.find(({ name }) => name === 'transaction.version')?.maxVersionLevel ?? 0
   return level >= 2 ? 2 : 1
 }
