@@ -55,6 +55,13 @@ export interface Interceptor {
 /** A response may be encoded outside its client's turn. For a small one, a charge would cost as much as the encoding. */
 const minChargedMs = 0.05
 
+/** These are of no use to a client that has closed its connection. All other brief APIs change something. */
+const briefReadsAndJoins: ReadonlySet<number> = new Set(
+  [apis.ApiVersions, apis.FindCoordinator, apis.JoinGroup, apis.SyncGroup, apis.Heartbeat, ownApis.Replicate].map(
+    ({ key }) => key,
+  ),
+)
+
 interface Steering {
   /** Undefined with `client.steering.enable=false`. */
   readonly steering?: ClientSteering | undefined
@@ -108,8 +115,10 @@ export class Dispatcher implements RequestHandler {
     return this.#served.get(apiKey)?.brief === true
   }
 
-  isAdminWrite(apiKey: number): boolean {
-    return auditRules.has(apiKey)
+  /** An API that is not served counts too, so that its refusal stops the requests behind it. */
+  isChange(apiKey: number): boolean {
+    if (auditRules.has(apiKey) || !this.#served.has(apiKey)) return true
+    return (this.isBrief(apiKey) || this.mayOverlap(apiKey)) && !briefReadsAndJoins.has(apiKey)
   }
 
   open(connection: ConnectionFacts): Conversation {
@@ -117,6 +126,7 @@ export class Dispatcher implements RequestHandler {
     const principal = certificatePrincipal(connection.peerCertificate, rules)
     if ('close' in principal) return { handle: () => ({ ...principal, repeats: true }) }
     const session = new Session(connection)
+    connection.loop.meter = session.requestMeter
     session.principal = principal
     this.#software.open(session)
     const steered = connection.isInProcess ? undefined : this.#services.steering?.open(session)
@@ -142,6 +152,7 @@ export class Dispatcher implements RequestHandler {
   /** The other end of a data thread's `Forwarding`. That thread has done the login. */
   openForwarded(connection: ConnectionFacts): Forward {
     const session = new Session(connection)
+    connection.loop.meter = session.requestMeter
     return (frame, { principal, isLibrdkafka }) => {
       // The authorizer knows a principal by its identity, and each request brings a clone.
       if (principal.name !== session.principal.name || principal.type !== session.principal.type)
@@ -219,6 +230,7 @@ export class Dispatcher implements RequestHandler {
     this.#classify(served.api, request, context)
     const { kind } = connection.loop
     const quota = startMs === undefined ? undefined : requestQuotaOf(served, request as Fields, context)
+    session.requestMeter.quota = quota
     const done = (reply: Reply<MessageInput<ApiMessage>>): Answer => {
       if (reply !== 'none' && 'body' in reply) probe.countErrors(apiVersion, reply.body)
       if (reply !== 'none' && 'isLast' in reply && reply.isLast) return encodeLast(served, header, reply)
@@ -226,8 +238,7 @@ export class Dispatcher implements RequestHandler {
       const muteMs = Math.ceil(session.throttledUntilMs - nowMs)
       const response = muteMs > 0 ? encodeThrottled(served, header, reply, muteMs) : encode(served, header, reply)
       const encodingMs = clock.monotonic() - nowMs
-      quota?.count(encodingMs, nowMs)
-      if (encodingMs >= minChargedMs) connection.loop.charge(encodingMs, kind)
+      if (encodingMs >= minChargedMs || quota !== undefined) connection.loop.charge(encodingMs, kind)
       return response
     }
     const failed = (fault: unknown): Answer => {
@@ -251,8 +262,8 @@ export class Dispatcher implements RequestHandler {
     } catch (fault) {
       return failed(fault)
     }
-    // Waits for disks and other nodes leave the event loop free, so they don't count.
-    if (quota !== undefined) charge(quota, clock.monotonic() - startMs!, context)
+    // Charged at once, so that this response has the throttle time. The meter counts the rest of the request's work.
+    if (quota !== undefined) charge(quota, session.requestMeter.prepay(clock.monotonic() - startMs!), context)
     return reply instanceof Promise ? reply.then(done, failed) : done(reply)
   }
 

@@ -2,11 +2,13 @@ import type { TopicPartition } from '../base/index.ts'
 import type { ConnectionFacts } from '../network/index.ts'
 import { FrameCheck } from '../protocol/index.ts'
 import { anonymous, type Principal } from '../security/index.ts'
+import { RequestMeter } from './request-meter.ts'
 
 /** The state of one client connection that outlasts a request. */
 export class Session {
   readonly connection: ConnectionFacts
   readonly frames = new FrameCheck()
+  readonly requestMeter = new RequestMeter()
   /** Set from the client certificate or the login, before any request reaches a handler. */
   principal: Principal = anonymous
   /** Monotonic time. Until then, answers report a throttle time and mute the connection. */

@@ -35,6 +35,18 @@ export interface ClientLoad {
   readonly bytesOutPerSecond: number
   /** 1 is one whole event loop, so a broker with data threads may report more. */
   readonly loopShare: number
+  /** Time of the worker threads that check and recompress its batches. 1 is one whole worker. */
+  readonly workerShare: number
+}
+
+/** The time that a client takes on all threads. */
+export function totalShareOf({ loopShare, workerShare }: Pick<ClientLoad, 'loopShare' | 'workerShare'>): number {
+  return loopShare + workerShare
+}
+
+/** The state for a person. 'throttled' is fixed by the JSON output, but would suggest a quota. */
+export function loopStateText(state: ReturnType<typeof loopStateOf>): string {
+  return state === 'throttled' ? 'short of CPU' : state
 }
 
 export function loopStateOf({

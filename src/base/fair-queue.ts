@@ -1,7 +1,4 @@
-/**
- * A cost counts as at most this many times the queue's average. A pause of the process is not the fault of its task.
- * `charge` makes an exception for a first or repeated cost that the siblings have too.
- */
+/** A cost counts as at most this many times the queue's average. See `#capped`. */
 const maxCostFactor = 4
 /** The weight of the latest cost in the average. */
 const latestWeight = 0.25
@@ -41,7 +38,6 @@ export class FairQueue<Task> {
   #arrival = 0
   /** The position in the parent's heap, or -1. */
   #position = -1
-  #isHeld = false
 
   /** Without `expectedCost`, the first task is expected to cost as much as those of its siblings. */
   constructor(parent?: FairQueue<Task>, expectedCost?: number) {
@@ -55,7 +51,6 @@ export class FairQueue<Task> {
     return this.#isGuess ? undefined : this.#averageCost
   }
 
-  /** Tasks in held children don't count. */
   get isEmpty(): boolean {
     return this.#tasks.length === 0 && this.#waiting.length === 0
   }
@@ -64,14 +59,12 @@ export class FairQueue<Task> {
     return this.#averageCost < maxCheapCost
   }
 
-  /** A held queue keeps its tasks, and its parent passes it over. */
-  get isHeld(): boolean {
-    return this.#isHeld
-  }
-
-  set isHeld(isHeld: boolean) {
-    this.#isHeld = isHeld
-    this.#updateParent()
+  /** True if `cost` confirms what is known: that the tasks of this queue and of its ancestors are cheap. */
+  staysCheapWith(cost: number): boolean {
+    const parent = this.#parent
+    return (
+      parent === undefined || (cost < maxCheapCost && !this.#isGuess && this.isCheap && parent.staysCheapWith(cost))
+    )
   }
 
   push(task: Task): void {
@@ -116,9 +109,7 @@ export class FairQueue<Task> {
   charge(cost: number): void {
     const parent = this.#parent
     if (parent === undefined) return
-    // A first or repeated high cost is no pause if the siblings have it too. The queue is one of a crowd that has become costly.
-    const plausible = Math.min(this.#peakCost ?? cost, parent.#averageCost)
-    const bounded = Math.max(minCost, Math.min(cost, Math.max(maxCostFactor * this.#averageCost, plausible)))
+    const bounded = Math.max(minCost, this.#capped(cost))
     this.#peakCost = Math.max(cost, (this.#peakCost ?? 0) / 2)
     const isWaiting = this.#position >= 0
     this.#averageCost += (bounded - this.#averageCost) * (this.#isGuess ? 1 : latestWeight)
@@ -128,6 +119,20 @@ export class FairQueue<Task> {
     parent.#now += counted / (parent.#waiting.length + (isWaiting ? 0 : 1))
     if (isWaiting) parent.#place(this, this.#position)
     parent.charge(cost)
+  }
+
+  /**
+   * Caps an outlier, which may be a pause of the garbage collector. The cap rises to the average of the sibling queues for a
+   * first or repeated high cost, because the queue may be one of a crowd that has become slow.
+   */
+  #capped(cost: number): number {
+    if (this.#hasNoHistory) return cost
+    const plausible = Math.min(this.#peakCost ?? cost, this.#parent!.#averageCost)
+    return Math.min(cost, Math.max(maxCostFactor * this.#averageCost, plausible))
+  }
+
+  get #hasNoHistory(): boolean {
+    return this.#isGuess && (this.#parent === undefined || this.#parent.#hasNoHistory)
   }
 
   /**
@@ -146,7 +151,7 @@ export class FairQueue<Task> {
 
   #updateParent(): void {
     const parent = this.#parent
-    const isWaiting = !this.isEmpty && !this.#isHeld
+    const isWaiting = !this.isEmpty
     if (parent === undefined || isWaiting === this.#position >= 0) return
     if (isWaiting) {
       this.#startAt(Math.max(this.#start, parent.#now))

@@ -8,7 +8,15 @@ export { addressText, isEveryAddress, isLoopback } from './address.ts'
 export { AssertionError, assert, unreachable } from './assert.ts'
 export { forEachBounded } from './bounded.ts'
 export { type BrokerCondition, brokerConditionKinds, conditionText } from './broker-condition.ts'
-export { type BrokerLoad, type ClientLoad, type LoopLoad, loopStateOf, percentText } from './broker-load.ts'
+export {
+  type BrokerLoad,
+  type ClientLoad,
+  type LoopLoad,
+  loopStateOf,
+  loopStateText,
+  percentText,
+  totalShareOf,
+} from './broker-load.ts'
 export { chunksOf } from './chunks.ts'
 export {
   type AnyJson,

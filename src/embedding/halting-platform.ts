@@ -259,7 +259,7 @@ class HaltingSocket implements Socket {
     return this.#real.queuedBytes
   }
 
-  start({ onSecure, onData, nextReadBytes, onDrain, onClose }: SocketHandlers): void {
+  start({ onSecure, onData, nextReadBytes, onDrain, onEnd, onClose }: SocketHandlers): void {
     this.#isStarted = true
     this.#real.start({
       onSecure: () => this.#turnstile.pass(() => onSecure?.()),
@@ -270,6 +270,7 @@ class HaltingSocket implements Socket {
       },
       nextReadBytes: () => nextReadBytes?.() ?? 0,
       onDrain: () => this.#turnstile.pass(() => onDrain?.()),
+      ...(onEnd && { onEnd: () => this.#turnstile.pass(onEnd) }),
       onClose: (error) => {
         this.#onClosed()
         this.#turnstile.pass(() => onClose(error))

@@ -1,5 +1,5 @@
 import type { LeaderEpoch, Offset, ProducerEpoch, ProducerId, Uuid } from '../base/index.ts'
-import type { HeapClient } from '../platform/index.ts'
+import type { HeapClient, Payer } from '../platform/index.ts'
 import type { LogDisk } from './disk/disk-types.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './reads/read-types.ts'
 import type { LogRemoval } from './removal/removal.ts'
@@ -32,6 +32,8 @@ export interface AppendOptions {
   readonly mirrorSource?: string | undefined
   /** The sender. Without one, a new producer is never refused for lack of memory. */
   readonly client?: HeapClient | undefined
+  /** Is charged for the checks that run on a worker or in a later turn. */
+  readonly payer?: Payer | undefined
 }
 
 /** The coordinator's confirmation that the partition belongs to a producer's transaction. */

@@ -1,38 +1,18 @@
-import { addressText } from '../base/index.ts'
-import { HandshakeError, type Socket, type Timer, type Timers } from '../platform/index.ts'
-import { FrameError } from './errors.ts'
-import type { FramePool } from './frame-pool.ts'
-import { FrameReader } from './frame-reader.ts'
-import { frameRefusal } from './frame-refusal.ts'
+import { addressText, assert } from '../base/index.ts'
+import { HandshakeError, type Socket, type Timer } from '../platform/index.ts'
+import { Admission, type QueuedWait } from './admission.ts'
+import type { ConnectionHost } from './connection-host.ts'
 import type { HandshakeQueue } from './handshake-queue.ts'
-import { apiKeyOf, type Entry, refusedEntry, releaseOf, sizeOf } from './in-flight.ts'
-import type { ListenerProbe, NetworkProbe, RequestTimes } from './probe.ts'
-import type {
-  Answer,
-  CloseAnswer,
-  ConnectionFacts,
-  Conversation,
-  RequestHandler,
-  ResponseLoan,
-} from './request-handler.ts'
-import { RequestAccount, type RequestMemory, type Reservation } from './request-memory.ts'
-import type { ResponseAccount, ResponseMemory } from './response-memory.ts'
+import { InFlight, isRefusal, Request } from './in-flight.ts'
+import type { ListenerProbe } from './probe.ts'
+import type { Answer, CloseAnswer, ConnectionFacts, Conversation, ResponseLoan } from './request-handler.ts'
+import { RequestIntake } from './request-intake.ts'
+import type { ResponseAccount } from './response-memory.ts'
+import { ResponseWriter } from './response-writer.ts'
 import type { LoopClient } from './scheduling/loop-client.ts'
-import type { LoopScheduler } from './scheduling/loop-scheduler.ts'
-import { loginKind, requestKindOf, type WorkKind } from './scheduling/work-kind.ts'
 
-/** The parts of the server that its connections share. */
-export interface ConnectionHost {
-  readonly handler: RequestHandler
-  readonly maxRequestBytes: number
-  readonly maxInFlight: number
-  readonly framePool: FramePool
-  readonly requests: RequestMemory
-  readonly responses: ResponseMemory
-  readonly scheduler: LoopScheduler
-  readonly timers: Timers
-  readonly probe: NetworkProbe
-  monotonic(): number
+/** The server as a connection sees it. */
+export interface ConnectionOwner extends ConnectionHost {
   /** Says in one line why this connection is closed. */
   refused(connection: Connection, answer: CloseAnswer): void
   handshakesOf(listenerName: string): HandshakeQueue
@@ -51,19 +31,21 @@ export interface Entrance {
 
 const handshakeTimeoutMs = 10_000
 const handshakeKind = { name: 'TLS handshake' }
-/** A connection that waits for its turn is read until it holds this many bytes of requests. */
-const maxStandingBytes = 64 * 1024
-/** While response memory is short, a connection that holds more than this cannot begin even brief requests. */
-const maxBriefBytes = 8 * 1024
+const resolved = Promise.resolve()
 /** The abort reason. Without one, each close would create an error with a stack, at four times the cost. */
 const isOver = 'The connection accepts no more requests'
 
 /**
- * One accepted connection.
+ * One accepted connection. A request passes `RequestIntake`, `Admission`, `InFlight` and `ResponseWriter`, in that order.
  *
- * Open: bytes are cut into frames; each begins as soon as it may and its answer leaves in its turn.
- * Draining (`drain`): no further request begins; what has begun is answered, then it ends.
- * Ending (a refusal or a finished drain): what still arrives is dropped until the socket closes.
+ *   open       requests begin in order, each as soon as `Admission` lets it
+ *   draining   no further request begins, and those that have begun are answered; follows `drain`, `destroy` or a refusal
+ *   ending     the socket is ended, and drops what still arrives
+ *   closed     the server has forgotten the connection
+ *
+ * A client may close without waiting for a response, as with acks=0. So when the peer closes an open connection, it stays
+ * open until the changes that were read whole have begun, under the usual rules. Reads, joins and all responses are
+ * dropped. Only then does the broker end its side, so a client that waits for that knows that its next connection comes later.
  */
 export class Connection implements ConnectionFacts {
   readonly peer: string
@@ -72,7 +54,7 @@ export class Connection implements ConnectionFacts {
   readonly localPort: number
   readonly listenerName: string
   readonly loop: LoopClient
-  readonly #host: ConnectionHost
+  readonly #host: ConnectionOwner
   readonly #socket: Socket
   readonly #entrance: Entrance
   readonly #probe: ListenerProbe
@@ -80,51 +62,23 @@ export class Connection implements ConnectionFacts {
   #conversation: Conversation | undefined
   /** The handshake's time limit, or its place in the queue. */
   #handshakeWait: Timer | undefined
-  readonly #reader: FrameReader
   readonly #abort = new AbortController()
-  /** Begun and not yet handed to the socket, oldest first. */
-  readonly #inFlight: Entry[] = []
-  /** Requests in flight without an answer, and the number of those that block other requests. */
-  #unanswered = 0
-  #unansweredExclusive = 0
-  /** A whole frame that may not begin yet. */
-  #waiting: Buffer | undefined
-  #waitingReservation: Reservation | undefined
-  /** Set while the waiting frame is in the scheduler's queue. */
-  #leaveQueue: (() => void) | undefined
-  /** The scheduler has just taken the waiting frame from its queue. */
-  #hasTurn: boolean = false
-  /** The waiting frame has just been given its turn and response memory. */
-  #isAdmitted: boolean = false
-  #state: 'open' | 'draining' | 'ending' | 'closed' = 'open'
-  #isReadingPaused: boolean = false
-  /** The socket has more queued than its mark. */
-  #isSocketFull: boolean = false
-  #hasHadFrame: boolean = false
-  #isFollower: boolean = false
-  readonly #requests = new RequestAccount(() => {
-    this.#lastActiveMs = this.#host.monotonic()
-    this.#updateReading()
-  })
+  readonly #intake: RequestIntake
+  readonly #admission: Admission
+  readonly #inFlight: InFlight
+  readonly #writer: ResponseWriter
   readonly #responses: ResponseAccount
-  /** Answers that the socket has not written yet. */
-  #unwritten = 0
-  /** The waiting frame is held up by unwritten answers. */
-  #awaitsWrite: boolean = false
-  /** Set while the client is throttled. The time is monotonic. */
-  #mute: { readonly untilMs: number; readonly timer: Timer } | undefined
-  #readBytes = 0
-  /** Bytes received, plus bytes handed to the socket. */
-  #totalBytes = 0
-  /** The socket's queue at the last idle check since a write finished; -1 if there was none. */
-  #checkedQueuedBytes = -1
-  /** Time (monotonic) of the last byte in or out. */
+  #state: 'open' | 'draining' | 'ending' | 'closed' = 'open'
+  /** The peer has ended its side, or the socket has closed. */
+  #isPeerGone = false
+  /** Set once the socket has closed. */
+  #socketClose: { readonly error: Error | undefined } | undefined
+  /** The refusal of a frame that could not be read. It follows the answers to all earlier requests. */
+  #frameRefusal: CloseAnswer | undefined
+  #isResponsePlanned = false
   #lastActiveMs: number
-  /** Times (monotonic) of the last read, and of the last read before the waiting frame was cut. */
-  #lastReadMs = 0
-  #waitingSinceMs = 0
 
-  constructor(host: ConnectionHost, socket: Socket, entrance: Entrance) {
+  constructor(host: ConnectionOwner, socket: Socket, entrance: Entrance) {
     this.#host = host
     this.#socket = socket
     this.#entrance = entrance
@@ -134,10 +88,18 @@ export class Connection implements ConnectionFacts {
     this.localAddress = socket.localAddress
     this.localPort = socket.localPort
     this.peer = addressText({ host: socket.remoteAddress, port: socket.remotePort })
-    this.#reader = new FrameReader(host.maxRequestBytes, host.framePool)
     this.#lastActiveMs = host.monotonic()
-    this.#responses = host.responses.open()
-    this.loop = host.scheduler.open(socket.remoteAddress)
+    const memory = host.responses.open()
+    const loop = host.scheduler.open(socket.remoteAddress)
+    const intake = new RequestIntake(host, socket, this.#protocolAdvice, this.#onWaitOver)
+    const inFlight = new InFlight(host, intake.memory, memory)
+    const writer = new ResponseWriter({ host, socket, probe: this.#probe, loop, memory, onWritten: this.#onWritten })
+    this.#admission = new Admission({ host, loop, intake, inFlight, writer, memory, onWaitOver: this.#onWaitOver })
+    this.#responses = memory
+    this.loop = loop
+    this.#intake = intake
+    this.#inFlight = inFlight
+    this.#writer = writer
   }
 
   get isInProcess(): boolean {
@@ -161,39 +123,30 @@ export class Connection implements ConnectionFacts {
   }
 
   classifyRequest(kind: string): void {
-    const times = this.#inFlight.at(-1)?.times
-    if (times !== undefined) times.kind = kind
+    const request = this.#inFlight.requests.at(-1)
+    if (request !== undefined) request.kind = kind
   }
 
   noteFollowerRequest(): void {
-    this.#isFollower = true
-    if (this.#state !== 'open') return
+    this.#intake.isFollower = true
     // A handler may run late, so its request need not be the last one.
-    for (const entry of this.#inFlight) if (entry.heldBytes > 0) this.#releaseRequest(entry)
+    for (const request of this.#inFlight.requests) if (request.heldBytes > 0) this.#inFlight.releaseMemory(request)
     this.#updateReading()
-  }
-
-  #releaseRequest(entry: Entry): void {
-    this.#host.requests.release(this.#requests, entry.heldBytes, entry.reservation)
-    entry.heldBytes = 0
-    entry.reservation = undefined
   }
 
   /** A whole request has arrived and may not begin yet. */
   get hasWaitingRequest(): boolean {
-    return this.#waiting !== undefined
+    return this.#admission.request !== undefined
   }
 
   /** Answers that are ready and not written yet. */
   get queuedAnswers(): number {
-    return this.#unwritten + Math.max(0, this.#inFlight.length - this.#unanswered)
+    return this.#writer.unwritten + this.#inFlight.requests.length - this.#inFlight.unanswered
   }
 
   /** Requests of one API that have begun and have no answer yet. */
   unansweredOf(apiKey: number): number {
-    let count = 0
-    for (const { times, answer } of this.#inFlight) if (answer === undefined && times?.apiKey === apiKey) count++
-    return count
+    return this.#inFlight.requests.filter((each) => each.answer === undefined && each.apiKey === apiKey).length
   }
 
   lendResponseBytes(maxBytes: number): ResponseLoan {
@@ -207,50 +160,52 @@ export class Connection implements ConnectionFacts {
 
   #waitForRoom(): Promise<void> | undefined {
     const { responses, scheduler } = this.#host
-    if (this.signal.aborted || responses.admit(this.#responses, this.#waiting !== undefined)) return undefined
-    return new Promise((resolve) =>
-      responses.wait(this.#responses, () => {
+    if (this.signal.aborted || responses.admit(this.#responses, this.hasWaitingRequest)) return undefined
+    return new Promise((resolve) => {
+      const resume = (): void => {
+        leaveQueue()
+        this.signal.removeEventListener('abort', resume)
         scheduler.beginTurn(this.loop, this.loop.kind)
         resolve()
-      }),
-    )
+      }
+      const leaveQueue = responses.wait(this.#responses, resume)
+      this.signal.addEventListener('abort', resume)
+    })
   }
 
   /** True if the peer has neither sent nor read since `sinceMs` (monotonic), and does not wait for the broker. */
   isIdleSince(sinceMs: number): boolean {
-    if (this.#lastActiveMs > sinceMs || this.#mute !== undefined) return false
-    if (!this.isWriting) return this.#inFlight.length === 0 && this.#waiting === undefined && !this.#requests.isWaiting
-    // No event reports progress inside a write, so it takes two checks to see that there is none.
-    const { queuedBytes } = this.#socket
-    if (queuedBytes === this.#checkedQueuedBytes) return true
-    this.#checkedQueuedBytes = queuedBytes
+    if (this.#lastActiveMs > sinceMs || this.#admission.isThrottled) return false
+    if (!this.isWriting)
+      return this.#inFlight.requests.length === 0 && !this.hasWaitingRequest && !this.#intake.memory.isWaiting
+    if (!this.#writer.checkProgress()) return true
     this.#lastActiveMs = this.#host.monotonic()
     return false
   }
 
-  /** Time (monotonic, ms) of the last byte in or out. */
+  /** Time (monotonic, ms) of the last byte in or out, or of the end of a wait for the broker. */
   get lastActiveMs(): number {
     return this.#lastActiveMs
   }
 
   /** Bytes in and out so far, parts of writes included. */
   get transferredBytes(): number {
-    return this.#totalBytes - this.#socket.queuedBytes
+    return this.#intake.receivedBytes + this.#writer.writtenBytes
   }
 
   /** Request memory that it holds or has reserved. */
   get requestBytes(): number {
-    return Math.max(this.#requests.heldBytes, this.#requests.reservedBytes)
+    return Math.max(this.#intake.memory.heldBytes, this.#intake.memory.reservedBytes)
   }
 
   /** The broker waits for the peer to send the rest of a frame. */
   get isReceiving(): boolean {
-    return this.#state === 'open' && !this.#isReadingPaused && this.#waiting === undefined && this.#reader.isInsideFrame
+    return this.#state === 'open' && !this.hasWaitingRequest && this.#intake.awaitsRestOfFrame
   }
 
   /** The broker waits for the peer to read. */
   get isWriting(): boolean {
-    return this.#unwritten > 0
+    return this.#writer.unwritten > 0
   }
 
   start(): void {
@@ -260,12 +215,13 @@ export class Connection implements ConnectionFacts {
       onClientHello: (respond) => this.#queueHandshake(respond),
       onSecure: () => this.#open(),
       onData: (chunk) => this.#onData(chunk),
-      nextReadBytes: () => this.#readBytes,
+      nextReadBytes: () => this.#intake.nextReadBytes,
       onDrain: () => {
-        this.#isSocketFull = false
-        this.advance()
+        this.#writer.onDrain()
+        this.#advance()
       },
-      onClose: (error) => this.#onClose(error),
+      onEnd: () => this.#onPeerGone(),
+      onClose: (error) => this.#onSocketClose(error),
     })
   }
 
@@ -281,7 +237,7 @@ export class Connection implements ConnectionFacts {
     const queue = this.#host.handshakesOf(this.listenerName)
     const handshake = async (): Promise<void> => {
       await this.loop.turn(handshakeKind)
-      if (this.loop.isClosed) return
+      if (this.#isPeerGone) return
       this.#limitHandshake()
       respond()
     }
@@ -299,400 +255,222 @@ export class Connection implements ConnectionFacts {
     return `set security.protocol=${this.#entrance.securityProtocol}`
   }
 
-  /** Begins requests, writes answers and reads on, as far as the limits allow. */
-  advance(): void {
-    this.#work()
-    this.#updateReading()
-  }
-
-  #work(): void {
-    do {
-      this.#beginAll()
-      this.#flush()
-    } while (this.#waiting !== undefined && this.#mayBegin(this.#waiting))
-  }
-
-  #updateReading(): void {
-    if (this.#state === 'ending' || this.#state === 'closed') return
-    const hasMemory = this.#host.requests.mayRead(this.#requests, this.#reader.missingBytes > 0)
-    const paused = this.#state !== 'open' || this.#isHeldUp || !hasMemory || this.#mute !== undefined
-    if (paused === this.#isReadingPaused) return
-    this.#isReadingPaused = paused
-    if (paused) this.#socket.pause()
-    else this.#socket.resume()
-  }
-
-  /** True if a blocked frame should pause reading. A short wait for a turn is not worth pausing the socket. */
-  get #isHeldUp(): boolean {
-    if (this.#waiting === undefined) return false
-    // A wait for memory can be long. Reading until anything else arrives shows whether the peer gives up.
-    if (this.#host.responses.isWaiting(this.#responses)) return this.#hasMoreThan(this.#waiting)
-    if (this.#requests.heldBytes > maxStandingBytes || this.#leaveQueue === undefined) return true
-    // Reading on might show a close, which would drop the requests that have to wait for this one's response.
-    return this.#hasMoreThan(this.#waiting) && this.#mayChangeState(this.#waiting)
-  }
-
-  /** True for an admin write, and for a brief request other than an append or a login, such as OffsetCommit or EndTxn. */
-  #mayChangeState(frame: Buffer): boolean {
-    const { handler } = this.#host
-    const apiKey = apiKeyOf(frame)
-    if (handler.mayOverlap(apiKey) || this.awaitsLogin) return false
-    return handler.isBrief(apiKey) || handler.isAdminWrite?.(apiKey) === true
-  }
-
-  #hasMoreThan(frame: Buffer): boolean {
-    return this.#requests.heldBytes > frame.length + 4
-  }
-
-  /** Takes no further request; ends when those that began are answered. Waiting fetches are told to answer. */
-  drain(): void {
-    if (this.#state !== 'open') return
-    this.#state = 'draining'
-    this.#updateReading()
-    this.#abortWaits()
-    this.#maybeEnd()
-  }
-
-  destroy(): void {
-    // The socket reports its dropped writes before its close. They must not let further requests begin.
-    if (this.#state === 'open') this.#state = 'draining'
-    this.#socket.destroy()
-  }
+  // Requests and answers
 
   #onData(chunk: Buffer): void {
     if (this.#state !== 'open') return
-    this.#lastActiveMs = this.#host.monotonic()
-    this.#lastReadMs = this.#lastActiveMs
-    const { requests } = this.#host
-    const reader = this.#reader
-    this.#totalBytes += chunk.length
-    this.#probe.bytesIn.value += chunk.length
-    requests.add(this.#requests, chunk.length)
-    reader.push(chunk)
-    this.#work()
-    reader.keep()
-    this.loop.count(this.#lastReadMs, 0, chunk.length, 0)
-    if (this.#state === 'open' && reader.expectedBytes >= 0) {
-      const apiKey = reader.leadingInt16
-      const mayBeAppend = !this.#isFollower && (apiKey === undefined || this.#host.handler.mayOverlap(apiKey))
-      requests.continueFrame(this.#requests, reader.expectedBytes + 4, reader.spareBytes, mayBeAppend)
-    }
-    this.#updateReading()
-    const filledBytes = chunk.length === this.#readBytes && !this.#isReadingPaused ? chunk.length : 0
-    this.#readBytes = requests.nextReadBytes(this.#requests, reader.missingBytes, filledBytes)
-  }
-
-  #beginAll(): void {
-    while (this.#state === 'open') {
-      if (this.#waiting === undefined) {
-        this.#waiting = this.#nextFrame()
-        if (this.#waiting === undefined) return
-        this.#waitingSinceMs = this.#lastReadMs
-        this.#waitingReservation = this.#host.requests.finishFrame(this.#requests, this.#waiting.length + 4)
-      }
-      if (!this.#mayBegin(this.#waiting)) return
-      const frame = this.#waiting
-      this.#waiting = undefined
-      this.#begin(frame)
-    }
-  }
-
-  #nextFrame(): Buffer | undefined {
-    const { maxRequestBytes } = this.#host
-    this.#reader.maxFrameBytes = Math.min(maxRequestBytes, this.#conversation?.maxRequestBytes?.() ?? maxRequestBytes)
-    try {
-      const frame = this.#reader.next()
-      if (frame !== undefined) this.#hasHadFrame = true
-      return frame
-    } catch (error) {
-      if (!(error instanceof FrameError)) throw error
-      const maxLoginBytes = this.#reader.maxFrameBytes < maxRequestBytes ? this.#reader.maxFrameBytes : undefined
-      const context = { isFirst: !this.#hasHadFrame, protocolAdvice: this.#protocolAdvice, maxLoginBytes }
-      // Queue the refusal like any answer, so that earlier requests are served. Nothing after it can be read.
-      this.#inFlight.push(refusedEntry(frameRefusal(error, context)))
-      this.#state = 'draining'
-      return undefined
-    }
-  }
-
-  #mayBegin(frame: Buffer): boolean {
-    const { maxInFlight, handler, responses } = this.#host
-    if (this.#state !== 'open' || this.#isSocketFull || this.#inFlight.length >= maxInFlight) return false
-    if (this.#mute !== undefined) return false
-    if (this.#isAdmitted) return true
-    const apiKey = apiKeyOf(frame)
-    const isNext = this.#unanswered === 0 || (this.#unansweredExclusive === 0 && handler.mayOverlap(apiKey))
-    if (!isNext) return false
-    // Brief requests never wait for other connections' memory: slow readers must not hold up acknowledgements and
-    // heartbeats.
-    const isBrief = handler.isBrief(apiKey)
-    const holdsTooMuch = responses.isShort && this.#responses.heldBytes > (isBrief ? maxBriefBytes : 0)
-    // The count is limited too: a tiny answer costs many times its bytes in the socket's queue.
-    this.#awaitsWrite = holdsTooMuch || this.#unwritten >= maxInFlight
-    if (this.#awaitsWrite) return false
-    if ((!isBrief && responses.isWaiting(this.#responses)) || !this.#takeTurn(frame, isBrief)) return false
-    this.#isAdmitted = isBrief || responses.admit(this.#responses, this.#hasMoreThan(frame))
-    if (!this.#isAdmitted) responses.wait(this.#responses, () => this.#onAdmitted())
-    return this.#isAdmitted
-  }
-
-  /** Returns false if the frame has to wait in the scheduler's queue. */
-  #takeTurn(frame: Buffer, isBrief: boolean): boolean {
-    if (this.#leaveQueue !== undefined) return false
-    const { scheduler } = this.#host
-    const { loop } = this
-    if (this.#hasTurn) {
-      this.#hasTurn = false
-      return true
-    }
-    loop.kind = this.#kindOf(frame, isBrief)
-    if (scheduler.tryTurn(loop, loop.kind)) return true
-    this.#leaveQueue = scheduler.enqueue(loop, loop.kind, this.#onTurn)
-    return false
-  }
-
-  #kindOf(frame: Buffer, isBrief: boolean): WorkKind {
-    if (this.awaitsLogin) return loginKind
-    return requestKindOf(apiKeyOf(frame), frame.length, isBrief || this.#host.responses.isTrusted(this.#responses))
-  }
-
-  readonly #onTurn = (): void => {
-    this.#leaveQueue = undefined
-    this.#hasTurn = true
-    this.advance()
-    this.#hasTurn = false
-  }
-
-  #onAdmitted(): void {
-    if (this.#state !== 'open') return
-    this.#isAdmitted = true
-    this.advance()
-  }
-
-  #begin(frame: Buffer): void {
-    const { handler, responses, scheduler } = this.#host
-    const { loop } = this
-    const apiKey = apiKeyOf(frame)
-    const begunMs = this.#host.monotonic()
-    // A request that waited for memory, or whose connection has closed, has no turn yet.
-    scheduler.beginTurn(loop, loop.kind, begunMs)
-    const receivedMs = this.#waitingSinceMs
-    const times = { apiKey, kind: undefined, receivedMs, begunMs, handledMs: begunMs, answeredMs: begunMs }
-    const entry: Entry = {
-      times,
-      overlaps: handler.mayOverlap(apiKey),
-      isBrief: handler.isBrief(apiKey),
-      frame,
-      heldBytes: frame.length + 4,
-      reservation: this.#waitingReservation,
-      answer: undefined,
-      endAppend: undefined,
-    }
-    this.#waitingReservation = undefined
-    this.#isAdmitted = false
-    if (!entry.isBrief && !this.#hasMoreThan(frame)) responses.noteExchange(this.#responses)
-    this.#inFlight.push(entry)
-    this.#unanswered++
-    if (!entry.overlaps) this.#unansweredExclusive++
-    try {
-      const answer = this.#conversation!.handle(frame)
-      times.handledMs = this.#host.monotonic()
-      times.answeredMs = times.handledMs
-      loop.count(times.handledMs, 1, 0, 0)
-      if (!(answer instanceof Promise)) this.#settle(entry, answer)
-      else {
-        if (entry.overlaps) entry.endAppend = scheduler.noteAppend(loop, loop.kind, times.handledMs - begunMs, begunMs)
-        answer.then(
-          (given) => this.#settleLater(entry, given),
-          (fault) => this.#settleLater(entry, { close: 'The request failed', fault }),
-        )
-      }
-    } catch (fault) {
-      this.#settle(entry, { close: 'The request failed', fault })
-    }
-  }
-
-  #settleLater(entry: Entry, answer: Answer): void {
-    const { scheduler } = this.#host
-    const { loop } = this
     const nowMs = this.#host.monotonic()
-    entry.times!.answeredMs = nowMs
-    entry.endAppend?.()
-    this.#settle(entry, answer)
-    if (entry.isBrief || scheduler.mayWrite(loop, loop.kind, nowMs)) this.advance()
-    else scheduler.enqueue(loop, loop.kind, () => this.advance())
+    this.#lastActiveMs = nowMs
+    this.#probe.bytesIn.value += chunk.length
+    this.#intake.push(chunk, nowMs)
+    this.#work()
+    this.#intake.keepRest()
+    this.loop.count(nowMs, 0, chunk.length, 0)
+    this.#updateReading()
+    this.#intake.planNextRead(chunk.length)
   }
 
-  #settle(entry: Entry, answer: Answer): void {
-    const frame = entry.frame!
-    entry.frame = undefined
-    this.#host.framePool.giveBack(frame)
-    if (this.#state === 'ending' || this.#state === 'closed') {
-      releaseOf(answer)?.()
+  readonly #onWaitOver = (served?: QueuedWait): void => {
+    this.#lastActiveMs = this.#host.monotonic()
+    this.#advance(served)
+  }
+
+  readonly #onWritten = (nowMs: number): void => {
+    this.#lastActiveMs = nowMs
+    if (this.#admission.state === 'behind-responses') this.#advance()
+  }
+
+  /** Begins requests, writes answers and reads on, as far as the limits allow. */
+  #advance(served?: QueuedWait): void {
+    this.#work(served)
+    this.#updateReading()
+  }
+
+  #work(served?: QueuedWait): void {
+    this.#beginAll(served)
+    while (this.#writeAnswers() && this.hasWaitingRequest) this.#beginAll()
+    if (this.#state !== 'draining') return
+    if (this.#inFlight.requests.length === 0) this.#end(this.#frameRefusal)
+    else if (this.#isPeerGone && this.#socketClose === undefined) this.#socket.end()
+  }
+
+  #updateReading(): void {
+    if (this.#state === 'ending' || this.#isPeerGone) return
+    this.#intake.setReading(this.#state === 'open' && this.#admission.wantsBytes)
+  }
+
+  #beginAll(served?: QueuedWait): void {
+    const admission = this.#admission
+    const waiting = admission.request
+    if (waiting !== undefined && admission.retry(this.awaitsLogin, served)) this.#begin(waiting)
+    while (this.#state === 'open' && !this.hasWaitingRequest && this.#intake.hasMore) {
+      const loginBytes = this.#conversation!.maxRequestBytes?.()
+      const next = this.#intake.next(loginBytes)
+      if (next === undefined) break
+      if (!(next instanceof Request)) {
+        this.#frameRefusal = next
+        this.#stopBeginning()
+      } else if (this.#isPeerGone && !this.#outlivesPeer(next)) this.#drop(next)
+      else if (admission.offer(next, loginBytes !== undefined)) this.#begin(next)
+    }
+    if (this.#isPeerGone && !this.hasWaitingRequest) this.#stopBeginning()
+  }
+
+  #begin(request: Request): void {
+    assert(this.#state === 'open', 'no request begins after a refusal or a drain')
+    const { responses, scheduler } = this.#host
+    const { loop } = this
+    const { kind } = loop
+    const frame = request.frame!
+    if (!request.isBrief && !this.#intake.hasMore) responses.noteExchange(this.#responses)
+    this.#inFlight.add(request)
+    scheduler.beforeRequest(loop, kind, frame.length, request.begunMs)
+    const answer = this.#handle(frame)
+    request.answeredMs = request.handledMs = this.#host.monotonic()
+    scheduler.afterRequest(loop, kind, request.handledMs - request.begunMs, request.handledMs)
+    if (!(answer instanceof Promise)) {
+      this.#settle(request, answer)
       return
     }
-    entry.answer = answer
-    this.#unanswered--
-    if (!entry.overlaps) this.#unansweredExclusive--
-    this.#releaseRequest(entry)
-    this.#host.responses.add(this.#responses, sizeOf(answer))
-    if (answer !== 'none' && 'muteMs' in answer) this.#muteFor(answer.muteMs)
+    if (kind.isAppend) this.#inFlight.enterWindow(request)
+    answer.then(
+      (given) => this.#settleLater(request, given),
+      (fault) => this.#settleLater(request, { close: 'The request failed', fault }),
+    )
   }
 
-  /** Overlapping requests may each ask for it; the latest end counts. */
-  #muteFor(muteMs: number): void {
-    const untilMs = this.#host.monotonic() + muteMs
-    if (this.#mute !== undefined && untilMs <= this.#mute.untilMs) return
-    this.#mute?.timer.cancel()
-    const timer = this.#host.timers.set(muteMs, () => {
-      this.#mute = undefined
-      this.#lastActiveMs = this.#host.monotonic()
-      this.advance()
-    })
-    this.#mute = { untilMs, timer }
-  }
-
-  /** Hands the socket, as one write, every answer whose turn has come. */
-  #flush(): void {
-    const inFlight = this.#inFlight
-    if (inFlight[0]?.answer === undefined) return
-    const chunks: Uint8Array[] = []
-    const releases: (() => void)[] = []
-    const timed: RequestTimes[] = []
-    let bytes = 0
-    let sent = 0
-    let refusal: CloseAnswer | undefined
-    while (refusal === undefined && sent < inFlight.length) {
-      const { answer, times } = inFlight[sent]!
-      if (answer === undefined) break
-      sent++
-      if (answer === 'none') {
-        this.#host.probe.recordRequest(times!, times!.answeredMs, times!.answeredMs)
-        continue
-      }
-      if ('close' in answer) {
-        refusal = answer
-        continue
-      }
-      bytes += sizeOf(answer)
-      timed.push(times!)
-      for (const chunk of answer.chunks) chunks.push(chunk)
-      if (answer.release !== undefined) releases.push(answer.release)
+  #handle(frame: Buffer): Answer | Promise<Answer> {
+    try {
+      return this.#conversation!.handle(frame)
+    } catch (fault) {
+      return { close: 'The request failed', fault }
     }
-    inFlight.splice(0, sent)
-    if (bytes > 0) this.#write(chunks, bytes, sent, releases, timed)
-    if (refusal !== undefined) this.#refuse(refusal)
-    else this.#maybeEnd()
   }
 
-  #write(
-    chunks: readonly Uint8Array[],
-    bytes: number,
-    count: number,
-    releases: readonly (() => void)[],
-    timed: readonly RequestTimes[],
-  ): void {
-    const { responses, probe, scheduler } = this.#host
-    const beganMs = this.#host.monotonic()
-    this.#unwritten += count
-    this.#totalBytes += bytes
-    this.#awaitsWrite = false // `#work` looks at the waiting frame next
-    const hasRoom = this.#socket.write(chunks, () => {
-      for (const release of releases) release()
-      this.#unwritten -= count
-      this.#checkedQueuedBytes = -1
-      this.#lastActiveMs = this.#host.monotonic()
-      this.#probe.bytesOut.value += bytes
-      for (const times of timed) probe.recordRequest(times, beganMs, this.#lastActiveMs)
-      responses.noteWrite(this.#responses, this.#lastActiveMs - beganMs)
-      responses.remove(this.#responses, bytes)
-      if (this.#awaitsWrite) this.advance()
-    })
-    if (!hasRoom) this.#isSocketFull = true
-    scheduler.noteWritten(bytes)
-    this.loop.count(beganMs, 0, 0, bytes)
+  #settle(request: Request, answer: Answer): void {
+    if (!this.#inFlight.settle(request, answer) || answer === 'none') return
+    if (isRefusal(answer)) this.#stopBeginning()
+    else if (answer.muteMs !== undefined) this.#admission.throttle(answer.muteMs)
   }
 
-  #maybeEnd(): void {
-    if (this.#state === 'draining' && this.#inFlight.length === 0) this.#end()
+  #settleLater(request: Request, answer: Answer): void {
+    const { scheduler } = this.#host
+    const { loop } = this
+    request.answeredMs = this.#host.monotonic()
+    this.#settle(request, answer)
+    if (this.#isResponsePlanned) return
+    this.#isResponsePlanned = true
+    scheduler.noteResponse(loop, request.answeredMs)
+    if (!request.isBrief && !scheduler.mayWrite(loop, loop.kind, request.answeredMs)) {
+      scheduler.enqueue(loop, loop.kind, this.#respond)
+    } else if (this.#inFlight.unanswered > 0) {
+      // One commit answers many appends. Their promises run before this one, so they share a write.
+      void resolved.then(this.#respond)
+    } else this.#respond()
   }
 
-  #refuse(answer: CloseAnswer): void {
-    if (answer.farewell !== undefined) this.#socket.write([answer.farewell])
-    this.#host.refused(this, answer)
-    this.#forgetAnswers()
-    this.#end()
+  readonly #respond = (): void => {
+    this.#isResponsePlanned = false
+    this.#advance()
   }
 
-  #end(): void {
+  /** Writes the answers that no unanswered request precedes. Returns false if there is none. */
+  #writeAnswers(): boolean {
+    const answered = this.#inFlight.takeAnswered()
+    if (answered === undefined) return false
+    this.#writer.write(answered)
+    const last = answered[answered.length - 1]!.answer!
+    if (isRefusal(last)) this.#end(last)
+    return true
+  }
+
+  // Closing
+
+  /** Takes no further request; ends when those that began are answered. Waiting fetches are told to answer. */
+  drain(): void {
+    this.#stopBeginning()
+    this.#abort.abort(isOver)
+    if (this.#isPeerGone) this.#inFlight.abandon()
+    this.#advance()
+  }
+
+  destroy(): void {
+    this.#stopBeginning()
+    this.#inFlight.abandon()
+    if (this.#socketClose === undefined) this.#socket.destroy()
+    else this.#close()
+  }
+
+  #onSocketClose(error: Error | undefined): void {
+    this.#socketClose = { error }
+    if (this.#state === 'ending') this.#close()
+    else if (this.#isPeerGone) this.#advance()
+    else this.#onPeerGone()
+  }
+
+  #onPeerGone(): void {
+    if (this.#isPeerGone) return
+    this.#isPeerGone = true
+    this.#writer.onClose()
+    this.loop.endReads()
+    this.#abort.abort(isOver)
+    const waiting = this.#admission.request
+    // A login matters only to the requests behind it.
+    const isLoneLogin =
+      this.awaitsLogin && !this.#intake.hasMore && (waiting === undefined || this.#inFlight.unanswered === 0)
+    if (isLoneLogin) this.#stopBeginning()
+    else if (waiting !== undefined && !this.#outlivesPeer(waiting)) this.#drop(this.#admission.withdraw())
+    this.#inFlight.abandon((each) => this.#state === 'open' && each.answer === undefined && this.#outlivesPeer(each))
+    this.#advance()
+  }
+
+  /** Before the login every frame counts: it is a step of the login, or it is refused. */
+  #outlivesPeer({ apiKey }: Request): boolean {
+    return this.awaitsLogin || this.#host.handler.isChange(apiKey)
+  }
+
+  /** Frees a request that will never begin. */
+  #drop(request: Request | undefined): void {
+    if (request === undefined) return
+    this.#host.framePool.giveBack(request.frame!)
+    this.#inFlight.releaseMemory(request)
+  }
+
+  #stopBeginning(): void {
+    if (this.#state !== 'open') return
+    this.#state = 'draining'
+    this.#drop(this.#admission.withdraw())
+    this.#intake.stop()
+  }
+
+  #end(refusal: CloseAnswer | undefined): void {
+    if (refusal !== undefined) this.#host.refused(this, refusal)
+    if (this.#socketClose !== undefined) {
+      this.#close()
+      return
+    }
     this.#state = 'ending'
-    this.#forgetUnread()
-    this.#abortWaits()
+    this.#inFlight.abandon()
+    this.#abort.abort(isOver)
+    if (refusal?.farewell !== undefined) this.#socket.write([refusal.farewell])
     this.#socket.end()
   }
 
-  #abortWaits(): void {
-    this.#abort.abort(isOver)
-    this.#host.responses.stopWaiting(this.#responses)
-  }
-
-  #forgetUnread(): void {
-    const { framePool, requests } = this.#host
-    if (this.#waiting !== undefined) framePool.giveBack(this.#waiting)
-    requests.release(this.#requests, 0, this.#waitingReservation)
-    requests.release(this.#requests, this.#requests.heldBytes, requests.leaveFrame(this.#requests))
-    this.#waiting = undefined
-    this.#waitingReservation = undefined
-    this.#leaveQueue?.()
-    this.#leaveQueue = undefined
-    this.#reader.stop()
-  }
-
-  #onClose(error: Error | undefined): void {
-    this.#beginLastWrites()
+  #close(): void {
+    if (this.#state === 'closed') return
+    this.#stopBeginning()
     this.#state = 'closed'
+    this.#isPeerGone = true
+    this.#inFlight.abandon()
+    assert(this.requestBytes === 0, 'a closed connection holds no request memory')
+    this.#admission.close()
     this.loop.close()
-    this.#mute?.timer.cancel()
-    this.#forgetUnread()
-    this.#forgetAnswers()
-    this.#abortWaits()
     this.#handshakeWait?.cancel()
+    const { error } = this.#socketClose!
     if (error instanceof HandshakeError) {
       this.#host.handshakeFailed(this, error.isPlainText ? `${error.message}: ${this.#protocolAdvice}` : error.message)
     }
     this.#conversation?.close?.()
     this.#host.closed(this, error)
-  }
-
-  /** A client may close right after an append with acks=0 or a commit, while that waits for its turn, or behind a read. */
-  #beginLastWrites(): void {
-    const { handler, framePool } = this.#host
-    // An append may depend on a brief request before it, such as a login or the end of a transaction.
-    if (this.#inFlight.some(({ answer, isBrief, overlaps }) => answer === undefined && isBrief && !overlaps)) return
-    const waitsOnlyForTurn = (): boolean =>
-      this.#state === 'open' && this.#leaveQueue !== undefined && this.#unanswered === 0
-    while (this.#state === 'open' && this.#waiting !== undefined) {
-      const frame = this.#waiting
-      if (handler.mayOverlap(apiKeyOf(frame))) this.#begin(frame)
-      else if (handler.isBrief(apiKeyOf(frame))) break
-      else if (waitsOnlyForTurn() && this.#mayChangeState(frame)) this.#begin(frame)
-      else framePool.giveBack(frame)
-      this.#waiting = this.#nextFrame()
-    }
-    const last = this.#waiting
-    if (last === undefined || !waitsOnlyForTurn() || !this.#mayChangeState(last)) return
-    this.#waiting = undefined
-    this.#begin(last)
-  }
-
-  /** Releases answers that were not handed to the socket. The socket's callback releases the others. */
-  #forgetAnswers(): void {
-    for (const { answer, reservation } of this.#inFlight) {
-      this.#host.requests.release(this.#requests, 0, reservation)
-      if (answer === undefined) continue
-      this.#host.responses.remove(this.#responses, sizeOf(answer))
-      releaseOf(answer)?.()
-    }
-    this.#inFlight.length = 0
   }
 }

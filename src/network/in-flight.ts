@@ -1,41 +1,142 @@
-/** A connection's requests, from their frames to their answers. */
+import { assert } from '../base/index.ts'
+import type { ConnectionHost } from './connection-host.ts'
 import type { RequestTimes } from './probe.ts'
 import type { Answer, CloseAnswer } from './request-handler.ts'
-import type { Reservation } from './request-memory.ts'
+import type { RequestAccount, Reservation } from './request-memory.ts'
+import type { ResponseAccount } from './response-memory.ts'
+import type { WindowShare } from './scheduling/append-window.ts'
 
-/** A request that began, in the order of arrival. */
-export interface Entry {
-  /** Undefined for a frame that could not be read. */
-  readonly times: RequestTimes | undefined
+/** A whole request, from its arrival to its answer. */
+export class Request implements RequestTimes {
+  /** -1 if the frame is too short to have a key. */
+  readonly apiKey: number
   readonly overlaps: boolean
   readonly isBrief: boolean
+  readonly receivedMs: number
+  begunMs: number
+  handledMs: number
+  answeredMs: number
+  kind: string | undefined
   /** Held until the answer is ready, then returned to the pool. */
   frame: Buffer | undefined
   /** The request memory that it holds. */
   heldBytes: number
   reservation: Reservation | undefined
   answer: Answer | undefined
-  /** Set for an append that counts against the scheduler's bound. */
-  endAppend: (() => void) | undefined
-}
+  isInWindow = false
 
-/** The entry of a frame that could not be read. */
-export function refusedEntry(answer: CloseAnswer): Entry {
-  return {
-    times: undefined,
-    overlaps: false,
-    isBrief: true,
-    frame: undefined,
-    heldBytes: 0,
-    reservation: undefined,
-    answer,
-    endAppend: undefined,
+  constructor({ handler }: ConnectionHost, frame: Buffer, receivedMs: number) {
+    this.apiKey = frame.length < 2 ? -1 : ((frame[0]! << 24) | (frame[1]! << 16)) >> 16
+    this.overlaps = handler.mayOverlap(this.apiKey)
+    this.isBrief = handler.isBrief(this.apiKey)
+    this.receivedMs = this.begunMs = this.handledMs = this.answeredMs = receivedMs
+    this.frame = frame
+    this.heldBytes = frame.length + 4
   }
 }
 
-/** Returns -1 if the frame is too short to have a key. */
-export function apiKeyOf(frame: Buffer): number {
-  return frame.length < 2 ? -1 : ((frame[0]! << 24) | (frame[1]! << 16)) >> 16
+/** A connection's requests that have begun, and whose answers were not handed to the socket yet. */
+export class InFlight {
+  readonly #host: ConnectionHost
+  readonly #requestMemory: RequestAccount
+  readonly #responseMemory: ResponseAccount
+  readonly #window: WindowShare = { count: 0, usedMs: 0 }
+  /** Oldest first. */
+  #requests: Request[] = []
+  #unanswered = 0
+
+  constructor(host: ConnectionHost, requestMemory: RequestAccount, responseMemory: ResponseAccount) {
+    this.#host = host
+    this.#requestMemory = requestMemory
+    this.#responseMemory = responseMemory
+  }
+
+  get requests(): readonly Request[] {
+    return this.#requests
+  }
+
+  get unanswered(): number {
+    return this.#unanswered
+  }
+
+  /** True if `next` has to wait for the answer to an earlier request. */
+  blocks(next: Request): boolean {
+    const { length } = this.#requests
+    if (length >= this.#host.maxInFlight) return true
+    if (this.#unanswered === 0) return false
+    // An unanswered request that does not overlap is always the last one.
+    return !next.overlaps || !this.#requests[length - 1]!.overlaps || this.#host.appendWindow.holds(this.#window)
+  }
+
+  add(request: Request): void {
+    assert(this.#unanswered === 0 || request.overlaps, 'only a request that may overlap begins beside others')
+    this.#requests.push(request)
+    this.#unanswered++
+  }
+
+  /** Counts an append against the window until it has its answer. */
+  enterWindow(request: Request): void {
+    if (request.answer !== undefined) return
+    request.isInWindow = true
+    this.#host.appendWindow.add(this.#window, request.handledMs - request.begunMs)
+  }
+
+  /** Takes the handler's answer. Returns false if the request was abandoned. */
+  settle(request: Request, answer: Answer): boolean {
+    this.#host.framePool.giveBack(request.frame!)
+    request.frame = undefined
+    if (request.answer !== undefined) {
+      releaseOf(answer)?.()
+      return false
+    }
+    this.#setAnswer(request, answer)
+    this.#host.responses.add(this.#responseMemory, sizeOf(answer))
+    return true
+  }
+
+  #setAnswer(request: Request, answer: Answer): void {
+    request.answer = answer
+    this.#unanswered--
+    if (request.isInWindow) this.#host.appendWindow.remove(this.#window, request.handledMs - request.begunMs)
+    this.releaseMemory(request)
+  }
+
+  releaseMemory(request: Request): void {
+    this.#host.requests.release(this.#requestMemory, request.heldBytes, request.reservation)
+    request.heldBytes = 0
+    request.reservation = undefined
+  }
+
+  /** Removes the answered requests at the front, up to and including a refused one. Undefined if there is none. */
+  takeAnswered(): Request[] | undefined {
+    const requests = this.#requests
+    let count = 0
+    while (count < requests.length && requests[count]!.answer !== undefined) {
+      if (isRefusal(requests[count++]!.answer!)) break
+    }
+    if (count === 0) return undefined
+    if (count < requests.length) return requests.splice(0, count)
+    this.#requests = []
+    return requests
+  }
+
+  /** Drops requests and their answers. A handler that still runs keeps its frame, and its answer is dropped later. */
+  abandon(isKept: (request: Request) => boolean = () => false): void {
+    const requests = this.#requests
+    this.#requests = []
+    for (const request of requests) {
+      if (isKept(request)) this.#requests.push(request)
+      else if (request.answer === undefined) this.#setAnswer(request, 'none')
+      else {
+        this.#host.responses.remove(this.#responseMemory, sizeOf(request.answer))
+        releaseOf(request.answer)?.()
+      }
+    }
+  }
+}
+
+export function isRefusal(answer: Answer): answer is CloseAnswer {
+  return answer !== 'none' && 'close' in answer
 }
 
 /** Bytes that an answer puts on the wire. */

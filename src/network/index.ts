@@ -2,8 +2,11 @@
  * network: Kafka connections, both ways. Carries frames and knows no API.
  *
  *   kafka-server.ts      `KafkaServer`: listeners, idle peers, closing
- *   connection.ts        one accepted connection: which request may begin, whose answer is next
+ *   connection.ts        one accepted connection: its states, and what a close does to its requests
+ *   request-intake.ts    its reads
+ *   admission.ts         its next request, and the reasons why that waits
  *   in-flight.ts         its requests that have begun
+ *   response-writer.ts   its writes
  *   connection-limits.ts `ConnectionGate`: limits on open and new connections
  *   request-handler.ts   `RequestHandler`: what `api/` implements to have requests answered
  *   frame-reader.ts      bytes to frames
@@ -30,7 +33,8 @@
  *   connections.
  * - Some request can always finish, and every waiting connection gets its turn. A peer that waits for the broker is
  *   never closed.
- * - A request that waits for memory holds no turn.
+ * - A request waits for one reason at a time. So one that waits for memory holds no turn.
+ * - No request begins after a refusal, a failed login or a drain.
  * - A connection counts against the limits before its TLS handshake. The handler learns of it after the handshake.
  * - Nothing that a peer sends reaches further than its own connection.
  */

@@ -1,7 +1,7 @@
 import { maxTimerMs, messageOf, RepeatedLines, type SharedArena } from '../base/index.ts'
 import type { Listener, Platform, Socket, Timer, TlsIdentity } from '../platform/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
-import { Connection, type ConnectionHost, type Entrance } from './connection.ts'
+import { Connection, type ConnectionOwner, type Entrance } from './connection.ts'
 import { ConnectionGate, type ConnectionLimits } from './connection-limits.ts'
 import { FramePool } from './frame-pool.ts'
 import { HandshakeQueue } from './handshake-queue.ts'
@@ -9,6 +9,7 @@ import { NetworkProbe } from './probe.ts'
 import type { CloseAnswer, RequestHandler } from './request-handler.ts'
 import { RequestMemory } from './request-memory.ts'
 import { ResponseMemory } from './response-memory.ts'
+import { AppendWindow } from './scheduling/append-window.ts'
 import { LoopScheduler } from './scheduling/loop-scheduler.ts'
 import { ShortageWatch } from './shortage-watch.ts'
 import { socketPair } from './socket-pair.ts'
@@ -83,7 +84,7 @@ export class KafkaServer {
   #refusedCount = 0
   #refusalToldMs = Number.NEGATIVE_INFINITY
   readonly #listeners: Listener[] = []
-  readonly #host: ConnectionHost
+  readonly #host: ConnectionOwner
   readonly #repeatedLines: RepeatedLines
   readonly #probe: NetworkProbe
   readonly #shortageWatch: ShortageWatch
@@ -117,6 +118,7 @@ export class KafkaServer {
       requests,
       responses,
       scheduler,
+      appendWindow: new AppendWindow(),
       timers: platform.timers,
       probe: this.#probe,
       monotonic: () => options.platform.clock.monotonic(),

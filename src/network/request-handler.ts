@@ -12,8 +12,8 @@ export interface RequestHandler {
   mayOverlap(apiKey: number): boolean
   /** True: answers of this API are small whatever is asked, so they may be given when there is no memory for others. */
   isBrief(apiKey: number): boolean
-  /** True for an API such as CreateTopics. Its request is carried out even if the client closes before the request's turn. */
-  isAdminWrite?(apiKey: number): boolean
+  /** True: a request of this API runs even if its client has closed the connection. False for reads and joins. */
+  isChange(apiKey: number): boolean
 }
 
 /** The handler's side of one connection. */
@@ -66,7 +66,7 @@ export interface ConnectionFacts {
    * for the follower could keep its acknowledgements out.
    */
   noteFollowerRequest?(): void
-  /** Closes the connection at once. */
+  /** Closes the connection at once. No further request begins. */
   destroy(): void
 }
 

@@ -94,32 +94,24 @@ export class ResponseMemory {
     return account.pool === this.#reserve && !this.#hasReserve(0)
   }
 
-  /**
-   * True if a large response may be made now. Otherwise the caller calls `wait`. `isPipelined`: the peer has sent
-   * another request already.
-   */
+  /** True if a large response may be made now. `isPipelined`: the peer has sent another request already. */
+  hasRoom(account: ResponseAccount, isPipelined: boolean): boolean {
+    return this.#poolFor(account, isPipelined) !== undefined
+  }
+
+  /** Like `hasRoom`, and moves the account to the pool that has the room. */
   admit(account: ResponseAccount, isPipelined: boolean): boolean {
     const pool = this.#poolFor(account, isPipelined)
     if (pool !== undefined) this.#move(account, pool)
     return pool !== undefined
   }
 
-  /** `onAdmitted` runs when there is room, and has to begin the response in that turn. */
-  wait(account: ResponseAccount, onAdmitted: () => void): void {
+  /** `onAdmitted` runs when there is room, and has to begin the response in that turn. The result ends the wait. */
+  wait(account: ResponseAccount, onAdmitted: () => void): () => void {
     account.isBacklogged = true
     this.#waiting.set(account, onAdmitted)
     this.#planAdmission()
-  }
-
-  isWaiting(account: ResponseAccount): boolean {
-    return this.#waiting.has(account)
-  }
-
-  /** Ends the wait of a closing connection, and runs its callback. */
-  stopWaiting(account: ResponseAccount): void {
-    const callback = this.#waiting.get(account)
-    this.#waiting.delete(account)
-    callback?.()
+    return () => void this.#waiting.delete(account)
   }
 
   /** Notes a request with no other one behind it: the peer seems to wait for its responses. */
@@ -200,7 +192,9 @@ export class ResponseMemory {
       if (account === undefined) return
       if (isMain) this.#isNewestNext = !this.#isNewestNext
       this.#move(account, isMain ? this.#main : this.#reserve)
-      this.stopWaiting(account)
+      const onAdmitted = this.#waiting.get(account)
+      this.#waiting.delete(account)
+      onAdmitted?.()
       if (!this.#options.hasTime()) return
     }
   }

@@ -31,8 +31,8 @@ export class PausableHandler implements RequestHandler {
     return this.#handler.isBrief(apiKey)
   }
 
-  isAdminWrite(apiKey: number): boolean {
-    return this.#handler.isAdminWrite?.(apiKey) === true
+  isChange(apiKey: number): boolean {
+    return this.#handler.isChange(apiKey)
   }
 
   open(connection: ConnectionFacts): Conversation {

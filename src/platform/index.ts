@@ -59,6 +59,7 @@ export { machinesOf } from './machines.ts'
 export { createMemoryFiles } from './memory/memory-files.ts'
 export { lowerMemoryLimits } from './memory-limits.ts'
 export { type ObjectStore, ObjectStoreError, type StoredObject } from './object-store.ts'
+export { offloadFor } from './offload-for.ts'
 export { openIfExists } from './open-if-exists.ts'
 export { Pacer } from './pacer.ts'
 export type {
@@ -80,6 +81,7 @@ export type {
   Offload,
   OffloadTask,
   OpenMode,
+  Payer,
   Platform,
   Random,
   Socket,

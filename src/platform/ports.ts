@@ -261,9 +261,9 @@ export interface Socket {
   /**
    * Queues `chunks` as one write. They must not change until they are written: `onWritten`, when given, runs then (or
    * when the socket closes without having written them). False: more than the socket's mark is queued, wait for
-   * `onDrain`.
+   * `onDrain`. With `isLastOfTurn` the socket need not wait for further writes to share a system call.
    */
-  write(chunks: readonly Uint8Array[], onWritten?: () => void): boolean
+  write(chunks: readonly Uint8Array[], onWritten?: () => void, isLastOfTurn?: boolean): boolean
   /** Bytes queued and not yet handed to the system. */
   readonly queuedBytes: number
   /** Stops and resumes `onData`. */
@@ -294,6 +294,8 @@ export interface SocketHandlers {
    */
   nextReadBytes?(): number
   onDrain?(): void
+  /** The peer has ended its side, and the handler must call `end`. Otherwise the socket ends by itself. It may be called again. */
+  onEnd?(): void
   /** The peer ended its side or the connection broke; `error` tells why in the second case. */
   onClose(error: Error | undefined): void
 }
@@ -304,7 +306,16 @@ export interface Offload {
    * An error of the task rejects with an `OffloadError` of the same message. Inputs and results are structured-cloned;
    * Buffers come back as Uint8Array. `input` must not change until then: it is cloned when a worker is free.
    */
-  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input): Promise<Output>
+  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input, payer?: Payer): Promise<Output>
+}
+
+/** The client that is charged for work which runs outside its request's handler. */
+export interface Payer {
+  /** Charges time of an event loop that has just been used. */
+  charge(usedMs: number): void
+  chargeWorker(usedMs: number): void
+  /** Resolves in a later turn of the client, which is charged. Absent if another thread schedules the client. */
+  queueTurn?(): Promise<void>
 }
 
 /**
@@ -317,6 +328,8 @@ export interface OffloadTask<Input, Output> {
   readonly name: string
   /** The bytes that the task works on. A small task passes large ones that wait. */
   readonly sizeOf?: (input: Input) => number
+  /** True if the task may run for seconds. Only one such task runs at a time, so that a worker is left for the others. */
+  readonly isLong?: (input: Input) => boolean
   readonly run: (input: Input) => Output
 }
 

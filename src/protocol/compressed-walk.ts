@@ -1,5 +1,5 @@
 /** Checks the records of a compressed batch while they are decompressed, so that memory doesn't depend on their size. */
-import type { OffloadTask, Platform, Timers } from '../platform/index.ts'
+import type { Offload, OffloadTask, Payer, Platform, Timers } from '../platform/index.ts'
 import { BatchView } from './batch-view.ts'
 import { codecById, decompressInChunks } from './compression.ts'
 import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from './faults.ts'
@@ -12,8 +12,10 @@ import { maxUnpackedBytes } from './unpack-limits.ts'
  */
 const maxInlineBytes = 1024 * 1024
 const maxInlineGzipBytes = 256 * 1024
-/** One request can have thousands of batches. After this many of the largest size in one turn, workers get the rest. */
+/** One request can have thousands of batches. After this many of the largest size in one turn, the rest has to wait. */
 const maxInlineWalksPerTurn = 4
+/** A batch's size is unknown until it is walked. One that turns out larger than this is walked again, as a long task. */
+const maxShortBytes = 16 * 1024 * 1024
 /** The walks of each node's current turn. A small one counts as a fraction. */
 const walksOfTurn = new WeakMap<Timers, number>()
 
@@ -23,6 +25,8 @@ interface WalkLimits {
   /** Both are sizes after decompression. */
   readonly maxBytes: number
   readonly maxRecordBytes: number
+  /** Set for a first attempt, which ends with 'too-large' beyond this size. */
+  readonly giveUpBytes?: number
   /**
    * The legal timestamps of a new batch, both inclusive. Its walk ends early once it has found something to report or to
    * correct in more than `maxUnpackedBytes`, because the caller must refuse such a batch.
@@ -41,22 +45,44 @@ export type CompressedWalk =
       readonly reason: string
     }
 
-/** As `walkRecords`. A large batch is copied before this returns, and walked by a worker. */
+/**
+ * As `walkRecords`. A large batch is walked by a worker. A small one that does not fit into this turn waits for the next turn
+ * of `payer`, and must not change meanwhile. Without a payer, a worker gets a copy of it.
+ */
 export function walkCompressed(
   batch: BatchView,
   { offload, timers }: Workers,
   limits = noLimits,
+  payer?: Payer,
 ): CompressedWalk | Promise<CompressedWalk> {
   const inlineBytes = codecById(batch.codecId) === 'gzip' ? maxInlineGzipBytes : maxInlineBytes
-  const walks = walksOfTurn.get(timers) ?? 0
-  if (2 * batch.sizeBytes <= inlineBytes && walks < maxInlineWalksPerTurn) {
+  const onWorker = () => walkOnWorker(batch, offload, limits, payer)
+  const inline = () => {
     const walked = walk(batch, { ...limits, maxBytes: Math.min(limits.maxBytes, inlineBytes) })
+    const walks = walksOfTurn.get(timers) ?? 0
     if (walks === 0) timers.defer(() => walksOfTurn.delete(timers))
     walksOfTurn.set(timers, walks + (walked.ok ? walked.sizeBytes / inlineBytes : 1))
-    if (walked.ok || walked.fault !== 'too-large') return walked
+    return isTooLarge(walked) ? onWorker() : walked
   }
+  if (2 * batch.sizeBytes > inlineBytes) return onWorker()
+  if ((walksOfTurn.get(timers) ?? 0) < maxInlineWalksPerTurn) return inline()
+  return payer?.queueTurn?.().then(inline) ?? onWorker()
+}
+
+async function walkOnWorker(
+  batch: BatchView,
+  offload: Offload,
+  limits: WalkLimits,
+  payer: Payer | undefined,
+): Promise<CompressedWalk> {
   // An exact copy: a slice would be cloned with all of the memory it is part of.
-  return offload.run(walkTask, { bytes: new Uint8Array(batch.bytes), limits })
+  const bytes = new Uint8Array(batch.bytes)
+  const walked = await offload.run(walkTask, { bytes, limits: { ...limits, giveUpBytes: maxShortBytes } }, payer)
+  return isTooLarge(walked) ? await offload.run(walkTask, { bytes, limits }, payer) : walked
+}
+
+function isTooLarge(walked: CompressedWalk): boolean {
+  return !walked.ok && walked.fault === 'too-large'
 }
 
 /**
@@ -80,17 +106,21 @@ function createTask(): OffloadTask<{ readonly bytes: Uint8Array; readonly limits
     module: import.meta.url,
     name: 'walkTask',
     sizeOf: ({ bytes }) => bytes.length,
+    isLong: ({ limits }) => limits.giveUpBytes === undefined,
     run: ({ bytes, limits }) => walk(new BatchView(Buffer.from(bytes.buffer)), limits),
   }
 }
 
-function walk(batch: BatchView, { maxBytes, maxRecordBytes, legalTimes }: WalkLimits): CompressedWalk {
+function walk(
+  batch: BatchView,
+  { maxBytes, maxRecordBytes, legalTimes, giveUpBytes = maxBytes }: WalkLimits,
+): CompressedWalk {
   const codec = codecById(batch.codecId)
   if (codec === undefined || codec === 'none') {
     return { ok: false, fault: 'undecodable', reason: `Codec ${batch.codecId} is no compression codec` }
   }
   let hasFlaw = false
-  const chunks = decompressInChunks(codec, batch.recordBytes, maxBytes, (flaw) => {
+  const chunks = decompressInChunks(codec, batch.recordBytes, Math.min(maxBytes, giveUpBytes), (flaw) => {
     if (flaw === 'zstd-unfinished') throw new UndecodableBatchError('zstd frame ends early')
     hasFlaw = true
   })

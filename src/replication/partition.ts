@@ -287,7 +287,7 @@ export class Partition implements LogListener {
 
   /** Appends to the log. The caller has checked that this replica may. Throws `StorageError`. */
   append(records: Buffer, settings: LogSettings, confirmation?: Confirmation): AppendResult | Promise<AppendResult> {
-    const { origin, produceVersion, transactionVersion, expectedEndOffset, mirrorSource, client } = settings
+    const { origin, produceVersion, transactionVersion, expectedEndOffset, mirrorSource, client, payer } = settings
     // Options of one shape keep the log's code fast.
     const result = this.log.appendAsLeader(records, {
       leaderEpoch: this.#leaderEpoch,
@@ -298,6 +298,7 @@ export class Partition implements LogListener {
       expectedEndOffset,
       mirrorSource,
       client,
+      payer,
     })
     if (result instanceof Promise) return this.#countLater(result, records.length)
     if (result.ok && origin === 'coordinator') this.#transactional?.noteCoordinatorBatch(records, transactionVersion)

@@ -116,6 +116,7 @@ export interface AppendSettings {
   /** See `AppendOptions`. */
   readonly mirrorSource?: string | undefined
   readonly client?: AppendOptions['client']
+  readonly payer?: AppendOptions['payer']
 }
 
 export interface MarkerRequest extends PartitionRef {
@@ -161,6 +162,8 @@ export interface FetchRequest {
   readonly waitForMemory?: () => Promise<void> | undefined
   /** Waits between two slices of a long read. By default, for the next iteration of the event loop. */
   readonly nextTurn?: () => Promise<void>
+  /** Is charged for the reads of other data threads. */
+  readonly payer?: AppendOptions['payer']
   readonly isolation: 'read-uncommitted' | 'read-committed'
   /** Absent for consumers. A follower reads up to the LEO, and its fetch offset shows its progress. */
   readonly follower?: Pick<FollowerFetch, 'replica' | 'brokerEpoch' | 'followsLogStart'>

@@ -33,3 +33,11 @@ export const workerIdTask: OffloadTask<number, number> = {
   name: 'workerIdTask',
   run: () => threadId,
 }
+
+/** Holds its worker until the gate's first element is set. */
+export const gatedTask: OffloadTask<Int32Array, string> = {
+  module: import.meta.url,
+  name: 'gatedTask',
+  isLong: () => true,
+  run: (gate) => Atomics.wait(gate, 0, 0, 20_000),
+}

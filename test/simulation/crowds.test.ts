@@ -7,14 +7,18 @@ import { requestCosts } from './cluster/request-costs.ts'
 import type { SimulatedHost } from './platform/host.ts'
 
 const costMs = 18
-const records = buildBatch({ records: [{ timestamp: Date.UTC(2025, 0), value: Buffer.alloc(9000) }] })
+const batchOf = (sizeBytes: number) =>
+  buildBatch({ records: [{ timestamp: Date.UTC(2025, 0), value: Buffer.alloc(sizeBytes) }] })
+const [small, large] = [batchOf(100), batchOf(9000)]
+
+async function append(client: KafkaClient, records: Buffer, name = 'crowded') {
+  const topicData = [{ name, partitionData: [{ index: 0, records }] }]
+  const { responses } = await client.request(apis.Produce, 9, { acks: -1, timeoutMs: 30_000, topicData })
+  return responses[0]!.partitionResponses[0]!.errorCode
+}
 
 const loads = {
-  async Produce(client: KafkaClient) {
-    const topicData = [{ name: 'crowded', partitionData: [{ index: 0, records }] }]
-    const { responses } = await client.request(apis.Produce, 9, { acks: -1, timeoutMs: 30_000, topicData })
-    return responses[0]!.partitionResponses[0]!.errorCode
-  },
+  Produce: append,
   async Metadata(client: KafkaClient) {
     return (await client.request(apis.Metadata, 9, { topics: [{ name: 'crowded' }] })).topics[0]!.errorCode
   },
@@ -23,11 +27,12 @@ const loads = {
 interface Crowd {
   readonly api: keyof typeof loads
   readonly idOf?: (member: number) => string
+  readonly records?: Buffer
   readonly settings?: readonly string[]
 }
 
 /** 40 connections keep five requests each at node 1. The application's client id is 'test'. */
-async function startCrowd({ api, idOf = () => 'careless', settings = [] }: Crowd) {
+async function startCrowd({ api, idOf = () => 'careless', records = large, settings = [] }: Crowd) {
   const hosts: SimulatedHost[] = []
   const costMsOf = (frame: Buffer) =>
     frame.readInt16BE(0) === apis[api].key && frame.includes('crowded') ? costMs : 0.1
@@ -42,7 +47,7 @@ async function startCrowd({ api, idOf = () => 'careless', settings = [] }: Crowd
   const startMs = simulation.nowMs
   let doneCount = 0
   const repeat = async (member: KafkaClient) => {
-    while ((await loads[api](member)) === ErrorCode.NONE) doneCount++
+    while ((await loads[api](member, records)) === ErrorCode.NONE) doneCount++
   }
   for (const member of members) for (let i = 0; i < 5; i++) void repeat(member).catch(() => undefined)
   return {
@@ -75,16 +80,23 @@ test.each<[string, Crowd]>([
   ['producers with one client id', { api: 'Produce' }],
   ['producers with its client id', { api: 'Produce', idOf: () => 'test' }],
   ['producers with a client id each', { api: 'Produce', idOf: (i) => `careless-${i}` }],
+  ['producers of records as small as its own', { api: 'Produce', idOf: () => 'test', records: small }],
+  ['producers of records as large as its own', { api: 'Produce', idOf: () => 'test', records: large }],
   ['readers of metadata with its client id', { api: 'Metadata', idOf: () => 'test' }],
 ])("an application's record waits for less than a tenth of the 200 requests of %s", async (_, crowd) => {
-  const { simulation, connect, produce, crowdShare } = await startCrowd(crowd)
+  const { simulation, connect, crowdShare } = await startCrowd(crowd)
+  const producer = await simulation.run(connect())
+  const produce = () => append(producer, crowd.records ?? small, 'orders')
+  // A connection's first request of a kind is expected to cost as much as the crowd's.
+  if (crowd.records !== undefined) await simulation.run(produce())
+  const firstOffset = crowd.records === undefined ? 0 : 1
   const consumer = new SessionConsumer(await simulation.run(connect()), { orders: 1 })
   await simulation.run(consumer.poll(0))
   let longestMs = 0
   for (let i = 0; i < 15; i++) {
     const sentMs = simulation.nowMs
-    const [read] = await simulation.run(Promise.all([consumer.poll(30_000), produce('orders', 0)]))
-    expect(read.get('orders-0')?.highWatermark).toBe(i + 1)
+    const [read] = await simulation.run(Promise.all([consumer.poll(30_000), produce()]))
+    expect(read.get('orders-0')?.highWatermark).toBe(firstOffset + i + 1)
     longestMs = Math.max(longestMs, simulation.nowMs - sentMs)
   }
   expect(longestMs).toBeLessThan(20 * costMs)

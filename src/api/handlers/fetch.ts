@@ -333,8 +333,9 @@ function readRequest(
     maxBytes: Math.min(request.maxBytes, services.config.values.fetchMaxBytes, quota?.burstBytes ?? request.maxBytes),
     lend: (maxBytes: number) => connection.lendResponseBytes(maxBytes),
     waitForMemory: () =>
-      connection.loop.isClosed ? Promise.reject(new ConnectionClosedError()) : connection.waitForResponseMemory(),
+      connection.loop.wantsReads ? connection.waitForResponseMemory() : Promise.reject(new ConnectionClosedError()),
     nextTurn: () => connection.loop.nextTurn(),
+    payer: connection.loop,
     isolation: isReadCommitted(request) ? 'read-committed' : 'read-uncommitted',
     ...readerOf(request, apiVersion, session.isCurrentBroker),
     hasSeveralPartitions: partitions.length > 1 || changes !== undefined,

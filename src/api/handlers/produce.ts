@@ -82,6 +82,7 @@ async function answer(
     produceVersion: apiVersion,
     transactionalId: request.transactionalId ?? undefined,
     client: heapClientOf(context),
+    payer: context.connection.loop,
   })
   const hints = new LeaderHints(context)
   const responses: MessageInput<typeof ProduceResponse>['responses'][number][] = []

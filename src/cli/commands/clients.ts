@@ -1,4 +1,4 @@
-import { counted, percentText } from '../../base/index.ts'
+import { counted, loopStateText, percentText, totalShareOf } from '../../base/index.ts'
 import { type ClusterLoad, describeLoad } from '../../client/index.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes } from '../exit.ts'
@@ -17,13 +17,14 @@ const loopColumns: readonly Column<ClusterLoad['loops'][number]>[] = [
   { title: 'NODE', value: (row) => row.nodeId },
   { title: 'THREAD', value: (row) => row.thread },
   { title: 'BUSY', value: (row) => percentText(row.busyShare), isRight: true },
-  { title: 'THROTTLED', value: (row) => percentText(row.throttledShare), isRight: true },
-  { title: 'STATE', value: (row) => row.state },
+  { title: 'WAITS FOR CPU', value: (row) => percentText(row.throttledShare), isRight: true },
+  { title: 'STATE', value: (row) => loopStateText(row.state) },
 ]
 
 const clientColumns: readonly Column<Client>[] = [
   { title: 'NODE', value: (row) => row.nodeId },
   { title: 'LOOP', value: (row) => percentText(row.loopShare), isRight: true },
+  { title: 'WORKERS', value: (row) => percentText(row.workerShare), isRight: true },
   { title: 'USER', value: (row) => row.user || null },
   {
     title: 'CLIENT ID',
@@ -41,7 +42,9 @@ const clientColumns: readonly Column<Client>[] = [
 /** Exits with 1 if a broker's figures are missing. */
 export async function clients(options: ClientsOptions): Promise<void> {
   const load = await withCluster(options, describeLoad)
-  const shown = load.clients.slice(0, options.max ?? (options.json ? undefined : defaultTableRows))
+  const shown = load.clients
+    .toSorted((left, right) => totalShareOf(right) - totalShareOf(left))
+    .slice(0, options.max ?? (options.json ? undefined : defaultTableRows))
   const omittedClientCount = load.omittedClientCount + load.clients.length - shown.length
   await show(options, { ...load, clients: shown, omittedClientCount }, () =>
     load.loops.length === 0 ? '' : `${table(loopColumns, load.loops)}\n${table(clientColumns, shown)}`,

@@ -1,4 +1,4 @@
-import { type ClientLoad, nameText, percentText, suggested } from '../../base/index.ts'
+import { type ClientLoad, loopStateText, nameText, percentText, suggested } from '../../base/index.ts'
 import { type Cluster, describeLoad } from '../../client/index.ts'
 import { type DoctorFinding, warn } from './finding.ts'
 
@@ -25,7 +25,7 @@ export async function checkLoad(cluster: Cluster): Promise<readonly DoctorFindin
       ]
       return warn(
         'load',
-        `Node ${nodeId}: The event loop is ${state}: it ${figure} of the time. ${clientText(top)}`,
+        `Node ${nodeId}: The event loop is ${loopStateText(state)}: it ${figure} of the time. ${clientText(top)}`,
         advice.join('. '),
       )
     },

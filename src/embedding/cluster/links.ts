@@ -83,6 +83,7 @@ function linkedSocket(socket: Socket, way: Turnstile): Socket {
           way.pass(() => given.onData(kept))
         },
         onDrain: () => way.pass(() => given.onDrain?.()),
+        ...(given.onEnd && { onEnd: () => way.pass(() => given.onEnd?.()) }),
         onClose: (error) => way.pass(() => given.onClose(error)),
       })
     },

@@ -1,5 +1,6 @@
 import { assert, type TopicPartition } from '../../base/index.ts'
 import type { AppendRules } from '../../config/index.ts'
+import { offloadFor, type Payer } from '../../platform/index.ts'
 import {
   BatchView,
   codecById,
@@ -36,19 +37,23 @@ export function checkAppendRules(
     return checkAppendRules(checkScheduled(validation, log, options, environment), log, rest, options, environment)
   }
   if (rules.validatedParts.length === 0) return validation
-  if (environment.checkSchemas === undefined) return checkSchemas(validation, topic, rules, environment)
+  if (environment.checkSchemas === undefined) return checkSchemas(validation, topic, rules, environment, options.payer)
   return environment.checkSchemas(validation.bytes, topic, rules).then((refusal) => refusal ?? validation)
 }
 
 async function checkScheduled(
   view: BatchView,
   log: TopicPartition,
-  { client }: AppendOptions,
+  { client, payer }: AppendOptions,
   environment: LogEnvironment,
 ): Promise<Validation> {
   assert(environment.checkScheduled !== undefined, 'a log that takes appends has a check for scheduled records')
   try {
-    const recordBytes = await openRecordBytesOff(view, maxUnpackedBytes, environment.platform.offload)
+    const recordBytes = await openRecordBytesOff(
+      view,
+      maxUnpackedBytes,
+      offloadFor(environment.platform.offload, payer),
+    )
     return (await environment.checkScheduled(log.topic, log.partition, readRecords(view, recordBytes), client)) ?? view
   } catch (error) {
     return refusalOfUnreadable(error)
@@ -73,6 +78,7 @@ function checkSchemas(
   topic: string,
   rules: AppendRules,
   environment: RegistryEnvironment,
+  payer?: Payer,
 ): Validation | Promise<Validation> {
   const validator = environment.recordValidator?.()
   if (validator === undefined) {
@@ -81,7 +87,7 @@ function checkSchemas(
   }
   const check = new SchemaCheck(validation, topic, rules, validator)
   if (codecById(validation.codecId) === 'none') return check.run(validation.recordBytes)
-  return openRecordBytesOff(validation, maxUnpackedBytes, environment.platform.offload).then(
+  return openRecordBytesOff(validation, maxUnpackedBytes, offloadFor(environment.platform.offload, payer)).then(
     (recordBytes) => check.run(recordBytes),
     refusalOfUnreadable,
   )

@@ -1,6 +1,6 @@
 import { assert, type Offset } from '../../base/index.ts'
 import { noRecordLimitBytes, type TopicConfig } from '../../config/index.ts'
-import type { Offload } from '../../platform/index.ts'
+import { type Offload, offloadFor } from '../../platform/index.ts'
 import {
   BatchTooLargeError,
   BatchView,
@@ -59,7 +59,7 @@ export function validateBatch(
     options.origin === 'client' && config.compressionType !== 'producer' && codecNamed(config.compressionType) !== codec
   if (codec === 'none' && !mustRepack) return checkRecords(view, config, nowMs) ?? stamp(view, config, nowMs)
   const target = mustRepack ? codecNamed(config.compressionType) : undefined
-  const { offload } = environment.platform
+  const offload = offloadFor(environment.platform.offload, options.payer)
   if (codec === 'none')
     return checkRecords(view, config, nowMs) ?? repack({ view, config, nowMs, target, offload }, false)
   // Compaction and recompression hold all records of a batch in memory.
@@ -69,7 +69,7 @@ export function validateBatch(
   if (maySkip && isHeaderPlausible(view, config, nowMs)) return stamp(view, config, nowMs)
   const maxBytes = mustOpen ? maxUnpackedBytes : Number.POSITIVE_INFINITY
   const limits = { maxBytes, maxRecordBytes, legalTimes: legalTimesOf(config, nowMs) }
-  return judgeWalk(walkCompressed(view, environment.platform, limits), {
+  return judgeWalk(walkCompressed(view, environment.platform, limits, options.payer), {
     view,
     config,
     nowMs,

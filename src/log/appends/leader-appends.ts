@@ -61,7 +61,11 @@ export class LeaderAppends {
 
   async #appendInTurn(records: Buffer, options: AppendOptions): Promise<AppendResult> {
     await this.#queue.drained()
-    return await this.#appendWhenValidated(this.#validate(records, options), options)
+    const { clock } = this.#environment.platform
+    const startMs = clock.monotonic()
+    const validation = this.#validate(records, options)
+    options.payer?.charge(clock.monotonic() - startMs)
+    return await this.#appendWhenValidated(validation, options)
   }
 
   async #appendCopiedInTurn(records: Buffer, options: AppendOptions): Promise<AppendResult> {

@@ -19,6 +19,8 @@ export interface ClientUsage {
   readonly bytesOutPerSecond: number
   /** From 0 to 1. */
   readonly loopShare: number
+  /** 1 is one whole worker thread. */
+  readonly workerShare: number
   /** Empty if the client was idle. */
   readonly costliestApi: string
 }
@@ -79,6 +81,7 @@ class Period {
   requests = 0
   bytesIn = 0
   bytesOut = 0
+  workerMs = 0
   readonly byApi = new Map<string, { usedMs: number }>()
 
   constructor(number: number) {
@@ -129,7 +132,7 @@ export class Account {
 
   usage(sinceMs: number, spanMs: number): Omit<ClientUsage, 'user' | 'clientId'> {
     const periods = this.#periodsSince(sinceMs)
-    const perSecond = (key: 'requests' | 'bytesIn' | 'bytesOut'): number =>
+    const perSecond = (key: 'requests' | 'bytesIn' | 'bytesOut' | 'workerMs'): number =>
       (periods.reduce((sum, period) => sum + period[key], 0) * 1000) / spanMs
     const sums = new Map<string, number>()
     for (const { byApi } of periods) for (const [api, { usedMs }] of byApi) sums.set(api, (sums.get(api) ?? 0) + usedMs)
@@ -142,6 +145,7 @@ export class Account {
       bytesInPerSecond: perSecond('bytesIn'),
       bytesOutPerSecond: perSecond('bytesOut'),
       loopShare: Math.min(1, apis.reduce((sum, [, usedMs]) => sum + usedMs, 0) / spanMs),
+      workerShare: perSecond('workerMs') / 1000,
       costliestApi: apis[0]?.[0] ?? '',
     }
   }
@@ -190,7 +194,8 @@ export class Accounts {
     for (const [user, { accounts }] of this.#users) {
       for (const [clientId, account] of accounts) {
         const row = { user, clientId, ...account.usage(this.#sinceMs, spanMs) }
-        if (row.connections + row.loopShare + row.requestsPerSecond + row.bytesInPerSecond > 0) rows.push(row)
+        if (row.connections + row.loopShare + row.workerShare + row.requestsPerSecond + row.bytesInPerSecond > 0)
+          rows.push(row)
       }
     }
     return rows.sort((a, b) => b.loopShare - a.loopShare)

@@ -1,3 +1,4 @@
+import type { Clock, Payer } from '../../platform/index.ts'
 import { ConnectionClosedError } from '../errors.ts'
 import { type Account, type Accounts, KindQueues, notLoggedIn } from './accounts.ts'
 import { unknownKind, type WorkKind } from './work-kind.ts'
@@ -5,6 +6,7 @@ import { unknownKind, type WorkKind } from './work-kind.ts'
 /** The part of `LoopScheduler` that a client calls. */
 interface Scheduler {
   readonly accounts: Accounts
+  readonly clock: Clock
   tryTurn(client: LoopClient, kind: WorkKind): boolean
   enqueue(client: LoopClient, kind: WorkKind, run: () => void): void
   enqueueSlice(client: LoopClient, kind: WorkKind, run: () => void): void
@@ -15,13 +17,15 @@ interface Scheduler {
 const maxKinds = 8
 
 /** A connection, or another source of work, as the scheduler sees it. It has not logged in until `identify` names a user. */
-export class LoopClient {
+export class LoopClient implements Payer {
   readonly address: string
   software = ''
   /** The kind of its latest request. */
   kind: WorkKind = unknownKind
   /** The API with which it replicates. Set it only for a follower that is authorized for ClusterAction. */
   replicationApi: string | undefined
+  /** Is told of all time that the client uses, for its quota. */
+  meter: { count(usedMs: number, nowMs: number): void } | undefined
   account: Account
   queues: KindQueues
   readonly #scheduler: Scheduler
@@ -29,6 +33,7 @@ export class LoopClient {
   #user: string | undefined
   #clientId = ''
   #isClosed = false
+  #wantsReads = true
 
   constructor(scheduler: Scheduler, address: string, isConnection: boolean) {
     this.#scheduler = scheduler
@@ -39,8 +44,9 @@ export class LoopClient {
     this.#countClient(1)
   }
 
-  get isClosed(): boolean {
-    return this.#isClosed
+  /** False once the peer is gone. Its changes still run. */
+  get wantsReads(): boolean {
+    return this.#wantsReads
   }
 
   /** Moves the client to another account. `user` is undefined before the login. */
@@ -59,7 +65,10 @@ export class LoopClient {
    * the caller waits for I/O or a timer.
    */
   turn(kind: WorkKind = this.kind): Promise<void> | undefined {
-    if (this.#scheduler.tryTurn(this, kind)) return undefined
+    return this.#scheduler.tryTurn(this, kind) ? undefined : this.queueTurn(kind)
+  }
+
+  queueTurn(kind: WorkKind = this.kind): Promise<void> {
     return new Promise((resolve) => this.#scheduler.enqueue(this, kind, resolve))
   }
 
@@ -76,13 +85,25 @@ export class LoopClient {
 
   /** Like `nextTurn`, for work that changes nothing. Throws `ConnectionClosedError` if nobody waits for the result any more. */
   async nextReadTurn(): Promise<void> {
-    if (!this.#isClosed) await this.nextTurn()
-    if (this.#isClosed) throw new ConnectionClosedError()
+    if (this.#wantsReads) await this.nextTurn()
+    if (!this.#wantsReads) throw new ConnectionClosedError()
   }
 
   /** Charges work that has just been done, with or without a turn. */
   charge(usedMs: number, kind: WorkKind = this.kind): void {
     this.#scheduler.charge(this, kind, usedMs)
+  }
+
+  chargeWorker(usedMs: number): void {
+    const nowMs = this.#scheduler.clock.monotonic()
+    this.account.periodAt(nowMs).workerMs += usedMs
+    this.meter?.count(usedMs, nowMs)
+  }
+
+  /** Counts time of an event loop for `ClientUsage` and the quota. Unlike `charge`, it does not delay the client's next turn. */
+  countLoopTime(usedMs: number, nowMs: number, kind: WorkKind = this.kind): void {
+    this.account.charge(this, kind, usedMs, nowMs)
+    this.meter?.count(usedMs, nowMs)
   }
 
   /** Counts traffic for `ClientUsage`. `nowMs` is monotonic. */
@@ -93,10 +114,16 @@ export class LoopClient {
     period.bytesOut += bytesOut
   }
 
+  /** The peer is gone. See `nextReadTurn`. */
+  endReads(): void {
+    this.#wantsReads = false
+  }
+
   /** Work that has begun still gets its turns. */
   close(): void {
     if (!this.#isClosed) this.#countClient(-1)
     this.#isClosed = true
+    this.endReads()
   }
 
   #countClient(change: 1 | -1): void {

@@ -1,32 +1,12 @@
 import { FairQueue } from '../../base/index.ts'
-import type { Time } from '../../platform/index.ts'
+import type { Clock, Time, Timers } from '../../platform/index.ts'
 import { Accounts, type ClientUsage, KindQueues, type Task } from './accounts.ts'
-import { AppendWindow } from './append-window.ts'
 import { LoopClient } from './loop-client.ts'
-import { Rivalry } from './rivalry.ts'
-import type { WorkKind } from './work-kind.ts'
+import { Stretch } from './stretch.ts'
+import { bulkBytes, type WorkKind } from './work-kind.ts'
 
-/** Clients work for this long before the event loop polls for I/O again. */
-const stretchMs = 8
-/**
- * A backlog gets this many times as long as the loop has just spent on other work, like Netty's `ioRatio`. A commit and
- * two pushes of many partitions take several stretches, however few requests they serve.
- */
-const backlogRatio = 1.5
-const maxStretchMs = 16
-/** The part of a stretch that is used beside a rival, whose record needs about five polls on its way to a consumer. */
-const rivalPart = 0.25
-/** Writes cost their time later, when the promises of their callback have run. */
-const stretchBytes = 4 * 1024 * 1024
-/** Ends a stretch even if the clock stands still, as a test's may. */
-const stretchTasks = 512
 /** A client may begin further requests for this long in its turn, so that cheap ones share a write. */
 const quantumMs = 1
-/**
- * Between two stretches, a few cheap requests may begin at once if their kind has no backlog, like fq_codel's sparse flows.
- * An append then joins the commit of the last stretch, and a woken fetch does not wait for the next one.
- */
-const sparsePasses = 4
 /** A half-done request holds memory. Beyond this many of a kind, a request is finished before the next one begins. */
 const maxInterleaved = 4
 /** Replication passes the queue for this part of the time, and for this long at once. Beyond that it takes turns too. */
@@ -45,37 +25,38 @@ interface Work {
  *
  * Work begins at once while nothing is queued and the stretch has time. Otherwise it is queued, and runs after the I/O of
  * this iteration of the loop. Tasks run one at a time, each with the promises that it settles, and are charged that time.
+ *
+ * Replication passes the queue. So does a *light* request, like a sparse flow in fq_codel: it is not bulk, and its kind is
+ * cheap and has no backlog. An append then joins the commit of the last stretch, and a woken fetch does not wait for the next.
  */
 export class LoopScheduler {
   readonly accounts: Accounts
-  readonly #time: Time
+  readonly clock: Clock
+  readonly #timers: Timers
   readonly #queue = new FairQueue<Task>()
   readonly #kinds = new KindQueues(this.#queue)
   /** Slices of replication, which run before all other tasks. */
   readonly #replicationQueue = new FairQueue<Task>()
   /** The slices that are queued. */
   readonly #sliceCounts = new Map<WorkKind, number>()
-  readonly #windows = new Map<WorkKind, AppendWindow>()
-  readonly #rivalry = new Rivalry()
-  readonly #appendRivalry = new Rivalry()
   /** Replication's token bucket, as the time at which it is full again. */
   #replicationPaidMs = Number.NEGATIVE_INFINITY
   #running: Work | undefined
   #runningSinceMs = 0
   #awaitsPromises = false
   /** Undefined between stretches. While it is set, `#onPolled` is deferred or the queue is being served. */
-  #stretchEndMs: number | undefined
-  #writtenBytes = 0
-  #servedTasks = 0
-  /** The end that the stretch would have without a rival. */
-  #fullStretchEndMs = 0
+  #stretch: Stretch | undefined
   /** The time at which the last stretch gave the loop back. */
   #yieldedMs = 0
-  #passesLeft = 0
+  #lastLightMs = Number.NEGATIVE_INFINITY
+  /** The clients whose responses are being written outside their turns. They share the time that nobody else is charged. */
+  readonly #responders: LoopClient[] = []
+  #respondingSinceMs = 0
   #isServing = false
 
   constructor(time: Time) {
-    this.#time = time
+    this.clock = time.clock
+    this.#timers = time.timers
     this.accounts = new Accounts(time.clock, this.#kinds)
   }
 
@@ -89,37 +70,69 @@ export class LoopScheduler {
     return this.accounts.usage()
   }
 
+  /** True if the work need not queue. Asking has no effect. */
+  mayBegin(client: LoopClient, kind: WorkKind, nowMs: number): boolean {
+    const stretch = this.#stretch
+    if (stretch === undefined || this.#hasPriority(client, kind, nowMs)) return true
+    const runningMs = this.#running === undefined ? 0 : nowMs - this.#runningSinceMs
+    const isNext = this.#queue.isEmpty || (this.#isRunning(client, kind) && runningMs < quantumMs)
+    if (isNext && stretch.hasTime(nowMs, this.#lastLightMs)) return true
+    return this.#isLight(kind) && stretch.hasLightTime(runningMs)
+  }
+
+  #isLight(kind: WorkKind): boolean {
+    if (kind.smaller !== undefined) return false
+    const queue = this.#kinds.of(kind)
+    return queue.isEmpty && queue.isCheap && queue.knownCost !== undefined
+  }
+
   /** Begins the client's turn if it need not wait. */
   tryTurn(client: LoopClient, kind: WorkKind): boolean {
-    const nowMs = this.#time.clock.monotonic()
-    if (!this.#hasPriority(client, kind, nowMs) && !this.#mayPassQueue(client, kind, nowMs)) return false
+    const nowMs = this.clock.monotonic()
+    if (!this.mayBegin(client, kind, nowMs)) return false
     this.beginTurn(client, kind, nowMs)
     return true
   }
 
-  #mayPassQueue(client: LoopClient, kind: WorkKind, nowMs: number): boolean {
-    const queue = this.#kinds.of(kind)
-    if (queue.isHeld) return false
-    const isInQuantum = this.#isRunning(client, kind) && nowMs - this.#runningSinceMs < quantumMs
-    if ((this.#queue.isEmpty || isInQuantum) && this.hasTime(nowMs)) return true
-    return queue.isEmpty && queue.isCheap && this.#passesLeft-- > 0
+  /**
+   * Call this before a request's handler, and `afterRequest` when it has returned. A small append has done its work by then,
+   * so it takes no turn: the end of a turn costs a promise and two ticks.
+   */
+  beforeRequest(client: LoopClient, kind: WorkKind, sizeBytes: number, nowMs: number): void {
+    if (kind.isAppend && sizeBytes < bulkBytes) this.#stretchAt(nowMs)
+    else this.beginTurn(client, kind, nowMs)
+  }
+
+  afterRequest(client: LoopClient, kind: WorkKind, tookMs: number, nowMs: number): void {
+    client.count(nowMs, 1, 0, 0)
+    if (!kind.isAppend) return
+    this.#stretchAt(nowMs).noteAppend(tookMs, kind.smaller !== undefined)
+    this.charge(client, kind, tookMs, nowMs)
+  }
+
+  /** A response has become ready after a wait. Those of one commit are timed together, and each pays an equal part. */
+  noteResponse(client: LoopClient, nowMs: number): void {
+    if (this.#running !== undefined) return
+    if (this.#responders.push(client) === 1) this.#respondingSinceMs = nowMs
+    this.#awaitPromises()
   }
 
   /** Begins the turn of work that cannot wait. */
-  beginTurn(client: LoopClient, kind: WorkKind, nowMs: number = this.#time.clock.monotonic()): void {
+  beginTurn(client: LoopClient, kind: WorkKind, nowMs: number = this.clock.monotonic()): void {
+    this.#stretchAt(nowMs)
     if (!this.#isRunning(client, kind)) this.#begin(this.#workOf(client, kind, nowMs), nowMs)
   }
 
   /** Calls `run` in the client's turn. Returns a function that cancels that. */
   enqueue(client: LoopClient, kind: WorkKind, run: () => void): () => void {
-    const nowMs = this.#time.clock.monotonic()
+    const nowMs = this.clock.monotonic()
     const work = this.#workOf(client, kind, nowMs)
     return this.#push(work.queue, work, run, nowMs)
   }
 
   /** Like `enqueue`, for the next slice of work that has begun. */
   enqueueSlice(client: LoopClient, kind: WorkKind, run: () => void): void {
-    const nowMs = this.#time.clock.monotonic()
+    const nowMs = this.clock.monotonic()
     const work = this.#workOf(client, kind, nowMs)
     const counts = this.#sliceCounts
     const count = counts.get(kind) ?? 0
@@ -138,53 +151,30 @@ export class LoopScheduler {
       run()
     }
     queue.push(task)
-    this.#ensureStretch(nowMs)
+    this.#stretchAt(nowMs)
     return () => queue.delete(task)
   }
 
   /** True if a large response may be written now. It passes the queue, so that work that has begun ends first. */
   mayWrite(client: LoopClient, kind: WorkKind, nowMs: number): boolean {
     if (this.hasTime(nowMs) || this.#hasPriority(client, kind, nowMs)) return true
-    return this.#isRunning(client, kind) && this.#writtenBytes < stretchBytes
+    return this.#isRunning(client, kind) && this.#stretchAt(nowMs).hasBytes
   }
 
   noteWritten(bytes: number): void {
-    this.#writtenBytes += bytes
+    if (this.#stretch !== undefined) this.#stretch.writtenBytes += bytes
   }
 
   /** False once the time or the bytes of this stretch are used up. */
-  hasTime(nowMs: number = this.#time.clock.monotonic()): boolean {
-    this.#ensureStretch(nowMs)
-    return nowMs < this.#stretchEndMs! && this.#writtenBytes < stretchBytes
+  hasTime(nowMs: number = this.clock.monotonic()): boolean {
+    return this.#stretchAt(nowMs).hasTime(nowMs, this.#lastLightMs)
   }
 
   /** See `LoopClient.charge`. */
-  charge(client: LoopClient, kind: WorkKind, usedMs: number): void {
+  charge(client: LoopClient, kind: WorkKind, usedMs: number, nowMs: number = this.clock.monotonic()): void {
     if (this.#running?.client === client) return
-    const nowMs = this.#time.clock.monotonic()
     this.#runningSinceMs = Math.min(nowMs, this.#runningSinceMs + usedMs)
     this.#charge(this.#workOf(client, kind, nowMs), usedMs, nowMs)
-  }
-
-  /** Notes an append that took `costMs` to begin. The result, if any, must be called when the append has its response. */
-  noteAppend(client: LoopClient, kind: WorkKind, costMs: number, nowMs: number): (() => void) | undefined {
-    if (client.replicationApi === kind.name) return undefined
-    // Costly appends keep the long stretch beside a rival. They would lose half their rate if each had its own commit.
-    if (this.#isServing && !this.#kinds.of(kind).isCheap)
-      this.#stretchEndMs = Math.min(this.#stretchEndMs! + costMs, this.#fullStretchEndMs)
-    this.#appendRivalry.note(client, kind, nowMs)
-    return costMs > 0 && this.#appendRivalry.existsAt(nowMs) ? this.#windowOf(kind).add(costMs) : undefined
-  }
-
-  #windowOf(kind: WorkKind): AppendWindow {
-    const known = this.#windows.get(kind)
-    if (known !== undefined) return known
-    const window = new AppendWindow(this.#time.timers, (isFull) => {
-      this.#kinds.of(kind).isHeld = isFull
-      this.#ensureStretch(this.#time.clock.monotonic())
-    })
-    this.#windows.set(kind, window)
-    return window
   }
 
   #hasPriority(client: LoopClient, kind: WorkKind, nowMs: number): boolean {
@@ -207,9 +197,13 @@ export class LoopScheduler {
     this.#end(nowMs)
     this.#running = work
     this.#runningSinceMs = nowMs
+    this.#awaitPromises()
+  }
+
+  #awaitPromises(): void {
     if (this.#awaitsPromises) return
     this.#awaitsPromises = true
-    const { timers } = this.#time
+    const timers = this.#timers
     if (timers.afterPromises === undefined) timers.defer(this.#onPromisesRun)
     else timers.afterPromises(this.#onPromisesRun)
   }
@@ -220,72 +214,72 @@ export class LoopScheduler {
   }
 
   #charge({ client, kind, queue }: Work, usedMs: number, nowMs: number): void {
-    client.account.charge(client, kind, usedMs, nowMs)
+    client.countLoopTime(usedMs, nowMs, kind)
+    this.#respondingSinceMs += usedMs
     if (queue === this.#replicationQueue) {
       this.#replicationPaidMs = Math.max(this.#replicationPaidMs, nowMs - usedMs) + usedMs / replicationShare
-    } else {
-      queue.charge(usedMs)
-      this.#rivalry.note(client, kind, nowMs)
+      return
+    }
+    // Without a backlog nobody has lost the time, and the queues need only learn of a change in cost.
+    if (!this.#queue.isEmpty || !queue.staysCheapWith(usedMs)) queue.charge(usedMs)
+    if (this.#isLight(kind)) {
+      this.#lastLightMs = nowMs
+      if (!this.#isServing && this.#stretch !== undefined) this.#stretch.lightMs += usedMs
     }
   }
 
-  #ensureStretch(nowMs: number): void {
-    if (this.#stretchEndMs !== undefined) return
-    this.#stretchEndMs = this.#endOfStretch(nowMs, stretchMs)
-    this.#writtenBytes = 0
-    this.#passesLeft = 0
-    this.#time.timers.defer(this.#onFirstPolled)
-  }
-
-  #endOfStretch(nowMs: number, fullMs: number): number {
-    return nowMs + fullMs * (this.#rivalry.existsAt(nowMs) ? rivalPart : 1)
+  /** The current stretch. Begins one if there is none. */
+  #stretchAt(nowMs: number): Stretch {
+    if (this.#stretch === undefined) {
+      this.#stretch = new Stretch(nowMs)
+      this.#timers.defer(this.#onFirstPolled)
+    }
+    return this.#stretch
   }
 
   /** An iteration of the loop whose I/O has used up a stretch gets no second one. */
   readonly #onFirstPolled = (): void => {
-    this.#yieldedMs = this.#time.clock.monotonic()
+    this.#yieldedMs = this.clock.monotonic()
     if (this.#isIdle || this.hasTime(this.#yieldedMs)) this.#onPolled()
-    else this.#time.timers.defer(this.#onPolled)
+    else this.#timers.defer(this.#onPolled)
   }
 
   /** The callbacks that the last stretch and this poll have deferred come before the next stretch: commits, pushes and wake-ups. */
-  readonly #onPolledOnce = (): void => this.#time.timers.defer(this.#onPolled)
+  readonly #onPolledOnce = (): void => this.#timers.defer(this.#onPolled)
 
   get #isIdle(): boolean {
     return this.#queue.isEmpty && this.#replicationQueue.isEmpty
   }
 
   readonly #onPolled = (): void => {
-    this.#stretchEndMs = undefined
+    this.#stretch = undefined
     if (this.#isIdle) return
-    const nowMs = this.#time.clock.monotonic()
-    const fullMs = Math.min(maxStretchMs, Math.max(stretchMs, backlogRatio * (nowMs - this.#yieldedMs)))
-    this.#fullStretchEndMs = nowMs + fullMs
-    this.#stretchEndMs = this.#endOfStretch(nowMs, fullMs)
-    this.#writtenBytes = 0
-    this.#servedTasks = 0
-    this.#passesLeft = sparsePasses
+    const nowMs = this.clock.monotonic()
+    this.#stretch = new Stretch(nowMs, nowMs - this.#yieldedMs)
     this.#isServing = true
     this.#serveNext(nowMs)
   }
 
   readonly #onPromisesRun = (): void => {
-    const nowMs = this.#time.clock.monotonic()
+    const nowMs = this.clock.monotonic()
     this.#awaitsPromises = false
     this.#end(nowMs)
+    const responders = this.#responders
+    const eachMs = Math.max(0, nowMs - this.#respondingSinceMs) / responders.length
+    while (responders.length > 0) responders.pop()!.countLoopTime(eachMs, nowMs)
     if (this.#isServing) this.#serveNext(nowMs)
   }
 
   #serveNext(nowMs: number): void {
-    const mayServe = this.hasTime(nowMs) && this.#servedTasks++ < stretchTasks
-    const task = mayServe ? (this.#replicationQueue.take() ?? this.#queue.take()) : undefined
+    const task = this.hasTime(nowMs) ? (this.#replicationQueue.take() ?? this.#queue.take()) : undefined
     if (task === undefined) {
       this.#isServing = false
       this.#yieldedMs = nowMs
-      if (this.#isIdle) this.#stretchEndMs = undefined
-      else this.#time.timers.defer(this.#onPolledOnce)
+      if (this.#isIdle) this.#stretch = undefined
+      else this.#timers.defer(this.#onPolledOnce)
       return
     }
+    this.#stretchAt(nowMs).servedTasks++
     task(nowMs)
   }
 }

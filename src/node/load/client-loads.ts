@@ -1,9 +1,9 @@
-import type { ClientLoad } from '../../base/index.ts'
+import { type ClientLoad, totalShareOf } from '../../base/index.ts'
 import type { ClientUsage } from '../../network/index.ts'
 
 /** Fewer similar client ids are listed one by one. */
 const minCrowdSize = 10
-/** A client id that takes this much of a loop is always listed by itself. */
+/** A client id that takes this much of a thread is always listed by itself. */
 const notableShare = 0.15
 /** So is one that takes this part of its crowd's time, unless it is nearly idle. */
 const notablePartOfCrowd = 0.25
@@ -25,7 +25,7 @@ const crowdKeys: readonly ((row: ClientUsage) => readonly string[])[] = [
  */
 export function clientLoadsOf(rows: readonly ClientUsage[]): ClientLoad[] {
   const clients: Client[] = groupsOf(rows, ({ user, clientId }) => [user, clientId])
-  const isNotable = (client: Client) => sumOf(client, 'loopShare') >= notableShare
+  const isNotable = (client: Client) => shareOf(client) >= notableShare
   const entries = clients.filter(isNotable)
   let rest = clients.filter((client) => !isNotable(client))
   for (const keyOf of crowdKeys) {
@@ -38,10 +38,10 @@ export function clientLoadsOf(rows: readonly ClientUsage[]): ClientLoad[] {
 
 /** One entry for each client that stands out from the cheaper ones, and one for the rest. */
 function entriesOf(crowd: readonly Client[]): Client[] {
-  const sorted = crowd.toSorted((left, right) => sumOf(right, 'loopShare') - sumOf(left, 'loopShare'))
-  let restShare = sumOf(crowd.flat(), 'loopShare')
+  const sorted = crowd.toSorted((left, right) => shareOf(right) - shareOf(left))
+  let restShare = shareOf(crowd.flat())
   for (const [index, client] of sorted.entries()) {
-    const share = sumOf(client, 'loopShare')
+    const share = shareOf(client)
     if (share < Math.max(idleShare, notablePartOfCrowd * restShare))
       return [...sorted.slice(0, index), sorted.slice(index).flat()]
     restShare -= share
@@ -73,6 +73,7 @@ function loadOf(rows: readonly ClientUsage[]): ClientLoad {
     bytesInPerSecond: sumOf(rows, 'bytesInPerSecond'),
     bytesOutPerSecond: sumOf(rows, 'bytesOutPerSecond'),
     loopShare: sumOf(rows, 'loopShare'),
+    workerShare: sumOf(rows, 'workerShare'),
   }
 }
 
@@ -85,10 +86,14 @@ function commonStart(left: string, right: string): string {
 function costliestOf(rows: readonly ClientUsage[], field: 'address' | 'software' | 'costliestApi'): string {
   let costliest = { text: '', share: -1 }
   for (const [text, group] of Map.groupBy(rows, (row) => row[field])) {
-    const share = sumOf(group, 'loopShare')
+    const share = shareOf(group)
     if (text !== '' && share > costliest.share) costliest = { text, share }
   }
   return costliest.text
+}
+
+function shareOf(rows: readonly ClientUsage[]): number {
+  return rows.reduce((sum, row) => sum + totalShareOf(row), 0)
 }
 
 function sumOf<Field extends string>(rows: readonly Readonly<Record<NoInfer<Field>, number>>[], field: Field): number {

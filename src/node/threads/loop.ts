@@ -116,7 +116,8 @@ export class Loop implements ReplicasThread {
   joinReplicas({ manager, quotas }: Replicas, clock: Clock): ReplicaService {
     const time = { clock, timers: this.#options.platform.timers }
     const { index, threads, arena, arenas, channels, usage } = this
-    for (const [other, channel] of channels.entries()) channel?.serve(replicaCalls(manager, arena, arenas[other]!))
+    for (const [other, channel] of channels.entries())
+      channel?.serve(replicaCalls(manager, arena, arenas[other]!, this.#options.platform.clock))
     for (const end of ['leader', 'follower'] as const) {
       usage.listen(end, (_key, bytes) => quotas[end].count(bytes))
       quotas[end].onRecord = (bytes) => usage.add(end, '', bytes)

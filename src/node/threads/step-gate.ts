@@ -37,7 +37,7 @@ export class StepGate {
     return {
       mayOverlap: (apiKey) => handler.mayOverlap(apiKey),
       isBrief: (apiKey) => handler.isBrief(apiKey),
-      isAdminWrite: (apiKey) => handler.isAdminWrite?.(apiKey) === true,
+      isChange: (apiKey) => handler.isChange(apiKey),
       open: (connection) => {
         const conversation = handler.open(connection)
         const handleLater = (frame: Buffer) =>

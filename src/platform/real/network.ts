@@ -145,21 +145,31 @@ function listenOn(
 
 /**
  * Node supports `onread` only for outgoing sockets, so the accepted handle is wrapped in a new socket. Nothing has been
- * read from it yet. Other runtimes have no such handle, and deliver 'data' events.
+ * read from it yet. The option `handle` is undocumented, and other runtimes lack it. Then the socket delivers 'data' events.
  */
 function acceptedSocket(accepted: net.Socket): RealSocket {
-  const owner = accepted as unknown as { _handle: unknown }
   const reading = new Reading()
-  if (!isNode) {
-    accepted.on('data', (chunk: Buffer) => reading.handlers?.onData(chunk))
-    accepted.pause() // until there is a handler
-    return new RealSocket(accepted, reading)
-  }
-  const options = { ...socketOptions, handle: owner._handle, onread: reading }
-  owner._handle = null
-  const socket = new net.Socket(options as net.SocketConstructorOpts)
+  const socket = (isNode ? rewrapped(accepted, reading) : undefined) ?? accepted
   socket.pause() // until there is a handler
+  socket.on('data', (chunk: Buffer) => reading.handlers?.onData(chunk))
   return new RealSocket(socket, reading)
+}
+
+/** A new socket with the handle of `accepted`. Undefined if Node does not take the handle. */
+function rewrapped(accepted: net.Socket, onread: Reading): net.Socket | undefined {
+  const owner = accepted as { _handle?: unknown }
+  const handle: unknown = owner._handle
+  const options = { ...socketOptions, handle, onread }
+  if (!handle) return undefined
+  try {
+    const socket = new net.Socket(options as net.SocketConstructorOpts)
+    if ((socket as typeof owner)._handle !== handle) return undefined
+    owner._handle = null
+    return socket
+  } catch {
+    // Node checks its options before it takes the handle, so `accepted` still has it.
+    return undefined
+  }
 }
 
 /** Wraps a TCP socket that another thread accepted. */
@@ -277,16 +287,21 @@ class RealSocket implements Socket {
       return
     }
     this.#socket.on('drain', () => handlers.onDrain?.())
+    if (handlers.onEnd !== undefined && !this.#socket.readableEnded) {
+      this.#socket.allowHalfOpen = true
+      this.#socket.once('end', () => this.#reading.handlers?.onEnd?.())
+    }
     if (!this.#isEnded) this.#reading.handlers = handlers
     this.#socket.resume()
   }
 
-  write(chunks: readonly Uint8Array[], onWritten?: () => void): boolean {
+  write(chunks: readonly Uint8Array[], onWritten?: () => void, isLastOfTurn = false): boolean {
     const socket = this.#socket
     if (this.#isEnded || socket.destroyed || !socket.writable) {
       if (onWritten !== undefined) nativeTimers.nextTick(onWritten)
       return true
     }
+    if (isLastOfTurn && chunks.length === 1) return socket.write(chunks[0]!, onWritten)
     if (!this.#isCorked) {
       this.#isCorked = true
       socket.cork()

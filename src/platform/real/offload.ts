@@ -1,7 +1,7 @@
 import type { Worker } from 'node:worker_threads'
 import { assert, FairQueue } from '../../base/index.ts'
 import { OffloadError } from '../errors.ts'
-import type { Offload, OffloadTask } from '../ports.ts'
+import type { Offload, OffloadTask, Payer } from '../ports.ts'
 import { moduleExtension } from './module-extension.ts'
 import { nativeTimers } from './native-timers.ts'
 import type { OffloadAnswer, OffloadRequest } from './worker-messages.ts'
@@ -10,6 +10,7 @@ interface PendingTask extends OffloadRequest {
   /** Holds only this task. */
   readonly queue: FairQueue<PendingTask>
   readonly sizeBytes: number
+  readonly payer: Payer | undefined
   readonly resolve: (result: never) => void
   readonly reject: (error: Error) => void
 }
@@ -22,7 +23,7 @@ interface PoolWorker {
 }
 
 /**
- * Two: one long task (a recovery) doesn't hold up the short ones, and the event loop keeps a core to itself on four.
+ * Two: one long task doesn't hold up the short ones, and the event loop keeps a core to itself on four.
  */
 const maxWorkers = 2
 /** An idle worker holds about 10 MB, and starting one takes 30 ms. */
@@ -39,12 +40,22 @@ const overheadBytes = 4096
 export class RealOffload implements Offload {
   readonly #workers = new Set<PoolWorker>()
   readonly #waiting = new FairQueue<PendingTask>()
+  /** Resolves when the latest long task has ended. */
+  #longTasks: Promise<void> = Promise.resolve()
 
-  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input): Promise<Output> {
+  run<Input, Output>(task: OffloadTask<Input, Output>, input: Input, payer?: Payer): Promise<Output> {
+    if (task.isLong?.(input) !== true) return this.#enqueue(task, input, payer)
+    const result = this.#longTasks.then(() => this.#enqueue(task, input, payer))
+    const ignore = (): void => {}
+    this.#longTasks = result.then(ignore, ignore)
+    return result
+  }
+
+  #enqueue<Input, Output>(task: OffloadTask<Input, Output>, input: Input, payer: Payer | undefined): Promise<Output> {
     return new Promise<Output>((resolve, reject) => {
       const sizeBytes = overheadBytes + (task.sizeOf?.(input) ?? 0)
       const queue = new FairQueue(this.#waiting, sizeBytes)
-      queue.push({ queue, sizeBytes, module: task.module, name: task.name, input, resolve, reject })
+      queue.push({ queue, sizeBytes, module: task.module, name: task.name, input, payer, resolve, reject })
       void this.#dispatch()
     })
   }
@@ -64,6 +75,7 @@ export class RealOffload implements Offload {
       const task = worker.task
       assert(task !== undefined, 'a worker answers only what it was asked')
       worker.task = undefined
+      task.payer?.chargeWorker(answer.usedMs)
       if ('error' in answer) task.reject(new OffloadError(answer.error))
       else task.resolve(answer.result as never)
       this.#next(worker)

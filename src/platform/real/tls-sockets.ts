@@ -145,8 +145,9 @@ export class SecureSocket implements Socket {
   #deliverUnread(): void {
     this.#unread &&= this.#deliver(this.#unread)
     if (this.#isPaused || this.#unread !== undefined) return
-    if (this.#stream.readableEnded) this.end()
-    else this.#stream.resume()
+    if (!this.#stream.readableEnded) this.#stream.resume()
+    else if (this.#isEnded || this.#handlers?.onEnd === undefined) this.end()
+    else this.#handlers.onEnd()
   }
 
   pause(): void {

@@ -8,7 +8,7 @@ export interface OffloadRequest {
   readonly input: unknown
 }
 
-export type OffloadAnswer = { readonly result: unknown } | { readonly error: string }
+export type OffloadAnswer = ({ readonly result: unknown } | { readonly error: string }) & { readonly usedMs: number }
 
 /** The `workerData` of a new thread. */
 export interface ThreadStart {

@@ -80,6 +80,7 @@ export const DescribeClusterResponse = response({
           bytesInPerSecond: float64(),
           bytesOutPerSecond: float64(),
           loopShare: float64(),
+          workerShare: float64({ tag: 0 }),
         }),
         omittedClientCount: int32(),
       },

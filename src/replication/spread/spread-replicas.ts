@@ -31,6 +31,7 @@ import { addBatch, cloneable, receivedOutcomes, type SentAppends } from './sent-
 import { receivedRead, type SentFetch, sentFetch } from './sent-fetch.ts'
 import { relayedPush } from './sent-push.ts'
 import { joinParts, type PlacedPart } from './spread-fetch.ts'
+import { pay } from './thread-bill.ts'
 
 interface SpreadReplicasOptions {
   /** The index of this thread. */
@@ -61,7 +62,7 @@ export class SpreadReplicas implements ReplicaService {
 
   appendAll(request: AppendAllRequest): Promise<readonly AppendOutcome[]> {
     const { index: here, threads, others, arenas } = this.#options
-    const { topics, ...settings } = request
+    const { topics, payer, ...settings } = request
     /** For each batch. */
     const threadOfBatch: number[] = []
     const own: TopicBatches[] = []
@@ -81,8 +82,9 @@ export class SpreadReplicas implements ReplicaService {
     }
     if (sent.every((part) => part === undefined)) return this.#own.appendAll(request)
     const parts = sent.map((part, thread): Promise<readonly AppendOutcome[]> | undefined => {
-      if (part !== undefined) return others[thread]!.call('appendAll', part).then(receivedOutcomes)
-      return thread === here && own.length > 0 ? this.#own.appendAll({ ...settings, topics: own }) : undefined
+      if (part !== undefined)
+        return others[thread]!.call('appendAll', part).then((billed) => receivedOutcomes(pay(billed, payer)))
+      return thread === here && own.length > 0 ? this.#own.appendAll({ ...request, topics: own }) : undefined
     })
     // The request's memory is free only when every thread is done with it.
     return Promise.allSettled(parts).then((results) => {
@@ -131,7 +133,7 @@ export class SpreadReplicas implements ReplicaService {
       read(limitBytes) {
         const read = other.call('readFetch', id, limitBytes, unsent)
         unsent = undefined
-        return read.then((sent) => receivedRead(sent, arena))
+        return read.then((billed) => receivedRead(pay(billed, request.payer), arena))
       },
       // The next read reports a failure.
       wait: (missingBytes, maxWaitMs, onEnd) =>

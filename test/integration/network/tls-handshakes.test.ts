@@ -26,6 +26,7 @@ describeWithPeer('openssl', 'unfinished TLS handshakes', () => {
         },
         mayOverlap: () => false,
         isBrief: () => true,
+        isChange: () => false,
       },
       log: silentLogger,
       metrics: new Metrics(),

@@ -3,7 +3,8 @@ import type { Platform } from '../../../src/platform/index.ts'
 import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
 
 /** A handler without state for each connection. */
-export interface StatelessHandler extends Omit<RequestHandler, 'open'> {
+export interface StatelessHandler extends Omit<RequestHandler, 'open' | 'isChange'> {
+  isChange?(apiKey: number): boolean
   handle(frame: Buffer, connection: ConnectionFacts): Answer | Promise<Answer>
 }
 
@@ -12,7 +13,7 @@ export function requestHandlerOf(handler: StatelessHandler): RequestHandler {
     open: (connection) => ({ handle: (frame) => handler.handle(frame, connection) }),
     mayOverlap: (apiKey) => handler.mayOverlap(apiKey),
     isBrief: (apiKey) => handler.isBrief(apiKey),
-    isAdminWrite: (apiKey) => handler.isAdminWrite?.(apiKey) === true,
+    isChange: (apiKey) => handler.isChange?.(apiKey) === true,
   }
 }
 

@@ -48,6 +48,10 @@ class ManualHandler implements StatelessHandler {
     return key === briefKey
   }
 
+  isChange(key: number): boolean {
+    return key !== plainKey
+  }
+
   async answer(text: string, answer: Answer = answerOf(text)): Promise<void> {
     this.#waiting.get(text)!(answer)
     await settled()
@@ -64,7 +68,7 @@ const echo: StatelessHandler = {
   handle: (frame) => answerOf(frame.toString('utf8', 2)),
   mayOverlap: (key) => key === overlappingKey,
   isBrief: (key) => key === briefKey,
-  isAdminWrite: (key) => key === adminKey,
+  isChange: (key) => key !== plainKey,
 }
 
 interface Line {
@@ -384,6 +388,88 @@ describe('closing', () => {
   })
 })
 
+describe('after the peer has closed', () => {
+  async function closeBehind(firstKey: number, limits = (_: ManualHandler) => ({})) {
+    const handler = new ManualHandler()
+    const served = await serve(handler, limits(handler))
+    const socket = served.network.accept()
+    socket.clientSends(Buffer.concat([request(firstKey, 'first'), request(briefKey, 'commit')]))
+    socket.clientCloses()
+    await settled()
+    return { ...served, handler }
+  }
+
+  test('a change waits for the one before it and for its throttle time, and its memory stays counted', async () => {
+    const { handler, server, time } = await closeBehind(overlappingKey)
+    await handler.answer('first', { chunks: [], muteMs: 1000 })
+    time.advance(999)
+    expect([handler.begun, server.statistics]).toMatchObject([['first'], { connections: 1, requestBytes: 12 }])
+    time.advance(1)
+    await handler.answer('commit')
+    expect(server.statistics).toEqual({ connections: 0, requestBytes: 0, responseBytes: 0 })
+  })
+
+  test('the broker ends its side only when the last change has begun', async () => {
+    const handler = new ManualHandler()
+    const socket = (await serve(handler)).network.accept()
+    socket.clientSends(Buffer.concat([request(briefKey, 'first'), request(briefKey, 'last')]))
+    socket.clientEnds()
+    expect(socket.hasEnded).toBe(false)
+    await handler.answer('first')
+    expect([handler.begun, socket.hasEnded]).toEqual([['first', 'last'], true])
+  })
+
+  test('a change does not wait for a read that has begun', async () => {
+    const { handler } = await closeBehind(plainKey)
+    expect([handler.begun, handler.signals[0]!.aborted]).toEqual([['first', 'commit'], true])
+  })
+
+  test.each(['refusal', 'drain'])('nothing begins after a %s', async (cause) => {
+    const { handler, server } = await closeBehind(briefKey)
+    if (cause === 'drain') await server.close(5000)
+    await handler.answer('first', cause === 'drain' ? 'none' : { close: 'It is bad' })
+    expect(handler.begun).toEqual(['first'])
+    expect(server.statistics).toEqual({ connections: 0, requestBytes: 0, responseBytes: 0 })
+  })
+
+  test.each([true, false])('a change behind a login waits for its result (success: %s)', async (succeeds) => {
+    let loginBytes: number | undefined = 100
+    const { handler } = await closeBehind(plainKey, (manual) => {
+      const inner = requestHandlerOf(manual)
+      const open: typeof inner.open = (connection) => ({ ...inner.open(connection), maxRequestBytes: () => loginBytes })
+      return { handler: { ...inner, open } }
+    })
+    expect(handler.begun).toEqual(['first'])
+    if (succeeds) loginBytes = undefined
+    await handler.answer('first', succeeds ? 'none' : { close: 'The login failed' })
+    expect(handler.begun.includes('commit')).toBe(succeeds)
+  })
+})
+
+test('a request that came in the same read as a refused one does not begin', async () => {
+  let count = 0
+  const { network } = await serve({ ...echo, handle: () => ({ close: `Refusal ${++count}` }) })
+  network.accept().clientSends(Buffer.concat([request(plainKey, 'bad'), request(overlappingKey, 'append')]))
+  expect(count).toBe(1)
+})
+
+test('a full window of appends holds the connection that filled it until an answer is ready, and no other', async () => {
+  const manual = new ManualHandler()
+  const handle: StatelessHandler['handle'] = (frame, connection) => {
+    time.nowMs += 100
+    return manual.handle(frame, connection)
+  }
+  const { network, time } = await serve({ ...echo, handle })
+  const [heavy, light] = [network.accept(), network.accept()]
+  for (let i = 0; i < 9; i++) heavy.clientSends(request(overlappingKey, `${i}`))
+  await until(() => manual.begun.length === 8, 'the window is full')
+  for (const text of ['a', 'b']) light.clientSends(request(overlappingKey, text))
+  await until(() => manual.begun.includes('b'), 'the other connection has passed')
+  expect(manual.begun).not.toContain('8')
+  for (const text of ['a', 'b', '0']) await manual.answer(text)
+  await until(() => manual.begun.includes('8'), 'the held append has begun')
+})
+
 describe('what is no Kafka request', () => {
   test('TLS on a plaintext port is named', async () => {
     const { network, warnings } = await serve(echo)
@@ -655,7 +741,7 @@ describe('turns of the event loop', () => {
   }
 
   test('requests of many connections that come at once begin in many turns, in their order', async () => {
-    const { network, begun, warnings } = await serveSlowly(2)
+    const { network, begun, warnings } = await serveSlowly(0.5)
     const sockets = Array.from({ length: 90 }, () => network.accept())
     for (const [i, socket] of sockets.entries()) socket.clientSends(request(plainKey, `${i}`))
     expect(begun).toEqual(['0', '1', '2', '3'])
@@ -670,26 +756,20 @@ describe('turns of the event loop', () => {
     expect(warnings()).toEqual([])
   })
 
-  test('connections take turns, beginning with those that have had no time yet', async () => {
-    const { network, begun } = await serveSlowly(5)
-    // A new node underestimates its first requests of a kind, which gives their connection a few extra turns.
-    const earlier = network.accept()
-    for (let i = 0; i < 20; i++) earlier.clientSends(request(plainKey, `${i}`))
-    await until(() => texts(earlier).length === 20, 'the cost of a request is known')
-    await new Promise(setImmediate)
-    begun.length = 0
+  test('on a new node too, the connection that has had the least time goes next', async () => {
+    const { network, begun } = await serveSlowly(1.25)
     const [a, b, c] = [network.accept(), network.accept(), network.accept()]
     for (const text of ['a1', 'a2', 'a3', 'a4']) a.clientSends(request(plainKey, text))
     b.clientSends(Buffer.concat([request(plainKey, 'b1'), request(plainKey, 'b2')]))
     c.clientSends(request(plainKey, 'c1'))
     await until(() => begun.length === 7, 'all have begun')
-    expect(begun).toEqual(['a1', 'a2', 'b1', 'c1', 'a3', 'b2', 'a4'])
+    expect(begun).toEqual(['a1', 'a2', 'b1', 'c1', 'b2', 'a3', 'a4'])
     expect(texts(a)).toEqual(['a1', 'a2', 'a3', 'a4'])
     expect(a.isPaused || b.isPaused || c.isPaused).toBe(false)
   })
 
   test('a request with a brief answer does not stand behind all that read much', async () => {
-    const { network, begun } = await serveSlowly(5)
+    const { network, begun } = await serveSlowly(1.25)
     for (let i = 0; i < 50; i++) network.accept().clientSends(request(plainKey, `${i}`))
     network.accept().clientSends(request(briefKey, 'acknowledgement'))
     await until(() => begun.length === 51, 'all have begun')
@@ -736,7 +816,7 @@ describe('turns of the event loop', () => {
   })
 
   test('what a connection sends while it stands in the line is read up to 64 KiB', async () => {
-    const { network, begun } = await serveSlowly(5)
+    const { network, begun } = await serveSlowly(1.25)
     const [a, b] = [network.accept(), network.accept()]
     for (let i = 0; i < 2; i++) a.clientSends(request(plainKey, `${i}`))
     const large = 'x'.repeat(900)
@@ -749,54 +829,27 @@ describe('turns of the event loop', () => {
     expect(b.isPaused).toBe(false)
   })
 
-  test('appends of a client that closes while they wait are carried out, as acks=0 needs', async () => {
-    const { network, begun, server } = await serveSlowly(10)
-    network.accept().clientSends(request(plainKey, 'long'))
-    const socket = network.accept()
-    for (const text of ['a', 'b']) socket.clientSends(request(overlappingKey, text))
-    expect(begun).toEqual(['long'])
-    socket.clientCloses()
-    expect(begun).toEqual(['long', 'a', 'b'])
-    expect(server.statistics).toEqual({ connections: 1, requestBytes: 0, responseBytes: 0 })
-  })
-
-  test('an append behind a waiting read is carried out when its client closes, and the read is not', async () => {
-    const { network, begun, server } = await serveSlowly(10)
-    network.accept().clientSends(request(plainKey, 'long'))
-    const socket = network.accept()
-    socket.clientSends(Buffer.concat([request(plainKey, 'read'), request(overlappingKey, 'append')]))
-    socket.clientCloses()
-    expect(begun).toEqual(['long', 'append'])
-    expect(server.statistics).toEqual({ connections: 1, requestBytes: 0, responseBytes: 0 })
-  })
-
   test.each([
-    ['offset commit', briefKey],
-    ['admin write', adminKey],
-  ])('a waiting %s is carried out when its client closes', async (_, key) => {
+    ['appends', [overlappingKey, overlappingKey]],
+    ['an append behind a read', [plainKey, overlappingKey]],
+    ['offset commits', [briefKey, briefKey]],
+    ['an admin write', [adminKey]],
+    ['a commit behind appends and a read', [overlappingKey, overlappingKey, plainKey, briefKey]],
+  ])('a client that closes still gets turns for %s, and for no read', async (_, keys) => {
     const { network, begun, server } = await serveSlowly(10)
     network.accept().clientSends(request(plainKey, 'long'))
     const socket = network.accept()
-    socket.clientSends(request(key, 'commit'))
-    expect(begun).toEqual(['long'])
+    for (const [i, key] of keys.entries()) socket.clientSends(request(key, `${i}`))
+    socket.clientSends(request(overlappingKey, 'cut off').subarray(0, 9))
     socket.clientCloses()
-    expect(begun).toEqual(['long', 'commit'])
+    expect(begun).toEqual(['long'])
+    await until(() => server.statistics.connections === 1, 'the connection is closed')
+    expect(begun).toEqual(['long', ...keys.flatMap((key, i) => (key === plainKey ? [] : `${i}`))])
     expect(server.statistics).toEqual({ connections: 1, requestBytes: 0, responseBytes: 0 })
-  })
-
-  test('a close is not read while requests wait behind a brief one', async () => {
-    const { network, begun } = await serveSlowly(10)
-    network.accept().clientSends(request(plainKey, 'long'))
-    const socket = network.accept()
-    socket.clientSends(Buffer.concat([request(briefKey, 'commit'), request(briefKey, 'leave')]))
-    expect(socket.isPaused).toBe(true)
-    await until(() => begun.length === 3, 'all have begun')
-    expect(begun).toEqual(['long', 'commit', 'leave'])
-    expect(socket.isPaused).toBe(false)
   })
 
   test('who closes while it waits is passed over', async () => {
-    const { network, begun, server } = await serveSlowly(5)
+    const { network, begun, server } = await serveSlowly(1.25)
     const sockets = Array.from({ length: 10 }, () => network.accept())
     for (const [i, socket] of sockets.entries()) socket.clientSends(request(plainKey, `${i}`))
     for (const socket of sockets.slice(4)) socket.clientCloses()
@@ -811,7 +864,7 @@ describe('any course of events', () => {
   type Step =
     | { readonly do: 'send'; readonly on: number; readonly key: number; readonly bytes: number; readonly cut: number }
     | { readonly do: 'answer'; readonly index: number; readonly how: 'chunks' | 'none' | 'close' | 'throw' }
-    | { readonly do: 'hold' | 'drain' | 'leave'; readonly on: number }
+    | { readonly do: 'hold' | 'drain' | 'leave' | 'end'; readonly on: number }
     | { readonly do: 'wait'; readonly ms: number }
     | { readonly do: 'close' }
 
@@ -827,7 +880,7 @@ describe('any course of events', () => {
     },
     { weight: 10, arbitrary: fc.record({ do: fc.constant('answer' as const), index: fc.nat(20), how }) },
     { weight: 2, arbitrary: fc.record({ do: fc.constantFrom('hold' as const, 'drain' as const), on }) },
-    { weight: 1, arbitrary: fc.record({ do: fc.constant('leave' as const), on }) },
+    { weight: 1, arbitrary: fc.record({ do: fc.constantFrom('leave' as const, 'end' as const), on }) },
     { weight: 1, arbitrary: fc.record({ do: fc.constant('wait' as const), ms: fc.integer({ min: 1, max: 12_000 }) }) },
     { weight: 1, arbitrary: fc.constant({ do: 'close' as const }) },
   )
@@ -844,6 +897,7 @@ describe('any course of events', () => {
           },
           mayOverlap: (apiKey) => apiKey === overlappingKey,
           isBrief: (apiKey) => apiKey === briefKey,
+          isChange: (apiKey) => apiKey !== plainKey,
         }
         const { network, server, time } = await serve(handler, { maxQueuedBytes: 2000 })
         const sockets = Array.from({ length: 4 }, () => network.accept())
@@ -873,6 +927,7 @@ describe('any course of events', () => {
           else if (each.do === 'hold') sockets[each.on]!.holdsWrites = true
           else if (each.do === 'drain') sockets[each.on]!.drain()
           else if (each.do === 'leave') sockets[each.on]!.clientCloses()
+          else if (each.do === 'end') sockets[each.on]!.clientEnds()
           else if (each.do === 'wait') time.advance(each.ms)
           else closing ??= server.close(1000)
           // The limit, one largest request to finish, and what was on its way from each connection.

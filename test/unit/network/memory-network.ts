@@ -107,6 +107,11 @@ export class MemorySocket implements Socket {
     return this.#unread.reduce((sum, chunk) => sum + chunk.length, 0)
   }
 
+  /** The client ends its side, and waits for the broker to end too. */
+  clientEnds(): void {
+    if (!this.isClosed) this.#handlers?.onEnd?.()
+  }
+
   clientCloses(error?: Error): void {
     if (this.isClosed) return
     this.isClosed = true

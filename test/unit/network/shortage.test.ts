@@ -56,6 +56,7 @@ async function setUp(maxIdleMs = 600_000) {
     handler: {
       open: (connection) => ({ handle: (frame) => handle(frame, connection) }),
       mayOverlap: (key) => key === produceKey || key === replicatedKey,
+      isChange: (key) => key === produceKey,
       isBrief: (key) => key === produceKey || key === replicatedKey,
     },
     log: { ...silentLogger, warn: (fields, message) => void warnings.push({ ...fields, message }) },

@@ -7,7 +7,12 @@ function connected() {
     handled.push(String(frame))
     return 'none' as const
   }
-  const handler = new PausableHandler({ mayOverlap: () => true, isBrief: () => true, open: () => ({ handle }) })
+  const handler = new PausableHandler({
+    mayOverlap: () => true,
+    isBrief: () => true,
+    isChange: () => true,
+    open: () => ({ handle }),
+  })
   const conversation = handler.open({} as never)
   return { handler, handled, send: (text: string) => conversation.handle(Buffer.from(text)) }
 }

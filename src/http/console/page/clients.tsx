@@ -40,7 +40,9 @@ const loopColumns: readonly Column<Load['loops'][number]>[] = [
   {
     title: 'State',
     value: (row) => row.state,
-    cell: ({ state }) => <Badge tone={state === 'ok' ? 'good' : 'warn'}>{state}</Badge>,
+    cell: ({ state }) => (
+      <Badge tone={state === 'ok' ? 'good' : 'warn'}>{state === 'throttled' ? 'short of CPU' : state}</Badge>
+    ),
   },
   {
     title: 'Busy',
@@ -80,6 +82,12 @@ const clientColumns: readonly Column<Load['clients'][number]>[] = [
   },
   { title: 'Node', class: 'number', value: (row) => row.nodeId },
   { title: 'Loop', class: 'number', value: (row) => row.loopShare, cell: (row) => percentText(row.loopShare) },
+  {
+    title: 'Workers',
+    class: 'number minor',
+    value: (row) => row.workerShare,
+    cell: (row) => percentText(row.workerShare),
+  },
   { title: 'Mostly', class: 'minor', value: (row) => row.costliestApi },
   { title: 'Connections', class: 'number minor', value: (row) => row.connections },
   {

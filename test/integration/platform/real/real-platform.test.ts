@@ -1,11 +1,12 @@
 import { execFile } from 'node:child_process'
 import { constants, openSync, symlinkSync } from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { createRealPlatform, nativeTimers, OffloadError, type Socket } from '../../../../src/platform/index.ts'
-import { exitingTask, sumTask, workerIdTask } from '../../../conformance/offload-tasks.ts'
+import { exitingTask, gatedTask, sumTask, workerIdTask } from '../../../conformance/offload-tasks.ts'
 import { startProgram } from '../../../support/processes/programs.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
 
@@ -70,6 +71,42 @@ test('a small task gets a worker before a backlog of large ones', async () => {
   }
   await Promise.all([run('a', 1e6), run('b', 1e6), run('c', 1e6), run('small', 100)])
   expect(begun).toEqual(['small', 'a', 'b', 'c'])
+})
+
+test('long tasks leave a worker for a later short one', async () => {
+  const { offload } = createRealPlatform()
+  const gate = new Int32Array(new SharedArrayBuffer(4))
+  const long = [1, 2].map(() => offload.run(gatedTask, gate))
+  await new Promise(setImmediate)
+  expect((await offload.run(sumTask, { bytes: Buffer.from([9]) })).sum).toBe(9)
+  Atomics.store(gate, 0, 1)
+  Atomics.notify(gate, 0)
+  expect(await Promise.all(long)).not.toContain('timed-out')
+})
+
+test.each(['ignores', 'refuses'])('an accepted socket is read if Node %s the option handle', async (reaction) => {
+  const net = process.getBuiltinModule('node:net')
+  const { Socket: original } = net
+  let attempts = 0
+  net.Socket = class extends original {
+    constructor() {
+      super()
+      attempts++
+      if (reaction === 'refuses') throw new TypeError('Invalid handle')
+    }
+  }
+  syncBuiltinESMExports()
+  onTestFinished(() => {
+    net.Socket = original
+    syncBuiltinESMExports()
+  })
+  const received = Promise.withResolvers<string>()
+  const listener = await createRealPlatform().network.listen({ host: '127.0.0.1', port: 0 }, (socket) =>
+    socket.start({ onData: (chunk) => received.resolve(String(chunk)), onClose: () => {} }),
+  )
+  net.connect(listener.port, '127.0.0.1').end('hello')
+  expect([await received.promise, attempts]).toEqual(['hello', 1])
+  await listener.close()
 })
 
 test('writes of one turn, also those after its promises, wait for its end and leave together', async () => {

@@ -148,6 +148,22 @@ test('of many small batches that decompress to a megabyte, only the first few ho
   }
 })
 
+test("a client's small batches beyond the first few wait for its next turns", async () => {
+  const batch = batchAround('zstd', compress('zstd', recordBytesOf(3, 330_000)))
+  const turns: (() => void)[] = []
+  const payer = { charge() {}, chargeWorker() {}, queueTurn: () => new Promise<void>((resolve) => turns.push(resolve)) }
+  const options = { leaderEpoch: epoch, origin: 'client', payer } as const
+  await simulation.runFor(1)
+  const results = Array.from({ length: 7 }, () =>
+    validateBatch(batch, options, topicConfig({}), nowMs, { platform, trustsPlausibleHeaders: false }),
+  )
+  expect(turns).toHaveLength(2)
+  for (const turn of turns) turn()
+  // The simulation stands still, so no worker could finish them.
+  for (const result of await Promise.all(results)) expect(result).toBeInstanceOf(BatchView)
+  await simulation.runFor(1)
+})
+
 test('a real worker loads the walk, and returns its result', async () => {
   const bytes = new Uint8Array(batchWithWrongHeader('unset', times, 'zstd'))
   const walked = await createRealPlatform().offload.run(walkTask, {

@@ -92,13 +92,6 @@ describe('shares', () => {
     },
   )
 
-  test("one application's consumers keep the full stretch, also if only some have slept", () => {
-    const { scheduler, open } = setUp()
-    open('ann', 'shop').charge(0.1, fetch)
-    open('ann', 'shop').charge(0.1, fetch.woken)
-    expect([0, 7, 8].map((nowMs) => scheduler.hasTime(nowMs))).toEqual([true, true, false])
-  })
-
   test('a woken fetch does not wait behind consumers that poll', async () => {
     const { simulation, scheduler, open } = setUp()
     const served: string[] = []
@@ -124,43 +117,57 @@ describe('shares', () => {
       isCommitDue = false
       host.block(16)
     }
+    const client = open('ann')
     const append = () => {
       host.block(4)
+      scheduler.afterRequest(client, produce, 4, host.platform.clock.monotonic())
       doneCount++
       if (!isCommitDue) host.platform.timers.defer(commit)
       isCommitDue = true
     }
-    for (let i = 0; i < 200; i++) scheduler.enqueue(open('ann'), produce, append)
+    for (let i = 0; i < 200; i++) scheduler.enqueue(client, produce, append)
     await simulation.runFor(1000)
     expect(4 * doneCount).toBeGreaterThan(450)
   })
 
   test.each([
-    { costMs: 0.125, stretchMs: 2 },
-    { costMs: 2, stretchMs: 8 },
-  ])(
-    'beside a rival, appends of $costMs ms run for $stretchMs ms before their commit',
-    async ({ costMs, stretchMs }) => {
-      const { simulation, host, scheduler, open } = setUp()
-      const [heavy, rival] = [open('ann', 'import'), open('ann', 'shop')]
-      const committedMs: number[] = []
-      let pendingMs = 0
-      const commit = () => {
-        committedMs.push(pendingMs)
-        pendingMs = 0
-      }
-      const append = () => {
-        if (pendingMs === 0) host.platform.timers.defer(commit)
-        host.block(costMs)
-        pendingMs += costMs
-        scheduler.noteAppend(heavy, produce, costMs, simulation.nowMs)
-      }
-      rival.charge(0.1, fetch)
-      for (let i = 0; i < 2000; i++) scheduler.enqueue(heavy, produce, append)
-      await simulation.runFor(100)
-      expect(committedMs.at(-1)).toBeCloseTo(stretchMs, 0)
-    },
-  )
+    { costMs: 0.01, company: 'alone', count: 200 },
+    { costMs: 0.01, company: 'beside light requests', count: 32 },
+    { costMs: 1, company: 'beside light requests', count: 8 },
+    { costMs: 4, company: 'alone', count: 2 },
+  ])('$count bulk appends of $costMs ms share a commit $company', async ({ costMs, company, count }) => {
+    const { simulation, host, scheduler, open } = setUp()
+    const [heavy, light] = [open('ann', 'shop'), open('ann', 'shop')]
+    const bulk = requestKindOf(apis.Produce.key, 10_000)
+    const committed: number[] = []
+    let pending = 0
+    const commit = () => {
+      committed.push(pending)
+      pending = 0
+      if (company !== 'alone') light.charge(0.1, produce)
+    }
+    const append = () => {
+      if (pending++ === 0) host.platform.timers.defer(commit)
+      host.block(costMs)
+      scheduler.afterRequest(heavy, bulk, costMs, host.platform.clock.monotonic())
+    }
+    for (let i = 0; i < 1000; i++) scheduler.enqueue(heavy, bulk, append)
+    await simulation.runUntil(() => committed.length >= 4)
+    expect([count, count + 1]).toContain(committed[3])
+  })
+
+  test('light requests pass a backlog for 2 ms of each stretch, however often they ask', () => {
+    const { scheduler, open } = setUp()
+    const client = open('ann', 'shop')
+    client.charge(0.5, produce)
+    scheduler.enqueue(open('bob'), fetch, () => undefined)
+    const passes = Array.from({ length: 5 }, () => {
+      const mayBegin = [1, 2, 3].every(() => scheduler.mayBegin(client, produce, 0))
+      client.charge(0.5, produce)
+      return mayBegin
+    })
+    expect(passes).toEqual([true, true, true, true, false])
+  })
 
   test('replication passes the queue, but leaves clients a part of the time', async () => {
     const { simulation, scheduler, open, keepBusy, shareOf } = setUp()
@@ -187,44 +194,40 @@ describe('shares', () => {
   })
 })
 
-describe('appends under way', () => {
-  const large = requestKindOf(apis.Produce.key, 100_000)
-
-  test('are not bounded without a rival', () => {
-    const { scheduler, open } = setUp()
-    for (let i = 0; i < 100; i++) scheduler.noteAppend(open('ann', 'import'), large, 100, 0)
-    expect(scheduler.tryTurn(open('ann', 'import'), large)).toBe(true)
+describe('usage', () => {
+  test('and the meter include appends without a turn, a part of the responses, later turns and workers', async () => {
+    const { simulation, host, scheduler, open } = setUp()
+    const [client, other] = [open('ann'), open('bob')]
+    let meteredMs = 0
+    client.meter = { count: (usedMs) => (meteredMs += usedMs) }
+    scheduler.beforeRequest(client, produce, 100, 0)
+    scheduler.afterRequest(client, produce, 1, 0)
+    for (const each of [client, other]) scheduler.noteResponse(each, 0)
+    host.block(20)
+    await simulation.run(client.nextTurn().then(() => host.block(100)))
+    client.chargeWorker(1000)
+    await simulation.runFor(200)
+    expect(meteredMs).toBeCloseTo(1111)
+    expect(scheduler.usage()[0]).toMatchObject({ loopShare: expect.closeTo(0.111, 4), workerShare: 1 })
   })
 
-  test.each(['have their responses', 'are stuck'])(
-    'hold back their kind beside a rival, until they %s',
-    async (end) => {
-      const { simulation, scheduler, open } = setUp()
-      const [heavy, light] = [open('ann', 'import'), open('ann', 'shop')]
-      scheduler.noteAppend(light, produce, 0.1, 0)
-      for (let i = 0; i < 7; i++) scheduler.noteAppend(heavy, large, 100, 0)
-      expect(heavy.turn(large)).toBeUndefined()
-      const respond = scheduler.noteAppend(heavy, large, 100, 0)!
-      const turn = heavy.turn(large)!.then(() => simulation.nowMs)
-      expect(light.turn(produce)).toBeUndefined()
-      await simulation.runFor(100)
-      if (end !== 'are stuck') respond()
-      expect(await simulation.run(turn)).toBeCloseTo(end === 'are stuck' ? 500 : 100, 0)
-    },
-  )
-})
-
-describe('usage', () => {
   test('names the busy address and API of a client id, also after the close, and forgets them after 10 s', async () => {
     const { simulation, scheduler, open } = setUp()
     const [quiet, busy] = [open('ann', 'shop', '10.0.0.1'), open('ann', 'shop', '10.0.0.2')]
     busy.software = 'kgo 1.0'
     await simulation.runFor(4000)
     busy.charge(900, fetch)
+    busy.chargeWorker(2000)
     busy.count(4000, 8, 400, 4000)
     busy.close()
     quiet.charge(100, produce)
-    const rates = { requestsPerSecond: 2, bytesInPerSecond: 100, bytesOutPerSecond: 1000, loopShare: 0.25 }
+    const rates = {
+      requestsPerSecond: 2,
+      bytesInPerSecond: 100,
+      bytesOutPerSecond: 1000,
+      loopShare: 0.25,
+      workerShare: 0.5,
+    }
     const names = { user: 'ann', clientId: 'shop', address: '10.0.0.2', software: 'kgo 1.0', costliestApi: 'Fetch' }
     expect(scheduler.usage()).toEqual([{ ...names, ...rates, connections: 1 }])
     quiet.close()

@@ -13,6 +13,7 @@ function rowOf(clientId: string, loopShare: number, more: Partial<ClientUsage> =
     software: '',
     costliestApi: 'Metadata',
     loopShare,
+    workerShare: 0,
     ...traffic,
     ...more,
   }

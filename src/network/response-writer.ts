@@ -1,0 +1,111 @@
+import type { Socket } from '../platform/index.ts'
+import type { ConnectionHost } from './connection-host.ts'
+import { isRefusal, type Request, releaseOf, sizeOf } from './in-flight.ts'
+import type { ListenerProbe } from './probe.ts'
+import type { ResponseAccount } from './response-memory.ts'
+import type { LoopClient } from './scheduling/loop-client.ts'
+
+/** While response memory is short, a connection that holds more than this cannot begin even brief requests. */
+const maxBriefBytes = 8 * 1024
+/** Up to this size, a copy into one chunk costs less than the socket's work for many. */
+const maxJoinedBytes = 8 * 1024
+
+interface ResponseWriterParts {
+  readonly host: ConnectionHost
+  readonly socket: Socket
+  readonly probe: ListenerProbe
+  readonly loop: LoopClient
+  readonly memory: ResponseAccount
+  readonly onWritten: (nowMs: number) => void
+}
+
+/** Hands a connection's answers to its socket, and frees their memory when they are written. */
+export class ResponseWriter {
+  readonly #parts: ResponseWriterParts
+  /** 'full': the socket has more queued than its mark. */
+  #socketState: 'ready' | 'full' | 'closed' = 'ready'
+  #unwritten = 0
+  #handedBytes = 0
+  /** The socket's queue at the last `checkProgress` since a write finished; -1 if there was none. */
+  #checkedQueuedBytes = -1
+
+  constructor(parts: ResponseWriterParts) {
+    this.#parts = parts
+  }
+
+  /** Answers that the socket has not written yet. */
+  get unwritten(): number {
+    return this.#unwritten
+  }
+
+  /** Parts of writes are included. */
+  get writtenBytes(): number {
+    return this.#handedBytes - this.#parts.socket.queuedBytes
+  }
+
+  /** True if `next` has to wait until the peer has read earlier answers. */
+  blocks(next: Request): boolean {
+    const { host, memory } = this.#parts
+    // The count is limited too: a tiny answer costs many times its bytes in the socket's queue.
+    if (this.#socketState === 'full' || this.#unwritten >= host.maxInFlight) return true
+    return memory.heldBytes > (next.isBrief ? maxBriefBytes : 0) && host.responses.isShort
+  }
+
+  /** No event reports progress inside a write, so it takes two checks to see that there is none. */
+  checkProgress(): boolean {
+    const before = this.#checkedQueuedBytes
+    this.#checkedQueuedBytes = this.#parts.socket.queuedBytes
+    return this.#checkedQueuedBytes !== before
+  }
+
+  onDrain(): void {
+    if (this.#socketState === 'full') this.#socketState = 'ready'
+  }
+
+  onClose(): void {
+    this.#socketState = 'closed'
+  }
+
+  /** Sends the answers of `requests` in one write. */
+  write(requests: readonly Request[]): void {
+    const { host, socket, probe, loop, memory, onWritten } = this.#parts
+    const chunks: Uint8Array[] = []
+    let bytes = 0
+    for (const { answer = 'none' } of requests) {
+      if (answer === 'none' || isRefusal(answer)) continue
+      bytes += sizeOf(answer)
+      for (const chunk of answer.chunks) chunks.push(chunk)
+    }
+    const beganMs = host.monotonic()
+    if (bytes === 0 || this.#socketState === 'closed') {
+      this.#finish(requests, bytes, beganMs, beganMs)
+      return
+    }
+    this.#unwritten += requests.length
+    this.#handedBytes += bytes
+    const onSent = (): void => {
+      const nowMs = host.monotonic()
+      this.#unwritten -= requests.length
+      this.#checkedQueuedBytes = -1
+      probe.bytesOut.value += bytes
+      host.responses.noteWrite(memory, nowMs - beganMs)
+      this.#finish(requests, bytes, beganMs, nowMs)
+      onWritten(nowMs)
+    }
+    const joined = chunks.length > 1 && bytes <= maxJoinedBytes ? [Buffer.concat(chunks, bytes)] : chunks
+    if (!socket.write(joined, onSent, true)) this.#socketState = 'full'
+    host.scheduler.noteWritten(bytes)
+    loop.count(beganMs, 0, 0, bytes)
+  }
+
+  #finish(requests: readonly Request[], bytes: number, beganMs: number, endedMs: number): void {
+    const { host, memory } = this.#parts
+    for (const request of requests) {
+      const { answer = 'none', answeredMs } = request
+      releaseOf(answer)?.()
+      if (answer === 'none') host.probe.recordRequest(request, answeredMs, answeredMs)
+      else if (!isRefusal(answer)) host.probe.recordRequest(request, beganMs, endedMs)
+    }
+    host.responses.remove(memory, bytes)
+  }
+}
