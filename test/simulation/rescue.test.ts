@@ -132,6 +132,21 @@ test('a voter that is still opening its log does not count as lost', async () =>
   await expect(cluster.rescue(1)).rejects.toThrow('The node at n2:9093 is still starting')
 })
 
+test.for([9093, 9092])(
+  'a voter that closes each connection to its port %i, as after a failed handshake, is not lost',
+  async (port) => {
+    const cluster = await started()
+    cluster.kill([1, 2, 3])
+    const { network } = cluster.host(2).restart()
+    await cluster.simulation.run(network.listen({ host: 'n2', port }, (socket) => socket.destroy()))
+    const address = `n2:${port}`
+    await expect(cluster.rescue(1)).rejects.toThrow(`The node at ${address} accepts connections`)
+    await expect(cluster.rejoin(1, epoch)).rejects.toThrow(`--ignore-address ${address}`)
+    expect(keptLogs(cluster, 1)).toEqual([])
+    expect(await cluster.rescue(1, { ignoredAddresses: [address] })).toMatchObject({ epoch, lostNodes: [2, 3] })
+  },
+)
+
 test('a broker tells of a majority whose controllers have all moved', async () => {
   const cluster = await started()
   await cluster.stop([1, 2, 3])

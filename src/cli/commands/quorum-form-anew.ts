@@ -1,11 +1,10 @@
 import { counted } from '../../base/index.ts'
-import { parseConfig } from '../../config/index.ts'
 import { findBelongings, formAnew } from '../../control-plane/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
 import { UsageError } from '../exit.ts'
 import { type OutputOptions, show } from '../output.ts'
-import { configInputOf } from '../settings-files.ts'
+import { stoppedNodeConfig } from '../stopped-node-config.ts'
 import { listed } from './quorum-rescue.ts'
 
 export interface FormAnewOptions extends OutputOptions {
@@ -17,7 +16,7 @@ export interface FormAnewOptions extends OutputOptions {
 /** Previews or makes the change that lets a stopped node take part in a new cluster. */
 export async function run(options: FormAnewOptions): Promise<void> {
   const { execute = false } = options
-  const config = parseConfig({ ...configInputOf(options.config), overrides: options.override ?? [] })
+  const config = stoppedNodeConfig(options.config, options.override)
   const { nodeId } = config
   const node = { config, platform: createRealPlatform(), logger: silentLogger }
   const { clusterId = null, partitions, metadataLogsIn } = await findBelongings(node)

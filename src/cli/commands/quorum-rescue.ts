@@ -1,17 +1,17 @@
 import { counted, listText, suggested } from '../../base/index.ts'
-import { parseConfig } from '../../config/index.ts'
 import { raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type RescueResult, rejoinQuorum, rescueQuorum } from '../../node/rescue/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
 import { agoText, type OutputOptions, show } from '../output.ts'
-import { configInputOf } from '../settings-files.ts'
+import { stoppedNodeConfig } from '../stopped-node-config.ts'
 
 export interface RescueOptions extends OutputOptions {
   readonly config?: string
   readonly override?: readonly string[]
   /** Other voters whose data is intact. */
   readonly survivor?: readonly number[]
+  readonly ignoreAddress?: readonly string[]
   /** The epoch of a rescue on another node. */
   readonly rejoin?: number
   /** In hours. */
@@ -23,7 +23,7 @@ const maxListed = 20
 
 /** Inspects or changes the metadata log of a stopped node. */
 export async function rescue(options: RescueOptions): Promise<void> {
-  const config = parseConfig({ ...configInputOf(options.config), overrides: options.override ?? [] })
+  const config = stoppedNodeConfig(options.config, options.override)
   const environment = {
     config,
     platform: createRealPlatform(),
@@ -32,12 +32,13 @@ export async function rescue(options: RescueOptions): Promise<void> {
   }
   const { nodeId } = config
   const { survivor: survivors = [], rejoin: epoch, pauseRetention: retentionPauseHours, execute = false } = options
+  const ignoredAddresses = options.ignoreAddress
   if (epoch === undefined) {
-    const result = await rescueQuorum(environment, { survivors, execute, retentionPauseHours })
+    const result = await rescueQuorum(environment, { survivors, execute, retentionPauseHours, ignoredAddresses })
     const lines = [...planLines(nodeId, result), '', ...nextLines(nodeId, result)]
     return await show(options, { nodeId, ...result, executed: execute }, () => `${lines.join('\n')}\n`)
   }
-  const result = await rejoinQuorum(environment, { epoch, execute })
+  const result = await rejoinQuorum(environment, { epoch, execute, ignoredAddresses })
   const { topics, lastEntry, refusal, keptIn } = result
   const lines = [
     `Node ${nodeId} has metadata up to epoch ${lastEntry.epoch}, offset ${lastEntry.offset}, with these topics: ${listed(topics)}`,

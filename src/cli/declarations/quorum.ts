@@ -35,9 +35,14 @@ export function addQuorum(program: Command): void {
   quorum
     .command('rescue')
     .description("rebuild the quorum from a stopped node's metadata after a majority of voters is permanently lost")
-    .option('-c, --config <file>', "the node's server.properties")
+    .option('-c, --config <file>', "the node's server.properties, or the local-cluster.properties of start --nodes")
     .option('-o, --override <key=value>', 'a setting, as for start; repeatable', collect)
     .option('--survivor <id>', 'another voter whose data is intact; repeatable', collectNumbers)
+    .option(
+      '--ignore-address <host:port>',
+      "a lost node's address at which another program listens; repeatable",
+      collect,
+    )
     .option('--rejoin <epoch>', 'join a quorum that was rescued on another node', wholeNumber(1))
     .option(
       '--pause-retention <hours>',
@@ -50,7 +55,7 @@ export function addQuorum(program: Command): void {
   quorum
     .command('form-anew')
     .description("set a stopped node's logs aside, so that it can form a new cluster after all metadata is lost")
-    .option('-c, --config <file>', "the node's server.properties")
+    .option('-c, --config <file>', "the node's server.properties, or the local-cluster.properties of start --nodes")
     .option('-o, --override <key=value>', 'a setting, as for start; repeatable', collect)
     .option('--execute', 'apply the change; without this option, only preview it')
     .option('--json', 'print JSON instead of text')

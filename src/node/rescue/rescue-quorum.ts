@@ -1,5 +1,13 @@
 import { resolve } from 'node:path'
-import { addressText, type BrokerId, isEveryAddress, listText, UsageError, type Uuid } from '../../base/index.ts'
+import {
+  addressText,
+  type BrokerId,
+  isEveryAddress,
+  listText,
+  suggested,
+  UsageError,
+  type Uuid,
+} from '../../base/index.ts'
 import type { ParsedConfig } from '../../config/index.ts'
 import { type CopyReport, isOfOtherRescue, type StoredCopy } from '../../control-plane/index.ts'
 import { rescuedRecords, rescueSpread } from '../../controller/index.ts'
@@ -15,6 +23,8 @@ interface RescueRequest {
   /** Other voters whose data is intact. Those that run are found without it. */
   readonly survivors: readonly number[]
   readonly execute: boolean
+  /** Addresses at which something other than a node of this cluster accepts connections. */
+  readonly ignoredAddresses?: readonly string[] | undefined
   /** Defaults to 24. */
   readonly retentionPauseHours?: number | undefined
 }
@@ -55,7 +65,11 @@ export function rescueQuorum(environment: RescueEnvironment, request: RescueRequ
       throw new UsageError(`--survivor ${unknown}: expected one of the other voters, ${others.join(', ')}`)
     }
     const survey = await surveyNodes(environment, node)
-    const refusal = rescuedElsewhere(node, survey) ?? livingMajority(node, survey) ?? stillStarting(survey)
+    const refusal =
+      rescuedElsewhere(node, survey) ??
+      livingMajority(node, survey) ??
+      stillStarting(survey) ??
+      mayBeAlive(survey, request.ignoredAddresses)
     if (refusal !== null && request.execute) throw new UsageError(refusal)
 
     const running = survey.controllers.filter((each) => hasItsDisk(copy, each)).map((each) => each.nodeId)
@@ -92,7 +106,11 @@ export function rescueQuorum(environment: RescueEnvironment, request: RescueRequ
 /** Makes a stopped node follow the quorum that was rescued in `epoch`, or only plans that. Throws as `rescueQuorum` does. */
 export function rejoinQuorum(
   environment: RescueEnvironment,
-  { epoch, execute }: { readonly epoch: number; readonly execute: boolean },
+  {
+    epoch,
+    execute,
+    ignoredAddresses,
+  }: Pick<RescueRequest, 'execute' | 'ignoredAddresses'> & { readonly epoch: number },
 ): Promise<Outcome & Pick<CopyReport, 'topics' | 'lastEntry'>> {
   const { nodeId, logDirs } = environment.config
   return withStoppedNode(environment, async (node) => {
@@ -112,7 +130,8 @@ export function rejoinQuorum(
     }
     if (term !== epoch)
       throw new UsageError(`--rejoin ${epoch}: expected the epoch that the rescue printed, such as ${term}`)
-    const refusal = rescued === undefined ? livingMajority(node, survey) : null
+    const refusal =
+      rescued === undefined ? (livingMajority(node, survey) ?? mayBeAlive(survey, ignoredAddresses)) : null
     const { topics, lastEntry } = node.newest.report(new Set())
     const plan = { topics, lastEntry, refusal }
     if (!execute) return { ...plan, keptIn: null }
@@ -181,6 +200,17 @@ function livingMajority({ current, directoryId }: StoppedNode, { controllers, le
 function stillStarting({ startingAt }: Survey): string | null {
   if (startingAt === undefined) return null
   return `The node at ${startingAt} is still starting, and may have its data: try again, or stop that node`
+}
+
+function mayBeAlive({ undescribed }: Survey, ignored: readonly string[] = []): string | null {
+  const found = undescribed.find(({ address }) => !ignored.includes(address))
+  if (found === undefined) return null
+  const { address, reason } = found
+  return (
+    `The node at ${address} accepts connections, so it may have its data, but it did not describe itself (${reason}). ` +
+    "Check this node's TLS and SASL settings, or stop that node. " +
+    `If only a proxy or another program listens there, add ${suggested`--ignore-address ${address}`}`
+  )
 }
 
 async function keepUnlessEmpty(

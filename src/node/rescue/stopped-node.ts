@@ -38,7 +38,7 @@ export async function withStoppedNode<T>(
   })
   if ((await files.stat(join(logPath, 'log'))) === undefined) {
     throw new UsageError(
-      `${directory} has no metadata log: give the node's settings with --config, as for rookery start`,
+      `${directory} has no metadata log: give the node's settings with --config, as for rookery start. For a cluster of start --nodes, give its local-cluster.properties`,
     )
   }
   if (meta !== undefined && meta.nodeId !== config.nodeId) {

@@ -17,11 +17,14 @@ export interface Survey {
   readonly leaders: readonly { readonly nodeId: number; readonly term: number }[]
   /** The address of a controller that runs, but cannot tell yet whether it has data. */
   readonly startingAt: string | undefined
+  /** Addresses of controllers and voters that accept connections, but gave no description. Their nodes may have their data. */
+  readonly undescribed: readonly { readonly address: string; readonly reason: string }[]
   /** The controller addresses that gave no description. */
   readonly unreached: readonly { readonly address: string; readonly reason: string }[]
 }
 
 const timeoutMs = 5000
+const connectTimeoutMs = 2000
 const retryMs = 250
 
 export async function surveyNodes(environment: RescueEnvironment, node: StoppedNode): Promise<Survey> {
@@ -31,12 +34,34 @@ export async function surveyNodes(environment: RescueEnvironment, node: StoppedN
     .filter(({ clusterId, term }) => clusterId === node.clusterId && term > 0)
   // A node may have several addresses.
   const controllers = [...new Map(described.map((each) => [each.nodeId, each])).values()]
+  const failed = answers.flatMap(({ target, fault }) => (fault === undefined ? [] : { target, reason: fault }))
+  const voterIds: number[] = node.newest.voters.map(({ id }) => id)
+  const isSilentVoter = (id: number) =>
+    voterIds.includes(id) && !answers.some(({ description }) => description?.nodeId === id)
+  const ofBrokers = brokerEndpoints(environment, node, isSilentVoter).map((target) => ({
+    target,
+    reason: 'its controller listener does not respond',
+  }))
   return {
+    undescribed: await thoseListening(environment, [...failed, ...ofBrokers]),
     controllers,
     leaders: [...controllers.filter(({ nodeId, leaderId }) => leaderId === nodeId), ...leaders],
     startingAt: answers.find(({ isStarting }) => isStarting)?.address,
     unreached: answers.flatMap(({ address, fault }) => (fault === undefined ? [] : { address, reason: fault })),
   }
+}
+
+/** A failed handshake or login has many forms, down to a closed connection. Plain TCP tells them all from a dead node. */
+async function thoseListening(
+  { platform }: RescueEnvironment,
+  failed: readonly { readonly target: RpcTarget; readonly reason: string }[],
+): Promise<Survey['undescribed']> {
+  const attempts = failed.map(async ({ target: { host, port }, reason }) => {
+    const socket = await platform.network.connect({ host, port, timeoutMs: connectTimeoutMs }).catch(() => undefined)
+    socket?.destroy()
+    return socket === undefined ? [] : [{ address: addressText({ host, port }), reason }]
+  })
+  return (await Promise.all(attempts)).flat()
 }
 
 async function askControllers(environment: RescueEnvironment, { newest }: StoppedNode) {
@@ -60,7 +85,7 @@ async function askControllers(environment: RescueEnvironment, { newest }: Stoppe
     for (;;) {
       const answer = await describeNode(services, target, config.nodeId, { ms: timeoutMs, grow() {} })
       const isStarting = answer.fault?.includes(startingFault) === true
-      if (!isStarting || platform.clock.monotonic() >= deadlineMs) return { address, isStarting, ...answer }
+      if (!isStarting || platform.clock.monotonic() >= deadlineMs) return { address, target, isStarting, ...answer }
       await pause(platform.timers, retryMs)
     }
   }
@@ -68,10 +93,8 @@ async function askControllers(environment: RescueEnvironment, { newest }: Stoppe
 }
 
 /** Brokers know of a quorum whose voters have all changed or moved since this node last ran. */
-async function askBrokers(
-  { config, platform, logger }: RescueEnvironment,
-  { newest, clusterId }: StoppedNode,
-): Promise<Survey['leaders']> {
+async function askBrokers(environment: RescueEnvironment, node: StoppedNode): Promise<Survey['leaders']> {
+  const { config, platform, logger } = environment
   const certificates = new ListenerCertificates(config, platform, logger)
   const ask = async ({ host, port }: RpcTarget): Promise<Survey['leaders']> => {
     const security = interBrokerSecurity(config, certificates)
@@ -82,7 +105,7 @@ async function askBrokers(
         includeClusterAuthorizedOperations: false,
         includeFencedBrokers: false,
       })
-      if (cluster.clusterId !== clusterId) return []
+      if (cluster.clusterId !== node.clusterId) return []
       const topics = [{ topicName: metadataTopic, partitions: [{ partitionIndex: 0 }] }]
       const quorum = (await client.request(apis.DescribeQuorum, 0, { topics })).topics[0]?.partitions[0]
       return quorum?.errorCode === ErrorCode.NONE ? [{ nodeId: quorum.leaderId, term: quorum.leaderEpoch }] : []
@@ -93,13 +116,21 @@ async function askBrokers(
       client?.close()
     }
   }
-  const endpoints = [...newest.image.cluster.brokers()]
-    .filter(({ brokerId }) => brokerId !== config.nodeId)
-    .flatMap(({ endpoints }) => interBrokerListenerOf(endpoints, config.values) ?? endpoints.slice(0, 1))
   try {
     await certificates.start()
-    return (await Promise.all(endpoints.filter(({ host }) => !isEveryAddress(host)).map(ask))).flat()
+    return (await Promise.all(brokerEndpoints(environment, node, () => true).map(ask))).flat()
   } finally {
     certificates.stop()
   }
+}
+
+function brokerEndpoints(
+  { config }: RescueEnvironment,
+  { newest }: StoppedNode,
+  isWanted: (id: number) => boolean,
+): RpcTarget[] {
+  return [...newest.image.cluster.brokers()]
+    .filter(({ brokerId }) => brokerId !== config.nodeId && isWanted(brokerId))
+    .flatMap(({ endpoints }) => interBrokerListenerOf(endpoints, config.values) ?? endpoints.slice(0, 1))
+    .filter(({ host }) => !isEveryAddress(host))
 }

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
@@ -176,4 +176,27 @@ test('three nodes use ports 9092, 9094 and 9096 and ./data-cluster by default', 
     '9096 data-cluster/node-3',
   ])
   expect([configs[0]?.values.defaultReplicationFactor, configs[0]?.topicDefaults.minInSyncReplicas]).toEqual([3, 2])
+})
+
+test('a local cluster that has lost two nodes is rescued with its local-cluster.properties', {
+  tags: 'long',
+}, async () => {
+  const first = start('--nodes 3 --topic orders')
+  await run(await untilServing(first), 'produce orders', 'latte\n')
+  first.kill('SIGINT')
+  await first.ended()
+  const folder = join(directory.path, 'data-cluster')
+  const rescue = (...args: string[]) =>
+    rookery(['quorum', 'rescue', '-c', join(folder, 'local-cluster.properties'), ...args])
+  expect((await rescue()).stderr).toContain('the nodes 1, 2, 3: choose a node with --override node.id=ID')
+  expect(await rescue('-o', 'node.id=3')).toMatchObject({
+    stderr: '',
+    stdout: expect.stringContaining('counted as lost: 1, 2'),
+  })
+  for (const name of ['node-1', 'node-3']) rmSync(join(folder, name), { recursive: true })
+  expect(await rescue('--execute')).toMatchObject({
+    stderr: '',
+    stdout: expect.stringContaining('Node 2 is the only voter now'),
+  })
+  expect(await run(await untilServing(start('--nodes 3')), 'consume orders --from beginning --max 1')).toBe('latte\n')
 })

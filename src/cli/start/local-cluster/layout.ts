@@ -24,7 +24,7 @@ import type { CommandLineInput } from '../settings.ts'
 const defaultPort = 9092
 const defaultDirectory = 'data-cluster'
 /** Lies beside the nodes' directories and holds their number, which fixes the voters for good. */
-const markerName = 'local-cluster.properties'
+export const markerName = 'local-cluster.properties'
 
 /** The supervisor sets these for each node. */
 const reservedKeys = [
