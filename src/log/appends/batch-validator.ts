@@ -51,6 +51,8 @@ export function validateBatch(
   const refusal = checkHeader(view, options, config)
   if (refusal !== undefined) return refusal
   if (view.sizeBytes < records.length) view.moveTo(records.subarray(0, view.sizeBytes), 0)
+  // A marker has the broker's time, which a limit of 0 ms on timestamps would refuse a moment later.
+  if (view.isControl) return view
   const codec = codecById(view.codecId)
   assert(codec !== undefined, 'checkHeader refuses an unknown codec')
   // The topic decides the timestamp type.
@@ -117,7 +119,7 @@ function judgeWalk(
       `Record batch has ${fault}. The broker corrects that only up to ${maxUnpackedBytes} decompressed bytes`,
     )
   }
-  if (!areTimesLegal || (config.cleanupPolicy.compact && !view.isControl && walk.firstKeyless >= 0))
+  if (!areTimesLegal || (config.cleanupPolicy.compact && walk.firstKeyless >= 0))
     return refuseRecords(batch, walk.hasWrongOffsets)
   if (isCreateTime && view.maxTimestamp !== walk.maxTimestamp) view.stampMaxTimestamp(walk.maxTimestamp)
   return needsCorrection || target !== undefined ? repack(batch, walk.hasWrongOffsets) : stamp(view, config, nowMs)
@@ -165,8 +167,10 @@ function checkHeader(view: BatchView, options: AppendOptions, config: TopicConfi
   const { magic, sizeBytes } = view
   if (magic < 2) return refused('not-one-batch', `Record format ${magic} is not supported; expected 2`)
   if (magic > 2) return refused('corrupt-message', `Record batch has unknown format ${magic}`)
+  // No setting may keep a transaction from ending.
+  const isMarker = !isClient && records.length >= batchHeaderBytes && view.isControl
   // The size is checked before the CRC, which is costly for a large batch.
-  if (sizeBytes > config.maxMessageBytes) {
+  if (sizeBytes > config.maxMessageBytes && !isMarker) {
     return refused(
       'message-too-large',
       `Record batch of ${sizeBytes} bytes is larger than max.message.bytes=${config.maxMessageBytes}`,
@@ -177,7 +181,7 @@ function checkHeader(view: BatchView, options: AppendOptions, config: TopicConfi
   if (check !== 'ok') return refused('corrupt-message', `Record batch is corrupt (${check})`)
   const rest = sizeBytes < records.length ? checkRest(records.subarray(sizeBytes)) : undefined
   if (rest !== undefined) return rest
-  if (sizeBytes > config.segmentBytes) {
+  if (sizeBytes > config.segmentBytes && !isMarker) {
     return refused(
       'record-list-too-large',
       `Record batch of ${sizeBytes} bytes is larger than segment.bytes=${config.segmentBytes}`,
@@ -229,7 +233,7 @@ function checkRest(rest: Buffer): Refused | undefined {
 function checkRecords(view: BatchView, config: TopicConfig, nowMs: number): Refused | undefined {
   const walk = walkRecords(view, view.buffer, batchHeaderBytes)
   if (!walk.ok) return refused('invalid-record', walk.reason)
-  if (config.cleanupPolicy.compact && !view.isControl && walk.firstKeyless >= 0) {
+  if (config.cleanupPolicy.compact && walk.firstKeyless >= 0) {
     return keyless(view, view.recordBytes)
   }
   if (config.timestampType === 'LogAppendTime') return undefined
@@ -304,7 +308,7 @@ function recordsAtFault(
 }
 
 function stamp(view: BatchView, config: TopicConfig, nowMs: number): BatchView {
-  if (config.timestampType === 'LogAppendTime' && !view.isControl) view.stampLogAppendTime(nowMs)
+  if (config.timestampType === 'LogAppendTime') view.stampLogAppendTime(nowMs)
   return view
 }
 

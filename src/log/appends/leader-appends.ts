@@ -1,4 +1,4 @@
-import type { Offset } from '../../base/index.ts'
+import type { Offset, ProducerId } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import { BatchView } from '../../protocol/index.ts'
 import type { LogEnvironment } from '../environment.ts'
@@ -9,7 +9,7 @@ import type { AppendOptions, AppendResult, PartitionLog, Refused } from '../type
 import type { AppendQueue } from './append-queue.ts'
 import { checkAppendRules } from './append-rules.ts'
 import { type Validation, validateBatch } from './batch-validator.ts'
-import { prepareCopiedBatches, refusalOfProducer } from './copied-batches.ts'
+import { firstCopiedProducerId, prepareCopiedBatches, refusalOfProducer } from './copied-batches.ts'
 import type { LogWriter } from './log-writer.ts'
 
 interface LeaderAppendsOptions {
@@ -142,6 +142,12 @@ export class LeaderAppends {
     return checkAppendRules(validation, this.#log, config.appendRules, options, environment)
   }
 
+  /** True for the marker of a transaction that wrote here before the topic became a copy. */
+  #endsLocalTransaction({ isControl, producerId }: BatchView): boolean {
+    const isLocalMarker = isControl && producerId < firstCopiedProducerId
+    return isLocalMarker && this.#state.producers.transactions.firstOffsetOf(producerId as ProducerId) !== undefined
+  }
+
   #appendValidated(validation: Validation, options: AppendOptions): AppendResult {
     this.#health.requireOnline()
     if (!(validation instanceof BatchView)) return validation
@@ -149,8 +155,8 @@ export class LeaderAppends {
     const fenced = this.#epochRefusal(options)
     if (fenced !== undefined) return fenced
     const { mirror } = this.#log.config
-    if (mirror !== undefined) {
-      // A local transaction has no records here. Its marker would take the offset of the source's next record.
+    if (mirror !== undefined && !this.#endsLocalTransaction(view)) {
+      // The marker of a transaction without local records would take the offset of the source's next record.
       return view.isControl ? this.#resultUpToEnd(this.#log.logEndOffset) : refusalOfProducer(this.#log.topic, mirror)
     }
     const logAppendTimeMs = this.#log.config.timestampType === 'LogAppendTime' ? view.maxTimestamp : -1
