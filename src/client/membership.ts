@@ -1,5 +1,11 @@
 import type { TopicPartition } from '../base/index.ts'
-import { apis, ConsumerProtocolAssignment, decodeVersioned, ErrorCode } from '../protocol/index.ts'
+import {
+  apis,
+  ConsumerProtocolAssignment,
+  decodeVersioned,
+  ErrorCode,
+  MalformedRequestError,
+} from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
 
@@ -7,6 +13,8 @@ import { expectNoError } from './errors.ts'
 export interface Membership {
   /** `classic`, `consumer` (KIP-848) or `share`. */
   readonly type: string
+  /** Set if the members are no consumers, and so share other work than partitions: `connect` for Kafka Connect. */
+  readonly protocolType?: string
   readonly state: string
   /** The assignor, `range`; empty for a classic group without members. */
   readonly assignor: string
@@ -83,14 +91,15 @@ async function describeClassic(cluster: Cluster, groupId: string): Promise<Membe
   if (group.groupState !== 'Dead') expectNoError(`Group ${groupId}`, group.errorCode, group.errorMessage)
   const members = group.members.map((member) => ({
     ...identityOf(member),
-    partitions: group.protocolType === 'consumer' ? assignedPartitions(member.memberAssignment) : [],
+    partitions: group.protocolType === 'consumer' ? describedPartitions(member.memberAssignment) : [],
     memberEpoch: null,
     targetPartitions: null,
     holdsUpRebalance: false,
     isClassic: true,
   }))
-  const { groupState: state, protocolData: assignor } = group
-  return { type: 'classic', state, assignor, groupEpoch: null, assignmentEpoch: null, members }
+  const { groupState: state, protocolData: assignor, protocolType } = group
+  const ofOthers = protocolType === 'consumer' || protocolType === '' ? {} : { protocolType }
+  return { type: 'classic', ...ofOthers, state, assignor, groupEpoch: null, assignmentEpoch: null, members }
 }
 
 async function describeNew(
@@ -131,6 +140,16 @@ function placesOf({ topicPartitions }: Assignment): TopicPartition[] {
   return topicPartitions.flatMap(({ topicName: topic, partitions }) =>
     partitions.map((partition) => ({ topic, partition })),
   )
+}
+
+/** A broker stores whatever a group's leader assigns, and one such group must not fail the description of all. */
+function describedPartitions(assignment: Buffer): readonly TopicPartition[] {
+  try {
+    return assignedPartitions(assignment)
+  } catch (error) {
+    if (error instanceof MalformedRequestError) return []
+    throw error
+  }
 }
 
 /** The partitions that a member's assignment names, in the format of Kafka's consumers. */

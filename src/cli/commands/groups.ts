@@ -115,9 +115,12 @@ function lagText({ type, offsets, uncommittedPartitions }: GroupDescription): st
 
 function describedText(group: TimedGroup): string {
   const { groupId, type, state, assignor, coordinator, members, offsets, groupEpoch, assignmentEpoch } = group
+  const { protocolType } = group
+  const hasPartitions = protocolType === undefined || offsets.length > 0
   const facts = [
     state,
-    lagText(group),
+    ...(protocolType === undefined ? [] : [`protocol ${protocolType}`]),
+    ...(hasPartitions ? [lagText(group)] : []),
     counted(members.length, 'member'),
     ...(assignor === '' ? [] : [`assignor ${assignor}`]),
     ...(type === 'classic' ? [] : [`type ${type}`, `group epoch ${groupEpoch}`, `assignment epoch ${assignmentEpoch}`]),
@@ -140,6 +143,10 @@ function describedText(group: TimedGroup): string {
   )
   const offsetsText = offsets.length === 0 ? 'No committed offsets or assigned partitions\n' : offsetTable
   if (type === 'consumer') return `${head}${offsetsText}${membersText(group)}`
+  if (protocolType !== undefined) {
+    const lines = [...clients].map(([memberId, client]) => `Member ${printable(memberId)} is ${printable(client)}\n`)
+    return `${head}${hasPartitions ? offsetTable : ''}${lines.join('')}`
+  }
   const idle = members.filter((member) => member.partitions.length === 0)
   const idleLines = idle.map(({ memberId }) => `Member ${printable(memberId)} has no assigned partitions\n`)
   return `${head}${offsetsText}${idleLines.join('')}`

@@ -1,8 +1,10 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
+import { apis } from '../../../src/protocol/index.ts'
+import { connect } from '../../support/clients/kafka-connection.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryAnywhere as rookery } from '../../support/in-process/rookery-in-process.ts'
 import { RookeryProcess, type RunOptions } from '../../support/processes/rookery-process.ts'
@@ -397,4 +399,18 @@ test('no broker is a sentence that says what to do', async () => {
   const { code, stdout, stderr } = await rookery(['topics', 'list', '-b', 'localhost:1', '--timeout', '5'])
   expect({ code, stdout }).toEqual({ code: 1, stdout: '' })
   expect(stderr).toMatch(/^rookery: Nothing is listening on localhost:1\. .*rookery start.*--bootstrap-server.*\n$/)
+})
+
+test("groups describe names Connect's workers, and does not call them idle", async () => {
+  const client = await connect(broker.bootstrapServers)
+  onTestFinished(() => client.close())
+  await client.request(apis.FindCoordinator, 1, { key: 'workers' })
+  const { memberId } = await client.request(apis.JoinGroup, 3, {
+    ...{ groupId: 'workers', memberId: '', sessionTimeoutMs: 60_000, rebalanceTimeoutMs: 60_000 },
+    ...{ protocolType: 'connect', protocols: [{ name: 'sessioned', metadata: Buffer.alloc(0) }] },
+  })
+  const text = await run(['groups', 'describe', 'workers'])
+  expect(text).toContain('protocol connect, 1 member')
+  expect(text).toContain(`Member ${memberId} is `)
+  expect(text).not.toMatch(/partitions|lag /)
 })
