@@ -99,11 +99,11 @@ export { moveToFolders, notInFolders, type ReplicaFolder } from './admin/replica
 export { copiedBytes, type ReplicaSizes, replicaSizes, sizesForListing, totalBytes } from './admin/replica-sizes.ts'
 export {
   alterRates,
+  fitsSettings,
   followerReplicasKey,
   leaderReplicasKey,
+  moveThrottled,
   rateKeys,
-  removeThrottle,
-  setThrottle,
   throttleOf,
 } from './admin/replication-throttle.ts'
 export { describeRescue, findRescueWarnings } from './admin/rescue.ts'

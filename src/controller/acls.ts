@@ -9,6 +9,7 @@ import {
   type MetadataRecord,
   matchesAclFilter,
 } from '../metadata/index.ts'
+import { stringSizeFault } from '../protocol/index.ts'
 import { type AccessRefusal, invalidRequest, levelRefusal, tooManyChanges } from './access-refusals.ts'
 import { type Decision, maxRecordsPerRequest } from './decision.ts'
 
@@ -83,7 +84,12 @@ function faultOf(acl: AclBinding): string | undefined {
   if (host === '' || (host.includes('/') && ipRangeOf(host) === undefined)) {
     return `Host '${host.slice(0, 100)}': expected *, an IP address, or a block such as 10.0.0.0/8`
   }
-  return codeFault(acl, [])
+  return (
+    stringSizeFault('The resource name', resourceName) ??
+    stringSizeFault('The principal', principal) ??
+    stringSizeFault('The host', host) ??
+    codeFault(acl, [])
+  )
 }
 
 const enumerations = [

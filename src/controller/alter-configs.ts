@@ -12,6 +12,7 @@ import {
   retentionResource,
   tieredStoreResource,
 } from '../metadata/index.ts'
+import { stringSizeFault } from '../protocol/index.ts'
 import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { newerKeyFault } from './newer-topic-keys.ts'
 import { keepsElr, minInSyncKey, PartitionRules, uncleanKey } from './partition-change.ts'
@@ -59,6 +60,7 @@ export function alterConfigs(
     const refusal =
       eligibilityRefusal(image, request) ??
       configRefusal(image, request, configs, context.configRules) ??
+      sizeRefusal(image, request, configs) ??
       resourceRefusal(image, request) ??
       topicRefusal(request, configs, tiering, targets)
     if (refusal !== undefined) return refusal
@@ -195,8 +197,20 @@ function configRefusal(
   return message === undefined ? undefined : refuse('invalid-config', message)
 }
 
-/** The longest string of Kafka's protocol before its flexible versions. No group can have a longer id. */
-const maxGroupIdBytes = 32_767
+/** DescribeConfigs must be able to return every value. A longer list that an earlier release stored may stay or shrink. */
+function sizeRefusal(
+  image: MetadataImage,
+  { resourceType, resourceName }: AlterConfigRequest,
+  configs: ReadonlyMap<string, string>,
+): Refusal | undefined {
+  const before = image.configs.of(resourceType, resourceName)
+  for (const [key, text] of configs) {
+    const fault = stringSizeFault(key, text)
+    if (fault !== undefined && Buffer.byteLength(text) > Buffer.byteLength(before.get(key) ?? ''))
+      return refuse('invalid-config', fault)
+  }
+  return undefined
+}
 
 function groupRefusal(
   image: MetadataImage,
@@ -207,7 +221,8 @@ function groupRefusal(
   const levelFault = groupSettingsFault(image)
   if (levelFault !== undefined) return refuse('unsupported-version', levelFault)
   if (groupId === '') return invalid('Group configs need a group id')
-  if (Buffer.byteLength(groupId) > maxGroupIdBytes) return invalid(`A group id has at most ${maxGroupIdBytes} bytes`)
+  const idFault = stringSizeFault('The group id', groupId)
+  if (idFault !== undefined) return invalid(idFault)
   const fault = rules.groupFault(configs, image.configs.of('group', groupId))
   return fault === undefined ? undefined : refuse('invalid-config', fault.message)
 }

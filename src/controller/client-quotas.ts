@@ -7,6 +7,7 @@ import {
   quotaEntityTypes,
   quotaKeys,
 } from '../metadata/index.ts'
+import { stringSizeFault } from '../protocol/index.ts'
 import { type AccessRefusal, invalidRequest, levelRefusal, tooManyChanges } from './access-refusals.ts'
 import { type Decision, maxRecordsPerRequest } from './decision.ts'
 
@@ -32,7 +33,7 @@ export function alterClientQuotas(
   const response = requests.map((request): AlterQuotaResult => {
     const { entity, changes } = request
     if (byEntity.get(quotaEntityKey(entity))!.length > 1) return invalidRequest('Duplicate entity in the request')
-    const fault = entityFault(entity) ?? changesFault(request)
+    const fault = entityFault(entity) ?? changesFault(request) ?? nameSizeFault(request)
     if (fault !== undefined) return invalidRequest(fault)
     if (!validateOnly) for (const { key, value } of changes) records.push({ type: 'ClientQuota', entity, key, value })
     return { ok: true }
@@ -54,6 +55,14 @@ function entityFault(entity: QuotaEntity): string | undefined {
       return `'${entityName.slice(0, 100)}' is not an IP address`
   }
   return undefined
+}
+
+/** A quota that an earlier release stored under such a name can still be removed. */
+function nameSizeFault({ entity, changes }: AlterQuotaRequest): string | undefined {
+  if (changes.every(({ value }) => value === null)) return undefined
+  return entity
+    .map(({ entityType, entityName }) => stringSizeFault(`The name of the ${entityType}`, entityName))
+    .find(Boolean)
 }
 
 const fractionalKeys: readonly string[] = [quotaKeys.request, quotaKeys.mutation]

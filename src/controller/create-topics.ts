@@ -2,6 +2,7 @@ import type { BrokerId, Uuid } from '../base/index.ts'
 import { topicNameError } from '../base/index.ts'
 import { refillSourceOf, scheduleTargetOf, withScheduleSettings } from '../config/index.ts'
 import type { MetadataImage, MetadataRecord } from '../metadata/index.ts'
+import { stringSizeFault } from '../protocol/index.ts'
 import { assignmentFault, partitionRecords } from './assignment.ts'
 import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { newerKeyFault } from './newer-topic-keys.ts'
@@ -115,6 +116,7 @@ function configRefusal(
   const { name, configs } = request
   const message =
     rules.topicFault(configs)?.message ??
+    [...configs].map(([key, text]) => stringSizeFault(key, text)).find(Boolean) ??
     newerKeyFault(image, configs.keys()) ??
     tiering.errorOf(name, validConfigsOf(request)) ??
     targets.admit(name, configs)

@@ -55,5 +55,5 @@ export {
   type Ticket,
   type TimerChange,
   type TransactionalState,
+  tombstoneBatchBytes,
 } from './state-machine.ts'
-export { isStorable, tombstoneBatchBytes } from './storable.ts'

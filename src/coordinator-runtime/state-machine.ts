@@ -103,3 +103,6 @@ export interface Answer {
 export function answer<T>(ticket: Ticket<T>, response: T): Answer {
   return { ticket: ticket as number, response }
 }
+
+/** Approximate size limit of a batch of tombstones, far below any `max.message.bytes`. The rest goes into the next batch. */
+export const tombstoneBatchBytes = 128 << 10

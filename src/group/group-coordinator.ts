@@ -2,7 +2,6 @@ import type { LeaderEpoch, Uuid } from '../base/index.ts'
 import { offsetsTopic } from '../config/index.ts'
 import {
   CoordinatorRuntime,
-  isStorable,
   type Now,
   type Outcome,
   type PartitionStore,
@@ -14,6 +13,7 @@ import {
 } from '../coordinator-runtime/index.ts'
 import { type HeapBudget, nextTurn, Pacer, type Platform, pause, type Time } from '../platform/index.ts'
 import type { TransactionMarker } from '../protocol/index.ts'
+import { isStorable } from '../protocol/index.ts'
 import type { TransactionMembership } from '../replication/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import { consumerProtocolOff, type GroupConfig } from './config.ts'

@@ -1,5 +1,6 @@
 import { maxTimerMs, type Uuid, zeroUuid } from '../base/index.ts'
-import { isStorable, type Now, type Ticket, tombstoneBatchBytes } from '../coordinator-runtime/index.ts'
+import { type Now, type Ticket, tombstoneBatchBytes } from '../coordinator-runtime/index.ts'
+import { isStorable } from '../protocol/index.ts'
 import type { GroupConfig } from './config.ts'
 import { Effects } from './effects.ts'
 import type { Group } from './group.ts'

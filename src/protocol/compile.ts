@@ -1,5 +1,6 @@
 import { assert } from '../base/index.ts'
 import { UnsupportedFieldError } from './faults.ts'
+import { cutToFit } from './long-strings.ts'
 import type { Reader } from './reader.ts'
 import type { Field, Fields } from './schema.ts'
 import { inRange } from './versions.ts'
@@ -37,13 +38,18 @@ export function compileCodec(name: string, fields: Fields, version: number, flex
   const source = new CodecSource(name, version, flexible)
   source.addReader('', fields)
   source.addWriter('', fields)
-  const build = new Function('unsupported', 'empty', source.text()) as (
+  const build = new Function('unsupported', 'empty', 'cutToFit', source.text()) as (
     unsupported: (field: string) => never,
     empty: Buffer,
+    cut: typeof cutToFit,
   ) => Codec
-  return build((field) => {
-    throw new UnsupportedFieldError(field, version)
-  }, Buffer.alloc(0))
+  return build(
+    (field) => {
+      throw new UnsupportedFieldError(field, version)
+    },
+    Buffer.alloc(0),
+    cutToFit,
+  )
 }
 
 class CodecSource {
@@ -176,6 +182,8 @@ class CodecSource {
   }
 
   #writeSource(path: string, field: Field, value: string): string {
+    // An error message may quote a name that is as long as a string can be.
+    if (/errorMessage$/i.test(path)) return `w.${this.#method(field)}(cutToFit(${value}))`
     switch (field.kind) {
       case 'struct': {
         this.addWriter(path, field.fields)

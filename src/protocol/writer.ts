@@ -1,5 +1,6 @@
 import { AssertionError, asBuffer, assert, isUuid, type Uuid, zeroUuid } from '../base/index.ts'
 import { setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
+import { bytesOfOvergrown } from './long-strings.ts'
 import { maxStringBytes } from './reader.ts'
 import type { EncodedArray } from './schema.ts'
 
@@ -148,7 +149,8 @@ export class Writer {
       this.#buffer[at] = bytes + 1
       return
     }
-    this.uvarint(Buffer.byteLength(value) + 1)
+    const bytes = Buffer.byteLength(value)
+    this.uvarint((bytes > maxStringBytes ? bytesOfOvergrown(value).length : bytes) + 1)
     this.#text(value)
   }
 
@@ -260,8 +262,11 @@ export class Writer {
       this.#position = start
     }
     const bytes = Buffer.byteLength(value)
-    if (bytes > maxStringBytes)
-      throw new AssertionError(`A string has ${bytes} bytes; expected at most ${maxStringBytes}`)
+    if (bytes > maxStringBytes) {
+      const shrunk = bytesOfOvergrown(value)
+      this.raw(shrunk)
+      return shrunk.length
+    }
     const position = this.#room(bytes)
     this.#buffer.write(value, position, 'utf8')
     return bytes

@@ -3,7 +3,6 @@ import { transactionsTopic } from '../config/index.ts'
 import {
   answer,
   CoordinatorRuntime,
-  isStorable,
   type Leadership,
   type PartitionStore,
   type ProducerRef,
@@ -11,6 +10,7 @@ import {
   type RuntimeFailure,
 } from '../coordinator-runtime/index.ts'
 import { type HeapBudget, type HeapClient, nextTurn, type Platform, pause, type Time } from '../platform/index.ts'
+import { isStorable } from '../protocol/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { MarkerSender } from './marker-sender.ts'
 import { TransactionProbe } from './probe.ts'

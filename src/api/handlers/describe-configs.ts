@@ -9,6 +9,7 @@ import {
 } from '../../config/index.ts'
 import {
   apis,
+  cutToFit,
   type DescribeConfigsRequest,
   DescribeConfigsResponse,
   ErrorCode,
@@ -96,12 +97,13 @@ function describe(resource: AskedResource, request: DescribeConfigsRequest, cont
   const isLogger = resourceType === resourceTypes.brokerLogger
   const answer = (setting: DescribedConfig) => ({
     name: setting.name,
-    value: setting.value,
+    // Releases up to 0.8 let a list grow beyond the size of a string.
+    value: cutToFit(setting.value),
     readOnly: setting.readOnly,
     // As in Kafka, this is the source of the first synonym.
     configSource: setting.synonyms[0]?.source ?? (isLogger ? configSource.logger : configSource.default),
     isSensitive: setting.sensitive,
-    synonyms: includeSynonyms ? setting.synonyms : [],
+    synonyms: includeSynonyms ? setting.synonyms.map((each) => ({ ...each, value: cutToFit(each.value) })) : [],
     configType: setting.type,
     documentation: includeDocumentation ? setting.documentation : null,
   })

@@ -9,6 +9,7 @@ import {
   findFullNodes,
   listReassignments,
   matchingTopics,
+  moveThrottled,
   moveToFolders,
   notInFolders,
   type OngoingReassignment,
@@ -16,9 +17,6 @@ import {
   type ReassignmentChange,
   type ReplicaFolder,
   reassignmentWarnings,
-  removeThrottle,
-  setThrottle,
-  throttleOf,
 } from '../../client/index.ts'
 import {
   BatchThrottle,
@@ -118,15 +116,10 @@ export async function start(path: string, options: StartOptions): Promise<void> 
   const { placements, folders } = await readPlan(path)
   await withCluster(options, async (cluster) => {
     if (!(await confirmedDespite(() => planWarnings(cluster, { placements, folders }), options))) return
-    if (options.throttle === undefined) return await startAndWait(cluster, placements, folders, options)
+    const move = moverOf(cluster, { placements, folders }, options)
+    if (options.throttle === undefined) return await move(0, placements.length)
     const before = await Promise.all(placements.map((each) => placementNow(cluster, each)))
-    const throttle = throttleOf(before, placements)
-    try {
-      await setThrottle(cluster, throttle, options.throttle)
-      await startAndWait(cluster, placements, folders, { ...options, wait: true })
-    } finally {
-      await removeThrottle(cluster, throttle)
-    }
+    await moveThrottled(cluster, { before, after: placements, bytesPerSecond: options.throttle }, move)
   })
 }
 
@@ -164,18 +157,20 @@ async function placementNow(cluster: Cluster, { topic, partition }: Placement): 
   return { topic, partition, replicas: partitions.find((each) => each.partition === partition)?.replicas ?? [] }
 }
 
-async function startAndWait(
-  cluster: Cluster,
-  placements: readonly Placement[],
-  folders: readonly ReplicaFolder[],
-  options: StartOptions,
-): Promise<void> {
-  await moveToFolders(cluster, folders) // first, so that new replicas are created in their target folders
-  const outcomes = await alterReassignments(cluster, placements)
-  await showPartitionOutcomes(options, outcomes, (name) => `Partition ${name}: reassignment started`)
-  const begun = new Set(outcomes.filter(({ error }) => error === undefined).map(nameOf))
-  const toMove = folders.filter((each) => begun.has(nameOf(each)))
-  if (options.wait === true) await untilDone(cluster, begun, toMove)
+/** The result starts a range of the plan. It prints the outcomes with the last range, so that JSON is one document. */
+function moverOf(cluster: Cluster, { placements, folders }: Plan, options: StartOptions) {
+  let shown: Awaited<ReturnType<typeof alterReassignments>> = []
+  return async (start: number, end: number): Promise<void> => {
+    if (start === 0) await moveToFolders(cluster, folders) // first, so that new replicas are created in their target folders
+    const outcomes = await alterReassignments(cluster, placements.slice(start, end))
+    shown = shown.concat(outcomes)
+    const left = placements.length - end
+    if (left > 0) note(`The throttle has no room for the whole plan: ${counted(left, 'partition')} will start later`)
+    else await showPartitionOutcomes(options, shown, (name) => `Partition ${name}: reassignment started`)
+    const begun = new Set(outcomes.filter(({ error }) => error === undefined).map(nameOf))
+    const toMove = folders.filter((each) => begun.has(nameOf(each)))
+    if (options.wait === true || options.throttle !== undefined) await untilDone(cluster, begun, toMove)
+  }
 }
 
 async function untilDone(

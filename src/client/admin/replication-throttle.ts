@@ -1,11 +1,16 @@
+import { pause } from '../../platform/index.ts'
+import { ErrorCode, isStorable, maxStringBytes } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { UnknownBrokerError } from '../errors.ts'
+import { RequestRefusedError, UnknownBrokerError } from '../errors.ts'
 import { alterConfigs, type ConfigChange, type ConfigResource } from './configs.ts'
-import type { Placement } from './reassignments.ts'
+import { listReassignments, type Placement } from './reassignments.ts'
 
 export const leaderReplicasKey = 'leader.replication.throttled.replicas'
 export const followerReplicasKey = 'follower.replication.throttled.replicas'
 export const rateKeys: readonly string[] = ['leader.replication.throttled.rate', 'follower.replication.throttled.rate']
+
+const roomPollMs = 500
+const maxIdlePolls = 4
 
 /** Targets of a throttle, as in Kafka's tool: the sending replicas, the receiving replicas, and the brokers to limit. */
 export interface Throttle {
@@ -31,26 +36,83 @@ export function throttleOf(before: readonly Placement[], after: readonly Placeme
   return { topics, brokers: [...brokers].sort((a, b) => a - b) }
 }
 
-/** Throws `RequestRefusedError`. */
-export async function setThrottle(cluster: Cluster, throttle: Throttle, bytesPerSecond: number): Promise<void> {
-  await alterRates(cluster, throttle.brokers, () => String(bytesPerSecond))
-  for (const [topic, { leaders, followers }] of throttle.topics) {
-    await alter(cluster, { kind: 'topic', name: topic }, [
-      { operation: 'append', key: leaderReplicasKey, value: leaders.join() },
-      { operation: 'append', key: followerReplicasKey, value: followers.join() },
-    ])
+/** False if a list of the throttle is too long for a setting. */
+export function fitsSettings({ topics }: Throttle): boolean {
+  return [...topics.values()].every(
+    ({ leaders, followers }) => isStorable(leaders.join()) && isStorable(followers.join()),
+  )
+}
+
+/**
+ * Calls `move` for each range of the plan, with that range throttled. Most plans are one range. A topic's lists hold only some
+ * thousand replicas, and other plans may use a part of them. Throws `RequestRefusedError`.
+ */
+export async function moveThrottled(
+  cluster: Cluster,
+  {
+    before,
+    after,
+    bytesPerSecond,
+  }: { before: readonly Placement[]; after: readonly Placement[]; bytesPerSecond: number },
+  move: (start: number, end: number) => Promise<void>,
+): Promise<void> {
+  let start = 0
+  do {
+    const { throttle, count } = await listFirstMoves(cluster, before.slice(start), after.slice(start))
+    try {
+      await alterRates(cluster, throttle.brokers, () => String(bytesPerSecond))
+      await move(start, start + count)
+    } finally {
+      await alterLists(cluster, throttle, 'subtract')
+      await alterRates(cluster, throttle.brokers, () => null)
+    }
+    start += count
+  } while (start < after.length)
+}
+
+/** Adds as many moves to the lists as fit. While none fits, it waits for the reassignments that run. */
+async function listFirstMoves(cluster: Cluster, before: readonly Placement[], after: readonly Placement[]) {
+  // Another plan frees its part of the lists a moment after its last move.
+  let idlePolls = 0
+  for (let count = after.length; ; count = Math.ceil(count / 2)) {
+    const throttle = throttleOf(before, after.slice(0, count))
+    if (count > 1 && !fitsSettings(throttle)) continue
+    try {
+      await alterLists(cluster, throttle, 'append')
+      return { throttle, count }
+    } catch (error) {
+      await alterLists(cluster, throttle, 'subtract')
+      if (!isListFull(error)) throw error
+      if (count > 1) continue
+      idlePolls = (await listReassignments(cluster)).length === 0 ? idlePolls + 1 : 0
+      if (idlePolls > maxIdlePolls) {
+        const remedy = 'remove old entries with `rookery reassign cancel --all --remove-throttle`'
+        throw new RequestRefusedError(
+          `Throttle of topic ${after[0]!.topic}`,
+          ErrorCode.INVALID_CONFIG,
+          `Its list of replicas is full: ${remedy}`,
+        )
+      }
+      await pause(cluster.platform.timers, roomPollMs)
+    }
   }
 }
 
-/** Takes back what `setThrottle` set. Throws `RequestRefusedError`. */
-export async function removeThrottle(cluster: Cluster, throttle: Throttle): Promise<void> {
+function isListFull(error: unknown): boolean {
+  return (
+    error instanceof RequestRefusedError &&
+    error.errorCode === ErrorCode.INVALID_CONFIG &&
+    error.message.includes(`${maxStringBytes}`)
+  )
+}
+
+async function alterLists(cluster: Cluster, throttle: Throttle, operation: 'append' | 'subtract'): Promise<void> {
   for (const [topic, { leaders, followers }] of throttle.topics) {
     await alter(cluster, { kind: 'topic', name: topic }, [
-      { operation: 'subtract', key: leaderReplicasKey, value: leaders.join() },
-      { operation: 'subtract', key: followerReplicasKey, value: followers.join() },
+      { operation, key: leaderReplicasKey, value: leaders.join() },
+      { operation, key: followerReplicasKey, value: followers.join() },
     ])
   }
-  await alterRates(cluster, throttle.brokers, () => null)
 }
 
 /** Sets both rates of each broker, or deletes those for which `rateOf` is null. A broker that is down is skipped. */

@@ -1,9 +1,9 @@
 /** The consumer protocol inside the byte strings of JoinGroup and SyncGroup. */
-import { isStorable } from '../../coordinator-runtime/index.ts'
 import {
   ConsumerProtocolAssignment,
   ConsumerProtocolSubscription,
   decodeMessage,
+  isStorable,
   MalformedRequestError,
   type Message,
   Reader,

@@ -1,4 +1,5 @@
-import { isStorable, type Now, type Ticket } from '../../coordinator-runtime/index.ts'
+import type { Now, Ticket } from '../../coordinator-runtime/index.ts'
+import { isStorable } from '../../protocol/index.ts'
 import { ClassicGroup } from '../classic/classic-group.ts'
 import type { ClassicGroups } from '../classic/classic-groups.ts'
 import { ownProtocols } from '../classic/member.ts'

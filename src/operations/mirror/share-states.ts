@@ -1,7 +1,7 @@
 import { type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
 import { expectNoError, isPermissionFault } from '../../client/index.ts'
-import { apis, coordinatorKeyTypes, ErrorCode } from '../../protocol/index.ts'
+import { apis, coordinatorKeyTypes, ErrorCode, isStorable } from '../../protocol/index.ts'
 
 /** The state of consecutive records in a share group, with Kafka's numbers. Both ends are included. */
 export interface RecordStates {
@@ -92,17 +92,11 @@ export class ShareStates {
       expectNoError(subject, result?.errorCode ?? ErrorCode.UNKNOWN_SERVER_ERROR, result?.errorMessage)
       return result!
     }
+    let attempts = 0
     try {
       return await cluster.retrying(async () => {
         const topicId = await this.#topicIdOf(topic)
-        const wanted = { keyType: coordinatorKeyTypes.share, coordinatorKeys: [`${groupId}:${topicId}:${partition}`] }
-        const { coordinators } = await (await cluster.any()).callVersion(
-          apis.FindCoordinator,
-          versionWithShareKeys,
-          wanted,
-        )
-        const { errorCode, errorMessage, nodeId } = coordinators[0]!
-        expectNoError(subject, errorCode, errorMessage)
+        const nodeId = await this.#coordinatorOf(`${groupId}:${topicId}:${partition}`, subject, attempts++)
         const request: Request = (fields) => ({
           groupId,
           topics: [{ topicId, partitions: [{ partition, ...fields }] }],
@@ -114,6 +108,20 @@ export class ShareStates {
       this.#isDenied = true
       return null
     }
+  }
+
+  async #coordinatorOf(key: string, subject: string, attempt: number): Promise<number> {
+    if (!isStorable(key)) {
+      // With the longest group ids, the key fits into no request. So each attempt tries another broker.
+      const brokerIds = [...this.#cluster.addresses.keys()].sort((a, b) => a - b)
+      return brokerIds[attempt % brokerIds.length]!
+    }
+    const wanted = { keyType: coordinatorKeyTypes.share, coordinatorKeys: [key] }
+    const broker = await this.#cluster.any()
+    const { coordinators } = await broker.callVersion(apis.FindCoordinator, versionWithShareKeys, wanted)
+    const { errorCode, errorMessage, nodeId } = coordinators[0]!
+    expectNoError(subject, errorCode, errorMessage)
+    return nodeId
   }
 
   async #leaderEpochOf({ topic, partition }: TopicPartition): Promise<number> {

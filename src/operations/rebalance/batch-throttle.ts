@@ -6,6 +6,7 @@ import {
   describeConfigs,
   describeTopicSettings,
   expectNoError,
+  fitsSettings,
   followerReplicasKey,
   isPermissionFault,
   leaderReplicasKey,
@@ -55,10 +56,7 @@ export class BatchThrottle {
 
   /** Throttles the copies of `moves`, and no other replicas. Throws `RequestRefusedError`. */
   async apply(moves: readonly Move[], bytesPerSecond: number): Promise<void> {
-    const { topics, brokers } = throttleOf(
-      moves.map((move) => ({ ...move, replicas: move.from })),
-      moves.map((move) => ({ ...move, replicas: move.to })),
-    )
+    const { topics, brokers } = throttleOfMoves(moves)
     if (topics.size === 0) return await this.remove()
     const lists: Settings<string> = new Map()
     for (const [topic, { leaders, followers }] of topics) {
@@ -135,4 +133,17 @@ export class BatchThrottle {
       await alterTopicSettings(this.#cluster, new Map(some), check)
     this.#lists = lists
   }
+}
+
+/** Splits a batch whose replicas are too many for the lists of a throttle. */
+export function splitForThrottle(moves: readonly Move[]): (readonly Move[])[] {
+  if (moves.length === 1 || fitsSettings(throttleOfMoves(moves))) return [moves]
+  return chunksOf(moves, Math.ceil(moves.length / 2)).flatMap(splitForThrottle)
+}
+
+function throttleOfMoves(moves: readonly Move[]) {
+  return throttleOf(
+    moves.map((move) => ({ ...move, replicas: move.from })),
+    moves.map((move) => ({ ...move, replicas: move.to })),
+  )
 }

@@ -3,7 +3,7 @@ import type { Cluster } from '../../client/index.ts'
 import { alterReassignments, copiedBytes, electLeaders, listReassignments } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { BatchThrottle } from './batch-throttle.ts'
+import { BatchThrottle, splitForThrottle } from './batch-throttle.ts'
 import { addedReplicas, changesReplicas, type Move } from './move-plan.ts'
 
 export interface RunOptions {
@@ -50,7 +50,7 @@ export async function runMoves(cluster: Cluster, moves: readonly Move[], options
   const waiting = moves.filter(({ isRunning }) => !isRunning)
   const batches = [
     moves.filter(({ isRunning }) => isRunning),
-    ...chunksOf(waiting.filter(changesReplicas), batchSize),
+    ...chunksOf(waiting.filter(changesReplicas), batchSize).flatMap(splitForThrottle),
     ...chunksOf(
       waiting.filter((move) => !changesReplicas(move)),
       electionsPerBatch,

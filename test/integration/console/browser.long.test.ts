@@ -2,8 +2,9 @@ import { readFile } from 'node:fs/promises'
 import { runInNewContext } from 'node:vm'
 import { Kafka, logLevel } from 'kafkajs'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { alterConfigs, alterReassignments, setThrottle, throttleOf } from '../../../src/client/index.ts'
+import { alterConfigs, alterReassignments } from '../../../src/client/index.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
+import { BatchThrottle } from '../../../src/operations/rebalance/batch-throttle.ts'
 import { apis } from '../../../src/protocol/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
 import { connect } from '../../support/clients/kafka-connection.ts'
@@ -554,11 +555,9 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await write(cluster, 'archive', Array(8).fill({ value: 'x'.repeat(900_000) }))
     await withClient(cluster, async (client) => {
       const { leaderId } = (await client.topic('archive')).partitions[0]!
-      const [before, after] = [leaderId, leaderId === 1 ? 2 : 1].map((id) => [
-        { topic: 'archive', partition: 0, replicas: [id] },
-      ])
-      await setThrottle(client, throttleOf(before!, after!), 1024)
-      await alterReassignments(client, after!)
+      const move = { topic: 'archive', partition: 0, from: [leaderId], to: [leaderId === 1 ? 2 : 1], sizeBytes: 0 }
+      await (await BatchThrottle.read(client)).apply([move], 1024)
+      await alterReassignments(client, [{ ...move, replicas: move.to }])
     })
     await page.goto(`${urls[0]}#/reassignments`)
     await shows(/Moving partitions 1 .* Throttle 1 KiB\/s .* archive-0 \d \d 6.9 MiB \d+%/)

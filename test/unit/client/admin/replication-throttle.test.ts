@@ -1,5 +1,8 @@
-import { expect, test } from 'vitest'
-import { throttleOf } from '../../../../src/client/admin/replication-throttle.ts'
+import { expect, onTestFinished, test } from 'vitest'
+import { leaderReplicasKey, moveThrottled, throttleOf } from '../../../../src/client/admin/replication-throttle.ts'
+import { Cluster, describeTopicSettings } from '../../../../src/client/index.ts'
+import { startBroker } from '../../../../src/index.ts'
+import { createRealPlatform } from '../../../../src/platform/index.ts'
 
 test('a throttle names who gives and who takes of each partition that gets a replica, and their brokers', () => {
   const at = (topic: string, partition: number, ...replicas: number[]) => ({ topic, partition, replicas })
@@ -13,4 +16,34 @@ test('a throttle names who gives and who takes of each partition that gets a rep
     brokers: [1, 2, 3, 4, 5],
   })
   expect(throttleOf([], [])).toEqual({ topics: new Map(), brokers: [] })
+})
+
+test('a plan that is too large for the lists moves in throttled parts, and leaves the entries of another plan', async () => {
+  const others = Array.from({ length: 3000 }, (_, partition) => `${partition}:9`).join()
+  await using broker = await startBroker({
+    storage: 'memory',
+    topics: [{ name: 't', configs: { [leaderReplicasKey]: others } }],
+  })
+  const cluster = await Cluster.connect({
+    platform: createRealPlatform(),
+    bootstrapServers: broker.bootstrapServers,
+    timeoutMs: 60_000,
+  })
+  onTestFinished(() => cluster.close())
+  const listed = async () =>
+    (await describeTopicSettings(cluster, ['t'], [leaderReplicasKey]))[0]!.own.get(leaderReplicasKey)!
+  const placed = (replicas: number[]) =>
+    Array.from({ length: 6000 }, (_, partition) => ({ topic: 't', partition, replicas }))
+  const moved: string[] = []
+  await moveThrottled(
+    cluster,
+    { before: placed([1]), after: placed([2]), bytesPerSecond: 1000 },
+    async (start, end) => {
+      const part = Array.from({ length: end - start }, (_, index) => `${start + index}:1`)
+      expect(await listed()).toBe(`${others},${part}`)
+      moved.push(...part)
+    },
+  )
+  expect(moved).toEqual(placed([]).map(({ partition }) => `${partition}:1`))
+  expect(await listed()).toBe(others)
 })
