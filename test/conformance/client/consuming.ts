@@ -96,9 +96,10 @@ export function consumingCases(stage: Stage): void {
     const options = { ...optionsOf(topic), startOffset: () => (seen.length === 0 ? 1 : undefined), onError }
     await kafka.consume({ ...options, onLostPosition: 'earliest' }, (record) => seen.push(record.json()))
     await until(() => seen.length === 2, 'the records that are left are read')
-    await kafka.deleteTopic(topic)
-    await until(() => kafka.createTopic(topic), 'the topic is created again')
+    // The consumer's own client must not learn of the change from these calls.
     await using fresh = await stage.connect()
+    await fresh.deleteTopic(topic)
+    await until(() => fresh.createTopic(topic), 'the topic is created again')
     await sendNumbers(fresh, topic, 7)
     await until(() => seen.length === 9, 'the new topic is read')
     expect(seen).toEqual([3, 4, ...numbers(7)])

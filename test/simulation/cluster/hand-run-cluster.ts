@@ -9,7 +9,7 @@ import { produceBatch } from '../../support/clients/producing.ts'
 import { inlineThreads } from '../../support/in-process/inline-threads.ts'
 import { type Line, recorder } from '../../unit/control-plane/control-planes.ts'
 import { simulatedNode } from '../node/server.ts'
-import { createSimulation } from '../platform/index.ts'
+import { createSimulation, type Simulation } from '../platform/index.ts'
 import { memberSettings, startMember } from './member.ts'
 import { SimulatedZooKeeper } from './zookeeper.ts'
 
@@ -21,6 +21,7 @@ export interface HandRunOptions {
   readonly usesZooKeeper?: boolean
   readonly threadCount?: number
   readonly settings?: readonly string[]
+  readonly seed?: number
 }
 
 interface Run {
@@ -33,7 +34,7 @@ interface Run {
 const limit = { timeoutMs: 20_000 }
 
 export class HandRunCluster {
-  readonly simulation = createSimulation({ seed: 1, tracing: 'none' })
+  readonly simulation: Simulation
   readonly lines: Line[] = []
   readonly ids: readonly number[]
   /** Of the first start. */
@@ -46,6 +47,7 @@ export class HandRunCluster {
   readonly #runs = new Map<number, Run>()
 
   private constructor(options: HandRunOptions) {
+    this.simulation = createSimulation({ seed: options.seed ?? 1, tracing: 'none' })
     this.#options = options
     this.#brokerIds = options.brokerIds ?? [1, 2, 3]
     this.#voterIds = options.voterIds ?? this.#brokerIds
