@@ -1,5 +1,5 @@
 /** Compressed data that Rookery's decoders can read, but some consumers cannot. A leader repacks or refuses such a batch. */
-export type Flaw =
+type Flaw =
   /** Java's consumer supports only independent blocks. */
   | 'lz4-linked-blocks'
   /** Java's consumer takes an empty block for the end of the frame. */

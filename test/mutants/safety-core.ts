@@ -16,7 +16,7 @@ export function readSafetyCore(root: string): Source[] {
   return paths.map((path) => parseSource(path.replaceAll(sep, '/'), readFileSync(join(root, path), 'utf8')))
 }
 
-export function parseSource(path: string, text: string): Source {
+function parseSource(path: string, text: string): Source {
   return { path, text, program: parseSync(path, text).program }
 }
 

@@ -22,6 +22,8 @@ import type { Move } from './move-plan.ts'
 
 const listKeys = [leaderReplicasKey, followerReplicasKey]
 
+type ReplicaChange = Pick<Move, 'topic' | 'partition' | 'from' | 'to'>
+
 /** Values by key, by topic or broker. */
 type Settings<Name> = Map<Name, Map<string, string>>
 
@@ -55,7 +57,7 @@ export class BatchThrottle {
   }
 
   /** Throttles the copies of `moves`, and no other replicas. Throws `RequestRefusedError`. */
-  async apply(moves: readonly Move[], bytesPerSecond: number): Promise<void> {
+  async apply(moves: readonly ReplicaChange[], bytesPerSecond: number): Promise<void> {
     const { topics, brokers } = throttleOfMoves(moves)
     if (topics.size === 0) return await this.remove()
     const lists: Settings<string> = new Map()
@@ -141,7 +143,7 @@ export function splitForThrottle(moves: readonly Move[]): (readonly Move[])[] {
   return chunksOf(moves, Math.ceil(moves.length / 2)).flatMap(splitForThrottle)
 }
 
-function throttleOfMoves(moves: readonly Move[]) {
+function throttleOfMoves(moves: readonly ReplicaChange[]) {
   return throttleOf(
     moves.map((move) => ({ ...move, replicas: move.from })),
     moves.map((move) => ({ ...move, replicas: move.to })),

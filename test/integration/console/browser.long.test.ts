@@ -555,7 +555,7 @@ describeWithPeer('chromium', 'the console in a browser', () => {
     await write(cluster, 'archive', Array(8).fill({ value: 'x'.repeat(900_000) }))
     await withClient(cluster, async (client) => {
       const { leaderId } = (await client.topic('archive')).partitions[0]!
-      const move = { topic: 'archive', partition: 0, from: [leaderId], to: [leaderId === 1 ? 2 : 1], sizeBytes: 0 }
+      const move = { topic: 'archive', partition: 0, from: [leaderId], to: [leaderId === 1 ? 2 : 1] }
       await (await BatchThrottle.read(client)).apply([move], 1024)
       await alterReassignments(client, [{ ...move, replicas: move.to }])
     })
