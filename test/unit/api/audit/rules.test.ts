@@ -259,10 +259,11 @@ describe('the audit log', () => {
   })
 
   test('bounds the lines of a request, and the size of a line', async () => {
-    const { ask, lines } = broker()
+    const { ask, lines, services } = broker()
     const configs = Array.from({ length: 500 }, (_, i) => ({ name: `key-${i}`, value: 'x'.repeat(1000) }))
     await ask('CreateTopics', 4, { topics: [{ ...newTopic('first'), configs }], timeoutMs })
-    await ask('DeleteGroups', 2, { groupsNames: Array.from({ length: 10_200 }, (_, i) => `g-${i}`) })
+    const changes = Array.from({ length: 10_200 }, (_, i) => ({ resource: `group g-${i}` }))
+    services.audit.write({ by: 'app', address: '::1', clientId: null }, 'group deleted', changes)
     expect(lines()).toHaveLength(1 + 10_001)
     expect(lines().at(-1)).toMatchObject({ omitted: 200 })
     expect(lines()[0]).toMatchObject({ value: { configs: { 'key-0': `${'x'.repeat(300)}...`, '...': '303 more' } } })
