@@ -42,7 +42,8 @@ async function putUnderLoad(cluster: ClusterProcesses) {
 }
 
 for (const [release, tags] of [
-  ['9f8846fd', []],
+  ['207053eb', []],
+  ['9f8846fd', ['long']],
   ['38307d28', ['long']],
 ] as const) {
   test(`a cluster of ${release} is upgraded node by node under load, and a killed node replays its old journal`, {

@@ -22,6 +22,7 @@ export type Release =
   | '73794730'
   | '38307d28'
   | '9f8846fd'
+  | '207053eb'
 
 const root = join(import.meta.dirname, '../../..')
 const cache = join(root, 'node_modules/.cache/released')
