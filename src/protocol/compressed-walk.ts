@@ -4,7 +4,7 @@ import { BatchView } from './batch-view.ts'
 import { codecById, decompressInChunks } from './compression.ts'
 import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from './faults.ts'
 import { walkChunks } from './records.ts'
-import { maxUnpackedBytes } from './unpack-limits.ts'
+import { maxShortBytes, maxUnpackedBytes } from './unpack-limits.ts'
 
 /**
  * Up to this decompressed size, a walk holds the event loop no longer than the append of an uncompressed batch of 1 MiB.
@@ -14,8 +14,6 @@ const maxInlineBytes = 1024 * 1024
 const maxInlineGzipBytes = 256 * 1024
 /** One request can have thousands of batches. After this many of the largest size in one turn, the rest has to wait. */
 const maxInlineWalksPerTurn = 4
-/** A batch's size is unknown until it is walked. One that turns out larger than this is walked again, as a long task. */
-const maxShortBytes = 16 * 1024 * 1024
 /** The walks of each node's current turn. A small one counts as a fraction. */
 const walksOfTurn = new WeakMap<Timers, number>()
 

@@ -4,6 +4,7 @@ import type { BatchView } from './batch-view.ts'
 import { type Codec, compress, decompress } from './compression.ts'
 import { BatchTooLargeError, CorruptBatchError, MissingCodecError } from './faults.ts'
 import { codecOf, renumberRecords } from './records.ts'
+import { maxShortBytes } from './unpack-limits.ts'
 
 interface Recoding {
   readonly from: Codec
@@ -33,7 +34,10 @@ export async function openRecordBytesOff(batch: BatchView, maxBytes: number, off
 /** `bytes` are copied before it returns. Throws the errors of `decompress`. */
 export async function recode(bytes: Buffer, recoding: Recoding, offload: Offload): Promise<Buffer> {
   // An exact copy: a slice would be cloned with all of the memory it is part of.
-  const result = await offload.run(recodeTask, { ...recoding, bytes: new Uint8Array(bytes) })
+  const input = { ...recoding, bytes: new Uint8Array(bytes) }
+  let result = await offload.run(recodeTask, { ...input, maxBytes: Math.min(input.maxBytes, maxShortBytes) })
+  if ('fault' in result && result.fault === 'too-large' && input.maxBytes > maxShortBytes)
+    result = await offload.run(recodeTask, input)
   if ('bytes' in result) return Buffer.from(result.bytes.buffer, result.bytes.byteOffset, result.bytes.byteLength)
   if (result.fault === 'too-large') throw new BatchTooLargeError(recoding.maxBytes)
   if (result.fault === 'missing') throw new MissingCodecError(result.codec, result.reason)
@@ -45,7 +49,13 @@ export const recodeTask = /* @__PURE__ */ createTask()
 
 /** A function, so that the client's bundle can drop the task with its `import.meta`. */
 function createTask(): OffloadTask<RecodeInput, RecodeResult> {
-  return { module: import.meta.url, name: 'recodeTask', sizeOf: ({ bytes }) => bytes.length, run }
+  return {
+    module: import.meta.url,
+    name: 'recodeTask',
+    sizeOf: ({ bytes }) => bytes.length,
+    isLong: ({ maxBytes }) => maxBytes > maxShortBytes,
+    run,
+  }
 }
 
 function run({ bytes, from, to, level, maxBytes, renumberedCount }: RecodeInput): RecodeResult {

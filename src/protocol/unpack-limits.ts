@@ -6,3 +6,6 @@ export const maxUnpackedBytes = 64 * 1024 * 1024
  * size.
  */
 export const maxConsumedBatchBytes = 256 * 1024 * 1024
+
+/** A worker's task gives up at this unpacked size, and runs again as a long task. Only then is the size known to be large. */
+export const maxShortBytes = 16 * 1024 * 1024
