@@ -8,7 +8,8 @@ import { reportOf } from './failover/report.ts'
 import { markdownTable, reportText } from './report/print.ts'
 import { type Row, readRows, resultsPath } from './report/rows.ts'
 import { ofOneMachine, publishedTable } from './report/table.ts'
-import { headlineRows, rateChart, view } from './throughput/tables.ts'
+import { durabilityChart } from './throughput/durability-chart.ts'
+import { brokerRows, isHeadline, publishedRates } from './throughput/tables.ts'
 
 const stored = (name: string): Row[] => readRows(resultsPath(`${name}.jsonl`))
 const only = (name: string, cases: readonly string[]): Row[] => stored(name).filter((row) => cases.includes(row.case))
@@ -16,16 +17,14 @@ const failovers = (name: string) => summarize(ofOneMachine(readAttempts(resultsP
 const kills = failovers('failover-kill')
 const withApplications = failovers('failover-applications')
 const rates = stored('throughput')
-const headlines = headlineRows(rates)
-const moreRates = rates.filter((row) => !headlines.includes(row))
 
 /** Markdown, by the name of its marker in a page. */
 export const benchParts = {
   // The manual shows no earlier version.
   ...applicationTables(stored('applications').filter(({ system }) => system !== 'before')),
   failover: failoverSentence(),
-  rates: publishedTable(headlines, view),
-  'more-rates': publishedTable(moreRates, view),
+  rates: publishedRates(rates, isHeadline),
+  'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
   cloud: cloudTable(
     'Case',
     only('cloud', ['rate-keyed-few on gp3', 'rate-large on gp3', 'rate-large on P10', 'beside-compaction on gp3']),
@@ -44,7 +43,7 @@ export const benchFiles = {
   'bench/results/failover-applications/report.md': reportText(reportOf(withApplications), markdownTable),
   'bench/results/failover-kill/report.md': reportText(reportOf(kills), markdownTable),
   'docs/images/failover.svg': chartOf(kills),
-  'docs/images/throughput.svg': rateChart(ofOneMachine(headlines)),
+  'docs/images/throughput.svg': durabilityChart(ofOneMachine(brokerRows(rates, isHeadline))),
 }
 
 function failoverSentence(): string {

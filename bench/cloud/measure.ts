@@ -1,13 +1,13 @@
 import { inspect } from 'node:util'
 import { figure } from '../report/numbers.ts'
 import { type Figures, mediansOf, type Row, resultsPath, storeRows } from '../report/rows.ts'
-import { companyText, hadCompany } from '../rig/company.ts'
+import { companyFigure, companyText, hadCompany } from '../rig/company.ts'
 import { machineText } from '../rig/machine.ts'
 import { disks, scaledCaps } from './caps.ts'
 import { chosenCases, runsOn } from './cases.ts'
 import type { System } from './options.ts'
 import { type Job, Testbed } from './testbed.ts'
-import { type Case, companyFigure, type Run, Trial } from './trial.ts'
+import { type Case, type Run, Trial } from './trial.ts'
 
 /** The process that runs the cases. index.ts starts it in new mount and network namespaces, with a `Job`. */
 const job = JSON.parse(process.argv[2]!) as Job

@@ -1,7 +1,7 @@
-import { readFileSync } from 'node:fs'
+import { processorTicks } from '../../src/platform/index.ts'
 import { cpuSeconds } from '../../test/support/processes/programs.ts'
 import type { Figures } from '../report/rows.ts'
-import { meterCompany } from '../rig/company.ts'
+import { companyFigure, meterCompany } from '../rig/company.ts'
 import { megabyte } from '../rig/machine.ts'
 import { clockMs, sleep } from '../rig/waiting.ts'
 import { describeCluster } from './admin.ts'
@@ -9,7 +9,6 @@ import type { DiskCounts } from './disk.ts'
 import { mean } from './settling.ts'
 import type { Layout, Testbed } from './testbed.ts'
 
-export const companyFigure = '% CPU of other programs'
 const isrShrinks = 'kafka_server_replicamanager_isrshrinkspersec_total'
 /** For the journal, the file system's own blocks and an application's records. */
 const extraMegabytes = 200
@@ -145,10 +144,4 @@ export class Trial {
     const of = (key: keyof DiskCounts) => mean(counts.map((each) => each[key])) - (since?.[key] ?? 0)
     return { reads: of('reads'), readBytes: of('readBytes'), writes: of('writes'), writtenBytes: of('writtenBytes') }
   }
-}
-
-/** The time of all cores. Waiting for a disk is idle time. */
-function processorTicks(): { all: number; idle: number } {
-  const ticks = readFileSync('/proc/stat', 'latin1').split(/\s+/, 9).slice(1).map(Number)
-  return { all: ticks.reduce((sum, each) => sum + each), idle: ticks[3]! + ticks[4]! }
 }

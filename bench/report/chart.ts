@@ -25,8 +25,9 @@ export interface Chart {
 }
 
 /** Okabe and Ito's palette, which colour-blind readers can tell apart. */
-const colors = ['#56b4e9', '#d55e00', '#f0e442', '#0072b2', '#e69f00', '#cc79a7', '#009e73']
-const [width, margin, barsLeft, barsWidth, rowHeight] = [880, 16, 320, 490, 18]
+export const colors = ['#56b4e9', '#d55e00', '#f0e442', '#0072b2', '#e69f00', '#cc79a7', '#009e73']
+export const margin = 16
+const [width, barsLeft, barsWidth, rowHeight] = [880, 320, 490, 18]
 
 /** An SVG with a group for each case, and a bar with the median of one figure for each system. */
 export function figureChart(rows: readonly Row[], title: string, name: string): string {
@@ -49,7 +50,7 @@ export function figureChart(rows: readonly Row[], title: string, name: string): 
 
 /** An SVG of horizontal, stacked bars. */
 export function barChart({ title, legend, bars, scale, footer }: Chart): string {
-  const shapes = [text(margin, 26, title, 'font-size="15" font-weight="bold"')]
+  const shapes: string[] = []
   let x = margin
   for (const [i, name] of legend.entries()) {
     if (!bars.some(({ parts }) => parts[name])) continue
@@ -66,7 +67,13 @@ export function barChart({ title, legend, bars, scale, footer }: Chart): string 
       shapes.push(...shapesOf(bar, legend, y, barsWidth / (longest || 1)))
     }
   }
-  y += 12
+  return svgOf(title, shapes, y, footer)
+}
+
+/** Puts a title above `body`, and the lines of `footer` below its `bottom`. */
+export function svgOf(title: string, body: readonly string[], bottom: number, footer: string): string {
+  const shapes = [text(margin, 26, title, 'font-size="15" font-weight="bold"'), ...body]
+  let y = bottom + 12
   for (const line of footer.split('\n')) {
     y += rowHeight
     shapes.push(text(margin, y, line, 'fill="#666"'))
@@ -103,10 +110,10 @@ function shapesOf(bar: Bar, legend: readonly string[], y: number, pixelsPerUnit:
 }
 
 /** `y` is the baseline of the text beside it. */
-function box(x: number, y: number, boxWidth: number, color: string, title: string): string {
+export function box(x: number, y: number, boxWidth: number, color: string, title: string): string {
   return `<rect x="${x.toFixed(1)}" y="${y - 11}" width="${boxWidth.toFixed(1)}" height="13" fill="${color}"><title>${escapeMarkup(title)}</title></rect>`
 }
 
-function text(x: number, y: number, content: string, attributes = ''): string {
+export function text(x: number, y: number, content: string, attributes = ''): string {
   return `<text ${`x="${x.toFixed(1)}" y="${y}" ${attributes}`.trim()}>${escapeMarkup(content)}</text>`
 }

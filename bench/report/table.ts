@@ -65,15 +65,20 @@ export function plainView(rows: readonly Row[]): View {
   }
 }
 
-/** Markdown for the manual, with the origin of the figures. Throws if a figure has too few runs. */
+/** Markdown for the manual, with the origin of the figures. See `publishable`. */
 export function publishedTable(rows: readonly Row[], view: View): string {
   if (rows.length === 0) return 'No run is stored.'
+  return `${markdownTable(tableOf(publishable(rows), view))}\n\n${originText(rows)}`
+}
+
+/** Returns the rows. Throws if a figure has too few runs, or if they are from several machines. */
+export function publishable(rows: readonly Row[]): readonly Row[] {
   const short = rows.find(({ isSteady, samples }) => isSteady !== false && samples.length < minPublishedRuns)
   if (short !== undefined) {
     const found = `'${short.case}' of ${short.system} has ${short.samples.length}`
     throw new Error(`A published figure needs ${minPublishedRuns} runs, but ${found}`)
   }
-  return `${markdownTable(tableOf(ofOneMachine(rows), view))}\n\n${originText(rows)}`
+  return ofOneMachine(rows)
 }
 
 /** Returns the rows. Throws if they are from several machines, because a reader would compare them. */

@@ -1,20 +1,25 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
+import { meterStolenTime } from '../../src/platform/index.ts'
 
 /** A run is not stored if other processes used more than this share of all cores. */
 const maxShare = 0.05
+export const companyFigure = '% CPU of other programs'
 export const tickMs = 10
 const kernelThreadFlag = 0x20_0000
 
 /**
  * Starts to measure the processor time of other programs. The returned function gives their share of all cores since then.
  * It gives undefined without /proc. Processes in other containers are not seen.
+ * The host of a virtual machine runs programs too. If it has taken a larger share, that is the result.
  */
 export function meterCompany(): () => number | undefined {
   if (!existsSync('/proc/self/stat')) return () => undefined
   const ticks = () => foreignTicks(statLines('/proc'), process.pid)
   const [ticksBefore, startMs] = [ticks(), performance.now()]
-  return () => (Math.max(0, ticks() - ticksBefore) * tickMs) / ((performance.now() - startMs) * cpus().length)
+  const stolenShare = meterStolenTime()
+  return () =>
+    Math.max(stolenShare(), ((ticks() - ticksBefore) * tickMs) / ((performance.now() - startMs) * cpus().length))
 }
 
 /** Other programs kept using the processor. */
@@ -22,7 +27,7 @@ export class CompanyError extends Error {
   override readonly name = 'CompanyError'
 }
 
-const maxAttempts = 3
+const maxAttempts = 5
 
 /**
  * Adds the share of other programs to the figures of `run`. With `needsQuiet` it repeats a run that had company, and
@@ -39,7 +44,7 @@ export async function withoutCompany(
     const share = company()
     await afterEach?.()
     if (share === undefined) return figures
-    if (!needsQuiet || !hadCompany(share)) return { ...figures, '% CPU of other programs': share * 100 }
+    if (!needsQuiet || !hadCompany(share)) return { ...figures, [companyFigure]: share * 100 }
     if (attempt === maxAttempts) throw new CompanyError(companyText(share))
     console.log(`  repeating a run: ${companyText(share)}`)
   }
@@ -51,7 +56,7 @@ export function hadCompany(share: number | undefined): boolean {
 
 export function companyText(share: number | undefined): string {
   if (share === undefined) return 'the processor time of other programs could not be measured'
-  const text = `other programs used ${Math.round(share * 100)} % of the processor`
+  const text = `other programs or this machine's host used ${Math.round(share * 100)} % of the processor`
   return hadCompany(share) ? `${text}, and at most ${maxShare * 100} % is allowed` : text
 }
 

@@ -19,6 +19,8 @@ export interface Case {
   readonly isMain: boolean
   /** Runs in `npm run compare:throughput`, and is published. */
   readonly isCompared?: boolean
+  /** It writes nothing, so syncs make no difference. */
+  readonly isRead?: boolean
   readonly nodeCount: 1 | 3
   readonly runSeconds: number
   /** The figure that is compared. */
@@ -72,6 +74,7 @@ export const cases: readonly Case[] = [
     alsoShown: ['ms p99', 'careless records/s'],
     workload: producingBeside(12, awaiting(4), careless),
   },
+  { ...compared, name: 'fetch from files', isRead: true, shown: 'MB/s', cost: 'CPU s/GB', workload: fetching },
   { ...compared, name: '3 replicas, large batches', nodeCount: 3, workload: producing(12, large) },
   { ...other, name: 'JSON in 500 kB batches, lz4', workload: producing(12, { ...largeJson, codec: 'lz4' }) },
   { ...other, name: 'JSON in 500 kB batches, zstd', workload: producing(12, { ...largeJson, codec: 'zstd' }) },
@@ -86,7 +89,6 @@ export const cases: readonly Case[] = [
   { ...other, name: '3 replicas, keyed, a group reading', nodeCount: 3, workload: producingWithGroup(100, keyed) },
   { ...other, name: 'offset commits', shown: 'commits/s', cost: 'CPU µs/commit', workload: committing(32, 8) },
   { ...other, name: 'keyed, a consumer catching up from disk', workload: producingWithCatchUp(100, keyed) },
-  { ...other, name: 'fetch from files', shown: 'MB/s', cost: 'CPU s/GB', workload: fetching },
   { ...other, name: '100 B, acks=-1, 1 partition', workload: producing(1, { ...large, recordBytes: 100 }) },
   { ...other, name: '1.2 KB batches', workload: producing(1, { ...single, batchBytes: 1200, inFlight: 20 }) },
 ]

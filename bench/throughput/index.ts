@@ -6,7 +6,7 @@ import { type Contender, compareBuilds, type Sample } from '../rig/against.ts'
 import { findKafka } from '../rig/kafka.ts'
 import type { BrokerName } from '../rig/metered-cluster.ts'
 import { Brokers } from './brokers.ts'
-import { type Choice, chooseCells } from './cases.ts'
+import { type Case, type Choice, chooseCells } from './cases.ts'
 import { type ColumnName, columns, systemOf, systemsOf } from './columns.ts'
 import { measureCase } from './measure.ts'
 import { Side } from './side.ts'
@@ -30,15 +30,24 @@ export async function run(options: Context): Promise<void> {
     process.env.NODE_COMPILE_CACHE = join(directory, 'compile-cache')
     return await compareBuilds({ ...options, against }, (checkout) => throughputContender(checkout, directory, options))
   }
-  const choices = plan(options, options.resume ? results.stored : [])
   const names: BrokerName[] = options.peer === undefined ? ['Rookery', 'Floor'] : ['Rookery', 'Kafka', 'Floor']
+  await measureAll(plan(options, options.resume ? results.stored : []), () => names, options)
+}
+
+/** Measures each case on the brokers that `namesOf` gives for it, and adds the rows to the results. */
+export async function measureAll(
+  choices: readonly Choice[],
+  namesOf: (row: Case) => readonly BrokerName[],
+  options: Context,
+): Promise<void> {
+  const { directory, results } = options
   const version = options.peer && findKafka(options.kafkaJars).version
   await using brokers = brokersFor(choices, directory, options)
   for (const [i, choice] of choices.entries()) {
     const { row } = choice
     console.log(`${row.name} (case ${i + 1} of ${choices.length}, after ${Math.round(process.uptime())} s)`)
     await brokers.keepOnly(choices.slice(i).map((each) => each.row.nodeCount))
-    const sides = await sidesOf(choice, names, brokers)
+    const sides = await sidesOf(choice, namesOf(row), brokers)
     for (const [{ name, mode }, runs] of await measureCase(row, sides, options)) {
       results.addRow({ case: row.name, system: systemOf(name, mode), ...(name === 'Kafka' && { version }), ...runs })
     }
@@ -113,7 +122,7 @@ function brokersFor(choices: readonly Choice[], directory: string, options: Benc
   })
 }
 
-/** Columns share sides, so two columns need three sides and three columns need four. */
+/** Columns share sides, so two columns need three sides and three columns need four. Kafka warms up much sooner without syncs, so that side is its first. */
 async function sidesOf(choice: Choice, names: readonly BrokerName[], brokers: Brokers): Promise<Side[]> {
   const sides: Side[] = []
   for (const name of names) {

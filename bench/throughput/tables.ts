@@ -1,9 +1,13 @@
 import { figureChart } from '../report/chart.ts'
-import type { Report } from '../report/print.ts'
-import { originText, type Row } from '../report/rows.ts'
-import { tableOf, type View } from '../report/table.ts'
-import { cases } from './cases.ts'
-import { columnNames, systemsOf } from './columns.ts'
+import { count, distinct } from '../report/numbers.ts'
+import { markdownTable, type Report, type Table } from '../report/print.ts'
+import { mediansOf, originText, type Row, valuesOf } from '../report/rows.ts'
+import { publishable, runsText, type View } from '../report/table.ts'
+import { companyFigure, hadCompany } from '../rig/company.ts'
+import { type Case, cases } from './cases.ts'
+import { columnNames, systemOf, systemsOf } from './columns.ts'
+import { comparisonOf, levels } from './comparisons.ts'
+import { durabilityChart } from './durability-chart.ts'
 
 export const view: View = {
   heading: 'Load',
@@ -14,40 +18,130 @@ export const view: View = {
   ratios: Object.fromEntries(columnNames.map((name) => [`Ratio, ${name}`, systemsOf(name)])),
 }
 
-/** The published cases in their order, with both brokers at their defaults. */
-export function headlineRows(rows: readonly Row[]): Row[] {
+export const diskRow = { case: 'appends to one file, each with a sync', system: 'Disk' }
+
+/** The title of each system, which names its sync mode even if that is its default. */
+const titles = new Map(
+  (['sync', 'no sync'] as const).flatMap((mode) =>
+    (['Rookery', 'Kafka'] as const).map((name) => [systemOf(name, mode), `${name}, ${mode}`] as const),
+  ),
+)
+
+/** The rows of both brokers for the chosen cases, in the order of the tables. */
+export function brokerRows(rows: readonly Row[], isChosen: (row: Case) => boolean = () => true): Row[] {
   return cases
-    .filter(({ isMain, isCompared }) => isMain || isCompared)
+    .filter(isChosen)
     .flatMap(({ name }) =>
-      systemsOf('defaults').flatMap((system) => rows.filter((row) => row.case === name && row.system === system)),
+      [...titles.keys()].flatMap((system) => rows.filter((row) => row.case === name && row.system === system)),
     )
 }
 
-export function rateChart(rows: readonly Row[]): string {
-  return figureChart(rows, 'Records per second: more is better', 'records/s')
+export function isHeadline({ isMain, isCompared }: Case): boolean {
+  return isMain || isCompared === true
+}
+
+/** Markdown for the manual: the ratios, the rates, and their origin. */
+export function publishedRates(stored: readonly Row[], isChosen: (row: Case) => boolean): string {
+  const rows = publishable(brokerRows(stored, isChosen))
+  if (rows.length === 0) return 'No run is stored.'
+  const notes = [runsNote(rows), ...gapNotes(rows), ...diskNote(stored), originText(rows)]
+  return [markdownTable(ratioTable(rows)), markdownTable(rateTable(rows)), notes.join('\n')].join('\n\n')
 }
 
 /** `changes` are Rookery's settings that differ from its defaults. */
-export function reportOf(rows: readonly Row[], changes: readonly string[]): Report {
+export function reportOf(all: readonly Row[], changes: readonly string[]): Report {
+  const rows = brokerRows(all)
   const text = [
-    "Rookery syncs every record to disk before it responds, and Kafka doesn't. In a short run, Kafka writes at the speed of the page cache.",
-    "Brokers and clients share this machine's cores. A ratio is Rookery's rate divided by Kafka's.",
-    'A broker that was not steady was still warming up, so it has no figure. --warm-up 300 waits longer, but three JVMs may never warm up on two cores.',
-    'The careless client keeps 2,000 requests with one record each in flight. The ratio is that of the application beside it.',
+    'By default Rookery syncs every record to disk before it responds. Most people run Kafka without syncs, and rely on replicas.',
+    "Brokers and clients share this machine's cores. In a tie, the ranges of the runs overlap.",
     ...changes.map((setting) => `Rookery ran with ${setting}.`),
+    ...gapNotes(rows),
   ].join('\n')
-  const costChart = figureChart(
-    rows,
-    'Microseconds of processor time for a record, on all nodes: less is better',
-    'CPU µs/record',
-  )
+  const rateText = [
+    `${runsNote(rows)} In runs this short, a broker without syncs writes at the speed of the page cache.`,
+    ...diskNote(all),
+    'The careless client keeps 2,000 requests with one record each in flight.',
+  ].join('\n')
+  const titled = rows.map((row) => ({ ...row, system: titles.get(row.system)! }))
   return {
     title: 'Throughput compared',
-    origin: originText(rows),
+    origin: originText(all),
     sections: [
-      { title: 'Medians, with the range of the runs', text, table: tableOf(rows, view) },
-      { title: 'Rate', chart: rateChart(rows) },
-      { title: 'Processor time', chart: costChart },
+      { title: 'Three levels of durability', chart: durabilityChart(rows) },
+      { title: "Rookery's rate divided by Kafka's", text, table: ratioTable(rows) },
+      { title: 'Rates', text: rateText, table: rateTable(rows) },
+      { title: 'Processor time of all nodes', table: medianTable(rows, ({ cost }) => [cost]) },
+      { title: 'The range of the runs', chart: figureChart(titled, 'Records per second: more is better', 'records/s') },
     ],
   }
+}
+
+function ratioTable(rows: readonly Row[]): Table {
+  const isMeasured = (system: string) => rows.some((row) => row.system === system)
+  const shown = [...levels].filter(([level]) => level === 'defaults' || systemsOf(level).every(isMeasured))
+  return {
+    head: ['Load', ...shown.map(([, title]) => title)],
+    body: [...Map.groupBy(rows, (row) => row.case)].map(([name, own]) => [
+      name,
+      ...shown.map(([level]) => comparisonOf(own, level).text),
+    ]),
+  }
+}
+
+function rateTable(rows: readonly Row[]): Table {
+  return medianTable(rows, ({ shown, alsoShown = [] }) => [shown, ...alsoShown])
+}
+
+/** A line for each figure of a case, and a column for each system. */
+function medianTable(rows: readonly Row[], figuresOf: (row: Case) => readonly string[]): Table {
+  const systems = [...titles.keys()].filter((system) => rows.some((row) => row.system === system))
+  const cell = (name: string, system: string, figure: string): string => {
+    const row = rows.find((each) => each.case === name && each.system === system)
+    return row?.isSteady === false ? 'not steady' : count((row && mediansOf(row)[figure]) ?? Number.NaN)
+  }
+  return {
+    head: ['Load', 'Unit', ...systems.map((system) => titles.get(system)!)],
+    body: cases
+      .filter(({ name }) => rows.some((row) => row.case === name))
+      .flatMap((own) =>
+        figuresOf(own).map((figure, i) => [
+          i === 0 ? own.name : '',
+          figure,
+          ...systems.map((system) => cell(own.name, system, figure)),
+        ]),
+      ),
+  }
+}
+
+function runsNote(rows: readonly Row[]): string {
+  const version = distinct(rows, (row) => row.version)
+  return `Medians of ${distinct(rows, runsText)}${version && `, with Kafka ${version}`}.`
+}
+
+function diskNote(rows: readonly Row[]): string[] {
+  return rows
+    .filter(({ system }) => system === diskRow.system)
+    .map(mediansOf)
+    .map(
+      (disk) =>
+        `With one writer, the disk itself does ${count(disk['syncs/s']!)} syncs a second of 4 KiB, or ${count(disk['MB/s']!)} MB/s in syncs of 4 MiB.`,
+    )
+}
+
+/** A sentence for each reason why figures are missing or doubtful. */
+function gapNotes(rows: readonly Row[]): string[] {
+  const note = (text: string, applies: (row: Row) => boolean): string[] => {
+    const names = distinct(rows.filter(applies), (row) => `'${row.case}'`)
+    return names === '' ? [] : [`${text}: ${names}.`]
+  }
+  const hasNoPeer = (row: Row) =>
+    cases.some(({ name, nodeCount }) => name === row.case && nodeCount > 1) &&
+    !rows.some((each) => each.case === row.case && each.system.startsWith('Kafka'))
+  return [
+    ...note('Rookery ran alone, because three JVMs need four cores to warm up', hasNoPeer),
+    ...note('A broker was still warming up, and needs a longer --warm-up', ({ isSteady }) => isSteady === false),
+    ...note("Other programs or this machine's host disturbed a run, so repeat these loads", (row) =>
+      valuesOf(row, companyFigure).some((percent) => hadCompany(percent / 100)),
+    ),
+  ]
 }

@@ -51,7 +51,15 @@ test.each([
   ['with keys, compression and transactions', { ...settings, keys: 5, compression: 'gzip', transactions: true }],
 ] as const)('two loads hold a fixed rate %s', async (_, given) => {
   const { bench } = await startStage([1])
-  const result = await bench({ settings: given, rate: 60, processes: { min: 2, max: 2 } })
+  const result = await bench({
+    settings: given,
+    rate: 60,
+    processes: { min: 2, max: 2 },
+    meterStolenTime: () => () => (given.transactions ? 0.3 : 0.01),
+  })
+  expect(reportText([{ name: '', result }]).match(/took up to (\d+%)/)?.[1]).toBe(
+    given.transactions ? '30%' : undefined,
+  )
   expect(result).toMatchObject({ error: null, processes: 2, maxSteadyRate: null, settings: { replicationFactor: 1 } })
   expect(result.records).toEqual({ acknowledged: 240, failed: 0, lost: 0, duplicated: 0 })
   expect(result.steps).toMatchObject([{ name: 'warm-up' }, { name: 'fixed', isSteady: true, durationMs: 2000 }])

@@ -1,6 +1,7 @@
 /** The words and the table of a result, for the terminal and for the page. */
-import { counted } from '../../base/index.ts'
+import { counted, percentText } from '../../base/index.ts'
 import type { BenchProgress, BenchResult, BenchStep } from '../../operations/bench/index.ts'
+import { maxStolenShare } from '../../platform/index.ts'
 import { durationText, sizeText, table } from '../output.ts'
 import { type Column, printable } from '../table.ts'
 
@@ -99,6 +100,13 @@ export function findingsOf(result: BenchResult): string[] {
   } else if (isClientLimited) {
     findings.push(
       'The benchmark itself was the limit, so the cluster may take more. Use more --processes, on a machine with idle cores.',
+    )
+  }
+  const measured = result.steps.filter(({ name }) => name !== 'warm-up' && name !== 'rest')
+  const stolenShare = Math.max(...measured.map((step) => step.stolenShare ?? 0))
+  if (stolenShare > maxStolenShare) {
+    findings.push(
+      `The host of this virtual machine took up to ${percentText(stolenShare)} of its processor time in a step, so the cluster may be faster. Repeat the run.`,
     )
   }
   const { acknowledged, lost, duplicated, failed } = records

@@ -9,7 +9,7 @@ import {
   runBench,
   usedPartitionCount,
 } from '../../operations/bench/index.ts'
-import { createRealPlatform, replaceFile } from '../../platform/index.ts'
+import { createRealPlatform, meterStolenTime, replaceFile } from '../../platform/index.ts'
 import type { Codec } from '../../protocol/index.ts'
 import { openLoadProcess } from '../bench/load-process.ts'
 import { pageOf, pageStart } from '../bench/page.ts'
@@ -89,6 +89,7 @@ async function measure(
       return runBench(cluster, {
         settings: { recordBytes, keys, partitions, replicationFactor, compression, transactions },
         rate: options.rate,
+        meterStolenTime,
         durationMs: options.duration,
         maxWriteBytes: options.maxWrite,
         processes: {

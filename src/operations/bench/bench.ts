@@ -34,6 +34,8 @@ interface BenchOptions {
   /** Ends the run early. Its result has the steps so far. */
   readonly signal: AbortSignal
   openLoad(spec: LoadSpec): Promise<LoadHandle>
+  /** Called at the start of a step. The result gives its `stolenShare`. */
+  meterStolenTime?(): () => number
   onTopic(name: string): void
   onProgress(progress: BenchProgress): void
   onStep(step: BenchStep): void
@@ -289,6 +291,7 @@ class Run {
     await this.#sample()
     if (this.#endReason !== undefined) throw new BenchError(this.#endReason)
     const atMs = this.#elapsedMs()
+    const stolen = this.#options.meterStolenTime?.()
     const isTrial = name !== 'half' && name !== 'tenth' && name !== 'fixed'
     const running = Promise.all(
       this.#loads.map(({ handle, share }) => handle.run({ rate: targetRate * share, durationMs: plannedMs, isTrial })),
@@ -304,7 +307,17 @@ class Run {
     const rate = receivedRate(outcomes, Math.max(durationMs, ...outcomes.map(({ elapsedMs }) => elapsedMs)))
     const missedCount = sum(outcomes.map(({ records, unsentCount }) => records.failed + records.lost + unsentCount))
     const wasSteady = isSteady({ missedCount, endToEndMs, timeline })
-    const step = { name, atMs, durationMs, targetRate, rate, isSteady: wasSteady, ackMs, endToEndMs }
+    const step = {
+      name,
+      atMs,
+      durationMs,
+      targetRate,
+      rate,
+      isSteady: wasSteady,
+      stolenShare: stolen?.() ?? 0,
+      ackMs,
+      endToEndMs,
+    }
     this.#steps.push(step)
     const isBelowLimit = name === 'rest' || name === 'half' || name === 'tenth'
     if (!step.isSteady && !isBelowLimit) this.#isSaturated = busyShare > saturatedShare

@@ -55,6 +55,8 @@ export interface BenchStep {
   /** The rate at which the consumer got the records. */
   readonly rate: number
   readonly isSteady: boolean
+  /** The share of all cores that the host took from the virtual machine of the benchmark. Older results lack it. */
+  readonly stolenShare?: number
   /** Until the acknowledgement, or the commit of the transaction. Null without records. */
   readonly ackMs: Percentiles | null
   /** Until the consumer has the record. */

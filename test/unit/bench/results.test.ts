@@ -12,7 +12,9 @@ test('stored results name their origin, and hold only figures of five runs', asy
   vi.spyOn(process.stderr, 'write').mockReturnValue(true)
   for (const ms of [5, 1, 40, 2, 3]) results.add('start', 'Rookery', { ms })
   for (const ms of [1, 2, 3, 4, Number.NaN]) results.add('start', 'Kafka', { ms })
-  expect(results.finish(5, 0.5)).toEqual([expect.stringContaining('Not stored: other programs used 50 %')])
+  expect(results.finish(5, 0.5)).toEqual([
+    expect.stringContaining("Not stored: other programs or this machine's host used 50 %"),
+  ])
   expect(readRows(path)).toEqual([])
   expect(results.finish(5, 0)).toEqual(['Left out, with too few runs: start: Kafka'])
   expect(readRows(path)).toMatchObject([

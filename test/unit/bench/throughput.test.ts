@@ -10,8 +10,10 @@ import { publishedTable } from '../../../bench/report/table.ts'
 import { foreignTicks } from '../../../bench/rig/company.ts'
 import { isWarm } from '../../../bench/rig/warm-up.ts'
 import { type ColumnName, systemsOf } from '../../../bench/throughput/columns.ts'
+import { planComparison } from '../../../bench/throughput/compare.ts'
 import { plan } from '../../../bench/throughput/index.ts'
-import { headlineRows, reportOf, view } from '../../../bench/throughput/tables.ts'
+import { brokerRows, diskRow, isHeadline, publishedRates, reportOf, view } from '../../../bench/throughput/tables.ts'
+import { meterStolenTime } from '../../../src/platform/index.ts'
 import { apis, encodeResponse } from '../../../src/protocol/index.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -106,7 +108,7 @@ describe('stored results of the throughput benchmark', () => {
       ...cell(keyed, 'defaults', [90_000, 10_000, 30_000], [20_000, 20_000, 900_000]),
       ...cell('offset commits', 'neither syncs', [1], [1]),
     ]
-    const table = publishedTable(headlineRows(rows), view)
+    const table = publishedTable(brokerRows(rows, isHeadline), view)
     expect(table.split('\n').slice(0, 5)).toEqual([
       '| Load | Runs | Rookery | Kafka | Ratio, defaults |',
       '| --- | --: | --: | --: | --: |',
@@ -163,4 +165,36 @@ test('the load generator sees an error in the last partition of a response', () 
     encodeResponse(apis.OffsetCommit.response, 7, 0, { topics: [{ name: 'a', partitions: committed }] }),
   ].map((chunks) => Buffer.concat(chunks).subarray(4))
   expect([produceError(responses[0]!), commitError(responses[1]!)]).toEqual([6, 6])
+})
+
+describe('the comparison', () => {
+  test('has one ratio for each level of durability, a tie where ranges overlap, and the figures of the disk', () => {
+    const rows = [
+      ...cell(keyed, 'both sync', [40, 50, 60], [4, 5, 6]),
+      ...cell(keyed, 'neither syncs', [70, 80, 95], [90, 100, 110]),
+    ]
+    const disk = { ...rows[0]!, ...diskRow, samples: [{ 'syncs/s': 2000, 'MB/s': 300 }] }
+    const text = publishedRates([disk, ...rows], isHeadline)
+    expect(text).toContain(`| ${keyed} | 10.0 | tie | 0.50 |`)
+    expect(text).toContain(`| ${keyed} | records/s | 50.0 | 5.00 | 80.0 | 100 |`)
+    expect(text).toMatch(/2,000 syncs a second.* 300 MB/)
+  })
+
+  test('needs Kafka on three nodes only if there are four cores', () => {
+    const name = '3 replicas, large batches'
+    const alone = [cell(name, 'both sync', [1], [])[0]!, cell(name, 'neither syncs', [1], [])[0]!]
+    expect([2, 4].map((cores) => planComparison(name, alone, cores).length)).toEqual([0, 1])
+    expect(reportPage(reportOf(alone, []))).toContain('Rookery ran alone')
+  })
+
+  test('marks a run during which the host took processor time', async () => {
+    await using folder = await temporaryFolder()
+    const path = join(folder.path, 'stat')
+    await writeFile(path, 'cpu  100 0 100 100 0 0 0 10 0 0\ncpu0 1')
+    const stolenShare = meterStolenTime(path)
+    await writeFile(path, 'cpu  150 0 120 105 0 0 0 35 7 0\ncpu0 1')
+    expect(stolenShare()).toBe(0.25)
+    const row = { ...cell(keyed, 'defaults', [], [])[0]!, samples: [{ '% CPU of other programs': 25 }] }
+    expect(reportPage(reportOf([row], []))).toContain(`repeat these loads: '${keyed}'`)
+  })
 })
