@@ -55,11 +55,11 @@ export class Query {
     throw new RegistryError('bad-request', `${name} must be true or false, got ${quoted(text)}`)
   }
 
-  /** The part of a list that `offset` and `limit` ask for. A negative limit is no limit. */
+  /** The part of a list that `offset` and `limit` ask for. A limit of 0 or less is no limit. */
   page<T>(list: readonly T[]): readonly T[] {
     const offset = Math.max(0, this.#integer('offset') ?? 0)
     const limit = this.#integer('limit') ?? -1
-    return list.slice(offset, limit < 0 ? undefined : offset + limit)
+    return list.slice(offset, limit <= 0 ? undefined : offset + limit)
   }
 
   #integer(name: string): number | undefined {

@@ -27,6 +27,8 @@ const newVersionBytes = 400
 /** A schema of a request, parsed against one state. */
 interface Candidate {
   readonly content: SchemaContent
+  /** With the request's text. */
+  readonly given: SchemaSource
   /** With the stored text. */
   readonly source: SchemaSource
   /** With a `refusal`, the schema counts only if it is stored already or imported: other registries check less. */
@@ -179,11 +181,17 @@ async function importedId(
   throw refusal(`Version ${version} of subject ${quoted(subject)} has id ${replaced.id}: delete it permanently first`)
 }
 
-/** A schema that some subject has needs no checks: its producers may write to one more topic. */
+/**
+ * A schema that some subject has needs no checks: its producers may write to one more topic. A next version may keep the
+ * flaws of the latest one.
+ */
 async function requireValid(call: Call, state: SchemaState, subject: string, candidate: Candidate): Promise<void> {
   const { refusal } = candidate.parsed
   if (refusal === undefined || state.versionsOfGuid(guidOf(candidate.content)).length > 0) return
-  if ((await findIn(call, state, state.versions(subject), candidate)) === undefined) throw refusal
+  if ((await findIn(call, state, state.versions(subject), candidate)) !== undefined) return
+  const latest = state.versions(subject).findLast(isLive)
+  if (latest === undefined) throw refusal
+  await call.work.requireNoNewFlaw(candidate.given, state.sourceOf(latest))
 }
 
 async function requireCompatible(
@@ -243,7 +251,13 @@ async function candidateOf(call: Call, state: SchemaState, subject: string, inpu
   }
   const parsed = await call.work.parse(given, normalize)
   const text = parsed.storedText
-  return { content: { type, text, references, metadata, ruleSet }, source: { ...given, text }, parsed, normalize }
+  return {
+    content: { type, text, references, metadata, ruleSet },
+    given,
+    source: { ...given, text },
+    parsed,
+    normalize,
+  }
 }
 
 /** A request without metadata or rules matches a version that has some. */

@@ -42,6 +42,8 @@ export const paths: Readonly<Record<string, Methods>> = {
       scope: { path: [], clusters: { 'kafka-cluster': clusterId, 'schema-registry-cluster': 'schema-registry' } },
     }),
   },
+  // Tools choose their requests by this number, so it names the release of Confluent's registry whose API this is.
+  '/v1/metadata/version': { GET: () => ({ version: '8.1.0', commitId: 'rookery' }) },
   '/': { GET: () => ({}) },
 }
 

@@ -45,6 +45,12 @@ export class SchemaWork {
     return { ...lenient.value, refusal }
   }
 
+  /** Throws `RegistryError` if `source` has a flaw that `previous` lacks. */
+  async requireNoNewFlaw(source: SchemaSource, previous: SchemaSource): Promise<void> {
+    const run = () => this.#engine.parse({ source, normalize: false, previous })
+    valueOrThrow(await this.#cached(['flaws', source, previous], run), 'Invalid schema')
+  }
+
   /** Throws `RegistryError`. */
   async serialize(source: SchemaSource): Promise<string> {
     const result = await this.#cached(['serialize', source], () => this.#engine.serialize({ source }))

@@ -4,8 +4,11 @@ import type { MessageChoice, SchemaExample, SchemaSource } from './types.ts'
 export interface SchemaFormat<Schema> {
   /** Makes only the checks that the other operations need, because another registry may have stored the text. */
   read(source: SchemaSource): Schema
-  /** Makes the remaining checks of a new schema. */
-  check?(schema: Schema): void
+  /**
+   * Makes the remaining checks of a new schema, which Confluent's registry omits. `onFlaw` gets each fault, and by default
+   * throws. A message names no line, so a flaw has the same message in the schema's next version.
+   */
+  check(schema: Schema, onFlaw?: (message: string) => void): void
   /** Two schemas are the same if their `canonicalText` is equal. `bareText` gives `ParsedSchema.bareIdentity`. */
   store(
     schema: Schema,

@@ -40,3 +40,7 @@ export function shown(value: unknown): string {
   const text = JSON.stringify(value) ?? 'nothing'
   return text.length > 80 ? `${text.slice(0, 77)}...` : text
 }
+
+export function refuseFlaw(message: string): void {
+  throw invalidSchema(message)
+}

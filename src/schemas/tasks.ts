@@ -43,8 +43,8 @@ const formats: ReadonlyMap<string, SchemaFormat<unknown>> = new Map<SchemaType, 
 const maxBatchSize = 2 * 1024 * 1024
 
 const tasks: SchemaTasks = {
-  parse({ source, normalize, lenient = false }) {
-    if (!lenient) formatOf(source).check?.(read(source))
+  parse({ source, normalize, lenient = false, previous }) {
+    if (!lenient) refuseNewFlaws(source, previous)
     const {
       storedText,
       canonicalText,
@@ -97,6 +97,14 @@ const tasks: SchemaTasks = {
     checkDataSize(example.json.length)
     return example
   },
+}
+
+function refuseNewFlaws(source: SchemaSource, previous: SchemaSource | undefined): void {
+  const known = new Set<string>()
+  if (previous !== undefined) attempt(() => formatOf(previous).check(read(previous), (flaw) => known.add(flaw)))
+  formatOf(source).check(read(source), (flaw) => {
+    if (!known.has(flaw)) throw invalidSchema(flaw)
+  })
 }
 
 function formatOf({ type }: SchemaSource): SchemaFormat<unknown> {

@@ -43,8 +43,16 @@ export interface MessageChoice {
 
 /** Work on schemas. It runs in the offload worker, within the limits of `limits.ts`. */
 export interface SchemaTasks {
-  /** `lenient` leaves out the checks of a new schema, which another registry may not have made. */
-  parse(input: { readonly source: SchemaSource; readonly normalize: boolean; readonly lenient?: boolean }): ParsedSchema
+  /**
+   * `lenient` leaves out the checks of a new schema, which another registry may not have made.
+   * Without it, a schema may have only the flaws that `previous` has.
+   */
+  parse(input: {
+    readonly source: SchemaSource
+    readonly normalize: boolean
+    readonly lenient?: boolean
+    readonly previous?: SchemaSource
+  }): ParsedSchema
   /** The reasons why `reader` cannot read all that `writer` may write. Each names the field and the way out. */
   incompatibilities(input: { readonly reader: SchemaSource; readonly writer: SchemaSource }): readonly string[]
   /** A Protobuf schema as a file descriptor in base64. */

@@ -14,7 +14,7 @@ import {
   typeName,
 } from './model.ts'
 
-/** Parses a schema as Apache Avro's Java library does. Defaults are checked apart, by `checkDefaults`. */
+/** Parses a schema as Apache Avro's Java library does. Names and defaults are checked apart, by `avroFlaws`. */
 export function parseAvro({ text, dependencies }: SchemaSource): AvroSchema {
   const names = new Map<string, NamedType>()
   const parse = (json: string): AvroSchema => {
@@ -134,8 +134,10 @@ class Parser {
     const repeated = firstRepeated(symbols)
     if (repeated !== undefined) throw invalidSchema(`${place} has the symbol ${repeated} twice: remove one`)
     const fallback = typeof json.default === 'string' ? json.default : undefined
+    // Before Avro 1.9 an enum's default was an attribute like any other.
     if (fallback !== undefined && !symbols.includes(fallback)) {
-      throw invalidSchema(`${place} has the default ${shown(fallback)}: expected one of its symbols`)
+      const attributes = { ...named.attributes, default: fallback }
+      return this.#define({ ...named, attributes, kind: 'enum', symbols, default: undefined })
     }
     return this.#define({ ...named, kind: 'enum', symbols, default: fallback })
   }
@@ -189,8 +191,13 @@ function fullNameOf(name: string, namespace: string): string {
 }
 
 function checkedName(name: unknown, place: string): string {
-  if (typeof name === 'string' && /^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) return name
-  throw invalidSchema(`${place} has the name ${shown(name)}: use letters, digits and _, and do not begin with a digit`)
+  if (typeof name === 'string' && name !== '') return name
+  throw invalidSchema(nameFlaws(name, place)[0]!)
+}
+
+function nameFlaws(name: unknown, place: string): string[] {
+  if (typeof name === 'string' && /^[\p{L}_][\p{L}\p{Nd}_]*$/u.test(name)) return []
+  return [`${place} has the name ${shown(name)}: use letters, digits and _, and do not begin with a digit`]
 }
 
 function isPrimitive(name: string): name is PrimitiveKind {
@@ -216,19 +223,25 @@ function firstRepeated(names: readonly string[]): string | undefined {
   return names.find((name) => seen.size === seen.add(name).size)
 }
 
-/** Refuses a default that is not a value of its field's type. The default of a union may fit any branch. */
-export function checkDefaults({ ownTypes }: AvroSchema): void {
+/** Invalid names, and defaults that are no value of their type. The default of a union may fit any branch. */
+export function* avroFlaws({ ownTypes }: AvroSchema): Iterable<string> {
   const budget = new Budget('The defaults of the schema are too complex')
   for (const type of ownTypes) {
+    yield* nameFlaws(type.name, `A type ${type.kind}`)
+    if (type.kind === 'enum') {
+      for (const symbol of type.symbols) yield* nameFlaws(symbol, `A symbol of ${type.fullName}`)
+      const fallback = type.attributes.default
+      if (fallback !== undefined)
+        yield `Enum ${type.fullName} has the default ${shown(fallback)}: expected one of its symbols`
+    }
     if (type.kind !== 'record') continue
     for (const field of type.fields.values()) {
+      yield* nameFlaws(field.name, `A field of ${type.fullName}`)
       if (field.default === undefined || isValueOf(field.type, field.default, budget, 0)) continue
       const expected =
         field.type.kind === 'union' ? field.type.branches.map(typeName).join(' or ') : typeName(field.type)
       const wayOut = field.default === null ? 'add "null" to a union of its types' : 'change the default'
-      throw invalidSchema(
-        `Field ${type.fullName}.${field.name} has the default ${shown(field.default)}, which is not of type ${expected}: ${wayOut}`,
-      )
+      yield `Field ${type.fullName}.${field.name} has the default ${shown(field.default)}, which is not of type ${expected}: ${wayOut}`
     }
   }
 }

@@ -1,22 +1,22 @@
 import { isUtf8 } from 'node:buffer'
 import type { SchemaFormat } from '../format.ts'
 import { parseDataJson, respelledJson, withSortedKeys } from '../json-text.ts'
-import { invalidData, invalidSchema, shown } from '../refusal.ts'
+import { invalidData, refuseFlaw, shown } from '../refusal.ts'
 import { jsonSchemaIncompatibilities } from './compatibility.ts'
 import { compileJsonSchema, type JsonSchema } from './compile.ts'
 import { documentProblem } from './document.ts'
 import { jsonSchemaExample } from './example.ts'
-import { checkAgainstMetaSchema } from './meta-schema.ts'
+import { metaSchemaFlaws } from './meta-schema.ts'
 
 export const jsonSchemaFormat: SchemaFormat<JsonSchema> = {
   read: compileJsonSchema,
-  check({ json, unresolved: [unresolved] }) {
-    checkAgainstMetaSchema(json)
-    if (unresolved !== undefined) {
+  check({ json, unresolved: refs }, onFlaw = refuseFlaw) {
+    for (const flaw of metaSchemaFlaws(json)) onFlaw(flaw)
+    for (const unresolved of refs) {
       const wayOut = unresolved.startsWith('#')
         ? 'correct the path'
         : 'add a reference with that name, since no URL is opened'
-      throw invalidSchema(`The $ref ${shown(unresolved)} has no target: ${wayOut}`)
+      onFlaw(`The $ref ${shown(unresolved)} has no target: ${wayOut}`)
     }
   },
   store({ json }, normalize) {

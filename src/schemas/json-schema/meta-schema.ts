@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
-import type { Ajv, ValidateFunction } from 'ajv'
+import type { Ajv, ErrorObject, ValidateFunction } from 'ajv'
 import { isJsonObject } from '../json-text.ts'
-import { invalidSchema, shown } from '../refusal.ts'
+import { shown } from '../refusal.ts'
 
 const load = createRequire(import.meta.url)
 
@@ -17,25 +17,38 @@ const drafts: Readonly<Record<string, () => unknown>> = {
 const validators = new Map<string, ValidateFunction>()
 
 /** Checks a schema against the meta-schema of its draft, by default draft 7. The schema is only data to ajv. */
-export function checkAgainstMetaSchema(json: unknown): void {
+export function* metaSchemaFlaws(json: unknown): Iterable<string> {
   const declared = isJsonObject(json) && typeof json.$schema === 'string' ? json.$schema : ''
   const draft = Object.keys(drafts).find((name) => declared.includes(name)) ?? 'draft-07'
-  const validate = validators.get(draft) ?? metaSchemaOf(draft)
-  validators.set(draft, validate)
-  if (validate(JSON.parse(JSON.stringify(json)))) return
-  // The deepest error is the most exact one. The others come from the alternatives around it.
-  const error = validate.errors!.reduce((best, each) =>
-    each.instancePath.length > best.instancePath.length ? each : best,
-  )
-  const allowed = Array.isArray(error.params.allowedValues) ? ` (${error.params.allowedValues.join(', ')})` : ''
-  throw invalidSchema(
-    `#${error.instancePath} is ${shown(error.data)}, but in ${draft} of JSON Schema it ${error.message}${allowed}`,
-  )
+  const plain: unknown = JSON.parse(JSON.stringify(json))
+  // Most callers stop at the first flaw, which costs far less to find than all.
+  for (const allErrors of [false, true]) {
+    const validate = validators.get(`${draft} ${allErrors}`) ?? metaSchemaOf(draft, allErrors)
+    validators.set(`${draft} ${allErrors}`, validate)
+    if (validate(plain)) return
+    for (const error of innermostOf(validate.errors!)) {
+      const allowed = Array.isArray(error.params.allowedValues) ? ` (${error.params.allowedValues.join(', ')})` : ''
+      yield `#${error.instancePath} is ${shown(error.data)}, but in ${draft} of JSON Schema it ${error.message}${allowed}`
+    }
+  }
 }
 
-function metaSchemaOf(draft: string): ValidateFunction {
+/** The deepest errors are the exact ones. The others come from the alternatives around them. */
+function innermostOf(errors: readonly ErrorObject[]): ErrorObject[] {
+  const outer = new Set<string>()
+  for (let { instancePath: path } of errors) {
+    while (path !== '') {
+      path = path.slice(0, path.lastIndexOf('/'))
+      if (outer.size === outer.add(path).size) break
+    }
+  }
+  return errors.filter(({ instancePath }) => !outer.has(instancePath))
+}
+
+function metaSchemaOf(draft: string, allErrors: boolean): ValidateFunction {
   const Validator = drafts[draft]!() as typeof Ajv
   const ajv = new Validator({
+    allErrors,
     strict: false,
     logger: false,
     verbose: true,

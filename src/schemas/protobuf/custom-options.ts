@@ -14,12 +14,11 @@ import {
   wellKnown,
 } from './model.ts'
 import { extensionsOf, extensionTexts, fromUninterpreted, toUninterpreted } from './option-values.ts'
-import { retiredOption } from './options.ts'
 
 /** A file that has each custom option twice: encoded in its descriptor, and as text in one spelling. */
 export interface DescribedFile extends ProtoFile {
-  /** The first option that does not fit its definition. */
-  readonly problem: string | undefined
+  /** The options that do not fit their definitions. */
+  readonly problems: readonly string[]
 }
 
 /** The fields that the options of all elements have. */
@@ -37,7 +36,7 @@ export class CustomOptions {
   readonly #loadRegistry: () => Registry
   #loaded: Registry | undefined
   #widestMessage: number | undefined
-  #problem: string | undefined
+  readonly #problems: string[] = []
 
   /** `loadRegistry` is called only if the file has a custom option. */
   constructor(loadRegistry: () => Registry) {
@@ -46,11 +45,11 @@ export class CustomOptions {
 
   /** From text to a copy of the descriptor. */
   describe(file: ProtoFile): DescribedFile {
-    if (file.customOptions.size === 0) return { ...file, problem: undefined }
+    if (file.customOptions.size === 0) return { ...file, problems: [] }
     const proto = runtime().clone(wellKnown().FileDescriptorProtoSchema, file.proto)
     const written = [...holdersOf(file.proto)].map(([element]) => file.customOptions.get(element) ?? [])
     for (const [index, [element, schema, scope]] of [...holdersOf(proto)].entries()) {
-      const options = written[index]!.filter(({ path }) => path[0] !== retiredOption)
+      const options = written[index]!.filter(({ path }) => path.some((part) => part.startsWith('(')))
       if (options.length === 0) continue
       element.options ??= runtime().create(schema)
       this.#encode(options, element.options as Options, schema, scope)
@@ -71,7 +70,7 @@ export class CustomOptions {
       ]
       if (named.length > 0) customOptions.set(element, named)
     }
-    return { proto, customOptions, writtenNames: new Map(), problem: this.#problem }
+    return { proto, customOptions, writtenNames: new Map(), problems: this.#problems }
   }
 
   get #registry(): Registry {
@@ -107,7 +106,9 @@ export class CustomOptions {
     for (const { no, data } of options.$unknown) {
       this.#spend(data.length + options.$unknown.length)
       if (no < firstCustomNumber || this.#registry.getExtensionFor(schema, no) !== undefined) continue
-      this.#problem ??= `The option with the number ${no} ${placeOf(scope)} is unknown: add a reference to the file that defines it`
+      this.#problems.push(
+        `The option with the number ${no} ${placeOf(scope)} is unknown: add a reference to the file that defines it`,
+      )
     }
     return extensionsOf(options, schema, this.#registry).flatMap((extension) => {
       const isHidden = this.#resolve(extension.typeName, scope) !== extension
@@ -131,7 +132,9 @@ export class CustomOptions {
       return convert()
     } catch (error) {
       if (error instanceof RefusalError) throw error
-      this.#problem ??= `The option ${name} ${placeOf(scope)} does not fit its definition: ${messageOf(error).slice(0, 300)}`
+      this.#problems.push(
+        `The option ${name} ${placeOf(scope)} does not fit its definition: ${messageOf(error).slice(0, 300)}`,
+      )
       return undefined
     }
   }

@@ -6,13 +6,13 @@ import type {
 } from '@bufbuild/protobuf/wkt'
 import type { Budget } from '../limits.ts'
 import { invalidSchema, shown } from '../refusal.ts'
-import { fieldTypes, isMapEntry, type ProtoFile, parentOf, qualified } from './model.ts'
+import { fieldTypes, isMapEntry, type ParsedFile, parentOf, qualified } from './model.ts'
 
 /** A name that a type's name can begin with. Packages have no descriptor. */
 type Definition = DescriptorProto | EnumDescriptorProto | 'package'
 
 /** Replaces each type name with its full name, and makes the checks that need all names. */
-export function link(file: ProtoFile, imported: readonly FileDescriptorProto[], budget: Budget): void {
+export function link(file: ParsedFile, imported: readonly FileDescriptorProto[], budget: Budget): void {
   new Linker(file, budget).link(imported)
 }
 
@@ -20,11 +20,11 @@ export function link(file: ProtoFile, imported: readonly FileDescriptorProto[], 
 const maxNameLength = 1000
 
 class Linker {
-  readonly #file: ProtoFile
+  readonly #file: ParsedFile
   readonly #budget: Budget
   readonly #definitions = new Map<string, Definition>()
 
-  constructor(file: ProtoFile, budget: Budget) {
+  constructor(file: ParsedFile, budget: Budget) {
     this.#file = file
     this.#budget = budget
   }
@@ -138,7 +138,7 @@ class Linker {
 
   #checkEnum(each: EnumDescriptorProto, name: string): void {
     if (this.#file.proto.syntax === 'proto3' && each.value[0]!.number !== 0) {
-      throw invalidSchema(
+      this.#file.flaws.push(
         `Enum ${name} begins with ${each.value[0]!.name} = ${each.value[0]!.number}: in proto3 the first value must be 0`,
       )
     }
@@ -160,17 +160,19 @@ class Linker {
     reservedRanges: readonly { readonly start: number; readonly end: number }[],
     allowsAliases: boolean,
   ): void {
-    const names = new Set(reservedNames)
+    const [names, reserved] = [new Set<string>(), new Set(reservedNames)]
     const numbers = new Map<number, string>()
     for (const { name, number } of members) {
       this.#budget.spend(reservedRanges.length >> 4)
       const place = `${noun} ${owner}.${name}`
-      if (names.has(name)) throw invalidSchema(`${place} has a name that is already used or reserved: rename it`)
+      const taken = `${place} has a name that is already used or reserved: rename it`
+      if (names.has(name)) throw invalidSchema(taken)
+      if (reserved.has(name)) this.#file.flaws.push(taken)
       if (numbers.has(number) && !allowsAliases) {
-        throw invalidSchema(`${place} has the number ${number}, as ${numbers.get(number)} does: give it another`)
+        this.#file.flaws.push(`${place} has the number ${number}, as ${numbers.get(number)} does: give it another`)
       }
       if (reservedRanges.some(({ start, end }) => number >= start && number <= end)) {
-        throw invalidSchema(`${place} has the reserved number ${number}: give it another`)
+        this.#file.flaws.push(`${place} has the reserved number ${number}: give it another`)
       }
       names.add(name)
       numbers.set(number, name)

@@ -8,7 +8,7 @@ import { builtInTexts, wellKnownFile } from './built-in.ts'
 import { checkWireFormat } from './codec.ts'
 import { CustomOptions, type DescribedFile } from './custom-options.ts'
 import { link } from './link.ts'
-import { type ProtoFile, runtime, wellKnown } from './model.ts'
+import { type ParsedFile, type ProtoFile, runtime, wellKnown } from './model.ts'
 import { parseProto } from './parse.ts'
 import { printProto } from './print.ts'
 
@@ -17,6 +17,8 @@ export interface ProtobufSchema {
   /** The same file, connected to its imports. */
   readonly desc: DescFile
   readonly isFromDescriptor: boolean
+  /** Without those of the custom options. */
+  readonly flaws: readonly string[]
   /** The file with its custom options inside the descriptor. Only the registry needs it, so it is made on demand. */
   describe(): DescribedFile
 }
@@ -28,10 +30,10 @@ export function loadProtobuf({ text, dependencies }: SchemaSource): ProtobufSche
   // The registry knows no file names. This is the one that clients get from Confluent's too.
   let file = loader.parse('default', descriptor === undefined ? text : textOf(descriptor), 0)
   const files = [...loader.files, file.proto]
-  const registry = registryOf(files)
+  const registry = registryOf(files, loader)
   // The JSON mapping of Any needs the packed type, which the schema mostly lacks. Under another name it is a plain message.
   Object.assign(registry.getMessage('google.protobuf.Any') ?? {}, { typeName: 'Any' })
-  const options = () => new CustomOptions(() => registryOf([...new Set([...tagFiles(), ...files])]))
+  const options = () => new CustomOptions(() => registryOf([...new Set([...tagFiles(), ...files])], loader))
   // A descriptor has custom options by number. Their names are known only now, from the imports.
   const named = descriptor && options().name(descriptor)
   if (named !== undefined && named.customOptions.size > 0) {
@@ -40,22 +42,46 @@ export function loadProtobuf({ text, dependencies }: SchemaSource): ProtobufSche
   let described: DescribedFile | undefined
   return {
     file,
+    flaws: file.flaws,
     desc: registry.getFile('default')!,
     isFromDescriptor: descriptor !== undefined,
     describe() {
       described ??= options().describe(file)
-      return { ...described, problem: named?.problem ?? described.problem }
+      return { ...described, problems: [...(named?.problems ?? []), ...described.problems] }
     },
   }
 }
 
-function registryOf(files: FileDescriptorProto[]): FileRegistry {
+function registryOf(files: FileDescriptorProto[], { hasFlaws }: Loader): FileRegistry {
   const { create, createFileRegistry } = runtime()
   try {
-    return createFileRegistry(create(wellKnown().FileDescriptorSetSchema, { file: files }))
+    return createFileRegistry(
+      create(wellKnown().FileDescriptorSetSchema, { file: hasFlaws ? withoutHyphens(files) : files }),
+    )
   } catch (error) {
     throw invalidSchema(`The schema is not valid: ${messageOf(error)}`)
   }
+}
+
+/** The library takes a hyphen only in a package. In these copies, and so in decoded records, other names have `_` for it. */
+function withoutHyphens(files: readonly FileDescriptorProto[]): FileDescriptorProto[] {
+  const ofPackages = new Set(files.flatMap((file) => file.package.split('.')))
+  const rename = (element: object): void => {
+    for (const [key, value] of Object.entries(element)) {
+      if (Array.isArray(value)) for (const each of value.filter((item) => typeof item === 'object')) rename(each)
+      else if (['name', 'typeName', 'extendee', 'inputType', 'outputType'].includes(key)) {
+        const parts = String(value)
+          .split('.')
+          .map((part) => (key !== 'name' && ofPackages.has(part) ? part : part.replaceAll('-', '_')))
+        Object.assign(element, { [key]: parts.join('.') })
+      }
+    }
+  }
+  return files.map((file) => {
+    const copy = runtime().clone(wellKnown().FileDescriptorProtoSchema, file)
+    for (const element of [...copy.messageType, ...copy.enumType, ...copy.extension, ...copy.service]) rename(element)
+    return copy
+  })
 }
 
 /** The files that define Confluent's tags. A tag must reach the serializers even if the schema lacks the import. */
@@ -65,7 +91,11 @@ function tagFiles(): Iterable<FileDescriptorProto> {
   return loader.files
 }
 
+const emptyFile = 'syntax = "proto3";'
+
 class Loader {
+  /** In any file that it has parsed. */
+  hasFlaws = false
   readonly #budget = new Budget('The schema is too complex')
   readonly #texts: ReadonlyMap<string, string>
   /** Each file comes after its imports. */
@@ -80,10 +110,15 @@ class Loader {
     return this.#files.values()
   }
 
-  parse(name: string, text: string, depth: number): ProtoFile {
+  parse(name: string, text: string, depth: number): ParsedFile {
     checkDepth(depth, 'The chain of imports')
     this.#started.add(name)
     const file = parseProto(name, text, this.#budget)
+    // A file that only defines options is not needed for the data.
+    const unknown = file.proto.dependency
+      .filter((each) => !this.#knows(each))
+      .map((each) => `The import ${shown(each)} is unknown: register that file, and add a reference with this name`)
+    for (const flaw of unknown) file.flaws.push(flaw)
     const visible = new Set(file.proto.dependency.map((each) => this.#import(each, depth + 1)))
     for (const { publicDependency, dependency } of visible) {
       this.#budget.spend(1 + publicDependency.length)
@@ -91,10 +126,19 @@ class Loader {
     }
     // Generated code needs no file of an `import option`, so a serializer may not have registered it.
     for (const each of file.proto.optionDependency) {
-      if (this.#texts.has(each) || builtInTexts.has(each) || wellKnownFile(each)) this.#import(each, depth + 1)
+      if (this.#knows(each)) this.#import(each, depth + 1)
     }
-    link(file, [...visible], this.#budget)
+    try {
+      link(file, [...visible], this.#budget)
+    } catch (error) {
+      throw unknown.length > 0 && error instanceof RefusalError ? invalidSchema(unknown[0]!) : error
+    }
+    this.hasFlaws ||= file.flaws.length > 0
     return file
+  }
+
+  #knows(name: string): boolean {
+    return this.#texts.has(name) || builtInTexts.has(name) || wellKnownFile(name) !== undefined
   }
 
   #import(name: string, depth: number): FileDescriptorProto {
@@ -105,12 +149,7 @@ class Loader {
     let proto = wellKnownFile(name)
     for (const each of proto?.dependency ?? []) this.#import(each, depth + 1)
     if (proto === undefined) {
-      const text = this.#texts.get(name) ?? builtInTexts.get(name)
-      if (text === undefined) {
-        throw invalidSchema(
-          `The import ${shown(name)} is unknown: register that file, and add a reference with this name`,
-        )
-      }
+      const text = this.#texts.get(name) ?? builtInTexts.get(name) ?? emptyFile
       proto = inReference(name, () => {
         const descriptor = descriptorIn(text)
         return this.parse(name, descriptor === undefined ? text : textOf(descriptor), depth).proto

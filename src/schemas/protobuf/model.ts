@@ -49,6 +49,11 @@ export interface ProtoFile {
   readonly writtenNames: Map<object, Map<string, string>>
 }
 
+export interface ParsedFile extends ProtoFile {
+  /** Faults for which protoc refuses the file, although its data can be read. */
+  readonly flaws: string[]
+}
+
 /** An element that can have options, with the type of its options. */
 export type OptionHolder = readonly [element: { options?: Message | undefined }, schema: DescMessage]
 

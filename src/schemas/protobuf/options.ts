@@ -7,7 +7,7 @@ import type { Tokens } from './tokens.ts'
 type Fields = Record<string, unknown>
 
 /** Newer versions of descriptor.proto have dropped it, and older files still set it. */
-export const retiredOption = 'php_generic_services'
+const retiredOption = 'php_generic_services'
 
 /** Reads `name = value`. A standard option goes into the descriptor, and a custom one is kept as text. */
 export function parseOption(tokens: Tokens, [element, schema]: OptionHolder, file: ProtoFile): void {
@@ -18,7 +18,9 @@ export function parseOption(tokens: Tokens, [element, schema]: OptionHolder, fil
     if (isCustom) tokens.expect(')')
   } while (tokens.accept('.'))
   tokens.expect('=')
-  if (path[0] === retiredOption || path.some((part) => part.startsWith('('))) {
+  const isCustom = path[0] === retiredOption || path.some((part) => part.startsWith('('))
+  if (isCustom || !schema.fields.some(({ name }) => name === path[0])) {
+    if (!isCustom) tokens.flaws.push(unknownText(path, schema))
     const options = file.customOptions.get(element) ?? []
     options.push({ path, value: valueText(tokens, 0) })
     file.customOptions.set(element, options)
@@ -28,12 +30,14 @@ export function parseOption(tokens: Tokens, [element, schema]: OptionHolder, fil
   setOption(tokens, element.options, schema, path)
 }
 
+function unknownText(path: readonly string[], schema: DescMessage): string {
+  return `${path.join('.')} is not one of the ${schema.name}: write a custom option in parentheses`
+}
+
 function setOption(tokens: Tokens, message: Fields, schema: DescMessage, [name, ...rest]: readonly string[]): void {
   const field = schema.fields.find((each) => each.name === name && name !== 'uninterpreted_option')
   if (field === undefined || (rest.length > 0 && field.fieldKind !== 'message')) {
-    throw tokens.error(
-      `${[name, ...rest].join('.')} is not one of the ${schema.name}: write a custom option in parentheses`,
-    )
+    throw tokens.error(unknownText([name!, ...rest], schema))
   }
   let value: unknown
   if (field.message === undefined) {

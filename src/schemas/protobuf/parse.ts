@@ -16,7 +16,7 @@ import {
   maxEnumNumber,
   maxFieldNumber,
   type OptionHolder,
-  type ProtoFile,
+  type ParsedFile,
   runtime,
   visibilities,
   wellKnown,
@@ -25,7 +25,7 @@ import { parseOption } from './options.ts'
 import { Tokens } from './tokens.ts'
 
 /** Parses a `.proto` text into the descriptor that protoc makes of it. Type names stay as written, until `link`. */
-export function parseProto(name: string, text: string, budget: Budget): ProtoFile {
+export function parseProto(name: string, text: string, budget: Budget): ParsedFile {
   return new Parser(name, text, budget).parse()
 }
 
@@ -41,17 +41,17 @@ class Parser {
   readonly #schemas = wellKnown()
   readonly #budget: Budget
   readonly #tokens: Tokens
-  readonly #file: ProtoFile
+  readonly #file: ParsedFile
   #depth = 0
 
   constructor(name: string, text: string, budget: Budget) {
     this.#budget = budget
     this.#tokens = new Tokens(text, budget)
     const proto = this.#create(this.#schemas.FileDescriptorProtoSchema, { name })
-    this.#file = { proto, customOptions: new Map(), writtenNames: new Map() }
+    this.#file = { proto, customOptions: new Map(), writtenNames: new Map(), flaws: this.#tokens.flaws }
   }
 
-  parse(): ProtoFile {
+  parse(): ParsedFile {
     const tokens = this.#tokens
     const { proto } = this.#file
     if (tokens.next === '') throw tokens.error('the schema has only comments: check that it has kept its line ends')
@@ -83,7 +83,7 @@ class Parser {
   }
 
   #package(): void {
-    if (!this.#tokens.isAtName) throw this.#tokens.unexpected('the name of the package')
+    if (this.#tokens.next.startsWith('.')) throw this.#tokens.unexpected('the name of the package')
     this.#file.proto.package = this.#tokens.dottedName('the name of the package')
     this.#tokens.expect(';')
   }
@@ -254,9 +254,13 @@ class Parser {
     const isDefault = tokens.take() === 'default'
     tokens.expect('=')
     if (!isDefault) field.jsonName = tokens.bytes('the JSON name').toString()
-    else if (this.#file.proto.syntax !== 'proto3' && field.label !== labels.repeated)
+    else {
+      if (this.#file.proto.syntax === 'proto3' || field.label === labels.repeated)
+        tokens.flaws.push(
+          `The field ${field.name} cannot have a default, because it is repeated or in proto3: remove it`,
+        )
       field.defaultValue = this.#default(field)
-    else throw tokens.error(`field ${field.name} cannot have a default, because it is repeated or in proto3: remove it`)
+    }
     return true
   }
 
@@ -274,9 +278,11 @@ class Parser {
     if (type === 'float' || type === 'double') {
       const sign = tokens.accept('-') ? '-' : ''
       if (tokens.next === 'inf' || tokens.next === 'nan') return sign + tokens.take()
-      if (!/^\.?\d/.test(tokens.next) || Number.isNaN(Number(tokens.next)))
-        throw tokens.unexpected(`a number as ${noun}`)
-      return sign + String(Number(tokens.take())).replace('Infinity', 'inf')
+      // Digits with a leading zero are octal.
+      const value = Number(tokens.next.replace(/^0(?=[0-7]+$)/, '0o'))
+      if (!/^\.?\d/.test(tokens.next) || Number.isNaN(value)) throw tokens.unexpected(`a number as ${noun}`)
+      tokens.take()
+      return sign + String(value).replace('Infinity', 'inf')
     }
     const count = 2n ** (type.endsWith('64') ? 64n : 32n)
     const least = /^(?:u|fixed)/.test(type) ? 0n : -count / 2n

@@ -1,6 +1,6 @@
 import type { SchemaFormat } from '../format.ts'
 import { parseDataJson } from '../json-text.ts'
-import { invalidSchema } from '../refusal.ts'
+import { refuseFlaw } from '../refusal.ts'
 import { decodeProtobuf, encodeProtobuf, protobufExample } from './codec.ts'
 import { protobufIncompatibilities } from './compatibility.ts'
 import { loadProtobuf, type ProtobufSchema } from './load.ts'
@@ -9,9 +9,8 @@ import { printProto } from './print.ts'
 
 export const protobufFormat: SchemaFormat<ProtobufSchema> = {
   read: loadProtobuf,
-  check({ describe }) {
-    const { problem } = describe()
-    if (problem !== undefined) throw invalidSchema(problem)
+  check({ flaws, describe }, onFlaw = refuseFlaw) {
+    for (const flaw of [...flaws, ...describe().problems]) onFlaw(flaw)
   },
   store({ file, describe, isFromDescriptor }, normalize) {
     // A descriptor has only full names, and is the same schema as its text.

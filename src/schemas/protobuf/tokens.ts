@@ -2,15 +2,21 @@ import type { Budget } from '../limits.ts'
 import { invalidSchema, type RefusalError, shown } from '../refusal.ts'
 
 const blanks = /(?:\s|\/\/[^\r\n]*)*/y
-const token = /[A-Za-z_]\w*|0[xX]\w+|\.?\d(?:[eE][+-]|[\w.])*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|\S/y
+/** Confluent's parser also takes names with a hyphen, or with a digit at the start. */
+const word = /\w[\w-]*/y
+const token =
+  /(?:to|reserved)(?=-\d)|[A-Za-z_][\w-]*|0[xX]\w+|\.?\d(?:[eE][+-]|[\w.])*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|\S/y
 
-const escapeSequence = /\\(?:([0-7]{1,3})|[xX]([0-9a-fA-F]{1,2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))|[^\\]+/gs
+const escapeSequence =
+  /\\(?:([0-7]{1,3})|[xX]([0-9a-fA-F]{1,2})|u([dD][89abAB][0-9a-fA-F]{2}\\u[dD][c-fC-F][0-9a-fA-F]{2}|[0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|(.))|[^\\]+/gs
 const escapedCharacters = new Map(Object.entries({ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' }))
 
 /** The tokens of a `.proto` text. Blanks, comments and a byte order mark are skipped. */
 export class Tokens {
   /** The next token; empty at the end of the text. */
   next = ''
+  /** Faults that the parser has tolerated. */
+  readonly flaws: string[] = []
   readonly #text: string
   readonly #budget: Budget
   /** The position of `next`. */
@@ -55,15 +61,31 @@ export class Tokens {
   }
 
   name(noun: string): string {
-    if (!this.isAtName) throw this.unexpected(noun)
+    const name = this.#word(noun)
+    if (/^\d|-/.test(name))
+      this.flaws.push(`${shown(name)} cannot be ${noun}: use letters, digits and _, and do not begin with a digit`)
+    return name
+  }
+
+  /** A name with dots, perhaps also at its start. Connect's converter makes a package of a topic's name, so any word will do. */
+  dottedName(noun: string): string {
+    let name = (this.#acceptDot() ? '.' : '') + this.#word(noun)
+    while (this.#acceptDot()) name += `.${this.#word(noun)}`
+    return name
+  }
+
+  #word(noun: string): string {
+    word.lastIndex = this.#position
+    const found = word.exec(this.#text)?.[0]
+    if (found === undefined) throw this.unexpected(noun)
+    this.next = found
     return this.take()
   }
 
-  /** A name with dots, perhaps also at its start. */
-  dottedName(noun: string): string {
-    let name = (this.accept('.') ? '.' : '') + this.name(noun)
-    while (this.accept('.')) name += `.${this.name(noun)}`
-    return name
+  /** A dot before a digit was read as the start of a number. */
+  #acceptDot(): boolean {
+    if (this.next.startsWith('.')) this.next = '.'
+    return this.accept('.')
   }
 
   integer(noun: string, least: number | bigint, most: number | bigint): bigint {
@@ -86,7 +108,9 @@ export class Tokens {
         const code = Number.parseInt(octal ?? hex ?? short ?? long ?? '0', octal === undefined ? 16 : 8)
         if (code > 0x10ffff) throw this.error(`${text} is not a character`)
         if (octal ?? hex) parts.push(Buffer.of(code))
-        else if (short ?? long) parts.push(Buffer.from(String.fromCodePoint(code)))
+        // Two escapes may be a surrogate pair.
+        else if (short) parts.push(Buffer.from(JSON.parse(`"${text}"`) as string))
+        else if (long) parts.push(Buffer.from(String.fromCodePoint(code)))
         else parts.push(Buffer.from(other === undefined ? text : (escapedCharacters.get(other) ?? other)))
       }
       this.take()

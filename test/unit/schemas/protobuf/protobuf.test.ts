@@ -278,3 +278,9 @@ test('a large number in a Struct or Value stays a number', async () => {
   const json = '{"all":{"nanos":[1700000000123456800]},"by_key":{"a":100000000000000000000}}'
   expect(await resultOf(engine.decode({ source, payload: await resultOf(engine.encode({ source, json })) }))).toBe(json)
 })
+
+test('an escaped surrogate pair and an octal float default are read as protoc reads them', async () => {
+  const fields = String.raw`optional string s = 1 [default = "\ud83d\ude00"]; optional float f = 2 [default = 017];`
+  const { storedText } = await parsed(sourceOf('PROTOBUF', `message M { ${fields} }`))
+  expect(storedText).toMatch(/default = "😀".*default = 15\b/s)
+})
