@@ -21,6 +21,7 @@ done
 [ "${1:-}" != --long ] || command -v wine >/dev/null || packages+=(wine wine64)
 [ "${1:-}" != --long ] || command -v c++ >/dev/null || packages+=(g++)
 [ "${1:-}" != --long ] || pkg-config --exists fuse3 2>/dev/null || packages+=(libfuse3-dev pkg-config)
+[ "${1:-}" != --long ] || compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null || packages+=(postgresql)
 python3 -m pip --version >/dev/null 2>&1 || packages+=(python3-pip)
 if [ "${#packages[@]}" -gt 0 ]; then
   as_root apt-get update -qq

@@ -1,4 +1,5 @@
 /** Each framework copies lines to topic "out", and fails with `doomedLine` in an open transaction. */
+
 import { appendFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -6,6 +7,7 @@ import { type Broker, startBroker } from '../../src/index.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'
 import { temporaryFolder } from '../support/temporary-folder.ts'
+import { workerSettings } from './connect-worker.ts'
 import { type App, asText, followCommitted, kill, patienceMs, startJava, writeLines } from './programs.ts'
 
 const lines = Array.from({ length: 60 }, (_, index) => `line ${index + 1}`)
@@ -34,7 +36,7 @@ describeWithPeer('all-apps', 'exactly once', () => {
     await using broker = await startBroker({ topics, config: { 'group.initial.rebalance.delay.ms': 0 } })
     const [file, settings] = [join(folder.path, 'lines.txt'), join(folder.path, 'worker.properties')]
     const url = `http://127.0.0.1:${(await freePorts(1))[0]}`
-    await writeFile(settings, workerSettings(broker, url))
+    await writeFile(settings, workerSettings(broker.bootstrapServers, url))
     await writeFile(file, asText(firstHalf))
     const logRest = '-Dorg.slf4j.simpleLogger.log.org.apache.kafka.connect.runtime.rest=info'
     const worker = [logRest, 'org.apache.kafka.connect.cli.ConnectDistributed', settings]
@@ -74,22 +76,6 @@ async function expectCommitted(broker: Broker, app: App, expected: readonly stri
 async function timesWritten(broker: Broker, topic: string, line: string): Promise<number> {
   const records = await broker.records(topic, { isolationLevel: 'read_uncommitted' })
   return records.filter(({ value }) => String(value) === line).length
-}
-
-function workerSettings({ bootstrapServers }: Broker, url: string): string {
-  return asText([
-    `bootstrap.servers=${bootstrapServers}`,
-    `listeners=${url}`,
-    'group.id=connect',
-    'exactly.once.source.support=enabled',
-    'plugin.discovery=service_load',
-    'scheduled.rebalance.max.delay.ms=0',
-    ...['key', 'value'].map((part) => `${part}.converter=org.apache.kafka.connect.storage.StringConverter`),
-    ...['config', 'offset', 'status'].flatMap((store) => [
-      `${store}.storage.topic=connect-${store}`,
-      `${store}.storage.replication.factor=1`,
-    ]),
-  ])
 }
 
 /** Returns the status and the body of the worker's answer. */

@@ -1,5 +1,5 @@
 /** Findings about the schemas that the source's registry has stored. */
-import { nameText } from '../../base/index.ts'
+import { nameText, someOf } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { isSchemaStore, schemasTopic } from '../../config/index.ts'
 import { createSchemaEngine } from '../../schemas/index.ts'
@@ -40,6 +40,11 @@ export async function schemaFindings({ source, target }: Clusters, pairs: readon
         'Ask the old registry with GET /config, and store that level there with PUT /config',
       ),
     )
+  }
+  const withLevel = [...state.subjects()].filter((subject) => state.setting('CONFIG', subject) !== undefined)
+  if (!isSchemaStore(topic.own) && withLevel.length > 0) {
+    const effect = `A soft delete removes a subject's own compatibility level here, and Confluent 8.1 keeps it: ${someOf(withLevel.map(nameText))}`
+    findings.push(warning('schema', schemasTopic, effect, 'Set the level again after you delete such a subject'))
   }
   const settings = await readBrokerSettings(target)
   if (settings !== undefined && !settings.get('schema.registry.listeners')) {

@@ -1,8 +1,9 @@
 /** Mirrors in this process. */
 
 import { onTestFinished } from 'vitest'
-import { Cluster, expectNoError } from '../../../src/client/index.ts'
+import { Cluster, describeTopicSettings, expectNoError } from '../../../src/client/index.ts'
 import { Mirror, type MirrorOptions } from '../../../src/operations/mirror/index.ts'
+import { setTopicSettings } from '../../../src/operations/mirror/target-topics.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
 import { apis, resourceTypes } from '../../../src/protocol/index.ts'
 
@@ -37,4 +38,25 @@ export async function replaceSettings(client: Cluster, topic: string, declared: 
   const resources = [{ resourceType: resourceTypes.topic, resourceName: topic, configs }]
   const { responses } = await (await client.any()).call(apis.AlterConfigs, { resources, validateOnly: false })
   expectNoError(`Settings of ${topic}`, responses[0]!.errorCode, responses[0]!.errorMessage)
+}
+
+/** A topic's own settings, as other tools see them. */
+export async function listedSettings(client: Cluster, topic: string): Promise<Record<string, string>> {
+  return Object.fromEntries((await describeTopicSettings(client, [topic], null))[0]!.own)
+}
+
+/** Applies a topic's declared settings as some operators do: each other key is deleted by name. */
+export async function reconcileSettings(
+  client: Cluster,
+  topic: string,
+  declared: Record<string, string>,
+): Promise<void> {
+  for (const key of Object.keys({ ...declared, ...(await listedSettings(client, topic)) })) {
+    await setTopicSettings(client, new Map([[topic, new Map([[key, declared[key] ?? null]])]]))
+  }
+}
+
+/** The arguments of the first repair that each line of a command's output suggests for a topic's state. */
+export function repairsIn(output: string): string[] {
+  return [...output.matchAll(/and run `rookery (configs alter topic [^`]+)`/g)].map(([, line]) => line!)
 }
