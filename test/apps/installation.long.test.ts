@@ -127,7 +127,7 @@ async function expectMove(peer: Peer): Promise<void> {
   await insert()
   await on(kafka, `topics create audit ${rows}`)
   await using producer = await connect({ bootstrapServers: kafka.bootstrapServers })
-  await producer.send('audit', { value: 'a month old', timestamp: Date.now() - 30 * 86_400_000 })
+  await producer.send('audit', { value: Buffer.from('a month old'), timestamp: Date.now() - 30 * 86_400_000 })
   let applications = await startApplications(kafka, true)
 
   const moveTo = async (target: Address) => {
@@ -173,7 +173,7 @@ async function expectMove(peer: Peer): Promise<void> {
 
   await using second = await startBroker({ config })
   await moveTo(second)
-  await producer.send('audit', { value: 'late' })
+  await producer.send('audit', { value: Buffer.from('late') })
   expect(await on(second, guide('finish --from old:9092'), 1)).toMatch(/1 late record of audit.*--append-late/)
   for (const _ of [1, 2]) await on(second, `${guide('finish --from old:9092')} --append-late`)
   await applyDeclarations(second, 'finished')

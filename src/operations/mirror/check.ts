@@ -157,12 +157,12 @@ async function groupFindings({ source, target }: Clusters, topics: ReadonlySet<s
     ...(await readShareGroups(source, topics, reading)),
   ]
   const ids = groups.map(({ groupId }) => groupId)
-  const broker = await target.any()
-  // Any broker checks permissions first. Looking for the coordinator would create the target's offsets topic.
-  for (const { groupId, errorCode } of ids.length === 0
-    ? []
-    : (await broker.call(apis.DescribeGroups, { groups: ids })).groups) {
-    if (errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED) unwritable.push(groupId)
+  // Looking for a coordinator would create the target's offsets topic. Other brokers tell only whether Describe is missing.
+  const request = { groups: ids, includeAuthorizedOperations: true }
+  const answer = await target.retrying(async () => (await target.any()).call(apis.DescribeGroups, request))
+  for (const { groupId, errorCode, authorizedOperations } of answer.groups) {
+    const bits = errorCode === ErrorCode.GROUP_AUTHORIZATION_FAILED ? 0 : authorizedOperations
+    if (lacking(bits, ['read']).length > 0) unwritable.push(groupId)
   }
   if (hidden.length > 0) findings.push(denied('source', 'Describe', 'groups', hidden))
   if (unwritable.length > 0) findings.push(denied('target', 'Read', 'groups', unwritable))

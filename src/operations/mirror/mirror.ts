@@ -1,6 +1,7 @@
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText, RequestRefusedError } from '../../client/index.ts'
+import { topicStateKeys } from '../../config/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
@@ -301,8 +302,9 @@ export class Mirror {
       const scope = { kind: 'topicSettings', topic: pair.name } as const
       this.report(settingFindings(pair))
       this.#ledger.add(scope, keysOf(pair))
+      // Mirrors up to 0.8.0 copied the mark of the registry's topic as a setting.
       const gone = [...pair.target!.own.keys()].filter(
-        (key) => !pair.source.settings.has(key) && this.#ledger.has(scope, key),
+        (key) => !pair.source.settings.has(key) && !topicStateKeys.includes(key) && this.#ledger.has(scope, key),
       )
       if (gone.length > 0) removals.set(pair.name, new Map(gone.map((key) => [key, null])))
     }

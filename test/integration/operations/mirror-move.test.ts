@@ -153,7 +153,7 @@ test('a group without offsets counts for the topics that it may use, and not for
     'states',
     [
       { key: 'status-connector-shop', value: '{"worker_id":"worker:8083"}' },
-      { key: 'status-topic-rows:connector-shop', value: '{}' },
+      { key: 'status-topic-rows:connector-shop', value: '{"topic":{}}' },
     ],
     inTime,
   )

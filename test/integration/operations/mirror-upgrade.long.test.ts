@@ -1,10 +1,12 @@
 /** The commands of 0.8.0 on today's brokers, and today's commands on what they began. */
+
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { startProgram } from '../../support/processes/programs.ts'
 import { releasedCheckout } from '../../support/processes/released.ts'
+import { avroRecord, RegistryClient } from '../../support/schemas/registry.ts'
 import { clientOf, listedSettings, replaceSettings } from '../../support/storage/mirrors.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
@@ -29,8 +31,9 @@ async function current(broker: Broker, line: string): Promise<string> {
 }
 
 test("a move that 0.8.0's mirror runs is promoted and finished, and that mirror cannot reopen it", async () => {
-  await using source = await startBroker({ topics: ['orders', 'empty'] })
-  await using target = await startBroker()
+  await using source = await startBroker({ topics: ['orders', 'empty'], schemaRegistry: true })
+  await using target = await startBroker({ schemaRegistry: true })
+  await new RegistryClient(source.schemaRegistryUrl).register('orders-value', avroRecord('a'))
   const from = `--from ${source.bootstrapServers}`
   const run = await released(target, `mirror run ${from}`)
   await run.until(({ stderr }) => stderr.includes('Following'), 'the mirror runs')
