@@ -68,18 +68,20 @@ function createDecoder(): Lz4BlockDecoder {
     let from = inputStart
     let to = windowBytes
     let lastMatchAt = 0
+    // No length exceeds 255 times the block, so sums fit into 31 bits. `| 0` spares V8 its checks for overflow.
     while (from < end) {
-      const token = memory[from++]!
+      const token = memory[from]!
+      from = (from + 1) | 0
       let length = token >> 4
       if (length === 15)
         do length += memory[from]!
         while (memory[from++] === 255)
-      if (from + length > end) break
-      if (to + length > limit) return undefined
+      if (((from + length) | 0) > end) break
+      if (((to + length) | 0) > limit) return undefined
       if (length < longBytes) copyWords(from, to, length)
       else memory.copyWithin(to, from, from + length)
-      from += length
-      to += length
+      from = (from + length) | 0
+      to = (to + length) | 0
       if (from === end) {
         if (lastMatchAt > 0 && (length < minLastLiterals || to - lastMatchAt < minTailBytes)) onFlaw?.('lz4-late-match')
         return memory.subarray(windowBytes, to)
@@ -87,19 +89,19 @@ function createDecoder(): Lz4BlockDecoder {
 
       lastMatchAt = to
       const distance = words.getUint16(from, true)
-      from += 2
+      from = (from + 2) | 0
       length = (token & 15) + 4
       if (length === 19)
         do length += memory[from]!
         while (memory[from++] === 255)
-      const match = to - distance
+      const match = (to - distance) | 0
       if (distance === 0 || match < windowStart) break
-      if (to + length > limit) return undefined
+      if (((to + length) | 0) > limit) return undefined
       // A match may overlap its own output, and then repeats it.
       if (length >= longBytes) memory.fill(memory.subarray(match, to), to, to + length)
       else if (distance >= 8) copyWords(match, to, length)
       else for (let i = 0; i < length; i++) memory[to + i] = memory[match + i]!
-      to += length
+      to = (to + length) | 0
     }
     throw new CorruptBatchError('LZ4 block has an invalid sequence')
   }
