@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { cpus } from 'node:os'
-import { meterStolenTime } from '../../src/platform/index.ts'
+import { maxStolenShare, meterStolenTime } from '../../src/platform/index.ts'
 
 /** A run is not stored if other processes used more than this share of all cores. */
 const maxShare = 0.05
@@ -11,15 +11,18 @@ const kernelThreadFlag = 0x20_0000
 /**
  * Starts to measure the processor time of other programs. The returned function gives their share of all cores since then.
  * It gives undefined without /proc. Processes in other containers are not seen.
- * The host of a virtual machine runs programs too. If it has taken a larger share, that is the result.
+ * The host of a virtual machine runs programs too. Its share is added if it exceeds `maxStolenShare`.
  */
 export function meterCompany(): () => number | undefined {
   if (!existsSync('/proc/self/stat')) return () => undefined
   const ticks = () => foreignTicks(statLines('/proc'), process.pid)
   const [ticksBefore, startMs] = [ticks(), performance.now()]
   const stolenShare = meterStolenTime()
-  return () =>
-    Math.max(stolenShare(), ((ticks() - ticksBefore) * tickMs) / ((performance.now() - startMs) * cpus().length))
+  return () => {
+    const stolen = stolenShare()
+    const foreign = (Math.max(0, ticks() - ticksBefore) * tickMs) / ((performance.now() - startMs) * cpus().length)
+    return stolen > maxStolenShare ? foreign + stolen : foreign
+  }
 }
 
 /** Other programs kept using the processor. */

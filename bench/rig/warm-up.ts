@@ -21,6 +21,11 @@ export function isWarm(windows: readonly Window[]): boolean {
   if (windows.length <= recentCount) return false
   const [earlier, recent] = [windows.slice(0, -recentCount), windows.slice(-recentCount)]
   const lowestCost = (some: readonly Window[]) => Math.min(...some.map(({ cost }) => cost))
-  const compilerShare = recent.reduce((sum, window) => sum + window.compilerShare, 0) / recentCount
-  return lowestCost(recent) > lowestCost(earlier) * (1 - minGain) && compilerShare < maxCompilerShare
+  return lowestCost(recent) > lowestCost(earlier) * (1 - minGain) && isCompiled(windows)
+}
+
+/** True if the compiler was nearly idle lately. That is enough for a broker that is warm for the same load in another mode. */
+export function isCompiled(windows: readonly Window[]): boolean {
+  const compilerShare = windows.slice(-recentCount).reduce((sum, window) => sum + window.compilerShare, 0) / recentCount
+  return windows.length >= recentCount && compilerShare < maxCompilerShare
 }

@@ -5,7 +5,7 @@ import { type Figures, mediansOf } from '../report/rows.ts'
 import { CompanyError, withoutCompany } from '../rig/company.ts'
 import { compilerSeconds, favourCompiler } from '../rig/jit-compiler.ts'
 import { inTurn } from '../rig/side-by-side.ts'
-import { isWarm, type Window } from '../rig/warm-up.ts'
+import { isCompiled, isWarm, type Window } from '../rig/warm-up.ts'
 import type { Case } from './cases.ts'
 import type { Side } from './side.ts'
 
@@ -44,7 +44,10 @@ export async function measureCase(
 /** Warms each side up, then runs the sides in turn. Prints a line for each warm-up, and the medians of each side. */
 async function runSides(row: Case, sides: readonly Side[], options: MeasureOptions): Promise<Map<Side, Runs>> {
   const warmUps = new Map<Side, WarmUp>()
-  for (const side of sides) warmUps.set(side, await warmUp(row, side, options))
+  for (const side of sides) {
+    const knowsLoad = [...warmUps].some(([other, done]) => other.broker === side.broker && done.isWarm)
+    warmUps.set(side, await warmUp(row, side, options, knowsLoad ? isCompiled : isWarm))
+  }
   const measured = new Map(sides.map((side): [Side, Figures[]] => [side, []]))
   for (let run = 0; run < options.runs; run++) {
     for (const side of inTurn(sides, run)) measured.get(side)!.push(await runOnce(row, side, options))
@@ -63,7 +66,12 @@ interface WarmUp {
   readonly isWarm: boolean
 }
 
-async function warmUp(row: Case, side: Side, { maxWarmUpSeconds }: MeasureOptions): Promise<WarmUp> {
+async function warmUp(
+  row: Case,
+  side: Side,
+  { maxWarmUpSeconds }: MeasureOptions,
+  isDone: typeof isWarm,
+): Promise<WarmUp> {
   print(side, `warming up, for at most ${maxWarmUpSeconds} s`)
   const pids = side.broker.nodes.map(({ pid }) => pid)
   const compilerTime = () => pids.reduce((sum, pid) => sum + compilerSeconds(pid), 0)
@@ -79,14 +87,14 @@ async function warmUp(row: Case, side: Side, { maxWarmUpSeconds }: MeasureOption
     const figures = await row.workload(side, windowSeconds)
     const compilerShare = (compilerTime() - compilerBefore) / (elapsedSeconds() - secondsBefore)
     windows.push({ cost: figures[row.cost]!, compilerShare })
-  } while (!isWarm(windows) && elapsedSeconds() < maxWarmUpSeconds)
+  } while (!isDone(windows) && elapsedSeconds() < maxWarmUpSeconds)
   const seconds = elapsedSeconds()
   const costs = `${figure(windows[0]!.cost)} to ${figure(windows.at(-1)!.cost)} ${row.cost}`
   const compiler =
     side.name === 'Kafka' ? `, compiler at ${Math.round(windows.at(-1)!.compilerShare * 100)} % of a core` : ''
-  print(side, `${isWarm(windows) ? 'warm' : 'STILL NOT WARM'} after ${Math.round(seconds)} s, from ${costs}${compiler}`)
+  print(side, `${isDone(windows) ? 'warm' : 'STILL NOT WARM'} after ${Math.round(seconds)} s, from ${costs}${compiler}`)
   await side.settle()
-  return { seconds, isWarm: isWarm(windows) }
+  return { seconds, isWarm: isDone(windows) }
 }
 
 function runOnce(row: Case, side: Side, options: MeasureOptions): Promise<Figures> {

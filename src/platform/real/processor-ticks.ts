@@ -9,8 +9,8 @@ interface ProcessorTicks {
   readonly stolen: number
 }
 
-/** A measurement is distorted if the host took more than this share of all cores. */
-export const maxStolenShare = 0.05
+/** A measurement is distorted if the host took more than this share of all cores. A load with many syncs causes 6 % by itself. */
+export const maxStolenShare = 0.1
 
 /** All are 0 on a system without /proc/stat. */
 export function processorTicks(path = '/proc/stat'): ProcessorTicks {
