@@ -177,7 +177,9 @@ export class LoginGate implements Conversation {
     this.#authenticator.noteSuccess({ peer: this.#session.connection.peer, mechanism, user })
     this.#stopWatchingUser ??= this.#authenticator.sessions?.watch(user, mechanism, () => {
       this.#refuse('The user was deleted')
-      this.#session.connection.destroy()
+      // No request begins any more. A user who has deleted itself still gets that response.
+      this.#deadline.cancel()
+      this.#deadline = this.#authenticator.time.timers.set(lingerMs, () => this.#session.connection.destroy())
     })
     return expires ? sessionMs : 0
   }

@@ -42,6 +42,10 @@ export async function prepareClientFiles(
   const ca = identity?.trusted.join('')
   const own = security.login.mechanism
   const mechanism = user.mechanism ?? (own.startsWith('SCRAM') ? own : 'SCRAM-SHA-512')
+  if (mechanism !== own)
+    note(
+      `Warning: you log in with ${own}. These settings work only if the listener also has ${mechanism} in sasl.enabled.mechanisms`,
+    )
   const servers = (await cluster.refresh([])).brokers.map(addressText).sort()
   const files = clientFiles({ ...user, mechanism, servers, tls: identity && (ca ? { ca } : {}) }, folder)
   await claimPrivateFolder(folder, 'Nothing was changed')

@@ -2,8 +2,8 @@
 import { messageOf, nameText, RookeryError } from '../base/index.ts'
 import { listAcls } from '../client/admin/acls/index.ts'
 import { type Cluster, RequestRefusedError } from '../client/index.ts'
-import { type Acl, aclPatternOf } from '../metadata/index.ts'
-import { appliesToTopic, scheduleTargets, writersIn } from '../operations/writers/index.ts'
+import { type Acl, aclCovers, aclPatternOf } from '../metadata/index.ts'
+import { scheduleTargets, writersIn } from '../operations/writers/index.ts'
 import { ErrorCode } from '../protocol/index.ts'
 import { note } from './output.ts'
 
@@ -21,7 +21,7 @@ export async function grantLines(cluster: Cluster, topics: readonly string[]): P
   if (topics.length === 0) return []
   const patterns = topics.map((text) => ({ resourceType: 'topic', ...aclPatternOf(text) }) as const)
   return (await findSchedules(cluster))
-    .filter(({ target }) => patterns.some((pattern) => appliesToTopic(pattern, target)))
+    .filter(({ target }) => patterns.some((pattern) => aclCovers(pattern, 'topic', target)))
     .map(grantText)
 }
 
@@ -32,7 +32,7 @@ export async function noteSchedulesOfAcls(cluster: Cluster, acls: readonly Acl[]
   )
   if (writes.length === 0) return
   const isConcerned = ({ topic, target }: Schedule) =>
-    writes.some((acl) => appliesToTopic(acl, topic) || appliesToTopic(acl, target))
+    writes.some((acl) => aclCovers(acl, 'topic', topic) || aclCovers(acl, 'topic', target))
   for (const schedule of (await findSchedules(cluster)).filter(isConcerned))
     note(`${grantText(schedule)}. ${storedText(schedule)}`)
 }
@@ -61,8 +61,8 @@ async function findSchedules(cluster: Cluster): Promise<Schedule[]> {
     const acls = targets.size === 0 ? [] : await listAcls(cluster, [{ resourceType: 'topic' }])
     const principalsIn = (some: readonly Acl[]) => [...new Set(writersIn(some).map(({ principal }) => principal))]
     return Array.from(targets, ([topic, target]) => {
-      const own = acls.filter((acl) => appliesToTopic(acl, topic))
-      const denials = acls.filter((acl) => acl.permission === 'deny' && appliesToTopic(acl, target))
+      const own = acls.filter((acl) => aclCovers(acl, 'topic', topic))
+      const denials = acls.filter((acl) => acl.permission === 'deny' && aclCovers(acl, 'topic', target))
       return { topic, target, writers: principalsIn(own), reachTarget: principalsIn([...own, ...denials]) }
     })
   } catch (error) {

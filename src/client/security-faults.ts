@@ -76,7 +76,7 @@ async function explainHandshake({ systemCode: code, address, cause }: NetworkErr
   const ofCertificate = (fault: string, advice: string) =>
     new SecurityError('certificate', `The certificate of ${address} ${fault}`, advice)
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID') {
-    const names = /altnames: (.+)/.exec(messageOf(cause))?.[1]
+    const names = /.*(?:altnames|cert's list): (.+)/.exec(messageOf(cause))?.[1]
     const fault = `does not name ${options.security?.tls?.().serverName ?? options.host}${names === undefined ? '' : `, only ${names}`}`
     return ofCertificate(fault, 'Connect with a name that is in the certificate, or issue a certificate for this name')
   }

@@ -120,7 +120,7 @@ export class Guard {
     return {
       ...textReply(
         401,
-        `Log in with any user name and the value of ${password === undefined ? 'http.metrics.password' : 'http.password'}`,
+        `Log in with any user name and the value of ${passwords.at(-1) === password ? 'http.password' : 'http.metrics.password'}`,
       ),
       headers: { 'www-authenticate': 'Basic realm="Rookery", charset="UTF-8"' },
     }

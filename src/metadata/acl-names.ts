@@ -56,6 +56,16 @@ export function aclPatternOf(text: string): Pick<Acl, 'resourceName' | 'patternT
     : { resourceName: text, patternType: 'literal' }
 }
 
+/** True if an ACL's pattern matches the resource. */
+export function aclCovers(
+  { resourceType, patternType, resourceName }: Pick<Acl, 'resourceType' | 'patternType' | 'resourceName'>,
+  type: Acl['resourceType'],
+  name: string,
+): boolean {
+  if (resourceType !== type) return false
+  return patternType === 'prefixed' ? name.startsWith(resourceName) : ['*', name].includes(resourceName)
+}
+
 /** `User:app` for both `app` and `User:app`. */
 export function aclPrincipalOf(user: string): string {
   return user.startsWith('User:') ? user : `User:${user}`

@@ -28,6 +28,7 @@
 
 export {
   type Acl,
+  aclCovers,
   aclOperations,
   aclPatternOf,
   aclPrincipalOf,

@@ -122,6 +122,7 @@ export class CertificateWatch {
     const { listenerName: listener, logger, time } = this.#options
     const failedAtMs = isDeepStrictEqual(snapshot, this.#failed?.snapshot) ? this.#failed?.atMs : undefined
     if (isPoll && failedAtMs !== undefined && time.clock.monotonic() - failedAtMs < retryMs) return
+    const formerNames = namesOf(this.#identity)
     try {
       this.#identity = await load(snapshot, this.#options)
     } catch (error) {
@@ -133,6 +134,8 @@ export class CertificateWatch {
     this.#loaded = snapshot
     const [own] = this.#identity.chain
     logger.info({ listener, ...(own && factsOf(own)) }, 'certificates reloaded')
+    const names = [...formerNames.difference(namesOf(this.#identity))]
+    if (names.length > 0) logger.warn({ listener, names }, 'the new certificate lacks names of the previous one')
     this.#warnOfKeyStoreTrust()
     this.#warnOfExpiredEnd()
   }
@@ -210,4 +213,8 @@ function endText(leftMs: number): string {
   if (leftMs <= 0) return 'has expired'
   if (leftMs >= 2 * dayMs) return `expires in ${Math.floor(leftMs / dayMs)} days`
   return leftMs >= 2 * hourMs ? `expires in ${Math.floor(leftMs / hourMs)} hours` : 'expires in less than 2 hours'
+}
+
+function namesOf({ chain }: TlsIdentity): Set<string> {
+  return new Set(chain[0]?.subjectAltName?.split(', '))
 }

@@ -46,10 +46,16 @@ export const alterUserScramCredentials = defineApi({
   api: apis.AlterUserScramCredentials,
   versions,
   access: { cluster: 'alter' },
-  async handle(request, { services: { coordination } }) {
+  async handle(request, { services: { coordination, config } }) {
     // Checked here too, because a controller of an older version does not know the request.
     const errorMessage = securityLevelFault(coordination.image)
     if (errorMessage) return { body: refuseAll(request, { errorCode: ErrorCode.UNSUPPORTED_VERSION, errorMessage }) }
+    const login = config.values.connectionsCloseDeletedUsers ? config.interBrokerLogin : undefined
+    const ownUser = login?.mechanism.startsWith('SCRAM') && 'username' in login ? login.username : undefined
+    if (request.deletions.some(({ name }) => name === ownUser)) {
+      const errorMessage = `The brokers log in as ${ownUser}, so deleting that user would stop the replication. Give them another user first`
+      return { body: refuseAll(request, { errorCode: ErrorCode.POLICY_VIOLATION, errorMessage }) }
+    }
     const deletions = request.deletions.map(({ name, mechanism }) => ({ name, mechanism, verifier: null }))
     const changes = [...deletions, ...request.upsertions.map(changeOf)]
     const outcomes = await coordination.admin.alterCredentials({ changes, onlyAsFirst: false }, { timeoutMs })

@@ -83,7 +83,7 @@ async function create(hosts: readonly string[], { dir, port, httpPort, validFor 
     ...adminSteps(folder, 'rookery doctor'),
     '',
     `Clients need port ${port}, and the nodes also ${port + 1}. The console and the metrics have port ${httpPort}.`,
-    `Keep ${folder.operatorPath()} secret, and back it up. It has the CA's key, and all passwords in cluster.json.`,
+    `Keep all of ${dir} secret, and back it up. The passwords are in ${folder.operatorPath('cluster.json')}.`,
   ]
   return { folder, machines, steps }
 }
@@ -140,5 +140,5 @@ async function renew(hosts: readonly string[], { dir, validFor }: InitOptions): 
 
 function adminSteps(folder: ClusterFolder, ...commands: readonly string[]): string[] {
   const variable = suggested`export ROOKERY_COMMAND_CONFIG=${resolve(folder.operatorPath('admin.properties'))}`
-  return ['Then run this here:', ...[variable, ...commands].map((command) => `  ${command}`)]
+  return ['Once all nodes run, run this here:', ...[variable, ...commands].map((command) => `  ${command}`)]
 }

@@ -42,7 +42,7 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     const [before] = await listUsers(cluster, [name])
     if (folder !== undefined && before !== undefined && options.password === undefined) {
       throw new UsageError(
-        `User ${name} exists, and a random password would lock its clients out. Give its password with --password`,
+        `User ${name} exists, and a random password would lock its clients out. Choose another name, or give its present password with --password`,
       )
     }
     const writeSettings =
@@ -55,7 +55,8 @@ export async function add(name: string, options: AddOptions): Promise<void> {
     await show(
       options,
       { name, mechanisms, isNew: before === undefined, files },
-      () => `${printable(done)}\n${files ? `Its settings: ${files.join(', ')}\n` : ''}`,
+      () =>
+        `${printable(done)}\n${files ? `Its settings${options.password === undefined ? ', with a random password' : ''}: ${files.join(', ')}\n` : ''}`,
     )
     const kept = before?.credentials.find(({ mechanism }) => !mechanisms.includes(mechanism))
     if (kept !== undefined) note(`Warning: the earlier password still works with ${kept.mechanism}`)

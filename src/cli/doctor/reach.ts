@@ -35,8 +35,8 @@ export async function checkBootstrap(target: Target, timeoutMs: number): Promise
   const all = await Promise.all(
     parseBootstrapServers(target.bootstrapServers).map((address) => reach(address, target, timeoutMs)),
   )
-  // Beside a cluster that responds, a plain `rookery start` would begin another cluster.
-  const isClusterUp = all.some(({ fault }) => fault === undefined || fault instanceof SecurityError)
+  // In a cluster, a plain `rookery start` would begin another one.
+  const isCluster = all.length > 1
   for (const reached of all) {
     const name = addressText(reached.address)
     if (reached.fault === undefined) {
@@ -53,8 +53,8 @@ export async function checkBootstrap(target: Target, timeoutMs: number): Promise
       findings.push(
         fail(
           'bootstrap',
-          isClusterUp ? connectionFaultText(reached.fault) : advisedFaultText(reached.fault, connectionFlags),
-          `Is the broker running, and does it listen on ${name}?`,
+          isCluster ? connectionFaultText(reached.fault) : advisedFaultText(reached.fault, connectionFlags),
+          `Is the broker running, and does it listen on ${name}?${isCluster ? ' A node serves clients only once it has joined the quorum' : ''}`,
         ),
       )
     }

@@ -4,13 +4,13 @@ import { nameText } from '../../base/index.ts'
 import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { alterQuotas, listQuotas, listUsers } from '../../client/index.ts'
+import { aclCovers } from '../../metadata/index.ts'
 import { clusterState, readBrokerSettingKeys, readIfAllowed } from './cluster-state.ts'
 import { type Finding, namesText, warning } from './finding.ts'
 import type { Ledger } from './ledger.ts'
 import type { Clusters } from './plan.ts'
 import { describeTopics } from './source-topics.ts'
 import { mirrorSettingsOf } from './target-topics.ts'
-import { covers } from './topic-owners.ts'
 
 interface Change {
   readonly ledger: Ledger
@@ -71,7 +71,7 @@ async function promotedTopics({ source, target }: Clusters): Promise<string[]> {
  * their users' ACLs on groups, transactional ids and the cluster.
  */
 function inUseBy(topics: readonly string[], all: readonly Acl[]): (acl: Acl) => boolean {
-  const coversOne = (acl: Acl) => topics.some((name) => covers(acl, 'topic', name))
+  const coversOne = (acl: Acl) => topics.some((name) => aclCovers(acl, 'topic', name))
   const principals = new Set(all.filter(coversOne).map(({ principal }) => principal))
   return (acl) => (acl.resourceType === 'topic' ? coversOne(acl) : principals.has(acl.principal))
 }

@@ -5,22 +5,13 @@
 import { nameText } from '../../base/index.ts'
 import { listAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import type { Acl } from '../../metadata/index.ts'
+import { type Acl, aclCovers } from '../../metadata/index.ts'
 import { readBrokerSettings, readIfAllowed } from './cluster-state.ts'
 import { type Finding, problem } from './finding.ts'
 import { sharedHistories } from './lost-state.ts'
 import type { Clusters, TopicPair } from './plan.ts'
 
 const everybody = 'User:*'
-
-export function covers(
-  { resourceType, patternType, resourceName }: Acl,
-  type: Acl['resourceType'],
-  name: string,
-): boolean {
-  if (resourceType !== type) return false
-  return patternType === 'prefixed' ? name.startsWith(resourceName) : ['*', name].includes(resourceName)
-}
 
 /** The permissions that a cluster's ACLs give. Super users need no ACLs, so they don't appear. */
 export class Grants {
@@ -64,7 +55,7 @@ export class Grants {
     name = 'kafka-cluster',
     hosts?: 'some',
   ): boolean {
-    const all = this.#acls.filter((acl) => covers(acl, type, name))
+    const all = this.#acls.filter((acl) => aclCovers(acl, type, name))
     if (all.length === 0) return this.#allowsWithoutAcl
     const own = all.filter(
       (acl) => [principal, everybody].includes(acl.principal) && [operation, 'all'].includes(acl.operation),

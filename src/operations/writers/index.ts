@@ -66,14 +66,6 @@ export function writersIn(acls: readonly Acl[]): Acl[] {
   return allow.filter((writer) => !deny.some((acl) => includes(acl, writer)))
 }
 
-export function appliesToTopic(
-  { resourceType, resourceName, patternType }: Pick<Acl, 'resourceType' | 'resourceName' | 'patternType'>,
-  topic: string,
-): boolean {
-  if (resourceType !== 'topic') return false
-  return patternType === 'prefixed' ? topic.startsWith(resourceName) : [topic, '*'].includes(resourceName)
-}
-
 type Writer = Pick<Acl, 'principal' | 'host'>
 
 function includes(acl: Writer, { principal, host }: Writer): boolean {
@@ -115,16 +107,26 @@ interface RetryRisk {
 
 export async function retryRiskOf(cluster: Cluster, jobs: readonly FailedJob[]): Promise<RetryRisk> {
   const warnings: string[] = []
+  let check: LetterCheck = 'if-present'
   for (const target of new Set(jobs.map(({ topic }) => topic).filter(isLegalTopicName))) {
     const { topic } = jobs[0]!.letter
     const outsiders = await findOutsiders(cluster, topic, target)
     if (outsiders === undefined) return { check: 'none', warning: undefined }
+    if (outsiders.length > 0 || (await mayBeRevoked(cluster, topic, target))) check = 'always'
     if (outsiders.length === 0) continue
     warnings.push(
       `${nameText(someOf(outsiders))} can write to ${topic} but not to ${target}, and may have chosen which records of ${target} are repeated`,
     )
   }
-  return warnings.length === 0
-    ? { check: 'if-present', warning: undefined }
-    : { check: 'always', warning: warnings.join('. ') }
+  return { check, warning: warnings.join('. ') || undefined }
+}
+
+/** True if ACLs name no writer of the letters, though they protect the target. The writer's ACL may just have been deleted. */
+async function mayBeRevoked(cluster: Cluster, topic: string, target: string): Promise<boolean> {
+  try {
+    return writersIn(await aclsOn(cluster, topic)).length === 0 && (await aclsOn(cluster, target)).length > 0
+  } catch (error) {
+    if (isPermissionFault(error)) return false
+    throw error
+  }
 }

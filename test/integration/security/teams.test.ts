@@ -82,6 +82,8 @@ describe('a retry', () => {
     for (const offset of [0, 1, 2]) await writeLetter(offset, 'forged')
     expect(await admin.attempt('queues retry red-jobs --execute --yes')).toEqual(fails('Retried 0 jobs'))
     expect(await values('blue-pay')).toEqual(['second'])
+    await admin.run('acls delete --user red --topic dlq.red-*')
+    expect(await admin.attempt('queues retry red-jobs --execute')).toEqual(fails('Retried 0 jobs'))
     await admin.run('queues retry red-jobs blue-pay-0@0 --execute --yes --trust-letters')
     expect(await values('blue-pay')).toEqual(['second', 'forged'])
   })
@@ -274,6 +276,7 @@ test.each([true, false])(
     await admin.run('users delete red')
     expect(await red.write('red-news', 'text').catch(() => 'closed')).toBe(closes ? 'closed' : 'NONE')
     expect(await blue.write('blue-pay', 'text')).toBe('NONE')
+    await admin.run('users delete admin')
   },
 )
 
@@ -284,6 +287,7 @@ test('client settings hold any password, and replace neither a file nor a passwo
     fails('would lock its clients out', 2),
   )
   expect(await admin.attempt(`users add shop --client-settings ${path}`)).toEqual(fails('is in use', 2))
+  expect(await admin.run(`users add other --client-settings ${folder}-2`)).toContain('with a random password')
   expect(await admin.run(`users add shop --password a"\\=é#; --client-settings ${folder}`)).toContain('User shop added')
   expect(await rookeryInProcess('topics', 'list', '--command-config', join(folder, 'java.properties'))).toMatchObject({
     code: 0,

@@ -44,6 +44,7 @@ async function followGuide(): Promise<void> {
   const nodes = await Promise.all([1, 2, 3].map((id) => startMachine(`kafka-${id}`, id)))
   await admin(example('init-doctor') + example('init-user'))
   await checkStrangers()
+  await rejects(admin('rookery users delete node'), /would stop the replication/)
 
   const load = await startLoad()
   await load.progress()
