@@ -168,6 +168,9 @@ function meaningOf({ allowed, documentation }: AnyKey): string[] {
   const values = allowed
     .replace(/ to (2147483647|9223372036854775807|1\.79\d+e\+308)\b/, '')
     .replace(/ from -(2147483648|9223372036854775808|1\.79\d+e\+308)\b/, '')
+    .replace(/^a whole number (?:from (?=-?\d+ to )|(?=from ))/, '')
+    .replace('a comma-separated list', 'a list')
+    .replaceAll(/ or (?=\S+ or )/g, ', ')
   return [values, documentation].map((text) => text.replace(/[|<*]/g, '\\$&'))
 }
 
