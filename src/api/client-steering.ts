@@ -49,6 +49,8 @@ type Handled = ReturnType<ServedApi['handle']>
  *
  * Kafka never refuses a healthy partition, so a notice goes only to the clients that are tested with it: librdkafka and
  * Java's consumer. kafkajs would lose records in the retry, and Java's producer would stall more of its partitions.
+ * sarama's consumer would pause for 2 s. REBOOTSTRAP_REQUIRED would close the dead connection of Java's producer, but it stops
+ * a producer for good whose bootstrap servers are dead, and no broker knows that list.
  *
  * A refusal appends nothing, and no later batch of the connection is appended before the refused one.
  */

@@ -58,6 +58,8 @@ const forgivenMs = 1_800_000
  * - It fences the broker. If that would leave a partition without a leader, the broker only hands over the other
  *   leaderships, as in a controlled shutdown, and serves the rest. So does a broker with a wrong clock, which is a
  *   sound follower.
+ * - The broker learns of the fence from the response, because with a stalled disk its image never catches up.
+ * - Another broker counts as well while it is below half of the limits for trouble.
  * - The broker stays fenced until it has been well for a while, or until the cluster needs it.
  */
 export class StepBacks {
