@@ -1,6 +1,6 @@
 /** Options and value parsers that several commands share. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import { isUuid, parseDuration, type Uuid } from '../base/index.ts'
+import { isUuid, parseDelay, parseDuration, type Uuid } from '../base/index.ts'
 
 /** Help text for the syntax of `parseFroms`. */
 export const placesOption =
@@ -129,9 +129,15 @@ export function metricsAddress(): Option {
 
 /** Milliseconds, of `90s`, `5m`, `12h`, `7d`. */
 export function duration(text: string): number {
-  const ms = parseDuration(text)
+  const ms = durationMsOf(text)
   if (ms !== undefined) return ms
   throw new InvalidArgumentError('Expected a duration such as 90s, 5m, 12h or 7d.')
+}
+
+/** Also reads `1h30m` and `2500ms`. Options count in whole seconds, so a part of one is rounded up. */
+function durationMsOf(text: string): number | undefined {
+  const delay = /^\s*\d+\s*$/.test(text) ? undefined : parseDelay(text)
+  return delay?.ok === true ? Math.ceil(delay.ms / 1000) * 1000 : parseDuration(text)
 }
 
 const unitsMs = { seconds: 1000, minutes: 60_000, hours: 3_600_000 }
@@ -139,7 +145,7 @@ const unitsMs = { seconds: 1000, minutes: 60_000, hours: 3_600_000 }
 /** For an option that counts in `unit`: a bare whole number has that unit, and a duration with units is converted to it. */
 export function durationIn(unit: keyof typeof unitsMs, min: 0 | 1, maxDigits = 10): (text: string) => number {
   return (text) => {
-    const count = /^\d+$/.test(text) ? Number(text) : (parseDuration(text) ?? Number.NaN) / unitsMs[unit]
+    const count = /^\d+$/.test(text) ? Number(text) : (durationMsOf(text) ?? Number.NaN) / unitsMs[unit]
     if (Math.ceil(count) >= min && count < 10 ** maxDigits) return count
     const range = `from ${min} to ${10 ** maxDigits - 1}`
     throw new InvalidArgumentError(`Expected a whole number of ${unit} ${range}, or a duration such as 90s, 5m or 2h.`)

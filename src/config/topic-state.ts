@@ -17,12 +17,12 @@ export function isAlterable({ key, readOnly }: { readonly key: string; readonly 
 }
 
 /**
- * The part of a topic's settings that outlasts a request that replaces them all. The pause of a schedule topic that was
- * moved or restored is a part of it, since its records could otherwise be delivered twice.
+ * The part of a topic's settings that outlasts a request that replaces them all. A pause that a move or a restore
+ * has set is a part of it, since scheduled records could otherwise be delivered twice.
  */
 export function topicStateOf(own: TopicOverrides): TopicOverrides {
   const state = new Map([...own].filter(([key]) => topicStateKeys.includes(key)))
-  return state.size > 0 && isPaused(own) ? state.set(schedulePaused.name, 'true') : state
+  return state.has(mirrorPausedSchedule.name) && isPaused(own) ? state.set(schedulePaused.name, 'true') : state
 }
 
 /** The mark of a mirror's pause ends with the pause. */

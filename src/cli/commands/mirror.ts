@@ -161,7 +161,7 @@ function waitingUpTo(seconds: number): (reason: string) => void {
   return (reason) => {
     sinceMs ??= performance.now()
     if (performance.now() - sinceMs > seconds * 1000) {
-      const passing = reason.startsWith('Group ') ? '. --ignore-group passes a group that uses none of the topics' : ''
+      const passing = reason.startsWith('Group ') ? '. --ignore-group skips a group that uses none of the topics' : ''
       throw new MirrorError(
         `${reason} after ${seconds} s (--wait). Stop the applications, and run this again${passing}`,
       )
@@ -224,6 +224,7 @@ export async function back(topics: readonly string[], options: BackOptions): Pro
 }
 
 export interface FinishOptions extends SourceOptions {
+  readonly ignoreGroup?: readonly string[]
   readonly appendLate?: boolean
   readonly force?: boolean
   readonly yes?: boolean
@@ -239,7 +240,9 @@ export async function finish(topics: readonly string[], options: FinishOptions):
     force && (options.from ?? options.fromConfig) === undefined
       ? await withCluster(options, (target) => forceFinish(target, topics))
       : await withClusters(options, (clusters) =>
-          force ? forceFinish(clusters.target, topics, clusters.source) : finishMove(clusters, topics, appendLate),
+          force
+            ? forceFinish(clusters.target, topics, clusters.source)
+            : finishMove(clusters, topics, { appendsLate: appendLate, ignoredGroups: options.ignoreGroup }),
         )
   await show(options, finished, () => finishText(finished))
 }

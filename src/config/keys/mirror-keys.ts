@@ -46,7 +46,7 @@ export const mirrorTopicKeys = {
   mirrorPausedSchedule: boolean('mirror.paused.schedule', {
     default: false,
     role: 'state',
-    doc: 'A mirror command has set schedule.paused, because another cluster delivers the records',
+    doc: 'A move or a restore has set schedule.paused, so it outlasts a request that replaces all settings',
   }),
 }
 

@@ -58,7 +58,8 @@ function bytesOf(name: string, content: unknown, isJson = false): Buffer | null 
     throw new ObservationError('INVALID_ARGUMENT', `${name} cannot be written as JSON: ${messageOf(cause)}`, { cause })
   }
   // A Map, an ArrayBuffer or a forgotten await would be written as {}.
-  const losesContent = text === '{}' && Object.prototype.toString.call(content) !== '[object Object]'
+  const losesContent =
+    text === '{}' && text !== content && Object.prototype.toString.call(content) !== '[object Object]'
   if (text === undefined || losesContent) throw invalid(name, 'a string, bytes, a JSON value or null', content)
   return Buffer.from(text)
 }

@@ -1,4 +1,5 @@
 /** The way back to a cluster that cannot be told offsets: the records since the promotion are produced there. */
+
 import {
   counted,
   forEachBounded,
@@ -16,15 +17,25 @@ import {
   listOffsets,
   type TopicWriter,
 } from '../../client/index.ts'
+import { schemasTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
 import { findingText, refuseProblems } from './finding.ts'
 import { readGroups } from './group-offsets.ts'
+import { KeptRecords } from './late-records.ts'
 import { LiveGroups } from './live-groups.ts'
 import { lostStateFindings } from './lost-state.ts'
 import { pairTopics, type TopicPair } from './plan.ts'
 import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
-import { flushBytes, maxConcurrentPartitions, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
+import {
+  flush,
+  flushBytes,
+  maxConcurrentPartitions,
+  type Range,
+  recordsIn,
+  withDueTime,
+  writerOf,
+} from './record-ranges.ts'
 import { hasSameContent } from './resume-point.ts'
 import { isScheduleTopic, pauseSchedules, resumeCommand } from './schedules.ts'
 import { readShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
@@ -128,9 +139,9 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   )
   // All comparisons first, so that a conflict changes nothing.
   await forEachBounded(returns, maxConcurrentPartitions, (each) => each.compare(keepsLate))
-  for (const { place, lateRecords } of returns.filter((each) => each.lateRecords > 0)) {
+  for (const { place, kept } of returns.filter((each) => each.kept.count > 0)) {
     onLeftOut(
-      `${partitionName(place)} keeps ${counted(lateRecords, 'late record')} in the former cluster. A group that has read newer records here skips them`,
+      `${partitionName(place)} keeps ${counted(kept.count, 'late record')} in the former cluster. A group that has read newer records here skips them`,
     )
   }
   const left = () => returns.reduce((sum, each) => sum + each.offsetsLeft, 0)
@@ -225,7 +236,7 @@ class PartitionReturn {
   readonly movedCommits = new Map<Commit, Offset>()
   records = 0
   /** Those that only the former cluster has. */
-  lateRecords = 0
+  readonly kept: KeptRecords
   differsFrom: Offset | null = null
   readonly #here: Range
   /** The former cluster's end, once all is written. */
@@ -244,6 +255,7 @@ class PartitionReturn {
   ) {
     this.place = place
     this.#here = here
+    this.kept = new KeptRecords(policiesOf(there.topic.effective).isCompacted)
     this.#there = there
     this.#nextOffset = here.from
     for (const commit of commits) if (commit.offset <= promotedOffset) this.movedCommits.set(commit, commit.offset)
@@ -260,16 +272,20 @@ class PartitionReturn {
     let record: FetchedRecord | undefined
     for await (const theirs of recordsIn(this.place, this.#there)) {
       record ??= (await ours.next()).value
+      for (; record !== undefined && this.kept.covers(record); record = (await ours.next()).value)
+        this.#nextOffset = record.offset + 1
       const hasOtherTime = keepsLate && !theirs.hasLogAppendTime && theirs.timestamp !== record?.timestamp
       if (record !== undefined && hasSameContent(record, theirs) && !hasOtherTime) {
         this.#note(record, theirs.offset)
         record = undefined
-      } else if (keepsLate) this.lateRecords++
+      } else if (keepsLate && this.place.topic !== schemasTopic) this.kept.add(theirs)
       else {
+        const remedy =
+          this.place.topic === schemasTopic
+            ? 'Their schema ids may collide, so name only the other topics'
+            : "--keep-late puts this cluster's records after it"
         const where = `${partitionName(this.place)} has a record at offset ${theirs.offset} in the cluster of --to`
-        throw new MirrorError(
-          `${where} that this cluster lacks. Both were written after the promotion. --keep-late puts this cluster's records after it`,
-        )
+        throw new MirrorError(`${where} that this cluster lacks. Both were written after the promotion. ${remedy}`)
       }
     }
   }
@@ -279,14 +295,15 @@ class PartitionReturn {
     let producer: TopicWriter | undefined
     let offset = this.#there.end
     for await (const record of recordsIn(this.place, { ...this.#here, from: this.#nextOffset })) {
+      if (this.kept.covers(record)) continue
       producer ??= await writerOf(this.#there.cluster, this.#there.topic)
       producer.add(isScheduleTopic(this.#there.topic) ? withDueTime(record) : record, partition)
       this.#note(record, offset++)
       if (producer.pendingBytes < flushBytes) continue
-      await producer.flush()
+      await flush(producer)
       onProgress()
     }
-    await producer?.flush()
+    if (producer !== undefined) await flush(producer)
     if (producer !== undefined && producer.produced[0]!.lastOffset !== offset - 1) {
       throw new MirrorError(`Another producer writes to ${partitionName(this.place)} in the cluster of --to`)
     }

@@ -17,7 +17,7 @@ import { readBrokerSettings, readIfAllowed } from './cluster-state.ts'
 import { MirrorError } from './errors.ts'
 import { type Finding, warning } from './finding.ts'
 import { type Clusters, pairTopics, type TopicPair } from './plan.ts'
-import { copySelectorOf, describeTopics, inheritedKeys } from './source-topics.ts'
+import { copySelectorOf, describeTopics, inheritedKeys, policiesOf } from './source-topics.ts'
 
 interface Difference {
   readonly key: string
@@ -54,7 +54,12 @@ export async function defaultFindings(
   }
   const findings = differencesOf(there, here, pairs).flatMap((difference) => {
     const { key, theirs, ours } = difference
-    const heirs = pairs.filter(({ source }) => !source.own.has(key)).map(({ name }) => name)
+    const heirs = pairs
+      .filter(
+        ({ source }) =>
+          !source.own.has(key) && (!key.startsWith('retention.') || policiesOf(source.effective).canDeleteRecords),
+      )
+      .map(({ name }) => name)
     const values = `The default of ${key} is ${ours} here and ${theirs} in the source`
     const remedy = `Run ${commandOf(difference)}${replicationKeys.includes(key) ? '' : ', or give the mirror --defaults'}`
     if (!deletesMore(key, ours, theirs)) return depth === 'all' ? warning('setting', key, values, remedy) : []
@@ -142,8 +147,12 @@ async function obstacleTo(
   if (stored === null) return 'this user lacks Describe on the cluster, and cannot see which other topics inherit it'
   const { topics, listed } = await describeTopics(target, () => true, 'skip-denied')
   const moved = pairs.filter(({ relation }) => relation !== 'promoted' && relation !== 'recreated')
+  // The value of an earlier copy may be one that the mirror has set, and that its next declaration removes.
   const unharmed = new Set(
-    [...moved, ...topics.filter(({ own }) => own.has(key) || isSchemaStore(own))].map(({ name }) => name),
+    [
+      ...moved,
+      ...topics.filter(({ own }) => (own.has(key) && !own.has(topicKeys.mirrorSource.name)) || isSchemaStore(own)),
+    ].map(({ name }) => name),
   )
   const others = [...new Set([...stored, ...listed.map(({ name }) => name)])].filter(
     (name) => !unharmed.has(name) && !isInternalTopic(name),

@@ -2,7 +2,15 @@
  * Ends a move: there is no way back, and other tools no longer see the topics' `mirror.*` settings. The settings stay,
  * because a recovery needs them to know that gaps are legal, and a restarted mirror to leave the topics alone.
  */
-import { counted, forEachBounded, type Offset, partitionName, suggested } from '../../base/index.ts'
+import {
+  counted,
+  forEachBounded,
+  nameText,
+  type Offset,
+  partitionName,
+  suggested,
+  type TopicPartition,
+} from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { refillSourceOf, schemasTopic } from '../../config/index.ts'
 import { defaultFindings } from './defaults.ts'
@@ -12,10 +20,12 @@ import { LateRecords } from './late-records.ts'
 import { lostStateFindings, missingKeysOf } from './lost-state.ts'
 import { type Clusters, pairTopics, type TopicPair } from './plan.ts'
 import { endOffsets } from './quiet.ts'
-import { fromOffset, maxConcurrentPartitions, rangesIn } from './record-ranges.ts'
+import { fromOffset, maxConcurrentPartitions, type Range, rangesIn } from './record-ranges.ts'
 import { checkReadable, copySelectorOf, type DescribedTopic, describeTopics } from './source-topics.ts'
+import { scheduleFindings } from './survey.ts'
 import { mirrorKeys, mirrorSettingsOf, movedEndOf, placesOf, setTopicSettings } from './target-topics.ts'
 import { unprovenCopyFindings } from './topic-owners.ts'
+import { toolFindings } from './writers.ts'
 
 export interface FinishedMove {
   readonly topics: readonly string[]
@@ -28,7 +38,10 @@ export interface FinishedMove {
 export async function finishMove(
   clusters: Clusters,
   patterns: readonly string[],
-  appendsLate: boolean,
+  {
+    appendsLate = false,
+    ignoredGroups = [],
+  }: { readonly appendsLate?: boolean; readonly ignoredGroups?: readonly string[] | undefined },
 ): Promise<FinishedMove> {
   const { source, target } = clusters
   const { pairs: all, orphans } = await pairTopics(source, target, copySelectorOf(patterns))
@@ -46,13 +59,40 @@ export async function finishMove(
   const skipped = new Set(findings.map(({ subject }) => subject))
   const pairs = all.filter(({ name }) => !skipped.has(name))
   const places = placesOf(pairs.map((pair) => pair.source))
-  const theirs = await rangesIn(source, places)
+  const theirs = await rangesIn(source, placesOf(all.map((pair) => pair.source)))
+  for (const { effect, remedy, subject } of [...findings]) {
+    const pair = all.find(({ name }) => name === subject)
+    if (pair !== undefined && hasUncopiedRecords(pair, theirs)) {
+      findings.push(
+        problem(
+          'topic',
+          subject,
+          `${effect}. The source has records of it that were not copied`,
+          `${remedy}. To leave them there, name only the other topics`,
+        ),
+      )
+    }
+  }
+  for (const finding of pairs.flatMap(scheduleFindings)) findings.push({ ...finding, severity: 'problem' })
+  for (const finding of await toolFindings(source, pairs)) {
+    const { kind, subject } = finding
+    if (kind !== 'group') findings.push(finding)
+    else if (!ignoredGroups.includes(subject))
+      findings.push(
+        problem(
+          kind,
+          subject,
+          `Group ${nameText(subject)} still runs in the source, and may write there`,
+          'Move it, or skip it with --ignore-group',
+        ),
+      )
+  }
   const late = await findLate(clusters, pairs, theirs, findings)
   const lateByPair = Map.groupBy(late, ({ pair }) => pair)
   const countOf = (some: readonly LateRecords[]) => some.reduce((sum, { count }) => sum + count, 0)
   for (const [{ name }, own] of lateByPair) {
     const effect = `The source has ${counted(
-      own.reduce((sum, each) => sum + each.count + each.superseded, 0),
+      own.reduce((sum, each) => sum + each.count + each.superseded + each.returned, 0),
       'late record',
     )} of ${name}, from after the promotion`
     // Both registries may have given the same id to different schemas.
@@ -117,6 +157,17 @@ export async function forceFinish(
 
 const forcing = (name: string): string => `run this command for ${name} alone with --force`
 
+/** For a topic that is skipped. One that came from elsewhere has nothing to do with its namesake. */
+function hasUncopiedRecords(
+  { source, settings, sourceId }: TopicPair,
+  theirs: (place: TopicPartition) => Range,
+): boolean {
+  if (settings !== undefined && settings.source !== sourceId) return false
+  return placesOf([source]).some(
+    (place) => theirs(place).end > Math.max(theirs(place).from, settings?.promotedOffsets[place.partition] ?? 0),
+  )
+}
+
 function obstacleOfPair({ name, relation, target, settings, sourceId }: TopicPair): Finding | undefined {
   if (relation === 'missing' || relation === 'unrelated') {
     return warning(
@@ -148,8 +199,8 @@ function obstacleOf(topic: DescribedTopic): Finding | undefined {
     return warning(
       'topic',
       name,
-      `Topic ${name} was restored from a backup, and is skipped`,
-      `If a mirror copied it, run \`${command}\``,
+      `Topic ${name} lacks mirror.caught.up.ms, so it counts as restored from a backup, and is skipped`,
+      `If a tool has deleted that setting, run \`${command}\``,
     )
   }
   if (settings === undefined || (settings.state === 'promoted' && settings.promotedOffsets.length === 0)) {
@@ -173,7 +224,7 @@ function obstacleOf(topic: DescribedTopic): Finding | undefined {
 async function findLate(
   { source, target }: Clusters,
   pairs: readonly TopicPair[],
-  theirs: Awaited<ReturnType<typeof rangesIn>>,
+  theirs: (place: TopicPartition) => Range,
   findings: Finding[],
 ): Promise<LateRecords[]> {
   const ours = await rangesIn(target, placesOf(pairs.map((pair) => pair.target!)))
@@ -222,7 +273,11 @@ async function findLate(
     const effect = `${partitionName(place)} is compacted, and has newer values here for ${counted(superseded, 'late record')}, so those are not appended`
     findings.push(warning('producer', place.topic, effect, 'If you need the older values, read them in the source'))
   }
-  return late.filter(({ count, superseded }) => count + superseded > 0)
+  for (const { place, returned } of late.filter((each) => each.returned > 0)) {
+    const effect = `Not appended to ${partitionName(place)}: ${counted(returned, 'late record')} with the keys and values of its own first records since the promotion`
+    findings.push(warning('producer', place.topic, effect, 'Unless `mirror back` wrote them, produce them again'))
+  }
+  return late.filter(({ count, superseded, returned }) => count + superseded + returned > 0)
 }
 
 function storedEndsOf(topics: readonly DescribedTopic[]): Map<string, readonly Offset[]> {

@@ -2,7 +2,8 @@ import { createHash } from 'node:crypto'
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { type FetchedRecord, listOffsets } from '../../client/index.ts'
 import type { TopicPair } from './plan.ts'
-import { flushBytes, fromOffset, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
+import { flush, flushBytes, fromOffset, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
+import { hasSameContent } from './resume-point.ts'
 import { isScheduleTopic } from './schedules.ts'
 import { policiesOf } from './source-topics.ts'
 
@@ -18,6 +19,8 @@ export class LateRecords {
   readonly place: TopicPartition
   /** Records of a compacted topic whose key has a newer record in the target. They would bring back an old value. */
   superseded = 0
+  /** With LogAppendTime: records that repeat the target's first ones in order, as those of `copyBack` do. */
+  returned = 0
   readonly #theirs: Range
   readonly #ours: Range
   /** The source's offsets of the records that the target lacks. */
@@ -48,6 +51,7 @@ export class LateRecords {
       oldestMs = Math.min(oldestMs, timestamp)
     }
     if (this.count === 0) return
+    if (this.#hasAppendTime && this.pair.settings!.finishedOffsets.length === 0) await this.#skipReturned()
     const outdated = new Set<number>()
     for await (const record of recordsIn(this.place, await this.#oursSince(oldestMs))) {
       const original = byContent.get(this.#identityOf(record))?.shift()
@@ -63,9 +67,21 @@ export class LateRecords {
     const writer = await writerOf(this.#ours.cluster, this.pair.target!)
     for await (const record of recordsIn(this.place, this.#theirs)) {
       if (this.#missing.has(record.offset)) writer.add(this.#toAppend(record), this.place.partition)
-      if (writer.pendingBytes >= flushBytes) await writer.flush()
+      if (writer.pendingBytes >= flushBytes) await flush(writer)
     }
-    await writer.flush()
+    await flush(writer)
+  }
+
+  async #skipReturned(): Promise<void> {
+    const ours = recordsIn(this.place, this.#ours)
+    let own: FetchedRecord | undefined
+    for await (const record of recordsIn(this.place, this.#theirs)) {
+      own ??= (await ours.next()).value
+      if (own === undefined || own.timestamp > record.timestamp || !hasSameContent(own, record)) continue
+      own = undefined
+      this.#missing.delete(record.offset)
+      this.returned++
+    }
   }
 
   get #hasAppendTime(): boolean {
@@ -93,6 +109,32 @@ export class LateRecords {
       value,
       ...headers.flatMap((each) => [each.key, each.value]),
     ])
+  }
+}
+
+/** The late records that a former source keeps on the way back. */
+export class KeptRecords {
+  count = 0
+  readonly #isCompacted: boolean
+  readonly #byContent = new Map<string, number[]>()
+  readonly #newestMs = new Map<string, number>()
+
+  constructor(isCompacted: boolean) {
+    this.#isCompacted = isCompacted
+  }
+
+  add({ offset, timestamp, key, value, hasLogAppendTime }: FetchedRecord): void {
+    this.count++
+    add(this.#byContent, digestOf([String(hasLogAppendTime ? offset : timestamp), key, value]), offset)
+    if (this.#isCompacted) this.#newestMs.set(digestOf([key]), timestamp)
+  }
+
+  /** True if the record must not follow these: it was appended from one of them, or is an older value of one's key. */
+  covers({ timestamp, key, value, headers }: FetchedRecord): boolean {
+    if (this.count === 0) return false
+    const origin = headers.findLast((header) => header.key === originHeader)?.value ?? timestamp
+    if (this.#byContent.get(digestOf([String(origin), key, value]))?.shift() !== undefined) return true
+    return timestamp < (this.#newestMs.get(digestOf([key])) ?? timestamp)
   }
 }
 

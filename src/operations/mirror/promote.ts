@@ -16,7 +16,7 @@ import type { Mirror } from './mirror.ts'
 import { clusterFindings } from './permissions.ts'
 import { type Clusters, isFollowing } from './plan.ts'
 import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
-import { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
+import { isScheduleTopic, markPaused, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
 import { activeShareGroups } from './share-groups.ts'
 import { type DescribedTopic, describeTopics, selectorOf } from './source-topics.ts'
 import { expiredCopyFindings } from './survey.ts'
@@ -116,7 +116,7 @@ async function copyRest(
     'the source',
   )) {
     mirror.notify(
-      `The source delivers no more records of ${name}. If you give up the promotion, run there: ${resumeCommand(name)}`,
+      `The source delivers no more records of ${name}, unless a tool removes ${pausedKey} there. If you give up the promotion, run there: ${resumeCommand(name)}`,
     )
   }
   const live = new LiveGroups(source, new Set(names), ignoredGroups)
@@ -261,5 +261,7 @@ export async function openCopies(
     })
   }
   await save('promoted')
-  return { topics, abortedTransactions, pausedTopics: copies.filter(isPaused).map(({ name }) => name) }
+  const pausedTopics = copies.filter(isPaused).map(({ name }) => name)
+  if (mode !== undefined) await markPaused(target, pausedTopics)
+  return { topics, abortedTransactions, pausedTopics }
 }

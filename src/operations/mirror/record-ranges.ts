@@ -1,4 +1,5 @@
 /** Reads and produces single records, where batches cannot be copied with their offsets. */
+
 import { type Offset, parseDelay, partitionName, scheduleHeaders, type TopicPartition } from '../../base/index.ts'
 import {
   type Cluster,
@@ -12,6 +13,7 @@ import {
   TopicWriter,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
+import { MirrorError } from './errors.ts'
 import { endOffsets } from './quiet.ts'
 import { noBytes } from './raw-fetch.ts'
 import type { DescribedTopic } from './source-topics.ts'
@@ -43,6 +45,18 @@ export const maxConcurrentPartitions = 8
 export function writerOf(cluster: Cluster, { name: topic, effective }: DescribedTopic): Promise<TopicWriter> {
   const limits = ['max.message.bytes', 'segment.bytes'].map((key) => Number(effective.get(key) ?? 2 ** 31))
   return TopicWriter.open(cluster, { topic, maxBatchBytes: Math.min(...limits) })
+}
+
+/** The records keep their old timestamps, which a topic may refuse. */
+export async function flush(writer: TopicWriter): Promise<void> {
+  try {
+    await writer.flush()
+  } catch (error) {
+    if (!(error instanceof RequestRefusedError) || error.errorCode !== ErrorCode.INVALID_TIMESTAMP) throw error
+    throw new MirrorError(
+      `${error.message}. Raise the receiving topic's message.timestamp.before.max.ms, and run this again`,
+    )
+  }
 }
 
 /** A delay counts from the append, so it would begin again in the other cluster. */

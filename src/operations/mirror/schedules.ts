@@ -36,10 +36,14 @@ export async function pauseSchedules(
       `Scheduled records would be delivered twice unless ${where} is paused. ${way}. ${error.message}`,
     )
   }
-  // The mark keeps the pause when a tool replaces the topic's settings. Brokers up to 0.8.0 refuse it, and pause without it.
+  await markPaused(cluster, names)
+  return names
+}
+
+/** The mark keeps a pause when a tool replaces the topic's settings. Brokers up to 0.8.0 refuse it, and pause without it. */
+export async function markPaused(cluster: Cluster, names: readonly string[]): Promise<void> {
   const marks = new Map(names.map((name) => [name, new Map([[mirrorKeys.pausedSchedule, 'true']])]))
   await alterTopicSettings(cluster, marks, ({ topic, errorCode, errorMessage }) => {
     if (errorCode !== ErrorCode.INVALID_CONFIG) expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
   })
-  return names
 }

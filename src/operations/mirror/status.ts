@@ -1,4 +1,4 @@
-import { type Offset, partitionName } from '../../base/index.ts'
+import { counted, type Offset, partitionName } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText } from '../../client/index.ts'
 import { isFinishedCopy } from '../../config/index.ts'
@@ -102,8 +102,8 @@ export async function mirrorStatus(
     const isKnown = problems.length === 0 && relation !== 'unrelated'
     if (isKnown && relation === 'promoted' && lag > 0) {
       add(
-        `The source has ${lag} offsets of ${name} from after the promotion, which the target lacks`,
-        'Move their producer. `rookery mirror finish --append-late` appends them here',
+        `The source has ${counted(lag, 'offset')} of ${name} from after the promotion, which the target lacks`,
+        'Unless `mirror back` wrote them, move their producer. `rookery mirror finish --append-late` appends them here',
       )
     }
     findings.push(...problems)

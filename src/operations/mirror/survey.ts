@@ -2,7 +2,7 @@
 import { partitionName, sizeText, suggested } from '../../base/index.ts'
 import { type Cluster, describeLogDirs, probeOffsets } from '../../client/index.ts'
 import { apis } from '../../protocol/index.ts'
-import { readBrokerSettings } from './cluster-state.ts'
+import { readBrokerSettings, readIfAllowed } from './cluster-state.ts'
 import { defaultFindings } from './defaults.ts'
 import { type Finding, namesText, problem, unlessDenied, warning } from './finding.ts'
 import { clusterFindings } from './permissions.ts'
@@ -65,7 +65,7 @@ export function settingFindings(pair: TopicPair): Finding[] {
   ]
 }
 
-function scheduleFindings({ name, relation, source, target }: TopicPair): Finding[] {
+export function scheduleFindings({ name, relation, source, target }: TopicPair): Finding[] {
   if (
     relation !== 'promoted' ||
     ![source, target!].every((topic) => isScheduleTopic(topic) && topic.own.get(pausedKey) !== 'true')
@@ -77,7 +77,7 @@ function scheduleFindings({ name, relation, source, target }: TopicPair): Findin
       'topic',
       name,
       `Both clusters deliver the scheduled records of ${name}`,
-      `In one of them, run \`${command}\``,
+      `Run \`${command}\` in the source. Its deliveries since the promotion are duplicates, which \`mirror finish --force\` leaves there`,
     ),
   ]
 }
@@ -90,17 +90,13 @@ export async function expiredCopyFindings(
   { source, target }: Clusters,
   pairs: readonly TopicPair[],
 ): Promise<Finding[]> {
-  const byTime = pairs
-    .filter(isFollowing)
-    .filter(
-      ({ source: { settings } }) =>
-        Number(settings.get('retention.bytes') ?? -1) < 0 || !policiesOf(settings).canDeleteRecords,
-    )
-  const ours = await rangesIn(target, placesOf(byTime.map((pair) => pair.target!)))
+  const following = pairs.filter(isFollowing)
+  const ours = await rangesIn(target, placesOf(following.map((pair) => pair.target!)))
+  let sizes: ReadonlyMap<string, number> | undefined
   const findings: Finding[] = []
   const retentionOf = ({ source: { settings } }: TopicPair) =>
     policiesOf(settings).canDeleteRecords ? Number(settings.get('retention.ms') ?? -1) : -1
-  for (const [retentionMs, alike] of Map.groupBy(byTime, retentionOf)) {
+  for (const [retentionMs, alike] of Map.groupBy(following, retentionOf)) {
     const cut = placesOf(alike.map((pair) => pair.target!)).filter((place) => ours(place).from > 0)
     if (cut.length === 0) continue
     const sinceMs = retentionMs < 0 ? 0 : Math.max(0, source.platform.clock.now() - retentionMs + expiryMarginMs)
@@ -108,6 +104,13 @@ export async function expiredCopyFindings(
     for (const place of cut) {
       const [first, { from }] = [firsts.get(partitionName(place)), ours(place)]
       if (typeof first !== 'number' || first < 0 || first >= from) continue
+      const { settings } = alike.find(({ name }) => name === place.topic)!.source
+      const maxBytes = policiesOf(settings).canDeleteRecords ? Number(settings.get('retention.bytes') ?? -1) : -1
+      if (maxBytes >= 0) {
+        // The clusters roll their segments at different offsets, but retention by size leaves that many bytes in both.
+        sizes ??= new Map(await readIfAllowed(target, async () => [...(await disksOf(target)).sizes]))
+        if ((from === ours(place).end ? 0 : (sizes.get(partitionName(place)) ?? maxBytes)) >= maxBytes) continue
+      }
       const effect = `The copy of ${partitionName(place)} lacks offsets ${first} to ${from - 1}, which the source keeps. A shorter retention here may have deleted them`
       findings.push(
         problem(

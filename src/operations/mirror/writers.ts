@@ -12,8 +12,8 @@ export function producerFindings(source: Cluster, pairs: readonly TopicPair[]): 
     const known = await describeProducers(source, placesOf(pairs.map((pair) => pair.source)))
     const newestFirst = known.toSorted((left, right) => right.lastTimestamp - left.lastTimestamp)
     const producers = [...Map.groupBy(newestFirst, ({ producerId }) => producerId)].map(([producerId, own]) => {
-      const time = new Date(own[0]!.lastTimestamp).toJSON() ?? 'an unknown time'
-      return `${producerId} (${someOf([...new Set(own.map(({ topic }) => topic))])}, last at ${time})`
+      const time = new Date(own[0]!.lastTimestamp).toJSON() ?? 'unknown'
+      return `producer id ${producerId} (${someOf([...new Set(own.map(({ topic }) => topic))])}, newest timestamp ${time})`
     })
     if (producers.length === 0) return []
     const effect = `A promotion does not wait for idle producers. These have written to the source recently: ${namesText(producers)}`

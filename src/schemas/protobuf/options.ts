@@ -70,6 +70,11 @@ function scalarValue(tokens: Tokens, field: DescField): unknown {
   const values = new Map<string, unknown>(
     field.enum?.values.map(({ name, number }) => [name, number]) ?? Object.entries({ true: true, false: false }),
   )
+  const unquoted = tokens.next.slice(1, -1)
+  if (tokens.isAtString && values.has(unquoted)) {
+    tokens.flaws.push(`The option ${field.name} is ${tokens.take()}: remove the quotes`)
+    return values.get(unquoted)
+  }
   if (!values.has(tokens.next)) throw tokens.unexpected(`${[...values.keys()].join(' or ')} for ${field.name}`)
   return values.get(tokens.take())
 }

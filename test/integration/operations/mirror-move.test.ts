@@ -127,7 +127,9 @@ test("--defaults copies the source's defaults, except one that would shorten ano
 })
 
 test('a copy that has lost its first records is not promoted', async () => {
-  const { source, target, mirror } = await startBoth({ topics: ['orders'] })
+  const { source, target, mirror } = await startBoth({
+    topics: [{ name: 'orders', configs: { 'retention.bytes': 1_000_000 } }],
+  })
   await write(source, 'orders', 'abc')
   const running = await startMirror(source, target)
   await target.waitForRecords('orders', 3, inTime)
@@ -153,7 +155,7 @@ test('a group without offsets counts for the topics that it may use, and not for
     'states',
     [
       { key: 'status-connector-shop', value: '{"worker_id":"worker:8083"}' },
-      { key: 'status-topic-rows:connector-shop', value: '{"topic":{}}' },
+      { key: 'status-topic-rows:connector-shop', value: '{}' },
     ],
     inTime,
   )
@@ -180,7 +182,7 @@ test('after any part of the state is deleted, back and status refuse and name a 
   for (const command of ['status', 'finish']) expect(repairsIn(await mirror(command, 1))).toEqual(repairs)
   expect(repairsIn(await mirror('promote', 1))).toEqual(repairs.slice(0, 1))
   for (const repair of repairs) await on(target, repair)
-  expect(await mirror('back --keep-late --wait 1m')).toContain('Both clusters have a topic namesake')
+  expect(await mirror('back --keep-late --wait 1m30s')).toContain('Both clusters have a topic namesake')
   for (const topic of topics) expect(await letters(source, topic)).toBe(topic === 'all' ? 'abcLde' : 'abcde')
 })
 
@@ -217,9 +219,49 @@ test('mirror finish appends late records once, hides the state, and ends the way
   expect(await mirror('back orders', 1)).toContain('The move of orders is finished')
   expect(await on(target, 'configs alter topic empty --set mirror.state=following', 1)).toContain('is finished')
   await write(source, 'orders', 'z')
-  expect(await mirror('status', 1)).toContain('1 offsets of orders')
+  expect(await mirror('status', 1)).toContain('1 offset of orders')
   await mirror('finish orders --force')
   await mirror('status')
+})
+
+test('mirror finish refuses while the source has an unmoved topic, a worker or a running schedule', async () => {
+  const { source, target, mirror, client } = await startBoth({
+    topics: ['jobs', { name: 'later', configs: { 'schedule.target': 'jobs' } }],
+  })
+  await mirror('copy')
+  await replaceSettings(client, 'later', { 'schedule.target': 'jobs', 'cleanup.policy': 'compact' })
+  expect(await listedSettings(client, 'later')).toMatchObject({ 'schedule.paused': 'true' })
+  await on(target, 'configs alter topic later --delete schedule.paused')
+  await write(source, 'fresh', 'a')
+  await join(source, 'workers', 'connect', Buffer.of(0))
+  expect(await mirror('finish --append-late', 1)).toMatch(/fresh .* not copied.*Both clusters deliver.*Group workers/s)
+  await mirror('finish jobs --ignore-group workers')
+})
+
+test('a finish and a way back in turns repeat no record, and keep the newest value of a key', {
+  tags: 'long',
+}, async () => {
+  const stamped = (name: string) => ({ name, configs: { 'message.timestamp.type': 'LogAppendTime' } })
+  const { source, target, mirror } = await startBoth({
+    topics: ['orders', stamped('stamped'), stamped('returned'), compacted('prices')],
+  })
+  await mirror('copy')
+  const topics = ['orders', 'stamped', 'prices']
+  for (const topic of [...topics, 'returned']) await write(target, topic, 'ab', Date.now() - 1000)
+  for (const topic of topics) await write(source, topic, 'A')
+  await mirror(`finish ${topics} --append-late`)
+  await on(target, `configs alter topic ${topics} --delete mirror.finished.offsets`)
+  for (const _ of ['first', 'repeated']) {
+    await mirror('back --keep-late')
+    expect(await Promise.all(topics.map((topic) => letters(source, topic)))).toEqual(['Aab', 'Aab', 'Ab'])
+  }
+  await mirror('finish --append-late')
+  expect(await Promise.all([...topics, 'returned'].map((topic) => letters(target, topic)))).toEqual([
+    'abA',
+    'abA',
+    'abA',
+    'ab',
+  ])
 })
 
 test('mirror check of 1,000 topics takes under 30 s', { tags: 'long', timeout: 180_000 }, async () => {
