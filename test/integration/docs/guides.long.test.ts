@@ -60,10 +60,11 @@ test('backup and move: a planned move, and the way back', { timeout }, async () 
   const here = (command: string) => command.replace('old:9092', source.bootstrapServers)
   const follow = async (value: string) => {
     await source.produce('orders', { value })
-    const mirror = shell.start(here(inlineCommand('rookery mirror run --from old:9092')))
+    const mirror = shell.start(here(inlineCommand('rookery mirror run --from old:9092 --defaults')))
     await expect.poll(() => valuesOf(target), patient).toContain(value)
     return mirror
   }
+  expect(await shell.run(here(inlineCommand('rookery mirror check --from old:9092')))).toContain('0 problems')
   await interrupt(await follow('tea'))
   const mirror = await follow('latte')
   const status = here(inlineCommand('rookery mirror status --from old:9092'))
@@ -83,6 +84,7 @@ test('backup and move: a planned move, and the way back', { timeout }, async () 
   expect(await shell.run('rookery consume orders --group billing --exit')).toMatch(/^mocha\n/)
   for (const _ of [1, 2]) await shell.run(here(inlineCommand('rookery mirror back --to old:9092')))
   for (const each of [source, target]) expect(await valuesOf(each)).toEqual(['tea', 'latte', 'mocha'])
+  expect(await shell.run(here(inlineCommand('rookery mirror finish --from old:9092')))).toContain('is finished')
 })
 
 test('backup and move: a standby takes writes after its source is gone', { timeout }, async () => {
