@@ -336,3 +336,34 @@ describe('a snapshot in chunks', () => {
     await quorum.stopAll()
   })
 })
+
+describe('a change of voters that cannot happen', () => {
+  test('an address is not updated for a voter with another disk', async () => {
+    const { quorum, leader, others } = await threeWithLeader()
+    const update = leader.node.updateVoter({ ...voter(others[0]!.id, directoryOf(9)), endpoint: 'elsewhere:9093' })
+    expect(await quorum.simulation.run(update)).toEqual({ ok: false, reason: 'voter-not-found' })
+  })
+
+  test('the last voter is not removed, and a stopped node changes nothing', async () => {
+    const quorum = new Quorum(1)
+    const { node } = await quorum.start(1, { isReachable: true })
+    await quorum.leader()
+    expect(await quorum.simulation.run(node.removeVoter(voter(1)))).toEqual({ ok: false, reason: 'last-voter' })
+    await quorum.stopAll()
+    expect(await node.updateVoter(voter(1))).toEqual({ ok: false, reason: 'stopped' })
+    expect(await node.transferLeadership()).toEqual({ ok: false, reason: 'stopped' })
+  })
+
+  test('a voter is not added once the leader has stepped down', async () => {
+    const { quorum, leader, others } = await threeWithLeader()
+    const adding = leader.node.addVoter(voter(4), { timeoutMs: 30_000 })
+    for (const { id } of others) quorum.hub.cut(leader.id, id)
+    expect(await quorum.simulation.run(adding)).toEqual({ ok: false, reason: 'not-leader' })
+  })
+
+  test("a node without peers refuses another disk's log", async () => {
+    await expect(new Quorum(1).start(1, { directoryId: directoryOf(9) })).rejects.toThrow(
+      'has the voters 1 (directory disk-1)',
+    )
+  })
+})

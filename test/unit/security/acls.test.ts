@@ -121,3 +121,17 @@ test('the log names each refusal once a period, is bounded, and quotes names for
   deny('g')
   expect(lines.slice(200)).toMatchObject([{ reason: 'group g: user app may not read', omitted: 1000 }])
 })
+
+test('a connection that has written to a topic gains no other permission by it', () => {
+  const image = imageWith(['allow app write topic a', 'allow app read topic b', 'allow app write group c'])
+  const permissions = authorizerOf().permissionsOf(clientOf('app'), image)
+  const allowed = (operation: 'read' | 'write', type: 'topic' | 'group') =>
+    ['a', 'b', 'c'].filter((name) => permissions.authorize(operation, type, name))
+  for (const _ of ['first', 'again']) {
+    expect([allowed('write', 'topic'), allowed('read', 'topic'), allowed('write', 'group')]).toEqual([
+      ['a'],
+      ['b'],
+      ['c'],
+    ])
+  }
+})

@@ -1,8 +1,35 @@
 import { expect, test } from 'vitest'
 import { emptyImage } from '../../../src/metadata/index.ts'
+import type { TlsIdentity } from '../../../src/platform/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
+import { proveScramPassword, SaslError } from '../../../src/protocol/index.ts'
+import type { Admission, PeerGuard } from '../../../src/rpc/index.ts'
 import { openControllerGuard } from '../../../src/security/index.ts'
 import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import { ManualTime } from '../../support/fakes/manual-time.ts'
+import { certificateOf } from './certificates.ts'
+import { imageWithUser, scram } from './scram-users.ts'
+
+function guardOf(options: Partial<Parameters<typeof openControllerGuard>[0]>): Promise<PeerGuard> {
+  const identity = { chain: [certificateOf('own')] } as Partial<TlsIdentity> as TlsIdentity
+  return openControllerGuard({
+    ...{ login: undefined, superUsers: undefined, peers: undefined, identity: () => identity },
+    ...{ isLoginRequired: () => true, image: () => emptyImage },
+    ...{ platform: createRealPlatform(), logger: silentLogger, metrics: new Metrics() },
+    ...options,
+  })
+}
+
+function loginOf(mechanism: 'PLAIN' | 'SCRAM-SHA-256') {
+  const offer = { passwords: new Map(Object.entries({ node: 'secret', blank: '' })), maxSessionMs: 1000 }
+  return {
+    listenerName: 'CONTROLLER',
+    own: { mechanism, username: 'node', password: 'secret' },
+    mechanisms: new Map([mechanism, 'PLAIN'].map((name) => [name, offer])),
+    failureDelayMs: 0,
+    maxMessageBytes: 1024,
+  }
+}
 
 const notSuperUser = { kind: 'rejected', reason: expect.stringContaining('User:node is not in super.users') }
 
@@ -13,24 +40,79 @@ test.each([
 ] as const)(
   "a PLAIN login with the name of the node's own %s user, and super.users %j, is %s",
   async (mechanism, superUsers, _outcome, expected) => {
-    const offer = { passwords: new Map([['node', 'secret']]), maxSessionMs: Number.POSITIVE_INFINITY }
-    const { logins } = await openControllerGuard({
-      login: {
-        listenerName: 'CONTROLLER',
-        own: { mechanism, username: 'node', password: 'secret' },
-        mechanisms: new Map([mechanism, 'PLAIN'].map((name) => [name, offer])),
-        failureDelayMs: 0,
-        maxMessageBytes: 1024,
-      },
-      superUsers,
-      peers: undefined,
-      identity: undefined,
-      isLoginRequired: () => true,
-      image: () => emptyImage,
-      platform: createRealPlatform(),
-      logger: silentLogger,
-      metrics: new Metrics(),
-    })
+    const { logins } = await guardOf({ login: loginOf(mechanism), superUsers })
     expect(await logins!.begin('PLAIN', '127.0.0.1')(Buffer.from('\0node\0secret'))).toMatchObject(expected)
   },
 )
+
+test.each([
+  ['a wrong password', 'PLAIN', '\0node\0wrong', 'the password is wrong'],
+  ['a malformed message', 'PLAIN', 'node', ''],
+  ["another user's authorization id", 'PLAIN', 'root\0node\0secret', 'authorization id'],
+  ['a delegation token', 'SCRAM-SHA-256', 'n,,n=node,r=nonce,tokenauth=true', 'Delegation tokens'],
+  ['a mechanism that is not offered', 'SCRAM-SHA-512', '\0node\0secret', 'offers only SCRAM-SHA-256, PLAIN'],
+])('a login with %s is rejected and counted', async (_, mechanism, message, reason) => {
+  const metrics = new Metrics()
+  const { logins } = await guardOf({ login: loginOf('SCRAM-SHA-256'), metrics })
+  const logIn = (name: string, text: string) => logins!.begin(name, '127.0.0.1')(Buffer.from(text))
+  expect(await logIn(mechanism, message)).toEqual({ kind: 'rejected', reason: expect.stringContaining(reason) })
+  expect(await logIn('PLAIN', 'node\0node\0secret')).toMatchObject({ kind: 'admitted', isRevoked: undefined })
+  expect(Object.values(metrics.snapshot())).toEqual([1, 1])
+})
+
+test('a SCRAM session ends after connections.max.reauth.ms only if its password has changed', async () => {
+  const clock = new ManualTime()
+  const first = await imageWithUser('peer', 'old')
+  let image = first
+  const platform = { ...createRealPlatform(), clock }
+  const { logins } = await guardOf({ login: loginOf('SCRAM-SHA-256'), image: () => image, platform })
+  const logIn = async (username: string, password: string) => {
+    let step = logins!.begin(scram.name, '127.0.0.1')
+    let admission: Admission | undefined
+    await proveScramPassword(scram, { username, password, nonce: 'nonce' }, async (message) => {
+      const outcome = await step(message)
+      if (outcome.kind === 'rejected') throw new SaslError(outcome.reason)
+      if (outcome.kind === 'challenge') step = outcome.next
+      else admission = outcome
+      return outcome.reply!
+    })
+    return admission!
+  }
+  await expect(logIn('blank', '')).rejects.toThrow('the password is wrong')
+  expect((await logIn('node', 'secret')).isRevoked).toBeUndefined()
+  const { isRevoked } = await logIn('peer', 'old')
+  image = await imageWithUser('peer', 'new')
+  expect(isRevoked!()).toBe(false)
+  clock.advance(1000)
+  expect(isRevoked!()).toBe(true)
+  image = first
+  expect(isRevoked!()).toBe(false)
+})
+
+const peersOf = (names: string[], replacesLogin = false) =>
+  ({ superUsers: names.map((name) => `User:CN=${name}`), principalRules: ['DEFAULT'], replacesLogin }) as const
+const optionalLogin = { login: loginOf('PLAIN'), isLoginRequired: () => false }
+
+test.each([
+  ['no authorizer', ['own', 'listed', 'stranger', 'none'], {}],
+  ['super.users', ['listed'], { peers: peersOf(['listed']) }],
+  ['certificates in place of a login', ['own', 'listed'], { peers: peersOf(['listed'], true) }],
+  ['no rule that matches', [], { peers: { ...peersOf(['listed']), principalRules: [] } }],
+  ['a required login', [], { login: loginOf('PLAIN'), peers: peersOf(['own', 'listed']) }],
+  ['an optional login', ['own', 'listed', 'stranger'], optionalLogin],
+  [
+    'an optional login, and no nodes in super.users',
+    ['own', 'listed', 'stranger'],
+    { ...optionalLogin, peers: peersOf(['admin']) },
+  ],
+  [
+    'an optional login, and nodes in super.users',
+    ['own', 'listed'],
+    { ...optionalLogin, peers: peersOf(['own', 'listed']) },
+  ],
+])('with %s, the certificates %j are admitted without a login', async (_, admitted, options) => {
+  const guard = await guardOf(options)
+  const isAdmitted = (name: string) =>
+    guard.admitWithoutLogin(name === 'none' ? undefined : certificateOf(name)).kind === 'admitted'
+  expect(['own', 'listed', 'stranger', 'none'].filter(isAdmitted)).toEqual(admitted)
+})

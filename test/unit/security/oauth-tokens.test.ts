@@ -101,3 +101,14 @@ test('a token without a key id is checked against every key, and the JWKS is rea
   provider.keys = keySetOf(first, unnamed)
   expect([await accepts(unnamed), await accepts(stranger)]).toEqual([true, false])
 })
+
+test('a key id that was unknown is looked for again after a minute', async () => {
+  const { time, provider, issuerOf, accepts } = await start('https://provider/keys')
+  const early = await issuerOf('early')
+  expect(await accepts(early)).toBe(false)
+  provider.keys = early.jwks
+  time.advance(59_999)
+  expect(await accepts(early)).toBe(false)
+  time.advance(1)
+  expect(await accepts(early)).toBe(true)
+})

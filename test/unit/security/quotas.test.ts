@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { SampledRates } from '../../../src/base/index.ts'
-import { ClientQuotas } from '../../../src/security/index.ts'
+import { ClientQuotas, connectionRateOf, MutationQuotas } from '../../../src/security/index.ts'
 import { Metrics } from '../../../src/telemetry/index.ts'
 import { quotaEntry } from '../../support/security/acls.ts'
 import { imageOf } from '../metadata/support.ts'
@@ -75,5 +75,46 @@ test("made-up client ids are forgotten, and do not push out a user's usage", () 
   for (let i = 0; i <= 100; i++) of('v', `id${i}`).charge(30_000, 0)
   expect([of(), of('v', 'id0'), of('v', 'id1')].map((quota) => quota.charge(0, 0).throttleMs)).toEqual([
     20_000, 0, 5000,
+  ])
+})
+
+const quotaOf = (names: Names, key: string, value: number) =>
+  ({ type: 'ClientQuota', entity: quotaEntry(names, {}).entity, key, value }) as const
+
+test('a very long client id does not escape its quota by changing its end', () => {
+  const of = quotasFor([{ 'client-id': null }])
+  of('u', `${'c'.repeat(300)}1`).charge(20_000, 0)
+  expect(of('u', `${'c'.repeat(300)}2`).charge(0, 0).throttleMs).toBe(10_000)
+})
+
+test('request_percentage counts 10 ms a second for each percent, and pauses for one window at most', () => {
+  const quotas = new ClientQuotas('request', windows, () => new SampledRates(windows, 100), new Metrics())
+  const quota = quotas.of(imageOf(quotaOf({ user: 'u' }, 'request_percentage', 10)), 'u', 'c')!
+  quota.count(1000, 0)
+  expect([0, 50, 5000].map((ms) => quota.charge(ms, 0).throttleMs)).toEqual([0, 500, 1000])
+})
+
+test('controller_mutation_rate allows a burst, and then refuses until the debt is paid', () => {
+  const metrics = new Metrics()
+  const quotas = new MutationQuotas(windows, metrics)
+  const image = imageOf(quotaOf({ user: null }, 'controller_mutation_rate', 10))
+  const quota = quotas.of(image, 'u', 'c')!
+  expect(quota.throttleMs(0)).toBe(0)
+  for (const nowMs of [1000, 1_000_000]) {
+    quota.spend(130, nowMs)
+    expect(quota.throttleMs(nowMs)).toBe(2000)
+    expect([1999, 2000].map((afterMs) => quota.isExceeded(nowMs + afterMs))).toEqual([true, false])
+    expect(quotas.of(image, 'other', 'c')!.isExceeded(nowMs)).toBe(false)
+  }
+  expect(Object.values(metrics.snapshot())).toEqual([4000])
+})
+
+test('connection_creation_rate applies to an address in any spelling, and its default to all others', () => {
+  const key = 'connection_creation_rate'
+  const image = imageOf(quotaOf({ ip: '0:0:0:0:0:0:0:1' }, key, 5), quotaOf({ ip: null }, key, 9))
+  expect([connectionRateOf(image, '::1'), connectionRateOf(image, '::2'), connectionRateOf(imageOf(), '::1')]).toEqual([
+    5,
+    9,
+    undefined,
   ])
 })

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { BrokerId } from '../../../src/base/index.ts'
 import { ErrorCode } from '../../../src/protocol/index.ts'
 import { type Brokers, Membership, type TransactionCoordinator } from '../../../src/transaction/index.ts'
-import { producer } from './support.ts'
+import { producer, TestCoordinator } from './support.ts'
 
 test('Membership asks a remote coordinator once for each producer, and gives each partition its own result', async () => {
   const asked: unknown[] = []
@@ -39,3 +39,20 @@ test('Membership asks a remote coordinator once for each producer, and gives eac
     { producerEpoch: 1, topics: [{ name: 'a', partitions: [0] }] },
   ])
 })
+
+test.each([
+  ['a', 1, { ok: true }],
+  ['b', 1, { ok: false, reason: 'transaction-abortable' }],
+  ['a', -1, { ok: false, reason: 'coordinator-not-available' }],
+])(
+  'a write to topic %s, in a transaction on topic a whose coordinator is %i, gets %j',
+  async (topic, leader, expected) => {
+    const node = await TestCoordinator.start()
+    await node.add(producer(1, 0))
+    const brokers = { localId: 1, image: () => ({ topics: { byName: () => ({ partitions: [{ leader }] }) } }) }
+    const membership = new Membership(brokers as unknown as Brokers, node.coordinator)
+    expect(
+      await membership.confirm({ transactionalId: 'payments', ...producer(1, 0), topic, partition: 0, add: false }),
+    ).toEqual(expected)
+  },
+)

@@ -224,3 +224,50 @@ describe('the last epoch', () => {
     },
   )
 })
+
+test('a listing fails while a partition loads, and does not leave its transactions out', async () => {
+  const node = await open()
+  const loading = node.failOver()
+  const early = node.coordinator.list()
+  await loading
+  expect(await early).toEqual({ ok: false, reason: 'coordinator-load-in-progress' })
+  const [listed] = await Promise.all([node.coordinator.list(), node.time.settle()])
+  expect(listed.ok && [...listed.value.transactions]).toMatchObject([{ state: 'Ongoing' }])
+})
+
+test.each(['abort', 'commit'] as const)(
+  'abortAll waits for the markers, and ends a transaction with %s',
+  async (result) => {
+    const node = await open()
+    node.markerErrors.set('a', ErrorCode.NOT_ENOUGH_REPLICAS)
+    if (result === 'commit') await Promise.all([node.end(first, 'commit'), node.time.advance(1000)])
+    const early = node.coordinator.abortAll(500)
+    await node.time.advance(2000)
+    expect(await early).toBe(false)
+    const late = node.coordinator.abortAll(5000)
+    await node.time.advance(1000)
+    node.markerErrors.clear()
+    await node.time.advance(3000)
+    expect([await late, node.markers]).toMatchObject([true, [{ result }]])
+  },
+)
+
+test.each([
+  ['no timeout', 'id', 0, 'invalid-transaction-timeout'],
+  ['too long a timeout', 'id', timeoutMs + 1, 'invalid-transaction-timeout'],
+  ['an empty id', '', 1, 'invalid-request'],
+  ['an id that no record can hold', '\ufffd'.repeat(11_000), 1, 'invalid-request'],
+])('a producer with %s is refused', async (_, transactionalId, timeoutMs, reason) => {
+  const { coordinator } = await TestCoordinator.start()
+  expect(await coordinator.init({ transactionalId, timeoutMs, producer: undefined })).toEqual({ ok: false, reason })
+})
+
+test('a commit without an open transaction is refused', async () => {
+  expect(await (await TestCoordinator.start()).end(first, 'commit')).toBe('invalid-txn-state')
+})
+
+test('a coordinator whose topic was deleted knows no transaction any more', async () => {
+  const node = await open()
+  node.coordinator.forget()
+  expect(await node.end(first, 'commit')).toBe('not-coordinator')
+})

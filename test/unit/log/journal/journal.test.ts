@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest'
 import { type LogManager, type LogManagerSettings, type PartitionLog, readJournal } from '../../../../src/log/index.ts'
-import { createMemoryFiles } from '../../../../src/platform/index.ts'
+import { createMemoryFiles, replaceFile } from '../../../../src/platform/index.ts'
 import { Metrics } from '../../../../src/telemetry/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
 import {
@@ -92,6 +92,22 @@ describe('the write-ahead journal that partitions share', () => {
     expect(segmentBytes()).toBeGreaterThan(before)
     await crashAndStart()
     expect(logs.map((log) => log.logEndOffset)).toEqual(logs.map(() => 3))
+  })
+
+  test.each([
+    ['is not replayed into a partition of another topic', 'bbbbbbbbbbbbbbbbbbbbbA', false],
+    ['is replayed into a partition whose topic id has one wrong bit', 'CAAAAAAAAAAAAAAAAAAAAQ', true],
+    ['is replayed into a partition whose topic id is unreadable', '?'.repeat(22), true],
+  ])('%s', async (_, topicId, isReplayed) => {
+    await startWithJournal()
+    await produce()
+    host.crash()
+    const platform = host.restart()
+    const before = segmentBytes()
+    const content = Buffer.from(`version: 0\ntopic_id: ${topicId}\n`)
+    await simulation.run(replaceFile(platform.files, `${directory}/orders-0`, 'partition.metadata', content))
+    await simulation.run(openLogs(platform))
+    expect(segmentBytes() > before).toBe(isReplayed)
   })
 
   test('is replayed after a crash with log.journal.mode=never, and not used again', async () => {

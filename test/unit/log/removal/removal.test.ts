@@ -12,6 +12,7 @@ const log = {
   highWatermark: 40,
   logEndOffset: 50,
   isOnline: true,
+  followsLogStart: false,
 }
 
 test.each<[string, Removal, Removal, Partial<typeof log>?]>([
@@ -36,6 +37,22 @@ test.each<[string, Removal, Removal, Partial<typeof log>?]>([
     "expiry in the store above another replica's log start",
     { cause: 'store-expiry', offset: 10, lowWatermark: 9 },
     { cause: 'store-expiry', offset: 10, lowWatermark: 10 },
+  ],
+  [
+    'the end of tiering, for records on this disk,',
+    { cause: 'tiering-off', offset: 21 },
+    { cause: 'tiering-off', offset: 20 },
+  ],
+  [
+    'retention on a follower',
+    { cause: 'retention', offset: 40 },
+    { cause: 'leader-log-start', offset: 40 },
+    { followsLogStart: true },
+  ],
+  [
+    "a leader's log start above the high watermark",
+    { cause: 'leader-log-start', offset: 41 },
+    { cause: 'leader-log-start', offset: 40 },
   ],
   ['compaction above the last stable offset', { cause: 'compaction', offset: 31 }, { cause: 'compaction', offset: 30 }],
   [

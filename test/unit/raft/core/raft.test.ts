@@ -867,3 +867,30 @@ describe('logs of two histories', () => {
     })
   })
 })
+
+describe('a snapshot that the host has assembled', () => {
+  const snapshot: Snapshot = { index: at(2), term: term(5), membership: membershipOf(3), data: Buffer.from('state') }
+
+  test('is ignored if its chunks never came, or did not match', () => {
+    const { core } = new Host()
+    core.snapshotAssembled(snapshot.index, snapshot)
+    core.step(chunkOf(snapshot))
+    core.snapshotAssembled(snapshot.index, undefined)
+    expect([core.lastIndex, core.commitIndex]).toEqual([0, 0])
+  })
+
+  test('leaves the entries that have arrived meanwhile', () => {
+    const { core, log } = new Host()
+    core.step(chunkOf(snapshot))
+    log.append([1, 2, 3].map((index) => entry(index, 5)))
+    core.snapshotAssembled(snapshot.index, snapshot)
+    expect([core.lastIndex, core.commitIndex]).toEqual([3, 2])
+  })
+})
+
+test('a leader and an observer do not campaign, and a follower hands over no leadership', () => {
+  const cores = [new Host().lead().core, new Host({ own: 9 }).core]
+  for (const core of cores) core.campaign()
+  expect(cores.map(({ role }) => role)).toEqual(['leader', 'follower'])
+  expect(new Host().core.transferLeadership(id(2))).toBe('not-leader')
+})

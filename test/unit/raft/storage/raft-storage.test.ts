@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import {
   encodeMembership,
   type LogIndex,
@@ -188,6 +188,36 @@ describe('RaftStorage', () => {
     await simulation.run(work())
     // What was durable before is still there.
     expect((await simulation.run(withStorage(host, contentOf))).entries.map(({ index }) => index)).toContain(5)
+  })
+
+  test('writes nothing after a failed write, even if the store would take it', async () => {
+    const { simulation, host } = simulated()
+    const store = new MemoryStore()
+    const storage = await simulation.run(
+      Storage.open({ store, quorumState: undefined, timers: host.platform.timers, bootstrap: membership }),
+    )
+    const batch = vi.spyOn(store, 'batch').mockRejectedValueOnce(new Error('EIO'))
+    for (const term of [1, 2]) {
+      await expect(simulation.run(storage.persist(ready({ hardState: hardState(term, 2) })))).rejects.toThrow('EIO')
+    }
+    expect(batch).toHaveBeenCalledTimes(1)
+  })
+
+  test('notes a long run of entries in quorum-state at once', async () => {
+    const { simulation, host } = simulated()
+    const storage = await simulation.run(openOn(host.platform))
+    await simulation.run(storage.persist(ready({ hardState: hardState(1, 2) })))
+    await simulation.run(storage.persist(ready({ entries: Array.from({ length: 1000 }, (_, i) => entry(i + 1, 1)) })))
+    expect(await simulation.run(quorumStateFile(host.platform.files, directory).read())).toMatchObject({
+      lastDurableIndex: 1000,
+    })
+  })
+
+  test('keeps its snapshot when it is given one that is no newer', async () => {
+    const { simulation, host } = simulated()
+    await simulation.run(withStorage(host, fill))
+    await simulation.run(withStorage(host, (storage) => storage.saveSnapshot(2 as LogIndex, Buffer.from('other'), 0)))
+    expect((await simulation.run(withStorage(host, contentOf))).snapshot.data).toBe('state at 2')
   })
 
   test('what is durable after a failed sync and a start survives a power loss', async () => {

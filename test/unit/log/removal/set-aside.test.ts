@@ -1,0 +1,73 @@
+/** Listing and discarding what a node has set aside, beside files that are not Rookery's. */
+import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { metadataLogFolder } from '../../../../src/config/index.ts'
+import { bytesBelow, discardCutCopy, hasCutCopy, listCutCopies } from '../../../../src/log/removal/cut-copies.ts'
+import { listStrayLogs } from '../../../../src/log/removal/stray-logs.ts'
+import { createRealPlatform } from '../../../../src/platform/index.ts'
+import { silentLogger } from '../../../../src/telemetry/index.ts'
+import { temporaryFolder } from '../../../support/temporary-folder.ts'
+
+const platform = createRealPlatform()
+const { files } = platform
+const segment = '00000000000000000000.log'
+const cut = 'cut-records/20260102T030405006Z'
+
+/** Each file has four bytes. */
+async function directoryWith(...paths: string[]): Promise<string> {
+  const folder = await temporaryFolder()
+  onTestFinished(() => folder[Symbol.asyncDispose]())
+  for (const path of paths) {
+    mkdirSync(dirname(join(folder.path, path)), { recursive: true })
+    writeFileSync(join(folder.path, path), 'data')
+  }
+  return folder.path
+}
+
+test.each([
+  ['records', `${cut}-repair/orders-0`, segment],
+  ['journal', `${cut}-journal`, 'journal-1-0000abcd.wal'],
+  ['metadata-log', `${cut}-rescued/${metadataLogFolder}`, 'log/CURRENT'],
+])('a copy of the kind %s is listed and discarded, but a foreign file in it stays', async (kind, place, own) => {
+  for (const names of [[own], [own, 'notes.txt']]) {
+    const directory = await directoryWith(...names.map((name) => `${place}/${name}`))
+    const path = join(directory, place)
+    expect(await listCutCopies(files, directory)).toMatchObject([
+      { kind, path, timeMs: Date.UTC(2026, 0, 2, 3, 4, 5, 6) },
+    ])
+    expect([await hasCutCopy(files, [directory], path), await hasCutCopy(files, ['/other'], path)]).toEqual([
+      true,
+      false,
+    ])
+    expect(await bytesBelow(files, path)).toBe(4 * names.length)
+    await discardCutCopy({ platform, logger: silentLogger }, path)
+    if (names.length > 1) expect(readdirSync(path)).toEqual(['notes.txt'])
+    else expect(existsSync(join(directory, ...place.split('/').slice(0, 2)))).toBe(false)
+  }
+})
+
+test('a directory with another name, or behind a link, is no copy', async () => {
+  const places = ['cut-records/mine/orders-0', 'mine/20260102T030405006Z-repair/orders-0']
+  const directory = await directoryWith(...places.map((place) => `${place}/${segment}`))
+  symlinkSync(join(directory, 'cut-records/mine'), join(directory, `${cut}-repair`), 'junction')
+  expect(await listCutCopies(files, directory)).toEqual([])
+  for (const place of [...places, `${cut}-repair/orders-0`]) {
+    expect(await hasCutCopy(files, [directory], join(directory, place))).toBe(false)
+  }
+  expect(await bytesBelow(files, join(directory, 'cut-records'))).toBe(4)
+})
+
+test('a stray log is listed by its name if its note is missing or damaged', async () => {
+  const [first, second] = [0, 1].map((partition) => `orders-${partition}.${'a'.repeat(32)}-stray`)
+  const directory = await directoryWith(
+    `${first}/${segment}`,
+    `${second}/stray-note`,
+    `${second}/partition.metadata`,
+    `orders-2/${segment}`,
+  )
+  expect(await listStrayLogs(files, directory)).toMatchObject([
+    { topic: 'orders', partition: 0, sizeBytes: 4, note: undefined },
+    { topic: 'orders', partition: 1, sizeBytes: 0, note: undefined, topicId: undefined },
+  ])
+})
