@@ -104,5 +104,5 @@ export function answer<T>(ticket: Ticket<T>, response: T): Answer {
   return { ticket: ticket as number, response }
 }
 
-/** Approximate size limit of a batch of tombstones, far below any `max.message.bytes`. The rest goes into the next batch. */
+/** Approximate size limit of one turn's tombstones. They must be divisible, because `max.message.bytes` may be lower. */
 export const tombstoneBatchBytes = 128 << 10

@@ -259,7 +259,7 @@ export class OffsetRules {
     for (const [topic, partition] of [...group.offsets, ...group.pendingOffsets.latest()]) {
       if (!batch.add({ kind: 'offset', groupId, topic, partition, value: null })) break
     }
-    effects.records.push(...batch.records)
+    batch.writeTo(effects)
     if (batch.isFull) return effects.answer(ticket, 'more')
     effects.records.push(...group.tombstones())
     return effects.answer(ticket, null)
@@ -283,7 +283,7 @@ export class OffsetRules {
       for (const pending of group.pendingOffsets.latest()) forget(...pending)
       return looked
     })
-    effects.records.push(...batch.records)
+    batch.writeTo(effects)
     effects.onRefused = () => {
       deletion.restart()
       return {}
@@ -305,7 +305,7 @@ export class OffsetRules {
       return group.offsets.size
     })
     this.#sweep = progress === 'more' ? sweep : undefined
-    effects.records.push(...batch.records)
+    batch.writeTo(effects)
     this.scheduleSweep(effects, this.#sweep === undefined ? undefined : 0)
     effects.onRefused = (reason, later) => {
       if (reason === 'record-too-large') {
@@ -354,7 +354,7 @@ export class OffsetRules {
 
 /** Tombstones for one append. The first one always fits. */
 class TombstoneBatch {
-  readonly records: GroupRecord[] = []
+  readonly #records: GroupRecord[] = []
   /** True once a record was left out. */
   hasOverflowed = false
   #bytes = 0
@@ -370,8 +370,13 @@ class TombstoneBatch {
     return !this.hasOverflowed
   }
 
+  writeTo(effects: Effects): void {
+    effects.records.push(...this.#records)
+    effects.isDivisible = true
+  }
+
   #push(record: GroupRecord): void {
-    this.records.push(record)
+    this.#records.push(record)
     // At most three bytes for a UTF-16 code unit, and the framing.
     this.#bytes += 3 * (record.groupId.length + (record.kind === 'offset' ? record.topic.length : 0)) + 32
   }

@@ -3,6 +3,7 @@ import type { Offload, OffloadTask, Payer, Platform, Timers } from '../platform/
 import { BatchView } from './batch-view.ts'
 import { codecById, decompressInChunks } from './compression.ts'
 import { BatchTooLargeError, CorruptBatchError, MissingCodecError, UndecodableBatchError } from './faults.ts'
+import { type Flaw, flaws } from './flaws.ts'
 import { walkChunks } from './records.ts'
 import { maxShortBytes, maxUnpackedBytes } from './unpack-limits.ts'
 
@@ -12,6 +13,8 @@ import { maxShortBytes, maxUnpackedBytes } from './unpack-limits.ts'
  */
 const maxInlineBytes = 1024 * 1024
 const maxInlineGzipBytes = 256 * 1024
+/** Empty frames and blocks take time too. */
+const maxInlineChunks = 512
 /** One request can have thousands of batches. After this many of the largest size in one turn, the rest has to wait. */
 const maxInlineWalksPerTurn = 4
 /** The walks of each node's current turn. A small one counts as a fraction. */
@@ -23,6 +26,8 @@ interface WalkLimits {
   /** Both are sizes after decompression. */
   readonly maxBytes: number
   readonly maxRecordBytes: number
+  /** The walk ends with 'too-large' beyond this many chunks. */
+  readonly maxChunks?: number
   /** Set for a first attempt, which ends with 'too-large' beyond this size. */
   readonly giveUpBytes?: number
   /**
@@ -36,7 +41,7 @@ const noLimits: WalkLimits = { maxBytes: Number.POSITIVE_INFINITY, maxRecordByte
 
 /** Errors lose their class on the way from a worker, so they travel as values. */
 export type CompressedWalk =
-  | (ReturnType<typeof walkChunks> & { readonly hasFlaw: boolean })
+  | (ReturnType<typeof walkChunks> & { readonly flaw: Flaw | undefined; readonly chunkCount: number })
   | {
       readonly ok: false
       readonly fault: 'invalid-record' | 'undecodable' | 'too-large' | 'missing-codec'
@@ -56,10 +61,10 @@ export function walkCompressed(
   const inlineBytes = codecById(batch.codecId) === 'gzip' ? maxInlineGzipBytes : maxInlineBytes
   const onWorker = () => walkOnWorker(batch, offload, limits, payer)
   const inline = () => {
-    const walked = walk(batch, { ...limits, maxBytes: Math.min(limits.maxBytes, inlineBytes) })
+    const walked = walk(batch, { ...limits, maxBytes: Math.min(limits.maxBytes, inlineBytes), maxChunks: maxInlineChunks })
     const walks = walksOfTurn.get(timers) ?? 0
     if (walks === 0) timers.defer(() => walksOfTurn.delete(timers))
-    walksOfTurn.set(timers, walks + (walked.ok ? walked.sizeBytes / inlineBytes : 1))
+    walksOfTurn.set(timers, walks + (walked.ok ? Math.max(Math.max(walked.sizeBytes, batch.sizeBytes) / inlineBytes, (walked.chunkCount - 1) / maxInlineChunks) : 1))
     return isTooLarge(walked) ? onWorker() : walked
   }
   if (2 * batch.sizeBytes > inlineBytes) return onWorker()
@@ -111,29 +116,34 @@ function createTask(): OffloadTask<{ readonly bytes: Uint8Array; readonly limits
 
 function walk(
   batch: BatchView,
-  { maxBytes, maxRecordBytes, legalTimes, giveUpBytes = maxBytes }: WalkLimits,
+  { maxBytes, maxRecordBytes, legalTimes, giveUpBytes = maxBytes, maxChunks = Number.POSITIVE_INFINITY }: WalkLimits,
 ): CompressedWalk {
   const codec = codecById(batch.codecId)
   if (codec === undefined || codec === 'none') {
     return { ok: false, fault: 'undecodable', reason: `Codec ${batch.codecId} is no compression codec` }
   }
-  let hasFlaw = false
-  const chunks = decompressInChunks(codec, batch.recordBytes, Math.min(maxBytes, giveUpBytes), (flaw) => {
-    if (flaw === 'zstd-unfinished') throw new UndecodableBatchError('zstd frame ends early')
-    hasFlaw = true
+  let flaw: Flaw | undefined
+  const decompressed = decompressInChunks(codec, batch.recordBytes, Math.min(maxBytes, giveUpBytes), (found) => {
+    if (found === flaws.zstdUnfinished) throw new UndecodableBatchError(`Record batch has ${found.text}`)
+    if (flaw?.isTakenByKafka !== false) flaw = found
+  })
+  let chunkCount = 0
+  const chunks = decompressed.map((chunk) => {
+    if (++chunkCount > maxChunks) throw new BatchTooLargeError(maxBytes)
+    return chunk
   })
   const isRefused = (soFar: ReturnType<typeof walkChunks>): boolean => {
     if (legalTimes === undefined || soFar.sizeBytes <= maxUnpackedBytes) return false
     const isIllegal = (time: number) => time !== -1 && (time < legalTimes[0] || time > legalTimes[1])
-    return hasFlaw || soFar.hasWrongOffsets || isIllegal(soFar.minTimestamp) || isIllegal(soFar.maxTimestamp)
+    return flaw?.isTakenByKafka === false || soFar.hasWrongOffsets || isIllegal(soFar.minTimestamp) || isIllegal(soFar.maxTimestamp)
   }
   try {
     try {
-      return { ...walkChunks(batch, chunks, maxRecordBytes, isRefused), hasFlaw }
+      return { ...walkChunks(batch, chunks, maxRecordBytes, isRefused), flaw, chunkCount }
     } finally {
       // A fault of the codec or of the size tells more than the invalid record that it leads to.
       if (Number.isFinite(maxBytes)) for (const _ of chunks);
-      else chunks.return()
+      else decompressed.return()
     }
   } catch (error) {
     if (error instanceof BatchTooLargeError) return { ok: false, fault: 'too-large', reason: error.message }

@@ -57,7 +57,8 @@ export function decompress(codec: CompressionCodec, bytes: Buffer, maxBytes: num
 
 /**
  * As `decompress`, a block at a time. The check of a new batch and every later reader come here, so they agree on what is
- * readable. Each chunk is valid until the next is asked for. Calls must not overlap.
+ * readable. Each chunk is valid until the next is asked for. Calls must not overlap. A frame without content yields
+ * an empty chunk, so that the caller can count the work.
  */
 export function* decompressInChunks(
   codec: CompressionCodec,
@@ -87,7 +88,7 @@ function chunksOf(codec: CompressionCodec, bytes: Buffer, maxBytes: number, onFl
     case 'lz4':
       return lz4Chunks(bytes, maxBytes, onFlaw)
     case 'snappy':
-      return snappyChunks(bytes, maxBytes, codecLibraries.snappy().decompress)
+      return snappyChunks(bytes, maxBytes, codecLibraries.snappy().decompress, onFlaw)
   }
 }
 

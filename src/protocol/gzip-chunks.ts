@@ -7,7 +7,7 @@
  */
 import { zlibChunks } from '../platform/index.ts'
 import { CorruptBatchError } from './faults.ts'
-import type { OnFlaw } from './flaws.ts'
+import { flaws, type OnFlaw } from './flaws.ts'
 
 const magic = 0x1f8b08
 const minHeaderBytes = 10
@@ -23,7 +23,7 @@ export function* gzipChunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): I
     let crc = 0
     let sizeBytes = 0
     for (const chunk of zlibChunks('deflate', input, maxBytes)) {
-      crc = crc32(chunk, crc)
+      if (chunk.length > 0) crc = crc32(chunk, crc)
       sizeBytes += chunk.length
       yield chunk
     }
@@ -32,8 +32,8 @@ export function* gzipChunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): I
       throw new CorruptBatchError('gzip member has a wrong checksum or size')
     }
     rest = input.rest.subarray(trailerBytes)
+    if (rest.length > 0) onFlaw?.(flaws.bytesAfterStream)
   }
-  if (rest.length > 0) onFlaw?.('gzip-trailing-bytes')
 }
 
 function isMember(bytes: Buffer): boolean {

@@ -5,7 +5,7 @@
  *     token: 4 bits of literal length, 4 bits of match length | more length | literals | uint16 distance | more length
  */
 import { CorruptBatchError } from './faults.ts'
-import type { OnFlaw } from './flaws.ts'
+import { flaws, type OnFlaw } from './flaws.ts'
 
 /** How far back a match may reach. */
 const windowBytes = 64 * 1024
@@ -83,7 +83,7 @@ function createDecoder(): Lz4BlockDecoder {
       from = (from + length) | 0
       to = (to + length) | 0
       if (from === end) {
-        if (lastMatchAt > 0 && (length < minLastLiterals || to - lastMatchAt < minTailBytes)) onFlaw?.('lz4-late-match')
+        if (lastMatchAt > 0 && (length < minLastLiterals || to - lastMatchAt < minTailBytes)) onFlaw?.(flaws.lz4LateMatch)
         return memory.subarray(windowBytes, to)
       }
 

@@ -1,5 +1,5 @@
 import { BatchTooLargeError, CorruptBatchError } from './faults.ts'
-import type { OnFlaw } from './flaws.ts'
+import { flaws, type OnFlaw } from './flaws.ts'
 import { lz4BlockDecoder } from './lz4-block.ts'
 import { XxHash32 } from './xxhash32.ts'
 
@@ -25,7 +25,7 @@ export function* lz4Chunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): It
   const content = flags & contentChecksum ? new XxHash32() : undefined
   const decoder = lz4BlockDecoder()
   const isLinked = hasLinkedLz4Blocks(bytes)
-  if (isLinked) onFlaw?.('lz4-linked-blocks')
+  if (isLinked) onFlaw?.(flaws.lz4LinkedBlocks)
   let unpackedBytes = 0
   for (let block = blockAt(bytes, position); block !== undefined; block = blockAt(bytes, position)) {
     const { start, end } = block
@@ -37,7 +37,10 @@ export function* lz4Chunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): It
       if (decoded === undefined) throw maxBytes < maxBlockBytes ? new BatchTooLargeError(maxBytes) : oversizedBlock()
       chunk = decoded
     }
-    if (chunk.length === 0) onFlaw?.('lz4-empty-block')
+    if (chunk.length === 0) {
+ const isLast = blockAt(bytes, block.next) === undefined && !(flags & (contentChecksum | blockChecksums))
+ onFlaw?.(isLast ? flaws.bytesAfterStream : flaws.lz4EmptyBlock)
+}
     if (isLinked) decoder.link(chunk)
     content?.update(chunk)
     unpackedBytes += chunk.length
@@ -45,6 +48,7 @@ export function* lz4Chunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): It
     yield chunk
   }
   if (content !== undefined) checkChecksum(content, bytes, position + 4)
+  if (position + (content === undefined ? 4 : 8) < bytes.length) onFlaw?.(flaws.bytesAfterStream)
   const claimedBytes = flags & contentSize ? Number(bytes.readBigUInt64LE(6)) : 0
   if (claimedBytes > 0 && claimedBytes !== unpackedBytes) {
     throw new CorruptBatchError(`LZ4 frame claims ${claimedBytes} bytes but has ${unpackedBytes}`)

@@ -1,4 +1,5 @@
 import { BatchTooLargeError, CorruptBatchError } from './faults.ts'
+import { flaws, type OnFlaw } from './flaws.ts'
 
 /**
  * Snappy as Kafka's clients write it. librdkafka writes one raw snappy block. Java writes the stream of the xerial
@@ -28,8 +29,9 @@ export function* snappyChunks(
   bytes: Buffer,
   maxBytes: number,
   unpackBlock: (block: Buffer) => Buffer,
+  onFlaw?: OnFlaw,
 ): Iterable<Buffer> {
-  const blocks = hasXerialMagic(bytes, 0) ? xerialBlocks(bytes) : [bytes]
+  const blocks = hasXerialMagic(bytes, 0) ? xerialBlocks(bytes, onFlaw) : [bytes]
   let unpackedBytes = 0
   for (const block of blocks) {
     unpackedBytes += claimedSize(block)
@@ -49,13 +51,14 @@ function hasXerialMagic(bytes: Buffer, position: number): boolean {
   )
 }
 
-function xerialBlocks(bytes: Buffer): Buffer[] {
+function xerialBlocks(bytes: Buffer, onFlaw?: OnFlaw): Buffer[] {
   const blocks: Buffer[] = []
   if (bytes.length < xerialHeader.length) throw new CorruptBatchError('Snappy stream ends in its header')
   let position = xerialHeader.length
   while (position < bytes.length) {
     // snappy-java reads streams that follow each other as one.
     if (hasXerialMagic(bytes, position) && position + xerialHeader.length <= bytes.length) {
+      onFlaw?.(flaws.bytesAfterStream)
       position += xerialHeader.length
       continue
     }

@@ -7,7 +7,7 @@
  */
 import { zlibChunks } from '../platform/index.ts'
 import { CorruptBatchError } from './faults.ts'
-import type { OnFlaw } from './flaws.ts'
+import { flaws, type OnFlaw } from './flaws.ts'
 
 const magic = 0xfd2fb528
 /** With any value in the lowest four bits. A uint32 size follows, and that many bytes to ignore. */
@@ -23,8 +23,9 @@ export function* zstdChunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): I
   do {
     const isSkippable = (rest.readUInt32LE(0) & ~0xf) === skippableMagic
     const frameBytes = isSkippable ? 8 + rest.readUInt32LE(4) : frameBytesOf(rest)
-    if (frameBytes > rest.length) onFlaw?.('zstd-unfinished')
-    if (!isSkippable) yield* zlibChunks('zstd', { rest: rest.subarray(0, frameBytes) }, maxBytes)
+    if (frameBytes > rest.length) onFlaw?.(flaws.zstdUnfinished)
+    if (isSkippable) yield rest.subarray(0, 0)
+    else yield* zlibChunks('zstd', { rest: rest.subarray(0, frameBytes) }, maxBytes)
     rest = rest.subarray(frameBytes)
   } while (rest.length > 0)
 }

@@ -275,7 +275,7 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
       records.push({ transactionalId, value: null })
       sizeBytes += Buffer.byteLength(transactionalId) + 32
     }
-    return { records, timers: [this.#sweepTimer()] }
+    return { records, isDivisible: true, timers: [this.#sweepTimer()] }
   }
 
   #sweepTimer(): TimerChange<TransactionTimer> {

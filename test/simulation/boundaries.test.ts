@@ -4,6 +4,7 @@ import { Cluster, describeGroup, listGroups } from '../../src/client/index.ts'
 import type { KafkaClient } from '../../src/network/index.ts'
 import { Backup, verifyBackup } from '../../src/operations/backup/index.ts'
 import { apis, BatchView, maxUnpackedBytes, openRecordBytes, readRecords } from '../../src/protocol/index.ts'
+import { walkTask } from '../../src/protocol/compressed-walk.ts'
 import { loadShareParts } from '../../src/share/share-service.ts'
 import { produceBatch } from '../support/clients/producing.ts'
 import { scaled } from '../support/scale.ts'
@@ -53,6 +54,11 @@ test.each(seedsOf(scaled(seriesLength(1, 3))))('a node stays usable after bounda
     return metadata
   })
   await simulation.run(new Sender(platform, topics[0]!.topicId).send(seriesLength(1, 3)))
+  // The batches are still in the active segment, as the leader stored them.
+  for (const { bytes, codecId } of await cluster.withClient(1, readBatches)) {
+    const limits = { maxBytes: maxUnpackedBytes, maxRecordBytes: maxUnpackedBytes }
+    if (codecId !== 0) expect(walkTask.run({ bytes: new Uint8Array(bytes), limits })).toMatchObject({ ok: true, flaw: undefined })
+  }
   await expectListings(cluster)
   await expectBackup(cluster)
   await expectIdle(cluster)
@@ -64,7 +70,10 @@ test.each(seedsOf(scaled(seriesLength(1, 3))))('a node stays usable after bounda
   await cluster.withClient(1, (client) => write(client, platform.clock.now(), 'last'))
   await expectIdle(cluster)
   await expectListings(cluster)
-  const keys = await cluster.withClient(1, readKeys)
+  await cluster.withClient(1, expectExpired)
+  const keys = (await cluster.withClient(1, readBatches))
+    .filter(({ isControl }) => !isControl)
+    .flatMap((batch) => Array.from(readRecords(batch, openRecordBytes(batch, maxUnpackedBytes)), ({ key }) => `${key}`))
   expect(keys.toSorted(), 'the keys after compaction').toEqual(['first', 'key', 'last'])
 
   await cluster.stop([1])
@@ -83,7 +92,7 @@ function write(client: KafkaClient, timestamp: number, key: string): Promise<num
 
 /** Once sessions and transactions have timed out and the sweeps have run, the node writes nothing. */
 async function expectIdle({ simulation, parts }: HandRunCluster): Promise<void> {
-  const logs = [...parts.coordination.image.topics.all()].map(({ name }) => parts.logs.get(name, 0)!)
+  const logs = [...parts.coordination.image.topics.all()].flatMap(({ name, partitions }) => partitions.map(({ partition }) => parts.logs.get(name, partition)!))
   const ends = () => logs.reduce((sum, log) => sum + log.logEndOffset, parts.coordination.image.index)
   // Endless work may take no virtual time.
   const [endMs, maxEvents] = [simulation.nowMs + 9 * checkMs, simulation.eventCount + 40_000]
@@ -149,16 +158,24 @@ function expectBackup(cluster: HandRunCluster): Promise<void> {
   })
 }
 
-async function readKeys(client: KafkaClient): Promise<string[]> {
-  const keys: string[] = []
+/** Share groups never expire. A group that never had members may have asked for a retention of ages. */
+async function expectExpired(client: KafkaClient): Promise<void> {
+  const { groups } = await client.request(apis.ListGroups, 5, { typesFilter: ['classic', 'consumer'] })
+  const empty = groups.filter(({ groupState, protocolType }) => groupState === 'Empty' && protocolType !== '')
+  expect(empty.map(({ groupId }) => groupId.slice(0, 20)), 'groups that have not expired').toEqual([])
+  const { transactionStates } = await client.request(apis.ListTransactions, 0, { stateFilters: [], producerIdFilters: [] })
+  expect(transactionStates.length, 'transactional ids that have not expired').toBe(0)
+}
+
+async function readBatches(client: KafkaClient): Promise<BatchView[]> {
+  const batches: BatchView[] = []
   for (let fetchOffset = 0; ; ) {
     const topics = [{ topic: sharedTopic, partitions: [{ partition: 0, fetchOffset, partitionMaxBytes: 1 }] }]
     const { responses } = await client.request(apis.Fetch, 12, { maxWaitMs: 0, minBytes: 0, topics })
     const { records } = responses[0]!.partitions[0]!
-    if (!records?.length) return keys
+    if (!records?.length) return batches
     const batch = new BatchView(records)
-    for (const { key } of batch.isControl ? [] : readRecords(batch, openRecordBytes(batch, maxUnpackedBytes)))
-      keys.push(`${key}`)
+    batches.push(batch)
     fetchOffset = batch.lastOffset + 1
   }
 }

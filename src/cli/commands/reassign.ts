@@ -157,16 +157,16 @@ async function placementNow(cluster: Cluster, { topic, partition }: Placement): 
   return { topic, partition, replicas: partitions.find((each) => each.partition === partition)?.replicas ?? [] }
 }
 
-/** The result starts a range of the plan. It prints the outcomes with the last range, so that JSON is one document. */
+/** Returns a function that starts one part of the plan. JSON is one document, so it comes with the last part. */
 function moverOf(cluster: Cluster, { placements, folders }: Plan, options: StartOptions) {
   let shown: Awaited<ReturnType<typeof alterReassignments>> = []
   return async (start: number, end: number): Promise<void> => {
     if (start === 0) await moveToFolders(cluster, folders) // first, so that new replicas are created in their target folders
     const outcomes = await alterReassignments(cluster, placements.slice(start, end))
-    shown = shown.concat(outcomes)
+    shown = options.json === true ? shown.concat(outcomes) : outcomes
     const left = placements.length - end
-    if (left > 0) note(`The throttle has no room for the whole plan: ${counted(left, 'partition')} will start later`)
-    else await showPartitionOutcomes(options, shown, (name) => `Partition ${name}: reassignment started`)
+    if (left === 0 || options.json !== true) await showPartitionOutcomes(options, shown, (name) => `Partition ${name}: reassignment started`)
+    if (left > 0) note(`The plan is too large to throttle at once: ${counted(left, 'partition')} will start later`)
     const begun = new Set(outcomes.filter(({ error }) => error === undefined).map(nameOf))
     const toMove = folders.filter((each) => begun.has(nameOf(each)))
     if (options.wait === true || options.throttle !== undefined) await untilDone(cluster, begun, toMove)

@@ -12,10 +12,12 @@ export const rateKeys: readonly string[] = ['leader.replication.throttled.rate',
 const roomPollMs = 500
 const maxIdlePolls = 4
 
+type ReplicaLists = Readonly<Record<'leaders' | 'followers', readonly string[]>>
+
 /** Targets of a throttle, as in Kafka's tool: the sending replicas, the receiving replicas, and the brokers to limit. */
 export interface Throttle {
   /** By topic. */
-  readonly topics: ReadonlyMap<string, { readonly leaders: readonly string[]; readonly followers: readonly string[] }>
+  readonly topics: ReadonlyMap<string, ReplicaLists>
   readonly brokers: readonly number[]
 }
 
@@ -63,8 +65,8 @@ export async function moveThrottled(
       await alterRates(cluster, throttle.brokers, () => String(bytesPerSecond))
       await move(start, start + count)
     } finally {
-      await alterLists(cluster, throttle, 'subtract')
-      await alterRates(cluster, throttle.brokers, () => null)
+      // In this order, because a rate without lists counts as the operator's.
+      await alterRates(cluster, throttle.brokers, () => null).finally(() => alterLists(cluster, throttle.topics, 'subtract'))
     }
     start += count
   } while (start < after.length)
@@ -77,11 +79,15 @@ async function listFirstMoves(cluster: Cluster, before: readonly Placement[], af
   for (let count = after.length; ; count = Math.ceil(count / 2)) {
     const throttle = throttleOf(before, after.slice(0, count))
     if (count > 1 && !fitsSettings(throttle)) continue
+    const appended = []
     try {
-      await alterLists(cluster, throttle, 'append')
+      for (const lists of throttle.topics) {
+        await alterLists(cluster, [lists], 'append')
+        appended.push(lists)
+      }
       return { throttle, count }
     } catch (error) {
-      await alterLists(cluster, throttle, 'subtract')
+      await alterLists(cluster, appended, 'subtract')
       if (!isListFull(error)) throw error
       if (count > 1) continue
       idlePolls = (await listReassignments(cluster)).length === 0 ? idlePolls + 1 : 0
@@ -106,8 +112,8 @@ function isListFull(error: unknown): boolean {
   )
 }
 
-async function alterLists(cluster: Cluster, throttle: Throttle, operation: 'append' | 'subtract'): Promise<void> {
-  for (const [topic, { leaders, followers }] of throttle.topics) {
+async function alterLists(cluster: Cluster, topics: Iterable<readonly [string, ReplicaLists]>, operation: 'append' | 'subtract'): Promise<void> {
+  for (const [topic, { leaders, followers }] of topics) {
     await alter(cluster, { kind: 'topic', name: topic }, [
       { operation, key: leaderReplicasKey, value: leaders.join() },
       { operation, key: followerReplicasKey, value: followers.join() },

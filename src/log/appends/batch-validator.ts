@@ -51,7 +51,7 @@ export function validateBatch(
   const refusal = checkHeader(view, options, config)
   if (refusal !== undefined) return refusal
   if (view.sizeBytes < records.length) view.moveTo(records.subarray(0, view.sizeBytes), 0)
-  // A marker has the broker's time, which a limit of 0 ms on timestamps would refuse a moment later.
+  // Markers skip the timestamp limits, which could refuse even the broker's own time.
   if (view.isControl) return view
   const codec = codecById(view.codecId)
   assert(codec !== undefined, 'checkHeader refuses an unknown codec')
@@ -109,11 +109,11 @@ function judgeWalk(
   const areTimesLegal =
     !isCreateTime || (isLegalTime(walk.minTimestamp, config, nowMs) && isLegalTime(walk.maxTimestamp, config, nowMs))
   // Earlier releases accepted wrong offsets and flaws, so they are corrected and not refused.
-  const needsCorrection = walk.hasWrongOffsets || walk.hasFlaw
+  const needsCorrection = walk.hasWrongOffsets || walk.flaw?.isTakenByKafka === false
   // In these two cases the walk may have ended early.
   if (walk.sizeBytes > maxUnpackedBytes && !areTimesLegal) return refused('invalid-timestamp', timeMessage(config))
   if (walk.sizeBytes > maxUnpackedBytes && needsCorrection) {
-    const fault = walk.hasWrongOffsets ? 'wrong offset deltas' : 'a form of compression that some consumers cannot read'
+    const fault = walk.hasWrongOffsets ? 'wrong offset deltas' : walk.flaw!.text
     return refused(
       'message-too-large',
       `Record batch has ${fault}. The broker corrects that only up to ${maxUnpackedBytes} decompressed bytes`,
@@ -122,7 +122,9 @@ function judgeWalk(
   if (!areTimesLegal || (config.cleanupPolicy.compact && walk.firstKeyless >= 0))
     return refuseRecords(batch, walk.hasWrongOffsets)
   if (isCreateTime && view.maxTimestamp !== walk.maxTimestamp) view.stampMaxTimestamp(walk.maxTimestamp)
-  return needsCorrection || target !== undefined ? repack(batch, walk.hasWrongOffsets) : stamp(view, config, nowMs)
+  if (needsCorrection || target !== undefined) return repack(batch, walk.hasWrongOffsets)
+  if (walk.flaw === undefined || walk.sizeBytes > maxUnpackedBytes) return stamp(view, config, nowMs)
+  return repack(batch, false).then((repacked) => (repacked instanceof BatchView ? repacked : stamp(view, config, nowMs)))
 }
 
 /** A log from `logStartOffset` to `logEndOffset` is empty, and starts within the first of the batches: so the log does that they are of. */

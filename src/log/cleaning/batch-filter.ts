@@ -8,6 +8,7 @@ import {
   CorruptBatchError,
   codecById,
   codecId,
+  hasLinkedLz4Blocks,
   maxRebaseGrowthBytes,
   maxUnpackedBytes,
   openRecordBytesOff,
@@ -127,7 +128,9 @@ export class BatchFilter {
     if (found.count === 0) return this.#mustStay(view) ? emptied(view) : undefined
     const needsHorizon = found.hasTombstone && !view.hasDeleteHorizon
     const horizonMs = needsHorizon ? this.#horizon(view, found) : undefined
-    if (found.count === view.recordCount && horizonMs === undefined) return view.bytes
+    // Releases up to 0.8 stored linked blocks, which would stop Java's consumers for good.
+    const isLinked = codecById(view.codecId) === 'lz4' && hasLinkedLz4Blocks(view.recordBytes)
+    if (found.count === view.recordCount && horizonMs === undefined && !isLinked) return view.bytes
     return await this.#rewrite(view, recordBytes, retained, found, horizonMs)
   }
 

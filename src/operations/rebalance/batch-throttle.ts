@@ -1,4 +1,4 @@
-import { chunksOf } from '../../base/index.ts'
+import { chunksOf, UsageError } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import {
   alterRates,
@@ -60,6 +60,9 @@ export class BatchThrottle {
   async apply(moves: readonly ReplicaChange[], bytesPerSecond: number): Promise<void> {
     const { topics, brokers } = throttleOfMoves(moves)
     if (topics.size === 0) return await this.remove()
+    if (!fitsSettings({ topics, brokers })) {
+      throw new UsageError(`${moves.length} partitions are moving already, which is too many to throttle: wait for them, or add --no-throttle`)
+    }
     const lists: Settings<string> = new Map()
     for (const [topic, { leaders, followers }] of topics) {
       const values = new Map([

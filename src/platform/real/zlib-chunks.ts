@@ -71,7 +71,7 @@ function* decode(codec: ZlibCodec, decoder: Decoder, input: Input): Iterable<Buf
       if (engine.errored) throw engine.errored
       room = engine._writeState[0]!
       input.rest = rest.subarray(rest.length - engine._writeState[1]!)
-      if (room < chunkBytes) yield output.subarray(0, chunkBytes - room)
+      yield output.subarray(0, chunkBytes - room)
     }
     engine.reset()
     idle[codec] = decoder
@@ -88,5 +88,5 @@ function decodeWhole(codec: ZlibCodec, input: Input, maxBytes: number): Buffer[]
   // Node's types leave out the effect of `info`.
   const { buffer, engine } = result as unknown as { buffer: Buffer; engine: InflateRaw }
   input.rest = input.rest.subarray(engine.bytesWritten)
-  return buffer.length > 0 ? [buffer] : []
+  return [buffer]
 }

@@ -47,17 +47,17 @@ const lz4Block: Pack = (bytes) => {
 /** The first word of a name is the codec. */
 const forms = {
   stored: {
-    'gzip in two members': halves(gzipSync),
-    'gzip after an empty member': around(gzipSync(nothing), gzipSync),
     'gzip with every header field': gzipWithAllFields,
-    'snappy in two streams': halves((bytes) => compress('snappy', bytes)),
     'lz4 with a stored block': around(lz4Independent, lz4Stored, uint32(0)),
-    'lz4 followed by text': around(nothing, (bytes) => compress('lz4', bytes), text),
     'zstd in two frames': halves(zstdWithChecksum),
     'zstd after an empty frame': around(zstdCompressSync(nothing), zstdCompressSync),
     'zstd between skippable frames': around(skippableFrame, zstdCompressSync, skippableFrame),
   },
   repacked: {
+    'lz4 followed by text': around(nothing, (bytes) => compress('lz4', bytes), text),
+    'snappy in two streams': halves((bytes) => compress('snappy', bytes)),
+    'gzip after an empty member': around(gzipSync(nothing), gzipSync),
+    'gzip in two members': halves(gzipSync),
     'gzip followed by text': around(nothing, gzipSync, text),
     'lz4 with linked blocks': around(lz4Linked, halves(lz4Block), uint32(0)),
     'lz4 with an empty first block': around(lz4Independent, around(lz4Stored(nothing), lz4Block), uint32(0)),

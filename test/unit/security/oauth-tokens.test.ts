@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { deferred } from '../../../src/base/index.ts'
 import { TokenVerifier } from '../../../src/security/oauth-tokens.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
@@ -29,7 +29,8 @@ async function start(jwksUrl: string) {
     clockSkewSeconds: 0,
   }
   const stopping = new AbortController()
-  const surroundings = { clock: time, timers: time, logger: silentLogger, readUrl, signal: stopping.signal }
+  const warn = vi.fn()
+  const surroundings = { clock: time, timers: time, logger: { ...silentLogger, warn }, readUrl, signal: stopping.signal }
   const verifier = new TokenVerifier(rules, surroundings)
   await verifier.refreshKeys()
   const accepts = async (issuer: Issuer) =>
@@ -37,7 +38,7 @@ async function start(jwksUrl: string) {
       () => true,
       () => false,
     )
-  return { time, provider, first, issuerOf, accepts, stopping }
+  return { time, provider, first, issuerOf, accepts, stopping, warn }
 }
 
 test.each(['first', 'second'])('a JWKS file key stops working 2 s after key id %s replaces it', async (kid) => {
@@ -111,4 +112,14 @@ test('a key id that was unknown is looked for again after a minute', async () =>
   expect(await accepts(early)).toBe(false)
   time.advance(1)
   expect(await accepts(early)).toBe(true)
+})
+
+test('a JWKS that stays unreadable is reported once, not at every login', async () => {
+  const { time, provider, first, accepts, warn } = await start('file:/keys')
+  provider.keys = 'half-written'
+  for (let i = 0; i < 3; i++) {
+    time.advance(1000)
+    await accepts(first)
+  }
+  expect([provider.reads, warn.mock.calls.length]).toEqual([4, 1])
 })

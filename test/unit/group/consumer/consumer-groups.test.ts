@@ -491,3 +491,15 @@ describe('migration', () => {
     expect([await type(), await classic.heartbeat()]).toEqual(['classic', { ok: true }])
   })
 })
+
+test('empty groups expire although their tombstones together exceed max.message.bytes', async () => {
+  const { join, beat, store, time, coordinator } = await stage()
+  const groupIds = [...'abc'].map((letter) => letter.repeat(1000))
+  for (const groupId of groupIds) {
+    good(await join('a', { groupId }))
+    good(await beat('a', { groupId, memberEpoch: -1 }))
+  }
+  store.maxBytes = 1500
+  await time.advance(defaultConfig.offsetsRetentionCheckIntervalMs)
+  for (const groupId of groupIds) expect(await coordinator.describeConsumerGroup(groupId)).toMatchObject({ ok: false })
+})

@@ -218,3 +218,17 @@ test.each([
   const batch = withPackedRecords(one, 'zstd', Buffer.concat([first, Buffer.alloc(600_000, 'never read')]))
   expect(await storedOf(batch)).toBe(reason)
 })
+
+test('a form that Kafka takes stays as it is if compressing it anew would make it too large', async () => {
+  const packed = Buffer.concat([compress('gzip', recordBytesOf(3, 100_000), 9), Buffer.from('text')])
+  const batch = batchAround('gzip', packed)
+  expect(await storedOf(batch, { 'max.message.bytes': batch.length, 'compression.gzip.level': 1 })).toEqual(packed)
+})
+
+test('a batch of many empty frames goes to a worker', async () => {
+  await simulation.runFor(1)
+  const frames = [...Array(1000).fill(compress('zstd', Buffer.alloc(0))), compress('zstd', recordBytesOf(3, 10))]
+  const result = start(batchAround('zstd', Buffer.concat(frames)))
+  expect(result).toBeInstanceOf(Promise)
+  expect(await simulation.run(Promise.resolve(result))).toBeInstanceOf(BatchView)
+})

@@ -663,6 +663,14 @@ describe('a batch that an earlier release stored', () => {
     expect(metrics.snapshot()).toMatchObject({ LogCleanerUnreadableBatches: 3, 'uncleanable-partitions-count': 0 })
   })
 
+  test('with linked lz4 blocks is compressed anew, although it loses no record', async () => {
+    await start()
+    await put(['a=1'])
+    const plain = batchOf('b')
+    store(compressedForms.find(({ name }) => name.includes('linked'))!.of(plain))
+    expect((await cleanThrice())[1]!.recordBytes).toEqual(compress('lz4', plain.subarray(batchHeaderBytes)))
+  })
+
   test('and that cannot be opened keeps the marker of its transaction', async () => {
     await start({ ...compacted, 'delete.retention.ms': 1 })
     await put(['a=1'])
