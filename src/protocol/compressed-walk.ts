@@ -61,10 +61,23 @@ export function walkCompressed(
   const inlineBytes = codecById(batch.codecId) === 'gzip' ? maxInlineGzipBytes : maxInlineBytes
   const onWorker = () => walkOnWorker(batch, offload, limits, payer)
   const inline = () => {
-    const walked = walk(batch, { ...limits, maxBytes: Math.min(limits.maxBytes, inlineBytes), maxChunks: maxInlineChunks })
+    const walked = walk(batch, {
+      ...limits,
+      maxBytes: Math.min(limits.maxBytes, inlineBytes),
+      maxChunks: maxInlineChunks,
+    })
     const walks = walksOfTurn.get(timers) ?? 0
     if (walks === 0) timers.defer(() => walksOfTurn.delete(timers))
-    walksOfTurn.set(timers, walks + (walked.ok ? Math.max(Math.max(walked.sizeBytes, batch.sizeBytes) / inlineBytes, (walked.chunkCount - 1) / maxInlineChunks) : 1))
+    walksOfTurn.set(
+      timers,
+      walks +
+        (walked.ok
+          ? Math.max(
+              Math.max(walked.sizeBytes, batch.sizeBytes) / inlineBytes,
+              (walked.chunkCount - 1) / maxInlineChunks,
+            )
+          : 1),
+    )
     return isTooLarge(walked) ? onWorker() : walked
   }
   if (2 * batch.sizeBytes > inlineBytes) return onWorker()
@@ -135,7 +148,12 @@ function walk(
   const isRefused = (soFar: ReturnType<typeof walkChunks>): boolean => {
     if (legalTimes === undefined || soFar.sizeBytes <= maxUnpackedBytes) return false
     const isIllegal = (time: number) => time !== -1 && (time < legalTimes[0] || time > legalTimes[1])
-    return flaw?.isTakenByKafka === false || soFar.hasWrongOffsets || isIllegal(soFar.minTimestamp) || isIllegal(soFar.maxTimestamp)
+    return (
+      flaw?.isTakenByKafka === false ||
+      soFar.hasWrongOffsets ||
+      isIllegal(soFar.minTimestamp) ||
+      isIllegal(soFar.maxTimestamp)
+    )
   }
   try {
     try {

@@ -83,7 +83,8 @@ function createDecoder(): Lz4BlockDecoder {
       from = (from + length) | 0
       to = (to + length) | 0
       if (from === end) {
-        if (lastMatchAt > 0 && (length < minLastLiterals || to - lastMatchAt < minTailBytes)) onFlaw?.(flaws.lz4LateMatch)
+        if (lastMatchAt > 0 && (length < minLastLiterals || to - lastMatchAt < minTailBytes))
+          onFlaw?.(flaws.lz4LateMatch)
         return memory.subarray(windowBytes, to)
       }
 

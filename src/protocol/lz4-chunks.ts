@@ -38,9 +38,9 @@ export function* lz4Chunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): It
       chunk = decoded
     }
     if (chunk.length === 0) {
- const isLast = blockAt(bytes, block.next) === undefined && !(flags & (contentChecksum | blockChecksums))
- onFlaw?.(isLast ? flaws.bytesAfterStream : flaws.lz4EmptyBlock)
-}
+      const isLast = blockAt(bytes, block.next) === undefined && !(flags & (contentChecksum | blockChecksums))
+      onFlaw?.(isLast ? flaws.bytesAfterStream : flaws.lz4EmptyBlock)
+    }
     if (isLinked) decoder.link(chunk)
     content?.update(chunk)
     unpackedBytes += chunk.length

@@ -69,7 +69,8 @@ function run({ bytes, from, to, level, maxBytes, renumberedCount }: RecodeInput)
     if (error instanceof BatchTooLargeError) return { fault: 'too-large' }
     if (error instanceof MissingCodecError) return { fault: 'missing', codec: error.codec, reason: error.reason }
     // Compaction passes over a corrupt batch for good, so a lack of memory must not look like one.
-    if (error instanceof CorruptBatchError && !/alloc|memory/i.test(String(error.cause))) return { fault: 'corrupt', message: error.message }
+    if (error instanceof CorruptBatchError && !/alloc|memory/i.test(String(error.cause)))
+      return { fault: 'corrupt', message: error.message }
     throw error
   }
 }

@@ -39,7 +39,7 @@ export class Coverage {
 
   /** Returns a line for each failure. A failed test covers nothing. */
   async measure(files: readonly string[]): Promise<string[]> {
-    using copy = new WorkingCopy(this.#root)
+    await using copy = await WorkingCopy.open(this.#root, { bail: 0 })
     const allKeys = this.#sources.flatMap(branchesOf).map(({ key }) => key)
     for (const source of this.#sources) copy.write(source.path, instrumented(source, allKeys))
     const run = await copy.test({ files })

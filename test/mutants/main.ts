@@ -30,8 +30,6 @@ program
   .option('--resume', 'keep the verdicts of earlier runs')
   .action(reportMutants)
 
-// An exit ends the running tests too, and a signal's default action would not.
-for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(130))
 await program.parseAsync()
 
 async function reportCoverage(paths: string[], { resume }: { resume?: true }): Promise<void> {
@@ -61,9 +59,9 @@ async function reportMutants(
   }
   const path = join(root, 'coverage', 'mutants.json')
   const verdicts: Record<string, Verdict> = existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : {}
-  using copy = new WorkingCopy(root)
+  await using copy = await WorkingCopy.open(root, { bail: 1 })
   for (const mutant of mutants) {
-    if (!options.resume || (verdicts[mutant.id]?.outcome ?? 'unclear') === 'unclear') {
+    if (!options.resume || verdicts[mutant.id] === undefined) {
       verdicts[mutant.id] = await tryMutant(copy, mutant, coverage.testsOf(mutant.branch), options.seconds * 1000)
       writeFileSync(path, JSON.stringify(verdicts))
     }

@@ -1,9 +1,10 @@
 /** A setup file. It adds each test's branches and processor time to vitest's report. */
-import { writeFileSync } from 'node:fs'
+import { existsSync, writeFileSync } from 'node:fs'
 import { afterEach, beforeEach } from 'vitest'
 
 // For `WorkingCopy`, which kills a run that hangs.
 writeFileSync('worker.pid', `${process.pid}`)
+if (existsSync('timed-out')) throw new Error('The run has timed out')
 
 let began = process.cpuUsage()
 

@@ -12,7 +12,7 @@ export interface Verdict {
 /** Estimated processor time for loading a test file. */
 const loadMs = 150
 /** Most mutants fail an early test. A short first round keeps the timeout short for those that hang instead. */
-const firstRoundMs = 2000
+const firstRoundMs = 1000
 
 /** `covering` are the tests that run the mutant's branch. Only those that fit into `budgetMs` of processor time run. */
 export async function tryMutant(
@@ -26,14 +26,14 @@ export async function tryMutant(
   for (const roundMs of [firstRoundMs, budgetMs - firstRoundMs]) {
     const tests = takeTests(waiting, roundMs)
     if (tests.length === 0) continue
-    const timeoutMs = 60_000 + 10 * roundMs
+    const timeoutMs = 20_000 + 15 * roundMs
     copy.write(path, mutatedText(mutant))
     const run = await copy.test(planOf(tests), timeoutMs)
     copy.write(path, text)
     if (run.hasPassed) continue
     // A test can also fail because the machine is busy, or because it needs a test that was left out.
     const failed = run.tests.find(({ hasPassed }) => !hasPassed)
-    const control = await copy.test(planOf(failed === undefined ? tests : [failed]), timeoutMs / 2)
+    const control = await copy.test(planOf(failed === undefined ? tests : [failed]), timeoutMs * 0.7)
     const detail = failed === undefined ? 'the tests hang or crash' : `${failed.file} > ${failed.title}`
     return { outcome: control.hasPassed ? 'caught' : 'unclear', detail }
   }

@@ -57,7 +57,8 @@ test.each(seedsOf(scaled(seriesLength(1, 3))))('a node stays usable after bounda
   // The batches are still in the active segment, as the leader stored them.
   for (const { bytes, codecId } of await cluster.withClient(1, readBatches)) {
     const limits = { maxBytes: maxUnpackedBytes, maxRecordBytes: maxUnpackedBytes }
-    if (codecId !== 0) expect(walkTask.run({ bytes: new Uint8Array(bytes), limits })).toMatchObject({ ok: true, flaw: undefined })
+    if (codecId !== 0)
+      expect(walkTask.run({ bytes: new Uint8Array(bytes), limits })).toMatchObject({ ok: true, flaw: undefined })
   }
   await expectListings(cluster)
   await expectBackup(cluster)
@@ -92,7 +93,9 @@ function write(client: KafkaClient, timestamp: number, key: string): Promise<num
 
 /** Once sessions and transactions have timed out and the sweeps have run, the node writes nothing. */
 async function expectIdle({ simulation, parts }: HandRunCluster): Promise<void> {
-  const logs = [...parts.coordination.image.topics.all()].flatMap(({ name, partitions }) => partitions.map(({ partition }) => parts.logs.get(name, partition)!))
+  const logs = [...parts.coordination.image.topics.all()].flatMap(({ name, partitions }) =>
+    partitions.map(({ partition }) => parts.logs.get(name, partition)!),
+  )
   const ends = () => logs.reduce((sum, log) => sum + log.logEndOffset, parts.coordination.image.index)
   // Endless work may take no virtual time.
   const [endMs, maxEvents] = [simulation.nowMs + 9 * checkMs, simulation.eventCount + 40_000]
@@ -162,8 +165,14 @@ function expectBackup(cluster: HandRunCluster): Promise<void> {
 async function expectExpired(client: KafkaClient): Promise<void> {
   const { groups } = await client.request(apis.ListGroups, 5, { typesFilter: ['classic', 'consumer'] })
   const empty = groups.filter(({ groupState, protocolType }) => groupState === 'Empty' && protocolType !== '')
-  expect(empty.map(({ groupId }) => groupId.slice(0, 20)), 'groups that have not expired').toEqual([])
-  const { transactionStates } = await client.request(apis.ListTransactions, 0, { stateFilters: [], producerIdFilters: [] })
+  expect(
+    empty.map(({ groupId }) => groupId.slice(0, 20)),
+    'groups that have not expired',
+  ).toEqual([])
+  const { transactionStates } = await client.request(apis.ListTransactions, 0, {
+    stateFilters: [],
+    producerIdFilters: [],
+  })
   expect(transactionStates.length, 'transactional ids that have not expired').toBe(0)
 }
 

@@ -165,7 +165,8 @@ function moverOf(cluster: Cluster, { placements, folders }: Plan, options: Start
     const outcomes = await alterReassignments(cluster, placements.slice(start, end))
     shown = options.json === true ? shown.concat(outcomes) : outcomes
     const left = placements.length - end
-    if (left === 0 || options.json !== true) await showPartitionOutcomes(options, shown, (name) => `Partition ${name}: reassignment started`)
+    if (left === 0 || options.json !== true)
+      await showPartitionOutcomes(options, shown, (name) => `Partition ${name}: reassignment started`)
     if (left > 0) note(`The plan is too large to throttle at once: ${counted(left, 'partition')} will start later`)
     const begun = new Set(outcomes.filter(({ error }) => error === undefined).map(nameOf))
     const toMove = folders.filter((each) => begun.has(nameOf(each)))

@@ -66,7 +66,9 @@ export async function moveThrottled(
       await move(start, start + count)
     } finally {
       // In this order, because a rate without lists counts as the operator's.
-      await alterRates(cluster, throttle.brokers, () => null).finally(() => alterLists(cluster, throttle.topics, 'subtract'))
+      await alterRates(cluster, throttle.brokers, () => null).finally(() =>
+        alterLists(cluster, throttle.topics, 'subtract'),
+      )
     }
     start += count
   } while (start < after.length)
@@ -112,7 +114,11 @@ function isListFull(error: unknown): boolean {
   )
 }
 
-async function alterLists(cluster: Cluster, topics: Iterable<readonly [string, ReplicaLists]>, operation: 'append' | 'subtract'): Promise<void> {
+async function alterLists(
+  cluster: Cluster,
+  topics: Iterable<readonly [string, ReplicaLists]>,
+  operation: 'append' | 'subtract',
+): Promise<void> {
   for (const [topic, { leaders, followers }] of topics) {
     await alter(cluster, { kind: 'topic', name: topic }, [
       { operation, key: leaderReplicasKey, value: leaders.join() },

@@ -124,7 +124,9 @@ function judgeWalk(
   if (isCreateTime && view.maxTimestamp !== walk.maxTimestamp) view.stampMaxTimestamp(walk.maxTimestamp)
   if (needsCorrection || target !== undefined) return repack(batch, walk.hasWrongOffsets)
   if (walk.flaw === undefined || walk.sizeBytes > maxUnpackedBytes) return stamp(view, config, nowMs)
-  return repack(batch, false).then((repacked) => (repacked instanceof BatchView ? repacked : stamp(view, config, nowMs)))
+  return repack(batch, false).then((repacked) =>
+    repacked instanceof BatchView ? repacked : stamp(view, config, nowMs),
+  )
 }
 
 /** A log from `logStartOffset` to `logEndOffset` is empty, and starts within the first of the batches: so the log does that they are of. */

@@ -61,7 +61,9 @@ export class BatchThrottle {
     const { topics, brokers } = throttleOfMoves(moves)
     if (topics.size === 0) return await this.remove()
     if (!fitsSettings({ topics, brokers })) {
-      throw new UsageError(`${moves.length} partitions are moving already, which is too many to throttle: wait for them, or add --no-throttle`)
+      throw new UsageError(
+        `${moves.length} partitions are moving already, which is too many to throttle: wait for them, or add --no-throttle`,
+      )
     }
     const lists: Settings<string> = new Map()
     for (const [topic, { leaders, followers }] of topics) {

@@ -30,7 +30,13 @@ async function start(jwksUrl: string) {
   }
   const stopping = new AbortController()
   const warn = vi.fn()
-  const surroundings = { clock: time, timers: time, logger: { ...silentLogger, warn }, readUrl, signal: stopping.signal }
+  const surroundings = {
+    clock: time,
+    timers: time,
+    logger: { ...silentLogger, warn },
+    readUrl,
+    signal: stopping.signal,
+  }
   const verifier = new TokenVerifier(rules, surroundings)
   await verifier.refreshKeys()
   const accepts = async (issuer: Issuer) =>

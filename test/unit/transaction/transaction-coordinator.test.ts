@@ -275,7 +275,8 @@ test('a coordinator whose topic was deleted knows no transaction any more', asyn
 test('ids expire in one sweep, although their tombstones exceed a turn and max.message.bytes', async () => {
   const { coordinator, store, time } = await TestCoordinator.start()
   store.maxBytes = 30_000
-  for (const letter of 'abcdefghij') await coordinator.init({ transactionalId: letter.repeat(20_000), timeoutMs, producer: undefined })
+  for (const letter of 'abcdefghij')
+    await coordinator.init({ transactionalId: letter.repeat(20_000), timeoutMs, producer: undefined })
   await time.advance(101_000)
   const [listed] = await Promise.all([coordinator.list(), time.settle()])
   expect(listed.ok && [...listed.value.transactions].length).toBe(0)
