@@ -140,11 +140,8 @@ function walk(
     if (found === flaws.zstdUnfinished) throw new UndecodableBatchError(`Record batch has ${found.text}`)
     if (flaw?.isTakenByKafka !== false) flaw = found
   })
-  let chunkCount = 0
-  const chunks = decompressed.map((chunk) => {
-    if (++chunkCount > maxChunks) throw new BatchTooLargeError(maxBytes)
-    return chunk
-  })
+  const counter = { chunkCount: 0 }
+  const chunks = counted(decompressed, counter, maxChunks, maxBytes)
   const isRefused = (soFar: ReturnType<typeof walkChunks>): boolean => {
     if (legalTimes === undefined || soFar.sizeBytes <= maxUnpackedBytes) return false
     const isIllegal = (time: number) => time !== -1 && (time < legalTimes[0] || time > legalTimes[1])
@@ -157,11 +154,11 @@ function walk(
   }
   try {
     try {
-      return { ...walkChunks(batch, chunks, maxRecordBytes, isRefused), flaw, chunkCount }
+      return { ...walkChunks(batch, chunks, maxRecordBytes, isRefused), flaw, ...counter }
     } finally {
       // A fault of the codec or of the size tells more than the invalid record that it leads to.
       if (Number.isFinite(maxBytes)) for (const _ of chunks);
-      else decompressed.return()
+      else chunks.return()
     }
   } catch (error) {
     if (error instanceof BatchTooLargeError) return { ok: false, fault: 'too-large', reason: error.message }
@@ -169,5 +166,12 @@ function walk(
     if (error instanceof UndecodableBatchError) return { ok: false, fault: 'undecodable', reason: error.message }
     if (error instanceof CorruptBatchError) return { ok: false, fault: 'invalid-record', reason: error.message }
     throw error
+  }
+}
+
+function* counted(chunks: Iterable<Buffer>, counter: { chunkCount: number }, maxChunks: number, maxBytes: number) {
+  for (const chunk of chunks) {
+    if (++counter.chunkCount > maxChunks) throw new BatchTooLargeError(maxBytes)
+    yield chunk
   }
 }
