@@ -10,6 +10,9 @@ export const levels = new Map<ColumnName, string>([
   ['defaults', 'Defaults: only Rookery syncs'],
 ])
 
+export const syncNote =
+  'Most people run Kafka without syncs, and rely on replicas. With flush.messages=1 it syncs each partition by itself.'
+
 export interface Comparison {
   readonly text: string
   /** Rookery's median divided by Kafka's. Undefined if one is missing, and `text` says why. */
@@ -28,7 +31,7 @@ export function comparisonOf(rows: readonly Row[], level: ColumnName): Compariso
   const ratio = mediansOf(own)[shown]! / mediansOf(peer)[shown]!
   const reaches = (row: Row, other: Row) => Math.max(...valuesOf(row, shown)) >= Math.min(...valuesOf(other, shown))
   const isTie = reaches(own, peer) && reaches(peer, own)
-  return { text: isTie ? 'tie' : figure(ratio), ratio, isTie }
+  return { text: isTie ? `tie (${figure(ratio)})` : figure(ratio), ratio, isTie }
 }
 
 /** The rows of each case that has a ratio. */

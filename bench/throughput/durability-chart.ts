@@ -2,7 +2,7 @@ import { box, colors, margin, svgOf, text } from '../report/chart.ts'
 import { distinct } from '../report/numbers.ts'
 import { originText, type Row } from '../report/rows.ts'
 import { runsText } from '../report/table.ts'
-import { type Comparison, comparedCases, comparisonOf, levels } from './comparisons.ts'
+import { type Comparison, comparedCases, comparisonOf, levels, syncNote } from './comparisons.ts'
 
 const [panelsLeft, panelWidth, maxBarWidth, top, rowHeight] = [270, 200, 85, 92, 24]
 const [fasterColor, slowerColor] = [colors[0]!, colors[1]!]
@@ -32,7 +32,7 @@ export function durabilityChart(rows: readonly Row[]): string {
     }),
   ]
   const footer = [
-    'Most people run Kafka without syncs, and rely on replicas.',
+    syncNote,
     `Medians of ${distinct(rows, runsText)}, on a logarithmic scale. In a tie, the ranges of the runs overlap.`,
     originText(rows),
   ].join('\n')

@@ -6,7 +6,7 @@ import { publishable, runsText, type View } from '../report/table.ts'
 import { companyFigure, hadCompany } from '../rig/company.ts'
 import { type Case, cases } from './cases.ts'
 import { columnNames, systemOf, systemsOf } from './columns.ts'
-import { comparisonOf, levels } from './comparisons.ts'
+import { comparisonOf, levels, syncNote } from './comparisons.ts'
 import { durabilityChart } from './durability-chart.ts'
 
 export const view: View = {
@@ -52,7 +52,8 @@ export function publishedRates(stored: readonly Row[], isChosen: (row: Case) => 
 export function reportOf(all: readonly Row[], changes: readonly string[]): Report {
   const rows = brokerRows(all)
   const text = [
-    'By default Rookery syncs every record to disk before it responds. Most people run Kafka without syncs, and rely on replicas.',
+    'By default Rookery syncs every record to disk before it responds.',
+    syncNote,
     "Brokers and clients share this machine's cores. In a tie, the ranges of the runs overlap.",
     ...changes.map((setting) => `Rookery ran with ${setting}.`),
     ...gapNotes(rows),
@@ -124,7 +125,7 @@ function diskNote(rows: readonly Row[]): string[] {
     .map(mediansOf)
     .map(
       (disk) =>
-        `With one writer, the disk itself does ${count(disk['syncs/s']!)} syncs a second of 4 KiB, or ${count(disk['MB/s']!)} MB/s in syncs of 4 MiB.`,
+        `With one writer, the disk itself does ${count(disk['syncs/s']!)} syncs a second with writes of 4 KiB, and ${count(disk['MB/s']!)} synced MB/s with writes of 4 MiB.`,
     )
 }
 
@@ -138,7 +139,7 @@ function gapNotes(rows: readonly Row[]): string[] {
     cases.some(({ name, nodeCount }) => name === row.case && nodeCount > 1) &&
     !rows.some((each) => each.case === row.case && each.system.startsWith('Kafka'))
   return [
-    ...note('Rookery ran alone, because three JVMs need four cores to warm up', hasNoPeer),
+    ...note('Rookery ran alone, because three JVMs warm up too slowly on so few cores', hasNoPeer),
     ...note('A broker was still warming up, and needs a longer --warm-up', ({ isSteady }) => isSteady === false),
     ...note("Other programs or this machine's host disturbed a run, so repeat these loads", (row) =>
       valuesOf(row, companyFigure).some((percent) => hadCompany(percent / 100)),

@@ -175,9 +175,9 @@ describe('the comparison', () => {
     ]
     const disk = { ...rows[0]!, ...diskRow, samples: [{ 'syncs/s': 2000, 'MB/s': 300 }] }
     const text = publishedRates([disk, ...rows], isHeadline)
-    expect(text).toContain(`| ${keyed} | 10.0 | tie | 0.50 |`)
+    expect(text).toContain(`| ${keyed} | 10.0 | tie (0.80) | 0.50 |`)
     expect(text).toContain(`| ${keyed} | records/s | 50.0 | 5.00 | 80.0 | 100 |`)
-    expect(text).toMatch(/2,000 syncs a second.* 300 MB/)
+    expect(text).toMatch(/2,000 syncs a second.* 300 synced MB/)
   })
 
   test('needs Kafka on three nodes only if there are four cores', () => {
