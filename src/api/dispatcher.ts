@@ -55,7 +55,10 @@ export interface Interceptor {
 /** A response may be encoded outside its client's turn. For a small one, a charge would cost as much as the encoding. */
 const minChargedMs = 0.05
 
-/** These are of no use to a client that has closed its connection. All other brief APIs change something. */
+/**
+ * These are of no use to a client that has closed its connection. All other brief APIs change something. That includes the
+ * heartbeats of the newer groups, with which a member leaves. ShareFetch counts as a read, because it would acquire records.
+ */
 const briefReadsAndJoins: ReadonlySet<number> = new Set(
   [apis.ApiVersions, apis.FindCoordinator, apis.JoinGroup, apis.SyncGroup, apis.Heartbeat, ownApis.Replicate].map(
     ({ key }) => key,

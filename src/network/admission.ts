@@ -8,8 +8,8 @@ import type { ResponseWriter } from './response-writer.ts'
 import type { LoopClient } from './scheduling/loop-client.ts'
 import { loginKind, requestKindOf, type WorkKind } from './scheduling/work-kind.ts'
 
-/** A connection that waits for its turn is read until it holds this many bytes of requests. */
-const maxStandingBytes = 64 * 1024
+/** While a request waits, its connection is read until it holds at most this many bytes of requests. */
+const maxReadAheadBytes = 64 * 1024
 
 /**
  * The reason why a connection's next request has not begun. The reasons are checked in this order.
@@ -20,6 +20,8 @@ const maxStandingBytes = 64 * 1024
  *   behind-responses   the peer reads too slowly (`ResponseWriter.blocks`)   a write ends
  *   awaits-turn        the event loop is busy (`LoopScheduler.mayBegin`)     the scheduler calls
  *   awaits-memory      its response may be large, and memory is short        `ResponseMemory` calls
+ *
+ * Before all that, a frame that is not whole yet may wait for `RequestMemory`.
  */
 type Wait = 'throttled' | 'behind-requests' | 'behind-responses' | QueuedWait
 /** In these states the request has a place in a queue that all connections share. */
@@ -33,7 +35,7 @@ interface AdmissionParts {
   readonly writer: ResponseWriter
   readonly memory: ResponseAccount
   /** Must call `retry` at once, with this argument. */
-  readonly onWaitOver: (served?: QueuedWait) => void
+  readonly onWaitOver: (grant?: QueuedWait) => void
 }
 
 /** Decides when a connection's next request begins, and holds it until then. Later requests stay in the intake. */
@@ -61,38 +63,39 @@ export class Admission {
     return this.#throttle !== undefined
   }
 
-  /** False if the socket should pause. */
+  /** False if the socket should pause. A close is not seen during a pause. */
   get wantsBytes(): boolean {
-    const { intake } = this.#parts
+    const { intake, inFlight } = this.#parts
     if (this.isThrottled) return false
-    // A wait for a turn is mostly too short to be worth a pause.
-    if (this.state === 'awaits-turn') return intake.memory.heldBytes <= maxStandingBytes
+    // A wait for a turn is mostly too short to be worth a pause. A long poll or a join must end if the peer closes.
+    if (this.state === 'awaits-turn' || (this.state === 'behind-requests' && inFlight.awaitsRead))
+      return intake.memory.heldBytes <= maxReadAheadBytes
     // A wait for memory can be long. Reading until anything else arrives shows whether the peer gives up.
     return this.state === 'awaits-memory' ? !intake.hasMore : this.state === undefined
   }
 
-  /** Returns true if `request` must begin now. Otherwise it waits here. `served` is the queue that it has just left. */
-  offer(request: Request, awaitsLogin: boolean, served?: QueuedWait): boolean {
+  /** Returns true if `request` must begin now. Otherwise it waits here. `grant` is the queue that it has just left. */
+  offer(request: Request, awaitsLogin: boolean, grant?: QueuedWait): boolean {
     assert(this.#waiting === undefined, 'a request does not pass the one that waits')
     const { host, loop, intake, memory } = this.#parts
     let state = this.#ownObstacle(request)
     if (state === undefined) {
       request.begunMs = host.monotonic()
-      if (served === undefined) loop.kind = awaitsLogin ? loginKind : this.#kindOf(request)
-      state = this.#sharedObstacle(request, served)
+      if (grant === undefined) loop.kind = awaitsLogin ? loginKind : this.#kindOf(request)
+      state = this.#sharedObstacle(request, grant)
     }
     if (state !== undefined) this.#waiting = { request, state, leaveQueue: this.#joinQueue(state) }
-    else if (!request.isBrief && served !== 'awaits-memory') host.responses.admit(memory, intake.hasMore)
+    else if (!request.isBrief && grant !== 'awaits-memory') host.responses.admit(memory, intake.hasMore)
     return state === undefined
   }
 
   /** Like `offer`, for the request that waits. It keeps its place in a queue until that queue has served it. */
-  retry(awaitsLogin: boolean, served?: QueuedWait): boolean {
+  retry(awaitsLogin: boolean, grant?: QueuedWait): boolean {
     const { request, state, leaveQueue } = this.#waiting!
-    assert(served === undefined || served === state, 'a request is in the queue of its state, and in no other')
-    if (leaveQueue !== undefined && served === undefined) return false
+    assert(grant === undefined || grant === state, 'a request is in the queue of its state, and in no other')
+    if (leaveQueue !== undefined && grant === undefined) return false
     this.#waiting = undefined
-    return this.offer(request, awaitsLogin, served)
+    return this.offer(request, awaitsLogin, grant)
   }
 
   /** A reason to wait that lies in this connection. Asking has no effect. */
@@ -103,11 +106,11 @@ export class Admission {
   }
 
   /** A reason to wait that lies in other connections. Asking has no effect. */
-  #sharedObstacle({ isBrief, begunMs }: Request, served: QueuedWait | undefined): QueuedWait | undefined {
+  #sharedObstacle({ isBrief, begunMs }: Request, grant: QueuedWait | undefined): QueuedWait | undefined {
     const { host, loop, intake, memory } = this.#parts
-    if (served === undefined && !host.scheduler.mayBegin(loop, loop.kind, begunMs)) return 'awaits-turn'
+    if (grant === undefined && !host.scheduler.mayBegin(loop, loop.kind, begunMs)) return 'awaits-turn'
     // Brief requests never wait for memory: slow readers must not hold up acknowledgements and heartbeats.
-    const hasMemory = isBrief || served === 'awaits-memory' || host.responses.hasRoom(memory, intake.hasMore)
+    const hasMemory = isBrief || grant === 'awaits-memory' || host.responses.hasRoom(memory, intake.hasMore)
     return hasMemory ? undefined : 'awaits-memory'
   }
 

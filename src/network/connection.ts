@@ -43,9 +43,10 @@ const isOver = 'The connection accepts no more requests'
  *   ending     the socket is ended, and drops what still arrives
  *   closed     the server has forgotten the connection
  *
- * A client may close without waiting for a response, as with acks=0. So when the peer closes an open connection, it stays
- * open until the changes that were read whole have begun, under the usual rules. Reads, joins and all responses are
- * dropped. Only then does the broker end its side, so a client that waits for that knows that its next connection comes later.
+ * The peer can go in any state, and gets no responses after that. A client may close without waiting for one, as with acks=0.
+ * So an open connection stays open, even without its socket, until the changes that were read whole have begun under the usual
+ * rules. Reads and joins are dropped. The broker then ends its side, which tells a client that waits that all have begun.
+ * The connection counts as idle from the moment when the peer went, so `connections.max.idle.ms` bounds all this.
  */
 export class Connection implements ConnectionFacts {
   readonly peer: string
@@ -69,8 +70,8 @@ export class Connection implements ConnectionFacts {
   readonly #writer: ResponseWriter
   readonly #responses: ResponseAccount
   #state: 'open' | 'draining' | 'ending' | 'closed' = 'open'
-  /** The peer has ended its side, or the socket has closed. */
-  #isPeerGone = false
+  /** The time (monotonic) at which the peer ended its side, or the socket closed. */
+  #peerGoneMs: number | undefined
   /** Set once the socket has closed. */
   #socketClose: { readonly error: Error | undefined } | undefined
   /** The refusal of a frame that could not be read. It follows the answers to all earlier requests. */
@@ -175,6 +176,7 @@ export class Connection implements ConnectionFacts {
 
   /** True if the peer has neither sent nor read since `sinceMs` (monotonic), and does not wait for the broker. */
   isIdleSince(sinceMs: number): boolean {
+    if (this.#peerGoneMs !== undefined) return this.#peerGoneMs <= sinceMs
     if (this.#lastActiveMs > sinceMs || this.#admission.isThrottled) return false
     if (!this.isWriting)
       return this.#inFlight.requests.length === 0 && !this.hasWaitingRequest && !this.#intake.memory.isWaiting
@@ -185,7 +187,7 @@ export class Connection implements ConnectionFacts {
 
   /** Time (monotonic, ms) of the last byte in or out, or of the end of a wait for the broker. */
   get lastActiveMs(): number {
-    return this.#lastActiveMs
+    return this.#peerGoneMs ?? this.#lastActiveMs
   }
 
   /** Bytes in and out so far, parts of writes included. */
@@ -270,9 +272,9 @@ export class Connection implements ConnectionFacts {
     this.#intake.planNextRead(chunk.length)
   }
 
-  readonly #onWaitOver = (served?: QueuedWait): void => {
+  readonly #onWaitOver = (grant?: QueuedWait): void => {
     this.#lastActiveMs = this.#host.monotonic()
-    this.#advance(served)
+    this.#advance(grant)
   }
 
   readonly #onWritten = (nowMs: number): void => {
@@ -281,13 +283,13 @@ export class Connection implements ConnectionFacts {
   }
 
   /** Begins requests, writes answers and reads on, as far as the limits allow. */
-  #advance(served?: QueuedWait): void {
-    this.#work(served)
+  #advance(grant?: QueuedWait): void {
+    this.#work(grant)
     this.#updateReading()
   }
 
-  #work(served?: QueuedWait): void {
-    this.#beginAll(served)
+  #work(grant?: QueuedWait): void {
+    this.#beginAll(grant)
     while (this.#writeAnswers() && this.hasWaitingRequest) this.#beginAll()
     if (this.#state !== 'draining') return
     if (this.#inFlight.requests.length === 0) this.#end(this.#frameRefusal)
@@ -299,10 +301,10 @@ export class Connection implements ConnectionFacts {
     this.#intake.setReading(this.#state === 'open' && this.#admission.wantsBytes)
   }
 
-  #beginAll(served?: QueuedWait): void {
+  #beginAll(grant?: QueuedWait): void {
     const admission = this.#admission
     const waiting = admission.request
-    if (waiting !== undefined && admission.retry(this.awaitsLogin, served)) this.#begin(waiting)
+    if (waiting !== undefined && admission.retry(this.awaitsLogin, grant)) this.#begin(waiting)
     while (this.#state === 'open' && !this.hasWaitingRequest && this.#intake.hasMore) {
       const loginBytes = this.#conversation!.maxRequestBytes?.()
       const next = this.#intake.next(loginBytes)
@@ -386,6 +388,10 @@ export class Connection implements ConnectionFacts {
 
   // Closing
 
+  get #isPeerGone(): boolean {
+    return this.#peerGoneMs !== undefined
+  }
+
   /** Takes no further request; ends when those that began are answered. Waiting fetches are told to answer. */
   drain(): void {
     this.#stopBeginning()
@@ -410,15 +416,14 @@ export class Connection implements ConnectionFacts {
 
   #onPeerGone(): void {
     if (this.#isPeerGone) return
-    this.#isPeerGone = true
+    this.#peerGoneMs ??= this.#host.monotonic()
     this.#writer.onClose()
     this.loop.endReads()
     this.#abort.abort(isOver)
     const waiting = this.#admission.request
     // A login matters only to the requests behind it.
-    const isLoneLogin =
-      this.awaitsLogin && !this.#intake.hasMore && (waiting === undefined || this.#inFlight.unanswered === 0)
-    if (isLoneLogin) this.#stopBeginning()
+    const hasSeveralRequests = this.#intake.hasMore || (waiting !== undefined && this.#inFlight.unanswered > 0)
+    if (this.awaitsLogin && !hasSeveralRequests) this.#stopBeginning()
     else if (waiting !== undefined && !this.#outlivesPeer(waiting)) this.#drop(this.#admission.withdraw())
     this.#inFlight.abandon((each) => this.#state === 'open' && each.answer === undefined && this.#outlivesPeer(each))
     this.#advance()
@@ -460,7 +465,7 @@ export class Connection implements ConnectionFacts {
     if (this.#state === 'closed') return
     this.#stopBeginning()
     this.#state = 'closed'
-    this.#isPeerGone = true
+    this.#peerGoneMs ??= this.#host.monotonic()
     this.#inFlight.abandon()
     assert(this.requestBytes === 0, 'a closed connection holds no request memory')
     this.#admission.close()

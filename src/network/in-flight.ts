@@ -40,7 +40,7 @@ export class InFlight {
   readonly #host: ConnectionHost
   readonly #requestMemory: RequestAccount
   readonly #responseMemory: ResponseAccount
-  readonly #window: WindowShare = { count: 0, usedMs: 0 }
+  readonly #window: WindowShare = { usedMs: 0 }
   /** Oldest first. */
   #requests: Request[] = []
   #unanswered = 0
@@ -59,7 +59,13 @@ export class InFlight {
     return this.#unanswered
   }
 
-  /** True if `next` has to wait for the answer to an earlier request. */
+  /** True while a read or a join holds up all later requests. */
+  get awaitsRead(): boolean {
+    const last = this.#requests.at(-1)
+    return last !== undefined && this.#unanswered > 0 && !last.overlaps && !this.#host.handler.isChange(last.apiKey)
+  }
+
+  /** True if too many requests are in flight, if `next` may not overlap with them, or if the window of appends is full. */
   blocks(next: Request): boolean {
     const { length } = this.#requests
     if (length >= this.#host.maxInFlight) return true

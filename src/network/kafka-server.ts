@@ -296,7 +296,13 @@ export class KafkaServer {
     const idleSinceMs = this.#options.platform.clock.monotonic() - this.#options.maxIdleMs
     for (const connection of [...this.#connections]) {
       if (!connection.isIdleSince(idleSinceMs)) continue
-      this.#options.log.debug({ peer: connection.peer }, 'connection closed: idle')
+      if (connection.hasWaitingRequest)
+        this.#refused(
+          connection,
+          { close: 'Requests still waited after connections.max.idle.ms, and were dropped', repeats: true },
+          'connection closed: idle',
+        )
+      else this.#options.log.debug({ peer: connection.peer }, 'connection closed: idle')
       connection.destroy()
     }
   }

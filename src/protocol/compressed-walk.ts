@@ -94,7 +94,9 @@ async function walkOnWorker(
   // An exact copy: a slice would be cloned with all of the memory it is part of.
   const bytes = new Uint8Array(batch.bytes)
   const walked = await offload.run(walkTask, { bytes, limits: { ...limits, giveUpBytes: maxShortBytes } }, payer)
-  return isTooLarge(walked) ? await offload.run(walkTask, { bytes, limits }, payer) : walked
+  return isTooLarge(walked) && limits.maxBytes > maxShortBytes
+    ? await offload.run(walkTask, { bytes, limits }, payer)
+    : walked
 }
 
 function isTooLarge(walked: CompressedWalk): boolean {

@@ -5,30 +5,27 @@ const maxCountedMs = 4
 
 /** One connection's appends that have begun and have no response. Only `AppendWindow` changes it. */
 export interface WindowShare {
-  count: number
   usedMs: number
 }
 
 /**
  * Bounds the appends that have no response yet, because another client's record is committed and pushed behind them.
  * A connection waits only for its own responses, so an append that waits for a failed follower stops nobody else.
+ * Cheap appends keep their whole pipeline even then.
  */
 export class AppendWindow {
   #usedMs = 0
-  #connections = 0
 
-  /** True if the window is full, and the connection has used its equal share of it. */
+  /** True if the window is full, and the connection has used as much of it as one costly append. */
   holds(share: WindowShare): boolean {
-    return share.count > 0 && this.#usedMs >= windowMs && share.usedMs * this.#connections >= windowMs
+    return this.#usedMs >= windowMs && share.usedMs >= maxCountedMs
   }
 
   add(share: WindowShare, tookMs: number): void {
-    if (share.count++ === 0) this.#connections++
     this.#use(share, Math.min(tookMs, maxCountedMs))
   }
 
   remove(share: WindowShare, tookMs: number): void {
-    if (--share.count === 0) this.#connections--
     this.#use(share, -Math.min(tookMs, maxCountedMs))
   }
 

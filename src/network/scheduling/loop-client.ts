@@ -89,7 +89,7 @@ export class LoopClient implements Payer {
     if (!this.#wantsReads) throw new ConnectionClosedError()
   }
 
-  /** Charges work that has just been done, with or without a turn. */
+  /** Charges work that has just been done. Does nothing during the client's turn, which is charged as a whole. */
   charge(usedMs: number, kind: WorkKind = this.kind): void {
     this.#scheduler.charge(this, kind, usedMs)
   }

@@ -44,7 +44,7 @@ export class LoopScheduler {
   #running: Work | undefined
   #runningSinceMs = 0
   #awaitsPromises = false
-  /** Undefined between stretches. While it is set, `#onPolled` is deferred or the queue is being served. */
+  /** Undefined between stretches. While it is set, a call of `#serveBacklog` is planned, or the queue is being served. */
   #stretch: Stretch | undefined
   /** The time at which the last stretch gave the loop back. */
   #yieldedMs = 0
@@ -81,7 +81,7 @@ export class LoopScheduler {
   }
 
   #isLight(kind: WorkKind): boolean {
-    if (kind.smaller !== undefined) return false
+    if (kind.isBulk) return false
     const queue = this.#kinds.of(kind)
     return queue.isEmpty && queue.isCheap && queue.knownCost !== undefined
   }
@@ -106,7 +106,7 @@ export class LoopScheduler {
   afterRequest(client: LoopClient, kind: WorkKind, tookMs: number, nowMs: number): void {
     client.count(nowMs, 1, 0, 0)
     if (!kind.isAppend) return
-    this.#stretchAt(nowMs).noteAppend(tookMs, kind.smaller !== undefined)
+    this.#stretchAt(nowMs).noteAppend(tookMs, kind.isBulk === true)
     this.charge(client, kind, tookMs, nowMs)
   }
 
@@ -232,26 +232,26 @@ export class LoopScheduler {
   #stretchAt(nowMs: number): Stretch {
     if (this.#stretch === undefined) {
       this.#stretch = new Stretch(nowMs)
-      this.#timers.defer(this.#onFirstPolled)
+      this.#timers.defer(this.#afterOpeningStretch)
     }
     return this.#stretch
   }
 
   /** An iteration of the loop whose I/O has used up a stretch gets no second one. */
-  readonly #onFirstPolled = (): void => {
+  readonly #afterOpeningStretch = (): void => {
     this.#yieldedMs = this.clock.monotonic()
-    if (this.#isIdle || this.hasTime(this.#yieldedMs)) this.#onPolled()
-    else this.#timers.defer(this.#onPolled)
+    if (this.#isIdle || this.hasTime(this.#yieldedMs)) this.#serveBacklog()
+    else this.#timers.defer(this.#serveBacklog)
   }
 
   /** The callbacks that the last stretch and this poll have deferred come before the next stretch: commits, pushes and wake-ups. */
-  readonly #onPolledOnce = (): void => this.#timers.defer(this.#onPolled)
+  readonly #afterServedStretch = (): void => this.#timers.defer(this.#serveBacklog)
 
   get #isIdle(): boolean {
     return this.#queue.isEmpty && this.#replicationQueue.isEmpty
   }
 
-  readonly #onPolled = (): void => {
+  readonly #serveBacklog = (): void => {
     this.#stretch = undefined
     if (this.#isIdle) return
     const nowMs = this.clock.monotonic()
@@ -276,7 +276,7 @@ export class LoopScheduler {
       this.#isServing = false
       this.#yieldedMs = nowMs
       if (this.#isIdle) this.#stretch = undefined
-      else this.#timers.defer(this.#onPolledOnce)
+      else this.#timers.defer(this.#afterServedStretch)
       return
     }
     this.#stretchAt(nowMs).servedTasks++

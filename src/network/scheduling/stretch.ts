@@ -2,9 +2,9 @@
 const stretchMs = 2
 /** A commit and a push follow each stretch. So it grows until this many costly appends share them. */
 const minAppends = 8
-/** It may grow to the time that the last commit and other work took, within these bounds. */
+/** It grows up to the first limit. If the loop's other work has just taken longer, it may take as long, up to the second. */
 const [grownStretchMs, maxStretchMs] = [8, 16]
-/** Beside light requests, a stretch ends after this many bulk appends. Their responses cost as much time again. */
+/** While light requests keep coming, a stretch ends after this many bulk appends. Their responses cost as much time again. */
 const maxBulkAppends = 32
 /** Writes cost their time later, when the promises of their callback have run. */
 const stretchBytes = 4 * 1024 * 1024

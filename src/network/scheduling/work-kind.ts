@@ -5,10 +5,11 @@ export interface WorkKind {
   /** Reported as `costliestApi`. */
   readonly name: string
   readonly isAppend?: boolean
+  readonly isBulk?: boolean
   /** The kind of such a request once it has slept. A fetch that has records at last must not wait behind those that never sleep. */
   readonly woken?: WorkKind
   /**
-   * Set for a bulk kind. A client's first bulk request is expected to cost as much as those of `smaller`: a producer that has had
+   * A client's first bulk request is expected to cost as much as those of `smaller`: a producer that has had
    * to wait sends a larger batch, and must not count as one of a crowd for that.
    */
   readonly smaller?: WorkKind
@@ -33,7 +34,7 @@ export function requestKindOf(apiKey: number, heldBytes: number, isTrusted = tru
     if (name === undefined) return unknownKind
     const isAppend = apiKey === apis.Produce.key
     const other = { name, isAppend, woken: { name } }
-    kinds = { bulk: { name, isAppend, smaller: other }, untrusted: { name, isAppend }, other }
+    kinds = { bulk: { name, isAppend, isBulk: true, smaller: other }, untrusted: { name, isAppend }, other }
     kindsByApiKey.set(apiKey, kinds)
   }
   if (heldBytes >= bulkBytes) return kinds.bulk

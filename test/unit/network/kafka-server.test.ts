@@ -420,8 +420,22 @@ describe('after the peer has closed', () => {
   })
 
   test('a change does not wait for a read that has begun', async () => {
-    const { handler } = await closeBehind(plainKey)
+    const handler = new ManualHandler()
+    const socket = (await serve(handler)).network.accept()
+    socket.clientSends(Buffer.concat([request(plainKey, 'first'), request(briefKey, 'commit')]))
+    // A paused socket would not report the end.
+    expect(socket.isPaused).toBe(false)
+    socket.clientEnds()
     expect([handler.begun, handler.signals[0]!.aborted]).toEqual([['first', 'commit'], true])
+  })
+
+  test('a change that is throttled beyond the idle limit is dropped, with a warning', async () => {
+    const { handler, server, time, warnings } = await closeBehind(overlappingKey, () => ({ maxIdleMs: 1000 }))
+    await handler.answer('first', { chunks: [], muteMs: 5000 })
+    time.advance(1000)
+    expect([server.statistics.connections, warnings().length]).toEqual([0, 1])
+    time.advance(5000)
+    expect(handler.begun).toEqual(['first'])
   })
 
   test.each(['refusal', 'drain'])('nothing begins after a %s', async (cause) => {
@@ -456,7 +470,7 @@ test('a request that came in the same read as a refused one does not begin', asy
 test('a full window of appends holds the connection that filled it until an answer is ready, and no other', async () => {
   const manual = new ManualHandler()
   const handle: StatelessHandler['handle'] = (frame, connection) => {
-    time.nowMs += 100
+    time.nowMs += /\d/.test(String(frame)) ? 100 : 0.125
     return manual.handle(frame, connection)
   }
   const { network, time } = await serve({ ...echo, handle })
@@ -466,7 +480,7 @@ test('a full window of appends holds the connection that filled it until an answ
   for (const text of ['a', 'b']) light.clientSends(request(overlappingKey, text))
   await until(() => manual.begun.includes('b'), 'the other connection has passed')
   expect(manual.begun).not.toContain('8')
-  for (const text of ['a', 'b', '0']) await manual.answer(text)
+  await manual.answer('0')
   await until(() => manual.begun.includes('8'), 'the held append has begun')
 })
 
