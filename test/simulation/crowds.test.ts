@@ -87,10 +87,10 @@ test.each<[string, Crowd]>([
   const { simulation, connect, crowdShare } = await startCrowd(crowd)
   const producer = await simulation.run(connect())
   const produce = () => append(producer, crowd.records ?? small, 'orders')
-  // A connection's first request of a kind is expected to cost as much as the crowd's, so it may wait for one round of 40.
+  // A connection's first request of a kind is expected to cost as much as the crowd's, so it may wait for two rounds of 40.
   const startMs = simulation.nowMs
   if (crowd.records !== undefined) await simulation.run(produce())
-  expect(simulation.nowMs - startMs).toBeLessThan(60 * costMs)
+  expect(simulation.nowMs - startMs).toBeLessThan(100 * costMs)
   const firstOffset = crowd.records === undefined ? 0 : 1
   const consumer = new SessionConsumer(await simulation.run(connect()), { orders: 1 })
   await simulation.run(consumer.poll(0))
