@@ -36,6 +36,7 @@ import { IsrChanges } from './leader/isr-changes.ts'
 import { deleteRecords } from './leader/leader-writes.ts'
 import type { LedReplica, LedReplicas } from './leader/led-replica.ts'
 import { appendOne, PendingAppends } from './leader/pending-appends.ts'
+import { SharedTimers } from './leader/shared-timers.ts'
 import { SlowFollowers } from './leader/slow-followers.ts'
 import { type Found, Partition } from './partition.ts'
 import { PartitionMap } from './partition-map.ts'
@@ -75,6 +76,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly #listeners: LeadershipListener[] = []
   readonly #isrChanges: IsrChanges
   readonly #fetchers: Fetchers
+  readonly #appendTimers: SharedTimers
   readonly #slowFollowers: SlowFollowers
   readonly #reads: ReplicaReads
   readonly #background: BackgroundWork
@@ -88,6 +90,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   constructor(options: ReplicaManagerOptions) {
     const { platform, logger, localId, brokerEpoch, quotas } = options
     this.#options = options
+    this.#appendTimers = new SharedTimers(options.platform)
     this.#isrChanges = new IsrChanges(options.askForIsrs, platform.timers, logger)
     this.#fetchers = new Fetchers({
       platform,
@@ -562,7 +565,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   appendAll(request: AppendAllRequest): Promise<readonly AppendOutcome[]> {
     const batchCount = request.topics.reduce((count, { batches }) => count + batches.length, 0)
-    const pending = new PendingAppends(request, batchCount, this.#options.platform.timers)
+    const pending = new PendingAppends(request, batchCount, this.#appendTimers)
     let sizeBytes = 0
     for (const { topic, batches } of request.topics) {
       for (const { index, records, expectedEndOffset = -1, mirrorSource = null } of batches) {

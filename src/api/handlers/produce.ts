@@ -61,7 +61,7 @@ export const produce = defineApi({
 
 type PartitionAnswer = MessageInput<typeof ProduceResponse>['responses'][number]['partitionResponses'][number]
 
-async function answer(
+function answer(
   request: ProduceRequest,
   acks: 0 | 1 | -1,
   context: DataContext,
@@ -74,7 +74,7 @@ async function answer(
     if (isForbidden(name, topic, context)) return { ok: false, reason: 'topic-authorization-failed' }
     return { topic: name, batches: topic.partitionData }
   })
-  const outcomes = await services.replicas.appendAll({
+  const appended = services.replicas.appendAll({
     topics: topics.filter((topic) => 'batches' in topic),
     requiredAcks: acks,
     timeoutMs: Math.max(0, request.timeoutMs),
@@ -84,10 +84,21 @@ async function answer(
     client: heapClientOf(context),
     payer: context.connection.loop,
   })
+  return appended.then((outcomes) => replyOf(request, topics, outcomes, context))
+}
+
+function replyOf(
+  { acks, topicData }: ProduceRequest,
+  topics: readonly (TopicBatches | Refused)[],
+  outcomes: readonly AppendOutcome[],
+  context: DataContext,
+): Reply<MessageInput<typeof ProduceResponse>> {
+  const { apiVersion } = context
   const hints = new LeaderHints(context)
   const responses: MessageInput<typeof ProduceResponse>['responses'][number][] = []
   let next = 0
-  for (const [t, { name, topicId, partitionData }] of request.topicData.entries()) {
+  for (let t = 0; t < topics.length; t++) {
+    const { name, topicId, partitionData } = topicData[t]!
     const topic = topics[t]!
     const partitionResponses: PartitionAnswer[] = []
     for (const { index } of partitionData) {

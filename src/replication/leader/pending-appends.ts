@@ -12,7 +12,7 @@ const noRecords: AppendOutcome = { ok: false, reason: 'invalid-record', message:
  */
 export class PendingAppends implements OffsetWaiter {
   readonly #settings: AppendSettings
-  readonly #timers: Timers
+  readonly #timers: Pick<Timers, 'set'>
   /** By slot: the position of a batch in the request. */
   readonly #outcomes: AppendOutcome[]
   /** By slot: the partition that appended the batch. */
@@ -25,7 +25,7 @@ export class PendingAppends implements OffsetWaiter {
   #resolve: (() => void) | undefined
 
   /** `add` must be called `batchCount` times, in one turn. */
-  constructor(settings: AppendSettings, batchCount: number, timers: Timers) {
+  constructor(settings: AppendSettings, batchCount: number, timers: Pick<Timers, 'set'>) {
     this.#settings = settings
     this.#timers = timers
     this.#outcomes = new Array(batchCount)
@@ -43,12 +43,14 @@ export class PendingAppends implements OffsetWaiter {
   }
 
   /** Resolves with an outcome for each batch, in order. */
-  async outcomes(): Promise<readonly AppendOutcome[]> {
-    if (this.#unansweredCount > 0) {
-      await new Promise<void>((resolve) => {
-        this.#resolve = resolve
-      })
-    }
+  outcomes(): Promise<readonly AppendOutcome[]> {
+    if (this.#unansweredCount === 0) return Promise.resolve(this.#checkedOutcomes())
+    return new Promise<void>((resolve) => {
+      this.#resolve = resolve
+    }).then(() => this.#checkedOutcomes())
+  }
+
+  #checkedOutcomes(): readonly AppendOutcome[] {
     const outcomes = this.#outcomes
     if (this.#settings.requiredAcks !== -1) return outcomes
     for (let slot = 0; slot < outcomes.length; slot++) {
