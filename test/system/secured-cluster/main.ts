@@ -5,6 +5,7 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect as connectHttp2 } from 'node:http2'
 import { join } from 'node:path'
+import { setInterval } from 'node:timers/promises'
 import { connect as connectTls } from 'node:tls'
 import kafkajs from 'kafkajs'
 import { connect } from '../../../src/client.ts'
@@ -123,20 +124,22 @@ async function checkStrangers(): Promise<void> {
   }
 }
 
-/** Both Node clients write without a pause, with the settings that they were given. */
+/** Both Node clients write 20 records a second, with the settings that they were given. */
 async function startLoad() {
   const client = await connect(JSON.parse(read('shop/rookery.json')))
   const kafka = new kafkajs.Kafka({ ...JSON.parse(read('shop/kafkajs.json')), logLevel: kafkajs.logLevel.NOTHING })
   const producer = kafka.producer()
   const senders = [
-    (value: string) => client.send('orders', { key: value, value }),
+    (value: string) => client.send('orders', { key: value, value: Buffer.from(value) }),
     (value: string) => producer.connect().then(() => producer.send({ topic: 'orders', messages: [{ value }] })),
   ]
   const acknowledged = senders.map((): string[] => [])
   let isRunning = true
   const loops = senders.map(async (send, index) => {
-    for (let count = 0; isRunning; count++) {
-      const value = `${index}-${count}`
+    let count = 0
+    for await (const _ of setInterval(50)) {
+      if (!isRunning) return
+      const value = `${index}-${count++}`
       await send(value).then(() => acknowledged[index]!.push(value), console.log)
     }
   })
