@@ -1,5 +1,4 @@
 import { maxSteadyLatencyMs } from '../../src/operations/bench/index.ts'
-import { figuresText } from '../report/results.ts'
 import { mediansOf, type Row } from '../report/rows.ts'
 import { publishedTable, type View } from '../report/table.ts'
 import { type Case, cases } from './cases.ts'
@@ -18,18 +17,11 @@ export function applicationTables(stored: readonly Row[]) {
     )
     .map((row) => ({ ...row, isSteady: row.isSteady !== false && keptUp(row) }))
   const main = rows.filter((row) => caseOf(row).isMain)
-  // README has only the cases in which both Rookery and Kafka were steady.
-  const steady = main.filter(({ isSteady, system }) => isSteady && system !== 'before')
-  const pairs = steady.filter((row) => steady.some((other) => other.case === row.case && other !== row))
-  return { applications: publishedTable(main, view), speed: publishedTable(pairs, { ...view, cell: mediansText }) }
+  return { applications: publishedTable(main, view) }
 }
 
 function shownFigures(row: Row): string[] {
   return caseOf(row).rate === 0 ? ['records/s', 'CPU µs/record'] : ['ms p50', 'ms p99', 'cores']
-}
-
-function mediansText(row: Row): string {
-  return figuresText(Object.fromEntries(shownFigures(row).map((name) => [name, mediansOf(row)[name]!])))
 }
 
 function caseOf(row: Row): Case {

@@ -51,21 +51,9 @@ test("the table of applications' loads shows medians, and their duration, and no
   ])
 })
 
-test("README's table leaves out a load if one broker was cold, fell behind or was not measured", () => {
-  const warm = [cell(light, 'Rookery'), cell(light, 'before'), cell(light, 'Kafka')]
-  const cold = [cell(greatest, 'Rookery'), cell(greatest, 'before'), cell(greatest, 'Kafka', { isSteady: false })]
-  const samples = [{ 'records/s': 9000, 'ms p99': 12 }]
-  const behind = [cell('1 node, 10,000 records/s', 'Rookery', { samples }), cell('1 node, 10,000 records/s', 'Kafka')]
-  expect(
-    applicationTables([...warm, ...cold, ...behind])
-      .speed.split('\n')
-      .slice(0, 4),
-  ).toEqual([
-    '| Load | Runs | Rookery | Kafka abc1234 |',
-    '| --- | --: | --: | --: |',
-    `| ${light} | 3 × 5 s | 2.00 ms p50, 12.0 ms p99, 0.50 cores | 2.00 ms p50, 12.0 ms p99, 0.50 cores |`,
-    '',
-  ])
+test('the table has no figure of a broker that fell behind', () => {
+  const behind = cell('1 node, 10,000 records/s', 'Rookery', { samples: [{ 'records/s': 9000, 'ms p99': 12 }] })
+  expect(applicationTables([behind]).applications).toContain('| not steady |')
 })
 
 test('the load with idle partitions runs last, so that no other load meets them', () => {
