@@ -367,3 +367,11 @@ describe('a change of voters that cannot happen', () => {
     )
   })
 })
+
+test('a handover times out if the leader steps down and nobody is elected', async () => {
+  const { quorum, leader, others } = await threeWithLeader()
+  const handover = leader.node.transferLeadership(others[0]!.id)
+  await quorum.simulation.runUntil(() => leader.node.state.role !== 'leader')
+  for (const { id } of others) quorum.crash(id)
+  expect(await quorum.simulation.run(handover)).toEqual({ ok: false, reason: 'timeout' })
+})

@@ -135,3 +135,10 @@ test('a connection that has written to a topic gains no other permission by it',
     ])
   }
 })
+
+test("only a DENY forbids a write on a client's behalf, and never for a super user", () => {
+  const image = imageWith(['deny * write topic a', 'allow app write topic b'])
+  const denied = (user: string) =>
+    ['a', 'b', 'c'].filter((topic) => authorizerOf().permissionsOf(clientOf(user), image).isDeniedWrite(topic))
+  expect([denied('app'), denied('root')]).toEqual([['a'], []])
+})

@@ -110,6 +110,26 @@ describe('the write-ahead journal that partitions share', () => {
     expect(segmentBytes() > before).toBe(isReplayed)
   })
 
+  test.each([10, 100_000])(
+    'leaves a lone append of %i bytes without a sync to its segment, and reports it stored',
+    async (size) => {
+      await startWithJournal({ 'flush.messages': 1_000_000 })
+      const [beforeBytes, beforeMs] = [segmentBytes(), simulation.nowMs]
+      await produce('x'.repeat(size), logs.slice(0, 1))
+      expect(segmentBytes()).toBeGreaterThan(beforeBytes + size)
+      expect([simulation.nowMs - beforeMs < 50, synced]).toEqual([true, []])
+    },
+  )
+
+  test('fails a truncation whose cancellation of the entries cannot be written', async () => {
+    await startWithJournal()
+    await produce()
+    host.disk.failNext({ operation: 'write', code: 'EIO', path: /\.wal$/ })
+    await expect(simulation.run(logs[0]!.remove({ cause: 'divergence', offset: 1 }))).rejects.toThrow('EIO')
+    await crashAndStart()
+    expect(logs[0]!.logEndOffset).toBe(3)
+  })
+
   test('is replayed after a crash with log.journal.mode=never, and not used again', async () => {
     await startWithJournal()
     await produce()

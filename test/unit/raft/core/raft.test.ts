@@ -894,3 +894,28 @@ test('a leader and an observer do not campaign, and a follower hands over no lea
   expect(cores.map(({ role }) => role)).toEqual(['leader', 'follower'])
   expect(new Host().core.transferLeadership(id(2))).toBe('not-leader')
 })
+
+test("after a restart, a vote is not repeated for the same node's other disk", () => {
+  const hardState = { term: term(1), votedFor: id(2), votedDirectoryId: 'first' as Uuid, commitIndex: at(0) }
+  const isGranted = (disk: string) => {
+    const core = new RaftCore({
+      id: id(1),
+      directoryId: zeroUuid,
+      config,
+      log: new Host().log,
+      hardState,
+      random: { int: () => 0 },
+    })
+    const envelope = { from: id(2), fromDirectoryId: disk as Uuid, to: id(1), term: term(1) }
+    core.step({ type: 'vote', ...envelope, lastIndex: at(0), lastTerm: term(0), isTransfer: true })
+    return core.ready()!.messages.some((message) => message.type === 'voteAnswer' && message.granted)
+  }
+  expect(['first', 'second'].map(isGranted)).toEqual([true, false])
+})
+
+test('a leader stops streaming to a follower that the transport cannot reach', () => {
+  const host = new Host().lead()
+  for (const from of [2, 3]) host.acknowledge(from, 1)
+  host.core.reportUnreachable(id(2))
+  expect([2, 3].map((each) => host.core.followers.get(id(each))!.state)).toEqual(['probe', 'replicate'])
+})
