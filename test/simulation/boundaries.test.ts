@@ -53,6 +53,11 @@ test.each(seedsOf(scaled(seriesLength(1, 3))))('a node stays usable after bounda
     await write(client, platform.clock.now(), 'first')
     return metadata
   })
+  // A sweep may begin to write without end in any step.
+  simulation.checkAfterEachEvent(() => {
+    const sizeBytes = cluster.node(1) && cluster.parts.logs.get('__consumer_offsets', 0)?.sizeBytes
+    if ((sizeBytes ?? 0) > 64 * 2 ** 20) throw new Error('The node writes to __consumer_offsets without end')
+  })
   await simulation.run(new Sender(platform, topics[0]!.topicId).send(seriesLength(1, 3)))
   // The batches are still in the active segment, as the leader stored them.
   for (const { bytes, codecId } of await cluster.withClient(1, readBatches)) {

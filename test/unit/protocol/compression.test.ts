@@ -43,7 +43,7 @@ describe.each(codecs)('%s', (codec) => {
   })
 
   test('refuses a bomb in little time and memory', () => {
-    const bomb = compress(codec, Buffer.alloc(64 << 20))
+    const bomb = compress(codec, Buffer.alloc(64 << 20), 1)
     const before = process.memoryUsage.rss()
     expect(() => decompress(codec, bomb, 1 << 20)).toThrow('Record batch decompresses to more than 1048576 bytes')
     expect(process.memoryUsage.rss() - before).toBeLessThan(32 << 20)

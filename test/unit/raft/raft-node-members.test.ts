@@ -375,3 +375,11 @@ test('a handover times out if the leader steps down and nobody is elected', asyn
   for (const { id } of others) quorum.crash(id)
   expect(await quorum.simulation.run(handover)).toEqual({ ok: false, reason: 'timeout' })
 })
+
+test('a change of voters and a handover that wait fail when the node stops', async () => {
+  const { quorum, leader, others } = await threeWithLeader()
+  quorum.hub.cut(leader.id, others[0]!.id)
+  const waiting = [leader.node.addVoter(voter(4)), leader.node.transferLeadership(others[0]!.id)]
+  await quorum.simulation.run(leader.node.stop())
+  for (const result of waiting) expect(await result).toEqual({ ok: false, reason: 'stopped' })
+})

@@ -130,6 +130,19 @@ describe('the write-ahead journal that partitions share', () => {
     expect(logs[0]!.logEndOffset).toBe(3)
   })
 
+  test('is checkpointed once it holds its share of bytes for each log, far below its size limit', async () => {
+    await startWithJournal({}, { journal: { minFileBytes: 1000, bytesPerLog: 2000 } })
+    const isCheckpointed = () => !journalFiles().some(({ name }) => name.startsWith('journal-1-'))
+    for (const [size, expected] of [
+      [100, false],
+      [2000, true],
+    ] as const) {
+      await produce('x'.repeat(size))
+      await simulation.runFor(5000)
+      expect(isCheckpointed()).toBe(expected)
+    }
+  })
+
   test('is replayed after a crash with log.journal.mode=never, and not used again', async () => {
     await startWithJournal()
     await produce()

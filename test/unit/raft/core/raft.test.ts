@@ -5,6 +5,7 @@ import type { Random } from '../../../../src/platform/index.ts'
 import {
   defaultRaftConfig,
   type Entry,
+  encodeMembership,
   type HardState,
   type LogIndex,
   type Membership,
@@ -918,4 +919,9 @@ test('a leader stops streaming to a follower that the transport cannot reach', (
   for (const from of [2, 3]) host.acknowledge(from, 1)
   host.core.reportUnreachable(id(2))
   expect([2, 3].map((each) => host.core.followers.get(id(each))!.state)).toEqual(['probe', 'replicate'])
+})
+
+test('a membership is committed as soon as its own entry is', () => {
+  const entries: Entry[] = [{ ...entry(1, 1), type: 'config', data: encodeMembership(membershipOf(2)) }]
+  expect([0, 1].map((commit) => new Host({ entries, commit }).log.committedMembership.voters.length)).toEqual([3, 2])
 })

@@ -16,7 +16,14 @@ function led() {
     moveHighWatermark: vi.fn(),
     requestIsr: vi.fn(),
   }
-  const options = { localId: 1, platform: { clock }, mayJoinIsr: () => true, onFailing: vi.fn(), onOvertaken: vi.fn() }
+  const options = {
+    localId: 1,
+    platform: { clock },
+    mayJoinIsr: () => true,
+    onFailing: vi.fn(),
+    onOvertaken: vi.fn(),
+    onUncommitted: vi.fn(),
+  }
   const image = { replicas: [1, 2, 3], isr: [1, 2], leader: 1, partitionEpoch: 1, ...settledReplicas }
   const inEpoch = (leaderEpoch: number, previous?: Leadership) =>
     new Leadership(leader as never, options as never, { ...image, leaderEpoch } as never, previous)
@@ -98,4 +105,10 @@ test('a wait for progress is checked at each fetch and in the next epoch, until 
   overdue.abort()
   inEpoch(5, leadership).interrupt('storage-error')
   expect(checks.map(({ mock }) => mock.calls.length)).toEqual([3, 2, 1, 1])
+})
+
+test('a leader reports uncommitted records only while a member of the ISR lacks some', () => {
+  const { options, fetch } = led()
+  for (const offset of [99, 100]) fetch(2, offset)
+  expect(options.onUncommitted).toHaveBeenCalledTimes(1)
 })
