@@ -1,7 +1,8 @@
 // `npm run test:coverage` and `npm run test:mutants`: measure how much of the safety core the tests check.
-import { existsSync, readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Command, InvalidArgumentError } from 'commander'
+import { createRealPlatform } from '../../src/platform/index.ts'
 import { Coverage, testFiles } from './coverage.ts'
 import { describeMutant, mutantsOf, sampleOf } from './mutants.ts'
 import { readSafetyCore } from './safety-core.ts'
@@ -30,7 +31,10 @@ program
   .option('--resume', 'keep the verdicts of earlier runs')
   .action(reportMutants)
 
-await program.parseAsync()
+// Two runs would share the working copy, and test each other's faults.
+mkdirSync(join(root, 'coverage'), { recursive: true })
+const lock = await createRealPlatform().files.lockDirectory(join(root, 'coverage'))
+await program.parseAsync().finally(() => lock.release())
 
 async function reportCoverage(paths: string[], { resume }: { resume?: true }): Promise<void> {
   const named = testFiles.filter((file) => paths.length === 0 || paths.some((path) => file.includes(path)))
