@@ -11,7 +11,12 @@ test.each([
   (mirrorSource, waitsForSpace, count) => {
     const append = vi.fn(() => new Promise(() => {}))
     const partition = { checkWriter: () => undefined, tiered: {}, log: { tiering: { waitsForSpace } }, append }
-    void appendBatch(partition as never, batchOf(1, 'tea'), { origin: 'client', requiredAcks: 1, mirrorSource })
+    void appendBatch(partition as never, batchOf(1, 'tea'), {
+      origin: 'client',
+      requiredAcks: 1,
+      timeoutMs: 1,
+      mirrorSource,
+    })
     expect(append).toHaveBeenCalledTimes(count)
   },
 )
