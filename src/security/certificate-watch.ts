@@ -134,7 +134,7 @@ export class CertificateWatch {
     this.#loaded = snapshot
     const [own] = this.#identity.chain
     logger.info({ listener, ...(own && factsOf(own)) }, 'certificates reloaded')
-    const names = [...formerNames.difference(namesOf(this.#identity))]
+    const names = formerNames.filter((name) => !namesOf(this.#identity).includes(name))
     if (names.length > 0) logger.warn({ listener, names }, 'the new certificate lacks names of the previous one')
     this.#warnOfKeyStoreTrust()
     this.#warnOfExpiredEnd()
@@ -215,6 +215,6 @@ function endText(leftMs: number): string {
   return leftMs >= 2 * hourMs ? `expires in ${Math.floor(leftMs / hourMs)} hours` : 'expires in less than 2 hours'
 }
 
-function namesOf({ chain }: TlsIdentity): Set<string> {
-  return new Set(chain[0]?.subjectAltName?.split(', '))
+function namesOf({ chain }: TlsIdentity): string[] {
+  return chain[0]?.subjectAltName?.split(', ') ?? []
 }

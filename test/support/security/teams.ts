@@ -76,6 +76,6 @@ export async function startTeams(options: BrokerOptions = {}) {
     values: async (topic: string) => (await broker.records(topic)).map(({ valueText }) => valueText),
     idOf: async (name: string) =>
       (await admin.client.request(apis.Metadata, 12, { topics: [{ name }] })).topics[0]!.topicId,
-    audited: (message: string) => logLines.flatMap((line) => (line.message === message ? line.fields : [])),
+    audited: (message: string) => logLines.flatMap((line) => (line.message === message ? [line.fields] : [])),
   }
 }

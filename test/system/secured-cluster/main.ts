@@ -81,7 +81,10 @@ async function followGuide(): Promise<void> {
   const consume = `${java}.consumer.ConsoleConsumer ${javaOptions.replace('kafka-3', 'kafka-2')} --group shop --from-beginning`
   const byJava = (await shell.run(`${consume} --max-messages ${stored.length}`)).split('\n')
   for (const values of [stored, byJava, ...(await load.readAll(stored.length))])
-    deepEqual([...new Set(acknowledged).difference(new Set(values))], [])
+    deepEqual(
+      acknowledged.filter((value) => !values.includes(value)),
+      [],
+    )
 }
 
 async function startMachine(host: string, machine: number) {

@@ -168,8 +168,8 @@ describe('a large segment', () => {
     await replica.start()
     expect(await replica.offsetAt(replica.nowMs + 1)).toBeUndefined()
     expect(replica.readBytes).toBeLessThan(1000)
-    const stored = await replica.simulation.run(replica.host.platform.files.readFile(path))
-    expect(stored.toString('hex'), 'the format of 0.8.0').toBe('a49ea49400000001000000000016ec48')
+    const stored = await replica.simulation.run(replica.host.platform.files.readFile(path, 100))
+    expect(stored?.toString('hex'), 'the format of 0.8.0').toBe('a49ea49400000001000000000016ec48')
   })
 
   test('is checked once, and again if its .timecheck file is damaged', async () => {
