@@ -69,8 +69,13 @@ function run({ bytes, from, to, level, maxBytes, renumberedCount }: RecodeInput)
     if (error instanceof BatchTooLargeError) return { fault: 'too-large' }
     if (error instanceof MissingCodecError) return { fault: 'missing', codec: error.codec, reason: error.reason }
     // Compaction passes over a corrupt batch for good, so a lack of memory must not look like one.
-    if (error instanceof CorruptBatchError && !/alloc|memory/i.test(String(error.cause)))
+    if (error instanceof CorruptBatchError && !isOutOfMemory(error.cause))
       return { fault: 'corrupt', message: error.message }
     throw error
   }
+}
+
+/** By the texts of V8, zstd and zlib. zstd's "Frame requires too much memory" is a fault of the batch. */
+function isOutOfMemory(cause: unknown): boolean {
+  return /allocat|insufficient memory/i.test(String(cause))
 }

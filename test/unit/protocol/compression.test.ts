@@ -151,3 +151,8 @@ test('a worker finds the task by its name', async () => {
   const module = (await import(recodeTask.module)) as Record<string, unknown>
   expect(module[recodeTask.name]).toBe(recodeTask)
 })
+
+test('a zstd frame that asks for too large a window is corrupt, and no lack of memory', () => {
+  const bytes = Buffer.from('28b52ffd009009000078', 'hex')
+  expect(recodeTask.run({ bytes, from: 'zstd', to: 'none', maxBytes: 100 })).toMatchObject({ fault: 'corrupt' })
+})
