@@ -925,3 +925,26 @@ test('a membership is committed as soon as its own entry is', () => {
   const entries: Entry[] = [{ ...entry(1, 1), type: 'config', data: encodeMembership(membershipOf(2)) }]
   expect([0, 1].map((commit) => new Host({ entries, commit }).log.committedMembership.voters.length)).toEqual([3, 2])
 })
+
+test('a follower counts as caught up from the tick in which it acknowledges the last entry', () => {
+  const host = new Host().lead()
+  host.core.tick()
+  host.acknowledge(2, 1)
+  expect(host.core.followers.get(id(2))!.lastCaughtUpTick).toBe(host.core.ticks)
+})
+
+test('a leader sends no more entries once maxInflightBytes are unacknowledged', () => {
+  const entries = [1, 2, 3, 4].map((index) => entry(index, 1, 100))
+  const host = new Host({ entries, config: { maxBytesPerMessage: 100, maxInflightBytes: 150 } }).lead()
+  host.reject(2, 4, 0, 0)
+  host.settle()
+  host.acknowledge(2, 1)
+  const sent = host.settle().flatMap((message) => (message.type === 'append' ? message.entries : []))
+  expect(sent.map(({ index }) => index)).toEqual([2, 3])
+})
+
+test('a follower waits for electionTicks, however short campaignTicks is', () => {
+  const { core } = new Host({ config: { campaignTicks: 3 } })
+  while (core.role === 'follower') core.tick()
+  expect(core.ticks).toBe(config.electionTicks)
+})

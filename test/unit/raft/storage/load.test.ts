@@ -58,6 +58,7 @@ test.each<[string, Change[]]>([
   ['The snapshot manifest is missing', [[manifestKey]]],
   ['Entry 3 is missing or misplaced', [[at(3)]]],
   ['Entry 3 is missing or misplaced', [[at(1)], [at(2)], [at(3), entries[3]!]]],
+  ['of entry 3', [[at(3), Buffer.from('damaged value')]]],
   ['Entries 3 to 3 are missing', [[at(1)], [at(2)], [at(3)]]],
   ['Entry 4 does not follow', [[at(4), encodeEntry(entry(4, 2), 7)]]],
   ['Entry 3 does not follow', [[at(1)], [at(2)], manifest(2, 7)]],
@@ -95,4 +96,15 @@ test.each([
   expect((await loadState(store, undefined, false)).partial?.chunkCount).toBe(chunkCount)
   const left = await Promise.all([partialKey, ...chunks.map(([key]) => key)].map((key) => store.get(key)))
   expect(left.filter(Boolean)).toHaveLength(chunkCount === undefined ? 0 : 1 + chunkCount)
+})
+
+test('a partly received snapshot ends before a missing chunk', async () => {
+  const header = encodePartialHeader({ ...snapshot(5, 2), totalBytes: 6, dataCrc: 0 })
+  const store = storeWith([[partialKey, header], chunkOf(5, 0, 'ab'), chunkOf(5, 2, 'ef')])
+  expect((await loadState(store, undefined, false)).partial).toMatchObject({ chunkCount: 1, bytes: 2 })
+})
+
+test('a snapshot without its chunks counts as damage', async () => {
+  const loading = loadState(storeWith([[chunkKey(2 as LogIndex, 0)]]), undefined, false)
+  await expect(loading).rejects.toMatchObject({ isDamage: true })
 })
