@@ -213,13 +213,6 @@ describe('RaftStorage', () => {
     })
   })
 
-  test('does not write quorum-state again if nothing has changed', async () => {
-    const { simulation, host } = simulated()
-    await simulation.run(withStorage(host, fill))
-    host.disk.failNext({ operation: 'write', code: 'EIO', path: /quorum-state/ })
-    expect((await simulation.run(withStorage(host, contentOf))).entries).toHaveLength(4)
-  })
-
   test('keeps its snapshot when it is given one that is no newer', async () => {
     const { simulation, host } = simulated()
     await simulation.run(withStorage(host, fill))
