@@ -14,10 +14,12 @@ const inTime = { timeoutMs: 60_000 }
 const argumentsOf = (broker: Broker, line: string) => [...line.split(' '), '-b', broker.bootstrapServers]
 const values = async (broker: Broker) => (await broker.records('orders', inTime)).map((each) => each.valueText)
 
-/** With `diesAtAppend` it exits when it is about to append its first records. */
+/** With `diesAtAppend` it exits after its first append. */
 async function released(broker: Broker, line: string, diesAtAppend = false) {
   const source = join(await releasedCheckout('207053eb'), 'src')
-  const hook = `import { TargetLog } from 'file://${source}/operations/mirror/target-log.js'; TargetLog.prototype.append = () => process.exit(9)`
+  const hook = `import { TargetLog } from 'file://${source}/operations/mirror/target-log.js';
+    const { append } = TargetLog.prototype;
+    TargetLog.prototype.append = function (...args) { return append.apply(this, args).then(() => process.exit(9)) }`
   const flags = diesAtAppend ? ['--import', `data:text/javascript,${hook}`] : []
   const program = startProgram(process.execPath, [...flags, join(source, 'cli/main.js'), ...argumentsOf(broker, line)])
   onTestFinished(() => program.kill('SIGKILL'))
@@ -57,18 +59,22 @@ test('a restore and a refill that 0.8.0 has begun are completed, and mirror fini
   await using folder = await temporaryFolder()
   const [storage, backup] = [join(folder.path, 'data'), join(folder.path, 'backup')]
   await using source = await startBroker({ storage, topics: ['orders'] })
-  await source.produce('orders', { value: 'a' }, inTime)
-  await (await released(source, `backup --to ${backup}`)).ended()
+  // A refill takes several appends for these, and each backup makes a slice.
+  for (const values of ['123', '456']) {
+    for (const value of values) await source.produce('orders', { value, key: Buffer.alloc(900_000) }, inTime)
+    await (await released(source, `backup --to ${backup}`)).ended()
+  }
   await source.stop()
   for (const line of [`restore --from ${backup}`, `strays refill --dir ${storage} --execute`]) {
     await using target = await startBroker()
     const client = await clientOf(target)
     expect(await (await released(target, line, true)).ended()).toMatchObject({ exitCode: 9 })
+    expect((await values(target)).join('')).toMatch(/^1[2-5]*$/)
     await replaceSettings(client, 'orders', {})
     expect((await listedSettings(client, 'orders'))['mirror.state']).toMatch(/following|promoting/)
     await current(target, line)
     await target.produce('orders', { value: 'b' }, inTime)
-    expect(await values(target)).toEqual(['a', 'b'])
+    expect(await values(target)).toEqual([...'123456b'])
     expect(await current(target, 'mirror finish --force')).toContain('is skipped')
   }
 })
