@@ -29,10 +29,10 @@ export function suggested(parts: TemplateStringsArray, ...values: readonly (Valu
 }
 
 /**
- * `*` and `?` are patterns to our commands. A backtick ends the command in a message. fish and PowerShell read backslashes and
+ * `*` is a pattern to our commands. A backtick ends the command in a message. fish and PowerShell read backslashes and
  * typographic quotes inside quotes. Terminals and browsers change invisible characters and runs of blanks.
  */
-const unsafe = /[*?`\u2018-\u201b\ufffd\p{C}]|\\(\\|$)|[^\S ]| {2}/u
+const unsafe = /[*`\u2018-\u201b\ufffd\p{C}]|\\(\\|$)|[^\S ]| {2}/u
 
 /** Shells escape an apostrophe in different ways, so such a value gets double quotes. */
 const fitsDoubleQuotes = /^[\p{L}\w ./'-]+$/u
