@@ -148,8 +148,8 @@ export default [
     platform: 'node',
     external,
     preserveEntrySignatures: 'allow-extension', // the groups require it
-    // A command that only calls brokers then loads no server, and no check of compressed batches.
-    treeshake: { moduleSideEffects: [{ test: /src[\\/](?:network|protocol)[\\/]/, sideEffects: false }] },
+    // A command that only calls brokers then loads no server, no consumer, and no check of compressed batches.
+    treeshake: { moduleSideEffects: [{ test: /src[\\/](?:network|protocol|client)[\\/]/, sideEffects: false }] },
     output: {
       dir: 'dist',
       codeSplitting: { includeDependenciesRecursively: false, groups: [{ name: layerOf, debugName: 'layers' }] },

@@ -1,13 +1,20 @@
 // Builds dist/, and the small package in dist-client/. Plain JavaScript, because an install from git runs it on the user's Node.
 import { execFileSync } from 'node:child_process'
-import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { assembleClientPackage } from './client-package.mjs'
+import { assembleClientPackage, reachableDeclarations } from './client-package.mjs'
 
 process.chdir(join(import.meta.dirname, '..'))
 rmSync('dist', { recursive: true, force: true })
 run('rolldown', 'rolldown', ['--config'])
 run('typescript', 'tsc', ['--project', 'tsconfig.build.json'])
+
+// tsc declares every module that the code imports, but the public types need only some.
+const needed = reachableDeclarations(['index', 'client', 'queue', 'vitest'].map((name) => `dist/types/${name}.d.ts`))
+for (const name of readdirSync('dist/types', { recursive: true })) {
+  const path = join('dist/types', name)
+  if (path.endsWith('.d.ts') && !needed.has(path)) rmSync(path)
+}
 
 // The declarations are marked as CommonJS, which both kinds of module can import. So one copy serves both.
 writeFileSync('dist/types/package.json', '{ "type": "commonjs" }\n')

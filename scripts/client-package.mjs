@@ -37,7 +37,7 @@ function manifest() {
 }
 
 /** The files, and all that they import. */
-function reachableDeclarations(roots) {
+export function reachableDeclarations(roots) {
   const found = new Set(roots.map((path) => join(path)))
   for (const path of found) {
     for (const [, target] of readFileSync(path, 'utf8').matchAll(/(?:from |import\()["'](\.[^"']+)\.[jt]s["']/g)) {

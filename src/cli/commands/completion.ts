@@ -59,7 +59,7 @@ async function names(
   await Promise.all(
     kind === 'subjects'
       ? [import('../schemas/registry-client.ts')]
-      : [import('../client-settings.ts'), import('../../client/index.ts')],
+      : [import('../client-settings.ts'), import('../completion/cluster-calls.ts')],
   )
   const ending = setTimeout(() => process.exit(0), timeoutMs)
   try {
@@ -79,7 +79,7 @@ async function namesInCluster(
   variables: TargetChoice,
 ): Promise<string[]> {
   const { targetOf } = await import('../client-settings.ts')
-  const { Cluster, listGroups, registeredBrokers } = await import('../../client/index.ts')
+  const { Cluster, listGroups, registeredBrokers } = await import('../completion/cluster-calls.ts')
   const cluster = await Cluster.connect({ ...(await targetOf(chooseTarget(typed, variables))), timeoutMs })
   const listings = {
     topics: async () => (await cluster.allTopics()).map(({ name }) => name),
