@@ -9,7 +9,13 @@ import { exitDespiteUnreadOutput, logStyleOf, openLog, withQuietQuorum } from '.
 import { portOverrides } from '../start/port.ts'
 import { showRecovery } from '../start/recovery-progress.ts'
 import { schemaRegistryBannerLines, schemaRegistryOverrides } from '../start/schema-registry.ts'
-import { ignoredBannerLines, logSettings, readSettings, type StartOptions } from '../start/settings.ts'
+import {
+  ignoredBannerLines,
+  logSettings,
+  readSettings,
+  type StartOptions,
+  warnOfOpenListeners,
+} from '../start/settings.ts'
 import { sizeThreadPool } from '../thread-pool.ts'
 
 /**
@@ -46,6 +52,7 @@ async function serve(options: StartOptions): Promise<void> {
     onServing: (node, http, threadCount) => {
       endProgress?.()
       isStarting = false
+      warnOfOpenListeners(config, logger)
       if (style.format === 'human') process.stdout.write(banner(config, node, options.version, http, threadCount))
       else if (config.roles.broker) {
         logger.info(

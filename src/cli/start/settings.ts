@@ -88,11 +88,6 @@ function lastByName<T extends { readonly name: string }>(declared: readonly T[])
 export function logSettings(config: ParsedConfig, logger: Logger, format: 'human' | 'json'): void {
   const { unused, controllerListeners, isAlone } = config
   for (const warning of config.warnings) logger.warn({ warning }, 'check this setting')
-  const open = openListenersOf(config)
-  if (open.length > 0) {
-    const advice = 'use a private network, or let rookery init set up a secured cluster'
-    logger.warn({ listeners: open, advice }, 'other machines can connect without a login')
-  }
   if (unused.length > 0 && format === 'json') {
     const advice = threadAdviceOf(config)
     logger.warn({ keys: unused, ...(advice && { advice }) }, 'these Kafka settings have no effect')
@@ -104,6 +99,13 @@ export function logSettings(config: ParsedConfig, logger: Logger, format: 'human
       'controller listener not opened: neither controller.quorum.bootstrap.servers nor controller.quorum.voters is set',
     )
   }
+}
+
+/** Call once the listeners are open. */
+export function warnOfOpenListeners(config: ParsedConfig, logger: Logger): void {
+  const listeners = openListenersOf(config)
+  const advice = 'use a private network, or let rookery init set up a secured cluster'
+  if (listeners.length > 0) logger.warn({ listeners, advice }, 'other machines can connect without a login')
 }
 
 /** The listeners beyond loopback that ask for neither a login nor a client certificate. */

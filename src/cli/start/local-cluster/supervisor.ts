@@ -13,7 +13,14 @@ import { threadBannerLines } from '../data-threads.ts'
 import { httpBannerLines } from '../http.ts'
 import { exitDespiteUnreadOutput, type LogStyle, logStyleOf, openLog } from '../log-output.ts'
 import { schemaRegistryBannerLines } from '../schema-registry.ts'
-import { ignoredBannerLines, logSettings, readSettings, type Settings, type StartOptions } from '../settings.ts'
+import {
+  ignoredBannerLines,
+  logSettings,
+  readSettings,
+  type Settings,
+  type StartOptions,
+  warnOfOpenListeners,
+} from '../settings.ts'
 import { openConsoleProxy } from './console-proxy.ts'
 import { type ClusterLayout, checkPorts, claimDirectories, type NodeLayout, planCluster } from './layout.ts'
 import type { ServingMessage } from './messages.ts'
@@ -56,6 +63,7 @@ class Supervisor {
       claimDirectories(layout)
       sizeThreadPool(layout.threadCount) // for the nodes, which inherit it
       logSettings(layout, this.#logger, this.#logStyle.format)
+      warnOfOpenListeners(layout, this.#logger)
       for (const signal of endSignals) process.on(signal, () => this.#onEndSignal(signal))
       process.on('SIGUSR2', () => this.#restartEndedNodes())
       void this.#announceWhenServing(

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest'
-import { logSettings } from '../../../../src/cli/start/settings.ts'
+import { logSettings, warnOfOpenListeners } from '../../../../src/cli/start/settings.ts'
 import { parseConfig } from '../../../../src/config/index.ts'
 import { silentLogger } from '../../../../src/telemetry/index.ts'
 
@@ -10,11 +10,8 @@ function warningsOf(...overrides: string[]): string {
     'ssl.truststore.location=ca.pem',
     'sasl.enabled.mechanisms=SCRAM-SHA-512',
   ]
-  logSettings(
-    parseConfig({ overrides: [...common, ...overrides], hostName: 'kafka-1' }),
-    { ...silentLogger, warn },
-    'json',
-  )
+  const config = parseConfig({ overrides: [...common, ...overrides], hostName: 'kafka-1' })
+  for (const log of [logSettings, warnOfOpenListeners]) log(config, { ...silentLogger, warn }, 'json')
   return JSON.stringify(warn.mock.calls)
 }
 
