@@ -138,7 +138,7 @@ export {
   unreadableAdvice,
 } from './admin/trouble.ts'
 export { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from './admin/users.ts'
-export { findWaits, type Wait, type WaitingPartition, waitsOf } from './admin/waiting-partitions.ts'
+export { findWaits, type Wait, type WaitingPartition } from './admin/waiting-partitions.ts'
 export { backoffLimits, backoffMs } from './backoff.ts'
 export { ClientError, clientErrorOf, closedError, describeForPrograms } from './client-error.ts'
 export {
@@ -146,7 +146,6 @@ export {
   Cluster,
   type ClusterOptions,
   parseBootstrapServers,
-  type Role,
   type TopicMetadata,
 } from './cluster.ts'
 export { appendIfEndsAt } from './conditional-append.ts'
@@ -168,7 +167,6 @@ export {
   expectNoError,
   isPermissionFault,
   RequestRefusedError,
-  storageAdvice,
   UnknownBrokerError,
   UnknownTopicError,
 } from './errors.ts'
@@ -204,7 +202,6 @@ export {
   Producer,
   partitionOfKey,
   TopicWriter,
-  type TopicWriterOptions,
   wrappedPartition,
 } from './producer/index.ts'
 export {
