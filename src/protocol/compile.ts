@@ -231,6 +231,9 @@ class CodecSource {
         this.#functions.push(`function differs${path}(x) { return ${inner.join(' || ')} }`)
         return `differs${path}(${value})`
       }
+      case 'float64':
+        // With !==, a tagged -0 would be left out and read back as 0.
+        return `!Object.is(${value}, ${defaultSource(field)})`
       default:
         return `${value} !== ${defaultSource(field)}`
     }
