@@ -19,7 +19,7 @@ import { hasSameContent } from '../mirror/resume-point.ts'
 import { type DescribedTopic, policiesOf } from '../mirror/source-topics.ts'
 import { TargetLog } from '../mirror/target-log.ts'
 import { mirrorSettingsOf } from '../mirror/target-topics.ts'
-import { findOutsiders } from '../writers/index.ts'
+import { hasKnownOutsiders } from '../writers/index.ts'
 import { BestReplica, type Loss } from './best-replica.ts'
 import type { FoundLog } from './found-logs.ts'
 
@@ -70,7 +70,7 @@ export async function presenceOf(
 
 /** False if another team can write to `name`. That team could make a copy, have the last log discarded, and delete the copy. */
 export async function standsInFor(target: Cluster, name: string, formerName: string): Promise<boolean> {
-  return name === formerName || !(await findOutsiders(target, name, formerName))?.length
+  return name === formerName || !(await hasKnownOutsiders(target, name, formerName))
 }
 
 /** Compares the records that `copy` has on disk below the partition's end. */

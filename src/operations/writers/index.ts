@@ -1,52 +1,38 @@
 /**
- * writers: who can put records into a topic, by the cluster's ACLs. A command asks before it trusts the records of one topic
- * to change another.
+ * writers: who can write a topic's records or settings, by the cluster's ACLs. A command asks before it trusts those to
+ * change something else.
  */
 
 import { isLegalTopicName, nameText, someOf } from '../../base/index.ts'
-import { listAcls } from '../../client/admin/acls/index.ts'
-import {
-  type Cluster,
-  describeConfigs,
-  describeTopicSettings,
-  type FailedJob,
-  isPermissionFault,
-  type LetterCheck,
-  RequestRefusedError,
-} from '../../client/index.ts'
+import { type Cluster, describeTopicSettings, type FailedJob, type LetterCheck } from '../../client/index.ts'
 import { scheduleTargetOf } from '../../config/index.ts'
 import type { Acl } from '../../metadata/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { everyone, Grants } from './grants.ts'
 
-const everyone = 'User:*'
+export { Grants }
 
-/**
- * The principals who can write to `topic`, but not to `target`. Undefined if the cluster has no authorizer.
- * Empty for a user who may not list ACLs.
- */
-export async function findOutsiders(cluster: Cluster, topic: string, target: string): Promise<string[] | undefined> {
-  try {
-    const [own, ofTarget] = [await aclsOn(cluster, topic), await aclsOn(cluster, target)]
-    const { superUsers, allowsWithoutAcl } = await authorizerSettings(cluster)
-    const schedules = await scheduleTargets(cluster)
-    const writers: Writer[] =
-      own.length === 0 && allowsWithoutAcl ? [{ principal: everyone, host: '*' }] : writersIn(own)
-    for (const [name, to] of schedules) if (to === topic) writers.push(...writersIn(await aclsOn(cluster, name)))
-    const beyond = schedules.has(target) ? await aclsOn(cluster, schedules.get(target)!) : []
-    const denials = [...ofTarget, ...beyond].filter((acl) => coversWrite(acl) && acl.permission === 'deny')
-    const isAllowed = (writer: Writer) =>
-      (ofTarget.length === 0 && allowsWithoutAcl) || writersIn(ofTarget).some((acl) => includes(acl, writer))
-    const isDenied = ({ principal }: Writer) =>
-      denials.some((acl) => principal === everyone || [principal, everyone].includes(acl.principal))
-    const outsiders = writers
-      .filter((writer) => !isAllowed(writer) || isDenied(writer))
-      .map(({ principal }) => principal)
-    return [...new Set(outsiders)].filter((principal) => !superUsers.includes(principal))
-  } catch (error) {
-    if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.SECURITY_DISABLED) return undefined
-    if (isPermissionFault(error)) return []
-    throw error
-  }
+/** True if the ACLs let somebody write to `topic`, but not to `target`. False for a user who may not list ACLs. */
+export async function hasKnownOutsiders(cluster: Cluster, topic: string, target: string): Promise<boolean> {
+  const grants = await Grants.read(cluster)
+  if (!grants?.settings.isEnabled) return false
+  return outsidersOf(grants, await scheduleTargets(cluster), topic, target).length > 0
+}
+
+/** The principals who can write to `topic`, but not to `target`. */
+function outsidersOf(grants: Grants, schedules: ReadonlyMap<string, string>, topic: string, target: string): string[] {
+  const aclsOn = (name: string) => grants.aclsOn('topic', name)
+  const [own, ofTarget] = [aclsOn(topic), aclsOn(target)]
+  const { superUsers, allowsWithoutAcl } = grants.settings
+  const writers: Writer[] = own.length === 0 && allowsWithoutAcl ? [{ principal: everyone, host: '*' }] : writersIn(own)
+  for (const [name, to] of schedules) if (to === topic) writers.push(...writersIn(aclsOn(name)))
+  const beyond = schedules.has(target) ? aclsOn(schedules.get(target)!) : []
+  const denials = [...ofTarget, ...beyond].filter((acl) => coversWrite(acl) && acl.permission === 'deny')
+  const isAllowed = (writer: Writer) =>
+    (ofTarget.length === 0 && allowsWithoutAcl) || writersIn(ofTarget).some((acl) => includes(acl, writer))
+  const isDenied = ({ principal }: Writer) =>
+    denials.some((acl) => principal === everyone || [principal, everyone].includes(acl.principal))
+  const outsiders = writers.filter((writer) => !isAllowed(writer) || isDenied(writer)).map(({ principal }) => principal)
+  return [...new Set(outsiders)].filter((principal) => !superUsers.includes(principal))
 }
 
 /** The target of each schedule topic whose settings the user may read. */
@@ -76,28 +62,6 @@ function coversWrite({ operation }: Acl): boolean {
   return operation === 'write' || operation === 'all'
 }
 
-function aclsOn(cluster: Cluster, topic: string): Promise<readonly Acl[]> {
-  return cluster.retrying(() =>
-    listAcls(cluster, [{ resourceType: 'topic', resourceName: topic, patternType: 'match' }]),
-  )
-}
-
-/** A user who may not read the settings gets their defaults. */
-async function authorizerSettings(cluster: Cluster): Promise<{ superUsers: string[]; allowsWithoutAcl: boolean }> {
-  const read = async () =>
-    describeConfigs(cluster, { kind: 'broker', name: `${(await cluster.refresh([])).brokers[0]?.nodeId}` })
-  const entries = await cluster
-    .retrying(read)
-    .catch((error: unknown) => (isPermissionFault(error) ? [] : Promise.reject(error)))
-  const textOf = (key: string) => entries.find((each) => each.key === key)?.value ?? ''
-  return {
-    superUsers: textOf('super.users')
-      .split(';')
-      .map((each) => each.trim()),
-    allowsWithoutAcl: textOf('allow.everyone.if.no.acl.found').toLowerCase() === 'true',
-  }
-}
-
 /** The caution that a retry of failed jobs needs. */
 interface RetryRisk {
   readonly check: LetterCheck
@@ -106,13 +70,16 @@ interface RetryRisk {
 }
 
 export async function retryRiskOf(cluster: Cluster, jobs: readonly FailedJob[]): Promise<RetryRisk> {
+  const grants = await Grants.read(cluster)
+  if (grants === undefined) return { check: 'if-present', warning: undefined }
+  if (!grants.settings.isEnabled) return { check: 'none', warning: undefined }
+  const schedules = await scheduleTargets(cluster)
   const warnings: string[] = []
   let check: LetterCheck = 'if-present'
   for (const target of new Set(jobs.map(({ topic }) => topic).filter(isLegalTopicName))) {
     const { topic } = jobs[0]!.letter
-    const outsiders = await findOutsiders(cluster, topic, target)
-    if (outsiders === undefined) return { check: 'none', warning: undefined }
-    if (outsiders.length > 0 || (await mayBeRevoked(cluster, topic, target))) check = 'always'
+    const outsiders = outsidersOf(grants, schedules, topic, target)
+    if (outsiders.length > 0 || mayBeRevoked(grants, topic, target)) check = 'always'
     if (outsiders.length === 0) continue
     warnings.push(
       `${nameText(someOf(outsiders))} can write to ${topic} but not to ${target}, and may have chosen which records of ${target} are repeated`,
@@ -122,11 +89,6 @@ export async function retryRiskOf(cluster: Cluster, jobs: readonly FailedJob[]):
 }
 
 /** True if ACLs name no writer of the letters, though they protect the target. The writer's ACL may just have been deleted. */
-async function mayBeRevoked(cluster: Cluster, topic: string, target: string): Promise<boolean> {
-  try {
-    return writersIn(await aclsOn(cluster, topic)).length === 0 && (await aclsOn(cluster, target)).length > 0
-  } catch (error) {
-    if (isPermissionFault(error)) return false
-    throw error
-  }
+function mayBeRevoked(grants: Grants, topic: string, target: string): boolean {
+  return writersIn(grants.aclsOn('topic', topic)).length === 0 && grants.aclsOn('topic', target).length > 0
 }
