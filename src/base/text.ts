@@ -33,3 +33,8 @@ export function sizeText(bytes: number): string {
   for (; size >= 1024 && unit < units.length - 1; unit++) size /= 1024
   return `${unit === 0 ? size : size.toFixed(1)} ${units[unit]}`
 }
+
+/** Reads a boolean setting. Brokers store its text as it was given, such as `True`. */
+export function isTrue(text: string | null | undefined): boolean {
+  return text?.trim().toLowerCase() === 'true'
+}

@@ -1,4 +1,4 @@
-import { type BrokerId, zeroUuid } from '../base/index.ts'
+import { type BrokerId, isTrue, zeroUuid } from '../base/index.ts'
 import {
   directoryOf,
   electsByLength,
@@ -346,8 +346,4 @@ function sameList(a: readonly BrokerId[], b: readonly BrokerId[]): boolean {
 /** Neither list may contain duplicates. */
 export function sameMembers(a: readonly BrokerId[], b: readonly BrokerId[]): boolean {
   return a === b || (a.length === b.length && a.every((brokerId) => b.includes(brokerId)))
-}
-
-function isTrue(text: string): boolean {
-  return text.trim().toLowerCase() === 'true'
 }

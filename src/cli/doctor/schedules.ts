@@ -1,4 +1,4 @@
-import { nameText, RookeryError, suggested } from '../../base/index.ts'
+import { isTrue, nameText, RookeryError, suggested } from '../../base/index.ts'
 import {
   type Cluster,
   describeTopicSettings,
@@ -45,7 +45,7 @@ function settingsFinding({ topic, own }: TopicSettings, target: TopicSettings): 
   if (isUnpromotedCopy(target.own)) {
     return fail(check, `${subject} is a copy from another cluster`, 'Promote it with `rookery mirror promote`')
   }
-  if (own.get('schedule.paused')?.trim().toLowerCase() !== 'true') return undefined
+  if (!isTrue(own.get('schedule.paused'))) return undefined
   const advice = `Unless another cluster delivers its records, run \`${suggested`rookery configs alter topic ${topic} --set schedule.paused=false`}\``
   return warn(check, `${topic} is paused`, advice)
 }

@@ -1,5 +1,5 @@
 /** Finds the partitions in which a change would stop writes or lose records, so that a command or the console can ask first. */
-import { chunksOf, partitionName, RookeryError, someOf } from '../../base/index.ts'
+import { chunksOf, isTrue, partitionName, RookeryError, someOf } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { type ConfigChange, type ConfigEntry, type ConfigResource, describeConfigs } from './configs.ts'
 import { findIncompletePartitions, minIsrKey, takesWrites } from './diagnosis.ts'
@@ -45,9 +45,7 @@ async function uncleanWarnings(
   resources: readonly ConfigResource[],
   changes: readonly ConfigChange[],
 ): Promise<string[]> {
-  const enables = changes.some(
-    ({ key, value }) => key === 'unclean.leader.election.enable' && value?.trim().toLowerCase() === 'true',
-  )
+  const enables = changes.some(({ key, value }) => key === 'unclean.leader.election.enable' && isTrue(value))
   if (!enables) return []
   const offline = await offlinePartitions(cluster, (topic) =>
     resources.some(({ kind, name }) => kind === 'broker' || name === topic),

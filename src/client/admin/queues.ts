@@ -1,4 +1,4 @@
-import { jobListLimits, nameText, RookeryError, scheduleSuffix, UsageError } from '../../base/index.ts'
+import { isTrue, jobListLimits, nameText, RookeryError, scheduleSuffix, UsageError } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { deadLetterTopicOf } from '../dead-letter.ts'
 import { connectionFaultText, isPermissionFault, UnknownTopicError } from '../errors.ts'
@@ -179,8 +179,8 @@ export class QueueSurvey {
       error instanceof UnknownTopicError ? [] : Promise.reject(error),
     )
     const settingOf = (key: string) => settings.find((each) => each.key === key)?.value
-    if (settingOf('schedule.target') !== target) return { count: 0, jobs: [], isComplete: true }
-    if (settingOf('schedule.paused') === 'true')
+    if (settingOf('schedule.target')?.trim() !== target) return { count: 0, jobs: [], isComplete: true }
+    if (isTrue(settingOf('schedule.paused')))
       problems.push(`${name} delivers nothing while it has schedule.paused=true`)
     if (!this.#scheduled.has(name)) this.#scheduled.set(name, this.#readScheduled(groupId, name, target))
     return await this.#scheduled.get(name)!

@@ -1,5 +1,5 @@
 /** Works out the retention of each partition before and after a change of a topic's or a broker's settings. */
-import { RookeryError, type TopicPartition } from '../../base/index.ts'
+import { isTrue, RookeryError, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import {
   type ConfigChange,
@@ -60,7 +60,7 @@ export async function retentionChanges(
       continue
     }
     const needsBroker = isOfBrokers || keys.some((key) => own.has(key) && changeOf(key)?.operation === 'delete')
-    const isTiered = effective.get(tieringKey) === 'true'
+    const isTiered = isTrue(effective.get(tieringKey))
     const retentionOn = (id: number, applied?: typeof changeOf) =>
       retentionOf((key) => {
         const broker = brokers.get(id)

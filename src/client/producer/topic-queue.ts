@@ -1,4 +1,4 @@
-import { Deque } from '../../base/index.ts'
+import { Deque, isTrue } from '../../base/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { describeConfigs } from '../admin/configs.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
@@ -189,5 +189,5 @@ export async function knownOrCreated(
 async function createsTopics(cluster: Cluster): Promise<boolean> {
   const [nodeId] = cluster.addresses.keys()
   const settings = await describeConfigs(cluster, { kind: 'broker', name: `${nodeId}` }).catch(() => [])
-  return settings.some(({ key, value }) => key === 'auto.create.topics.enable' && value === 'true')
+  return settings.some(({ key, value }) => key === 'auto.create.topics.enable' && isTrue(value))
 }

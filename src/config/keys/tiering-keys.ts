@@ -1,3 +1,4 @@
+import { isTrue } from '../../base/index.ts'
 import { boolean, int, long, maxLong, string } from './keys.ts'
 
 /** The broker's keys for tiered storage (KIP-405). */
@@ -74,7 +75,7 @@ export const tieringGenerationKey = 'remote.storage.generation'
 
 /** `own` holds a topic's own settings. */
 export function isTieredTopic(own: ReadonlyMap<string, string | null>): boolean {
-  return own.get('remote.storage.enable')?.trim().toLowerCase() === 'true'
+  return isTrue(own.get('remote.storage.enable'))
 }
 
 /** 0 for a topic that was never tiered. `own` holds a topic's own settings. */

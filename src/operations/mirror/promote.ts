@@ -1,6 +1,6 @@
 /** Ends a mirror: the copies become ordinary topics. */
 
-import { type Offset, partitionName, suggested } from '../../base/index.ts'
+import { isTrue, type Offset, partitionName, suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { type OpenTransaction, openTransactions, RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
 import { closingWriterOf } from '../../config/index.ts'
@@ -238,7 +238,7 @@ export async function openCopies(
     return { name: topic.name, endOffsets: saved.length > 0 ? saved : ends }
   })
   const isPaused = (topic: DescribedTopic) =>
-    isScheduleTopic(topic) && (mode !== undefined || topic.own.get(pausedKey) === 'true')
+    isScheduleTopic(topic) && (mode !== undefined || isTrue(topic.own.get(pausedKey)))
   const save = (state: string) => {
     const changes = copies.map((topic, index) => {
       const settings = new Map<string, string | null>([

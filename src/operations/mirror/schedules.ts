@@ -1,6 +1,6 @@
 /** Schedule topics in a copy. Two clusters must never deliver the same record. */
 
-import { suggested } from '../../base/index.ts'
+import { isTrue, suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { alterTopicSettings, expectNoError, RequestRefusedError } from '../../client/index.ts'
 import { scheduleTargetOf } from '../../config/index.ts'
@@ -25,7 +25,7 @@ export async function pauseSchedules(
   topics: readonly DescribedTopic[],
   where: string,
 ): Promise<string[]> {
-  const running = topics.filter((topic) => isScheduleTopic(topic) && topic.own.get(pausedKey) !== 'true')
+  const running = topics.filter((topic) => isScheduleTopic(topic) && !isTrue(topic.own.get(pausedKey)))
   const names = running.map(({ name }) => name)
   try {
     await setTopicSettings(cluster, new Map(names.map((name) => [name, new Map([[pausedKey, 'true']])])))

@@ -1,5 +1,5 @@
 /** The findings that `mirror check` and `mirror status` share. It only reads. */
-import { partitionName, sizeText, suggested } from '../../base/index.ts'
+import { isTrue, partitionName, sizeText, suggested } from '../../base/index.ts'
 import { type Cluster, describeLogDirs, probeOffsets } from '../../client/index.ts'
 import { apis } from '../../protocol/index.ts'
 import { readBrokerSettings, readIfAllowed } from './cluster-state.ts'
@@ -68,7 +68,7 @@ export function settingFindings(pair: TopicPair): Finding[] {
 export function scheduleFindings({ name, relation, source, target }: TopicPair): Finding[] {
   if (
     relation !== 'promoted' ||
-    ![source, target!].every((topic) => isScheduleTopic(topic) && topic.own.get(pausedKey) !== 'true')
+    ![source, target!].every((topic) => isScheduleTopic(topic) && !isTrue(topic.own.get(pausedKey)))
   )
     return []
   const command = suggested`rookery configs alter topic ${name} --set schedule.paused=true`
@@ -137,7 +137,7 @@ async function diskFindings({ source, target }: Clusters, pairs: readonly TopicP
     }
   }
   const tiered = pairs
-    .filter((pair) => pair.source.effective.get('remote.storage.enable') === 'true')
+    .filter((pair) => isTrue(pair.source.effective.get('remote.storage.enable')))
     .map(({ name }) => name)
   const findings =
     tiered.length === 0

@@ -1,3 +1,4 @@
+import { isTrue } from '../../base/index.ts'
 import { listAcls } from '../../client/admin/acls/index.ts'
 import { type Cluster, describeConfigs, isPermissionFault, RequestRefusedError } from '../../client/index.ts'
 import { type Acl, aclCovers } from '../../metadata/index.ts'
@@ -86,6 +87,6 @@ async function authorizerSettings(cluster: Cluster): Promise<AuthorizerSettings>
     superUsers: textOf('super.users')
       .split(';')
       .map((each) => each.trim()),
-    allowsWithoutAcl: textOf('allow.everyone.if.no.acl.found').toLowerCase() === 'true',
+    allowsWithoutAcl: isTrue(textOf('allow.everyone.if.no.acl.found')),
   }
 }

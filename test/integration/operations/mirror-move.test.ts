@@ -236,6 +236,9 @@ test('mirror finish refuses while the source has an unmoved topic, a worker or a
   await join(source, 'workers', 'connect', Buffer.of(0))
   expect(await mirror('finish --append-late', 1)).toMatch(/fresh .* not copied.*Both clusters deliver.*Group workers/s)
   await mirror('finish jobs --ignore-group workers')
+  // Python's tools write a boolean so.
+  await on(source, 'configs alter topic later --set schedule.paused=True')
+  await mirror('finish later --ignore-group workers')
 })
 
 test('a finish and a way back in turns repeat no record, and keep the newest value of a key', {
