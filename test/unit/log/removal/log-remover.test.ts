@@ -35,6 +35,7 @@ test.each<[LogRemoval, number[], number]>([
   [{ cause: 'divergence', offset: 2 }, [0, 2], 0],
   [{ cause: 'divergence', offset: 2, keepsCopy: true }, [0, 2], 1],
   [{ cause: 'divergence', offset: 1 }, [0, 1], 1],
+  [{ cause: 'divergence', offset: 0, restartOffset: 9 }, [9, 9], 1],
 ])('the removal %j leaves the offsets %j, and %i copies', async (removal, range, copyCount) => {
   expect(await outcomeOf(removal)).toEqual({ isAdmitted: true, range, copyCount })
 })

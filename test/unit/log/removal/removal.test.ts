@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { LogProbe } from '../../../../src/log/probe.ts'
 import { admit, type Removal } from '../../../../src/log/removal/removal.ts'
 import { Metrics, silentLogger } from '../../../../src/telemetry/index.ts'
+import { recordingLogger } from '../../coordinator-runtime/support.ts'
 
 const log = {
   topic: 'orders',
@@ -70,10 +71,18 @@ test.each<[string, Removal, Removal, Partial<typeof log>?]>([
     { cause: 'repair', offset: 25, isEligible: true },
     { cause: 'repair', offset: 25, isEligible: false },
   ],
+  ['a deletion without evidence', { cause: 'deletion', evidence: undefined }, { cause: 'deletion', evidence: 'seen' }],
 ])('%s is refused', (_, refused, admitted, state = {}) => {
   const metrics = new Metrics()
   const witnesses = { logger: silentLogger, probe: new LogProbe(metrics) }
   expect(admit(witnesses, { ...log, ...state }, refused)).toBe(false)
   expect(admit(witnesses, { ...log, ...state }, admitted)).toBe(true)
   expect(metrics.counter(`LogRemovals,cause=${admitted.cause}`).value).toBe(1)
+})
+
+test('an empty log may start over in the ISR, and only the removal of records is logged as news', () => {
+  const witnesses = { logger: recordingLogger(), probe: { countRemoval() {} } }
+  admit(witnesses, { ...log, logEndOffset: 10 }, { cause: 'start-over', offset: 60, isEligible: true })
+  admit(witnesses, log, { cause: 'reset' })
+  expect(witnesses.logger.lines).toEqual(['debug removing records', 'info removing records'])
 })

@@ -1,13 +1,22 @@
 /** Listing and discarding what a node has set aside, beside files that are not Rookery's. */
 import { existsSync, mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { metadataLogFolder } from '../../../../src/config/index.ts'
-import { bytesBelow, discardCutCopy, hasCutCopy, listCutCopies } from '../../../../src/log/removal/cut-copies.ts'
-import { listStrayLogs } from '../../../../src/log/removal/stray-logs.ts'
-import { createRealPlatform } from '../../../../src/platform/index.ts'
+import { writeLines } from '../../../../src/log/directory/checkpoint-files.ts'
+import { ForeignFormatError } from '../../../../src/log/errors.ts'
+import {
+  bytesBelow,
+  discardCutCopy,
+  hasCutCopy,
+  listCutCopies,
+  parseCutPath,
+} from '../../../../src/log/removal/cut-copies.ts'
+import { discardStrayLog, listStrayLogs, writeStrayNote } from '../../../../src/log/removal/stray-logs.ts'
+import { createMemoryFiles, createRealPlatform } from '../../../../src/platform/index.ts'
 import { silentLogger } from '../../../../src/telemetry/index.ts'
 import { temporaryFolder } from '../../../support/temporary-folder.ts'
+import { replaceFiles } from '../support.ts'
 
 const platform = createRealPlatform()
 const { files } = platform
@@ -65,9 +74,43 @@ test('a stray log is listed by its name if its note is missing or damaged', asyn
     `${second}/stray-note`,
     `${second}/partition.metadata`,
     `orders-2/${segment}`,
+    `orders-3.backup/${segment}`,
+    `${'t'.repeat(216)}.${'a'.repeat(32)}-stray/${segment}`,
   )
   expect(await listStrayLogs(files, directory)).toMatchObject([
     { topic: 'orders', partition: 0, sizeBytes: 4, note: undefined },
     { topic: 'orders', partition: 1, sizeBytes: 0, note: undefined, topicId: undefined },
   ])
+})
+
+test.each([6, 249])(
+  'a stray log of a topic of %i characters keeps its note, and loses its name before its files',
+  async (length) => {
+    const topic = 't'.repeat(length)
+    const path = join('/logs', `${`${topic}-7`.slice(0, 216)}.${'a'.repeat(32)}-stray`)
+    const syncDirectory = vi.fn(async () => {})
+    const files = replaceFiles(createMemoryFiles(), { syncDirectory })
+    const note = {
+      clusterId: 'c',
+      timeMs: 1,
+      reason: 'not-assigned',
+      logStartOffset: 2,
+      highWatermark: 3,
+      recoveryPoint: 4,
+    } as const
+    await files.makeDirectory(path)
+    await writeStrayNote(files, path, `${topic}-7`, note)
+    expect(await listStrayLogs(files, '/logs')).toMatchObject([{ topic, partition: 7, note }])
+    await writeLines(files, path, 'stray-note', [], 2)
+    await expect(listStrayLogs(files, '/logs')).rejects.toThrow(ForeignFormatError)
+    const durable: unknown[] = []
+    syncDirectory.mockImplementation(async () => void durable.push(await files.list('/logs')))
+    await discardStrayLog({ platform: { ...platform, files }, logger: silentLogger }, path)
+    expect([...durable, await files.list('/logs')]).toMatchObject([[{ name: expect.stringMatching(/-delete$/) }], []])
+  },
+)
+
+test('a file named cut-records holds no copies, and a copy with an impossible date has no time', async () => {
+  expect(await listCutCopies(files, await directoryWith('cut-records'))).toEqual([])
+  expect(parseCutPath('/cut-records/20269902T030405006Z-journal')?.timeMs).toBe(-1)
 })
