@@ -261,3 +261,19 @@ test('a follower joins the ISR only when it has deleted the records that the lea
   fetchAs(follower, log.logEndOffset, 1)
   expect(isrsWanted).toMatchObject([{ isr: [self, follower] }])
 })
+
+test('deleteRecords() waits for a live follower outside the ISR, and a follower deletes nothing', async () => {
+  const replicas = [self, other]
+  const { log, partition, append, fetchAs } = setUp({ image: image({ replicas }) })
+  await append(0)
+  log.completeFlush()
+  const deleted = deleteRecords(partition, 2)
+  expect(await settled(deleted)).toBe('pending')
+  fetchAs(other, 2, 2)
+  expect(await settled(deleted)).toEqual({ ok: true, lowWatermark: 2 })
+  const waiting = append(1, Buffer.from('d'))
+  partition.applyImage(image({ replicas, leader: other, leaderEpoch: 4 as LeaderEpoch }))
+  for (const refused of [await settled(waiting), await deleteRecords(partition, 3)])
+    expect(refused).toMatchObject({ reason: 'not-leader-or-follower' })
+  expect(log.logStartOffset).toBe(2)
+})

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import type { BrokerId, LeaderEpoch, PartitionEpoch } from '../../../src/base/index.ts'
 import type { PartitionImage } from '../../../src/metadata/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
@@ -103,20 +103,37 @@ describe('the appends of one Produce request', () => {
     expect(time.pendingCount).toBe(0)
   })
 
-  test('time out only for uncommitted batches, and wait for a batch that is not appended yet', async () => {
-    const { time, logs, partitions } = setUp(3)
-    const opening = Promise.withResolvers<Partition>()
-    const pending = new PendingAppends(settings, 3, time)
-    for (const found of [partitions[0]!, partitions[1]!, opening.promise]) pending.add(found, records)
-    const outcomes = pending.outcomes()
-    logs[0]!.completeFlush()
-    time.advance(1000)
-    logs[1]!.completeFlush()
-    expect(await Promise.race([outcomes, turn()])).toBeUndefined()
-    opening.resolve(partitions[2]!)
-    await turn()
-    logs[2]!.completeFlush()
-    expect(await outcomes).toMatchObject([{ ok: true }, { reason: 'request-timed-out' }, { ok: true }])
+  test.each([1, -1] as const)(
+    'with acks=%i time out only for unsynced batches, each after its append',
+    async (requiredAcks) => {
+      const { time, logs, partitions } = setUp(3)
+      const opening = Promise.withResolvers<Partition>()
+      const pending = new PendingAppends({ ...settings, requiredAcks }, 4, time)
+      for (const found of [partitions[0]!, partitions[1]!, opening.promise, opening.promise.then(() => partitions[0]!)])
+        pending.add(found, records)
+      const outcomes = pending.outcomes()
+      logs[0]!.completeFlush()
+      time.advance(1000)
+      logs[1]!.completeFlush()
+      expect(await Promise.race([outcomes, turn()])).toBeUndefined()
+      opening.resolve(partitions[2]!)
+      await turn()
+      logs[2]!.completeFlush()
+      expect(time.pendingCount).toBe(1)
+      time.advance(1000)
+      const late = { reason: 'request-timed-out' }
+      expect(await outcomes).toMatchObject([{ ok: true }, late, { ok: true }, late])
+    },
+  )
+
+  test.each(['client', 'coordinator'] as const)('count as traffic only for a client: %s', (origin) => {
+    const { time, partitions } = setUp(1)
+    const countProduce = vi.fn()
+    const partition = Object.assign(partitions[0]!, { traffic: { countProduce, countAppended() {} } })
+    const pending = new PendingAppends({ ...settings, origin }, 2, time)
+    pending.add(partition, records)
+    pending.add(partition, records, { ...settings, leaderEpoch: 9 as LeaderEpoch })
+    expect(countProduce.mock.calls).toEqual(origin === 'client' ? [[undefined], ['unknown-leader-epoch']] : [])
   })
 })
 

@@ -80,3 +80,33 @@ test("a pause of the leader's event loop does not count as silence", () => {
   time.advance(30_000)
   expect(watch.silentFor(1000)).toEqual([])
 })
+
+test('a follower is slow from the first report of a thread until the last thread takes it back', () => {
+  const { watch } = setUp()
+  expect([third, third, second].map((id) => watch.onSlow(id, true))).toEqual([true, false, true])
+  expect([watch.onSlow(third, false), watch.slowIds]).toEqual([false, [second, third]])
+  expect([watch.onSlow(third, false), watch.slowIds]).toEqual([true, [second]])
+})
+
+test('longer polls are kept for 1,000 followers, and forgotten when they are usual again', () => {
+  const { watch, setIsrs } = setUp()
+  setIsrs([self, second, third])
+  for (let id = 1002; id >= second; id--) watch.onFetch(id as BrokerId, 5000)
+  expect(watch.silentFor(0)).toEqual([second])
+  watch.onFetch(third, 500)
+  expect(watch.silentFor(0)).toEqual([second, third])
+})
+
+test('the watch resumes with a new in-sync follower, but not after its stop', () => {
+  const { time, watch, setIsrs } = setUp()
+  for (const isr of [[self, second], [self], [self, second]]) {
+    setIsrs(isr)
+    time.advance(1000)
+  }
+  expect(watch.isUnreachable(1000)).toBe(true)
+  for (const each of [{ time, watch, setIsrs }, setUp()]) {
+    each.watch.stop()
+    each.setIsrs([self, third])
+    expect(each.time.pendingCount).toBe(0)
+  }
+})

@@ -206,3 +206,101 @@ test('a leader learns the ELR from metadata whose ISR it knows from the answer a
   inSync.applyImage(image([1], 1, { elr: [b] }))
   expect([inSync.mayLead(b), inSync.mayLead(c)]).toEqual([true, false])
 })
+
+/** The followers 2 and 3 have stored up to 110 and 120. */
+function staggered(): InSyncReplicas {
+  const inSync = led()
+  inSync.onFetch(fetch(b, 110), 130, 0)
+  inSync.onFetch(fetch(c, 120), 130, 0)
+  return inSync
+}
+
+test.each([
+  [6, [1], 7],
+  [7, [1, 2], 7],
+  [8, [1, 2], 8],
+])(
+  'a request of partition epoch %i from before the log was reopened counts unless it is outdated',
+  (epoch, ...state) => {
+    const asked = { isr: [leader, b], partitionEpoch: epoch as PartitionEpoch }
+    const inSync = new InSyncReplicas(image([1], 7), leader, 0, 0, asked)
+    expect([inSync.maximal, inSync.partitionEpoch]).toEqual(state)
+  },
+)
+
+test('a member may leave on purpose if a majority stays, or no other replica could join', () => {
+  const ofFive = (isr: number[]) =>
+    new InSyncReplicas(image(isr, 7, { replicas: [1, 2, 3, 4, 5].map(id) }), leader, 0, 0)
+  expect([ofFive([1, 2, 3, 4]), ofFive([1, 2, 3]), led()].map((each) => each.hasSpare(3))).toEqual([true, false, true])
+})
+
+test('a pending change excludes others, and outlasts old metadata and the answer to another change', () => {
+  const inSync = staggered()
+  expect(inSync.shrinkEarly(120, 2)).toEqual([b])
+  const wanted = inSync.wanted!
+  expect([inSync.shrinkEarly(130, 1), inSync.shrink(130, 9000, maxLagMs), inSync.hasSpare(1)]).toEqual([
+    [],
+    false,
+    false,
+  ])
+  inSync.applyImage(image([1, 2, 3], 7))
+  inSync.onAnswer({ ...wanted }, { ok: false, reason: 'refused' })
+  expect(inSync.wanted).toBe(wanted)
+  // An answer without a new partition epoch has changed nothing.
+  inSync.onAnswer(wanted, { ok: true, ...wanted })
+  expect([inSync.wanted, inSync.committed]).toEqual([undefined, [1, 2, 3]])
+})
+
+test.each([110, 121])('an early shrink at offset %i, which removes nobody or too many, is not asked for', (offset) => {
+  const inSync = staggered()
+  expect([inSync.shrinkEarly(offset, 2), inSync.wanted]).toEqual([[], undefined])
+})
+
+test('a leader knows how far any number of members have stored', () => {
+  const inSync = staggered()
+  expect([1, 2, 3].map((count) => inSync.offsetStoredBy(count, 130))).toEqual([130, 120, 110])
+  expect([inSync.lowestFollowerOffset, led([1]).lowestFollowerOffset]).toEqual([110, 0])
+  expect(inSync.brokerEpochOf(b)).toBeUndefined()
+})
+
+test('new metadata brings replicas and the recovery state, and a member that never fetched lags', () => {
+  const inSync = led([1])
+  const moving = { replicas: [1, 2, 3, 4].map(id), addingReplicas: [id(4)] }
+  inSync.applyImage(image([1], 8, { ...moving, leaderRecoveryState: 'recovering' }))
+  expect([inSync.mayFollow(id(4)), inSync.replicaCount, inSync.recover()]).toEqual([true, 3, true])
+  inSync.applyImage(image([1, 2], 9))
+  expect([inSync.recover(), inSync.shrink(100, 0, maxLagMs)]).toEqual([false, true])
+})
+
+test.each([
+  ['reaches the end', [[120, 120]], 1],
+  [
+    'reaches an earlier end in several steps',
+    [
+      [100, 120],
+      [110, 120],
+      [115, 130],
+      [120, 140],
+    ],
+    1,
+  ],
+  [
+    'reaches two earlier ends',
+    [
+      [100, 120],
+      [120, 130],
+      [130, 140],
+    ],
+    2,
+  ],
+])('the lag of a follower that %s counts from the time of that end', (_, fetches, caughtUpMs) => {
+  const inSync = led([1, 2])
+  for (const [i, [offset, endOffset]] of fetches.entries()) inSync.onFetch(fetch(b, offset!), endOffset!, i + 1)
+  expect([0, 1].map((ms) => inSync.shrink(200, caughtUpMs + maxLagMs + ms, maxLagMs))).toEqual([false, true])
+})
+
+test('the lag of a follower counts from the latest time at which it is known to have had everything', () => {
+  const inSync = led([1, 2])
+  for (const timeMs of [500, 300]) for (const replica of [b, c]) inSync.onCaughtUp(replica, timeMs)
+  expect([1500, 1501].map((nowMs) => inSync.shrink(200, nowMs, maxLagMs))).toEqual([false, true])
+})

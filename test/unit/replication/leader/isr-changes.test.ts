@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { BrokerId, LeaderEpoch, PartitionEpoch, Uuid } from '../../../../src/base/index.ts'
 import type { IsrAnswer } from '../../../../src/replication/leader/in-sync-replicas.ts'
 import { type IsrChangeRequest, IsrChanges } from '../../../../src/replication/leader/isr-changes.ts'
@@ -23,6 +23,7 @@ const accepted: IsrAnswer = { ok: true, isr: [1 as BrokerId], partitionEpoch: 1 
 /** A controller whose answers the test gives. */
 function setUp() {
   const time = new ManualTime()
+  const info = vi.fn()
   const asked: {
     changes: readonly IsrChangeRequest[]
     answer: (answers: (IsrAnswer | 'retry')[]) => void
@@ -34,7 +35,7 @@ function setUp() {
         asked.push({ changes: all, answer: resolve, fail: () => reject(new Error('no controller')) })
       }),
     time,
-    silentLogger,
+    { ...silentLogger, info },
   )
   const answers: [partition: number, answer: IsrAnswer][] = []
   const request = (partition: number, partitionEpoch = 0) =>
@@ -43,7 +44,7 @@ function setUp() {
     time.advance(ms)
     await turn()
   }
-  return { changes, asked, answers, request, pass }
+  return { time, info, changes, asked, answers, request, pass }
 }
 
 test('IsrChanges asks for all changes of a turn in one request, and for those that come meanwhile in the next', async () => {
@@ -114,4 +115,26 @@ test('IsrChanges keeps what a later leadership asked for when it hears that the 
   changes.forget(change(0).topicId, 0, (leaderEpoch - 1) as LeaderEpoch)
   await pass(0)
   expect(asked.map((each) => each.changes)).toEqual([[change(0)]])
+})
+
+test.each(['fail', 'answer'] as const)('IsrChanges pauses before a retry, and logs a change once (%s)', async (end) => {
+  const { asked, request, pass, info } = setUp()
+  request(0)
+  await pass(0)
+  asked[0]![end](['retry'])
+  await pass(0)
+  await pass(49)
+  expect(asked).toHaveLength(1)
+  await pass(1)
+  expect([asked.length, info.mock.calls]).toEqual([2, [[{ partitions: 1, isrs: ['t-0: 1'] }, 'isr changes requested']]])
+})
+
+test('IsrChanges has no timer after its stop', () => {
+  for (const count of [0, 1]) {
+    const { changes, request, time } = setUp()
+    if (count > 0) request(0)
+    changes.stop()
+    request(1)
+    expect(time.pendingCount).toBe(0)
+  }
 })

@@ -1,17 +1,29 @@
 import { expect, test, vi } from 'vitest'
 import type { BrokerEpoch, BrokerId } from '../../../../src/base/index.ts'
+import { BatchView } from '../../../../src/protocol/index.ts'
 import { Leadership } from '../../../../src/replication/leader/leadership.ts'
+import { turn } from '../../../support/condition.ts'
 import { ManualTime } from '../../../support/fakes/manual-time.ts'
 import { settledReplicas } from '../../../support/fakes/partition-image.ts'
+import { batchOf } from '../../log/support.ts'
 
 /** Broker 1 leads a log from offset 10 to 100, of which 90 are committed. Broker 2 is in sync, and broker 3 is not. */
-function led() {
+function led(changes: object = {}) {
   const clock = new ManualTime()
-  const log = { logStartOffset: 10, logEndOffset: 100, storedOffset: 100, verify: vi.fn() }
+  const log = {
+    logStartOffset: 10,
+    logEndOffset: 100,
+    storedOffset: 100,
+    localStartOffset: 50,
+    verify: vi.fn(),
+    hasExpiredBelow: async () => false,
+  }
   const leader = {
     log,
     highWatermark: 90,
     isLeader: true,
+    tiered: { isEnding: false },
+    changes: { onStateChanged() {} },
     minInSyncReplicas: () => 1,
     moveHighWatermark: vi.fn(),
     requestIsr: vi.fn(),
@@ -20,20 +32,27 @@ function led() {
     localId: 1,
     platform: { clock },
     mayJoinIsr: () => true,
+    hasMirroredGaps: vi.fn(),
     onFailing: vi.fn(),
     onOvertaken: vi.fn(),
     onUncommitted: vi.fn(),
   }
-  const image = { replicas: [1, 2, 3], isr: [1, 2], leader: 1, partitionEpoch: 1, ...settledReplicas }
+  const image = { replicas: [1, 2, 3], isr: [1, 2], leader: 1, partitionEpoch: 1, ...settledReplicas, ...changes }
   const inEpoch = (leaderEpoch: number, previous?: Leadership) =>
     new Leadership(leader as never, options as never, { ...image, leaderEpoch } as never, previous)
   const leadership = inEpoch(4)
   const fetch = (replica: number, fetchOffset: number, logStartOffset = 10) =>
     leadership.onFollowerFetch(
-      { replica: replica as BrokerId, fetchOffset, logStartOffset, brokerEpoch: 1 as BrokerEpoch },
+      {
+        replica: replica as BrokerId,
+        fetchOffset,
+        logStartOffset,
+        brokerEpoch: 1 as BrokerEpoch,
+        followsLogStart: true,
+      },
       0,
     )
-  return { clock, log, leader, options, leadership, inEpoch, fetch }
+  return { clock, log, leader, options, leadership, image, inEpoch, fetch }
 }
 
 test('a leader whose log has failed changes neither the ISR nor the high watermark', () => {
@@ -111,4 +130,81 @@ test('a leader reports uncommitted records only while a member of the ISR lacks 
   const { options, fetch } = led()
   for (const offset of [99, 100]) fetch(2, offset)
   expect(options.onUncommitted).toHaveBeenCalledTimes(1)
+})
+
+test('a leader asks to remove a lagging follower, and commits without it once the controller agrees', () => {
+  const { clock, leader, leadership, fetch } = led()
+  fetch(2, 90)
+  clock.advance(5000)
+  leadership.shrinkIsr(1000)
+  expect([leader.requestIsr.mock.calls.length, leadership.isFailing]).toEqual([1, false])
+  const wanted = leadership.inSync.wanted!
+  leadership.onIsrAnswer(wanted, { ok: true, isr: wanted.isr, partitionEpoch: 2 as never })
+  expect(leader.moveHighWatermark.mock.calls).toEqual([[100]])
+})
+
+test.each([true, false])(
+  'metadata with a smaller ISR ends waits, and commits if the log works: %s',
+  async (isLeader) => {
+    const { leader, leadership, image } = led()
+    leader.isLeader = isLeader
+    const check = vi.fn(() => leadership.inSync.committed.length === 1 || undefined)
+    const alone = leadership.whenProgress(check, undefined)
+    leadership.applyImage({ ...image, isr: [1], partitionEpoch: 2 } as never)
+    expect(check).toHaveLastReturnedWith(true)
+    expect([await alone, leader.moveHighWatermark.mock.calls]).toEqual([true, isLeader ? [[100]] : []])
+  },
+)
+
+test('a leader from an unclean election tells the controller that it has recovered', () => {
+  const { leader, leadership, image } = led({ leaderRecoveryState: 'recovering' })
+  leadership.applyImage(image as never)
+  expect(leader.requestIsr).toHaveBeenCalledOnce()
+})
+
+test.each([
+  [[1, 2, 3], false, [undefined, 'leave']],
+  [[1, 2], false, [undefined, 'start-over']],
+  [[1, 2], true, [undefined, undefined]],
+])(
+  'with the ISR %j, and tiering ending: %s, followers without the first records are told %j',
+  async (isr, isEnding, steps) => {
+    const { leader, leadership, fetch } = led({ isr })
+    leader.tiered.isEnding = isEnding
+    for (const replica of [2, 3]) fetch(replica, 95, 10 * replica)
+    const stepsNow = () => [2, 3].map((replica) => leadership.recopyStep(replica as BrokerId, 95, []))
+    expect(stepsNow()).toEqual([undefined, undefined])
+    await turn()
+    expect(stepsNow()).toEqual(steps)
+  },
+)
+
+test.each([
+  [30, true, 1],
+  [31, true, 0],
+  [30, false, 0],
+])(
+  'a follower that starts at %i, beside a member at 30 and with tiering ending: %s, joins %i times',
+  (start, isEnding, count) => {
+    const { leader, fetch } = led({ replicas: [1, 2, 3, 4] })
+    leader.tiered.isEnding = isEnding
+    fetch(2, 100, 30)
+    fetch(3, 100, start)
+    expect(leader.requestIsr).toHaveBeenCalledTimes(count)
+  },
+)
+
+test.each([
+  [2, 89, 'leave'],
+  [2, 90, undefined],
+  [3, 90, 'start-over'],
+  [3, 10, undefined],
+])('follower %i, which meets a gap at offset %i, is told %s, unless a mirror left the gap', (replica, offset, step) => {
+  const { leadership, options, inEpoch, fetch } = led()
+  const batch = batchOf(1, 'tea')
+  new BatchView(batch).stampBaseOffset(95)
+  fetch(replica, offset)
+  options.hasMirroredGaps.mockReturnValue(true)
+  const steps = [leadership, inEpoch(4)].map((each) => each.recopyStep(replica as BrokerId, offset, [batch]))
+  expect(steps).toEqual([step, undefined])
 })

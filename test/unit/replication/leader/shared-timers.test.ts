@@ -13,3 +13,14 @@ test('timeouts that are due together share a timer, and each can be cancelled al
   time.advance(10)
   expect(expired).toEqual([4, 1, 2])
 })
+
+test('a timeout does not join a timer that has run, and the last cancellation ends a timer', () => {
+  const time = new ManualTime()
+  const timers = new SharedTimers(time)
+  timers.set(10, () => {})
+  time.advance(10)
+  const both = [0, 0].map((delayMs) => timers.set(delayMs, () => {}))
+  expect(time.pendingTimers).toBe(1)
+  for (const timer of both) timer.cancel()
+  expect(time.pendingTimers).toBe(0)
+})

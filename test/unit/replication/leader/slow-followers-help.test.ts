@@ -4,6 +4,8 @@ import { pause } from '../../../../src/platform/index.ts'
 import { SlowFollowers } from '../../../../src/replication/leader/slow-followers.ts'
 import { silentLogger } from '../../../../src/telemetry/index.ts'
 import { createSimulation } from '../../../simulation/platform/index.ts'
+import { ManualTime } from '../../../support/fakes/manual-time.ts'
+import { recordingLogger } from '../../coordinator-runtime/support.ts'
 
 /** Producers that could send 100 units a second. Returns their rate in each second, beside followers of the given rates. */
 async function ratesBeside(
@@ -70,4 +72,48 @@ test('a follower that is too slow does not keep another one from being helped', 
   expect(Math.min(...rates.slice(15, 20))).toBeGreaterThan(98)
   expect(Math.max(...rates.slice(28))).toBeLessThan(76)
   expect(Math.min(...rates.slice(28))).toBeGreaterThan(50)
+})
+
+function helping(leastProducerPart = 0.4) {
+  const [time, logger] = [new ManualTime(), recordingLogger()]
+  const options = { logger, maxDelayMs: 1000, leastProducerPart, onProbation() {} }
+  const slow = new SlowFollowers({ clock: time, timers: time }, options)
+  /** Reports one gain of follower 2 each second. Returns the slowdown after each, in percent. */
+  const report = (...gains: number[]) =>
+    gains.map((gain) => {
+      time.advance(1000)
+      // The second report falls into the next window.
+      for (const count of [100, 0]) slow.noteCatchUp(2 as BrokerId, gain * count, count, true)
+      return Math.round(100 * slow.slowdown)
+    })
+  report(1, 1)
+  return { time, logger, slow, report }
+}
+
+test('help begins after three seconds without gain, fades while the follower gains, and is logged at both ends', () => {
+  const { report, logger, slow } = helping()
+  expect(report(1, 1, 1, 1.5, 1.5, 1.5, 1, 1)).toEqual([0, 0, 20, 12, 3, 0, 0, 0])
+  expect(logger.lines).toEqual([expect.stringContaining('slowing'), expect.stringContaining('no longer')])
+  expect(slow.noteProduced(1)).toBeUndefined()
+})
+
+test('a silence of 2.5 s ends the help, and the count of seconds without gain', () => {
+  const { report, time, slow } = helping()
+  report(1, 1)
+  time.advance(1500)
+  expect(report(1, 1, 1, 1)).toEqual([0, 0, 0, 20])
+  time.advance(2500)
+  expect(slow.slowdown).toBe(0)
+})
+
+test('help ends at once when the follower is fenced', () => {
+  const { report, slow } = helping()
+  expect(report(1, 1, 1)).toEqual([0, 0, 20])
+  slow.forget(2 as BrokerId)
+  expect(slow.slowdown).toBe(0)
+})
+
+test('a follower that only keeps pace with all help gets none for a minute', () => {
+  const slowdowns = helping(0.8).report(...Array(69).fill(1))
+  expect(slowdowns.flatMap((percent, second) => (percent > 0 ? second : []))).toEqual([2, 3, 4, 68])
 })

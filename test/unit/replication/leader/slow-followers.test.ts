@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { BrokerId, PartitionEpoch } from '../../../../src/base/index.ts'
 import { SilenceLimit } from '../../../../src/replication/follower/silence-limit.ts'
 import { InSyncReplicas } from '../../../../src/replication/leader/in-sync-replicas.ts'
@@ -29,6 +29,7 @@ function setUp({ replicaCount = 3, minIsr = 2 } = {}, shared?: { time: ManualTim
   const inSync = new InSyncReplicas(partitionImage(0, { replicas, isr: replicas }), self, 0, 0)
   const leader = {
     inSync,
+    leadership: { onStorageError: vi.fn() },
     log: { storedOffset: 0, disk: { isLimit: false, wasLimitLately: false } },
     isThrottledAsLeader: false,
     get highWatermark() {
@@ -140,6 +141,8 @@ test('a removed follower returns at once if the ISR needs it, or after it was fe
   const fenced = setUp()
   fenced.run(2000, [second])
   fenced.slow.forget(third)
+  fenced.slow.forget(second)
+  expect(fenced.changes.flat()).toEqual([third, true, third, false])
   expect(fenced.run(50, [second, third])).toEqual([1, 2, 3])
 })
 
@@ -157,4 +160,117 @@ test('SilenceLimit gives up 2 s after the wait, later while bytes arrive, and do
     limit.begin(connection, 500)
   }
   expect(silences).toEqual([3000, 5000, 3000])
+})
+
+test('one of two replicas leaves the ISR after three seconds, unless min.insync.replicas needs it', () => {
+  const { run } = setUp({ replicaCount: 2, minIsr: 1 })
+  expect([run(3200, []), run(50, [])]).toEqual([[1, 2], [1]])
+  const needed = setUp({ replicaCount: 2 })
+  expect([needed.run(4000, []), needed.time.pendingCount]).toEqual([[1, 2], 0])
+})
+
+test('a follower that is known to be slow takes no other one out early', () => {
+  const first = setUp()
+  first.run(1250, [second])
+  expect(setUp({ replicaCount: 5 }, first).run(1000, [second, 4 as BrokerId])).toHaveLength(5)
+})
+
+test('a slow follower leaves as soon as a pending change is answered, and gets its time again after a refusal', () => {
+  const { run, leader } = setUp()
+  const { inSync } = leader
+  const requestIsr = vi.spyOn(leader, 'requestIsr').mockReturnValue()
+  const countAfterRefusal = (ms: number) => {
+    inSync.onAnswer(inSync.wanted!, { ok: false, reason: 'refused' })
+    run(ms, [second])
+    return requestIsr.mock.calls.length
+  }
+  run(2750, [second])
+  expect([requestIsr.mock.calls.length, countAfterRefusal(250), countAfterRefusal(250)]).toEqual([1, 2, 2])
+})
+
+test.each([
+  ['the partition is no longer led', { inSync: undefined }, 250],
+  ['a throttle holds the follower back', { isThrottledAsLeader: true }, 5000],
+  ['the follower never catches up', {}, 300_000],
+])('a probation ends although %s', (_, change, afterMs) => {
+  const { run, slow, leader, time, changes } = setUp()
+  run(1250, [second])
+  slow.watch(Object.assign(leader, change))
+  time.advance(afterMs - 1)
+  expect(changes).toHaveLength(1)
+  time.advance(1)
+  expect([changes[1], time.pendingCount]).toEqual([[third, false], 0])
+})
+
+test.each([
+  [29_750, false],
+  [30_000, true],
+])('a probation %i ms after the last one is a short one again: %s', (afterMs, isShort) => {
+  const { run, fetch, time, leader } = setUp()
+  for (const idleMs of [5000 + afterMs - 1250, 5000]) {
+    run(1250, [second])
+    fetch(third)
+    time.advance(idleMs)
+    fetch(third)
+  }
+  expect(leader.inSync.has(third)).toBe(isShort)
+})
+
+test.each([
+  [1000, true],
+  [1250, false],
+])('a follower on probation that fetches every %i ms returns: %s', (intervalMs, returns) => {
+  const { run, fetch, changes } = setUp()
+  run(1250, [second])
+  for (let i = 0; i < 8; i++) {
+    run(intervalMs, [second])
+    fetch(third)
+  }
+  expect(changes).toHaveLength(returns ? 2 : 1)
+})
+
+test('a probation begins anew when the follower leaves another ISR', () => {
+  const first = setUp()
+  first.run(1250, [second])
+  first.run(1000, [second, third])
+  const other = setUp({}, first)
+  expect(other.run(1200, [second])).toEqual([1, 2, 3])
+  other.run(50, [second])
+  expect([other.run(5000, [second, third]), other.run(50, [second, third])]).toEqual([
+    [1, 2],
+    [1, 2, 3],
+  ])
+})
+
+test.each([
+  [false, 1500],
+  [true, 4000],
+])(
+  'a leader behind all followers, on a disk at its limit: %s, has errors after %i ms without progress',
+  (isLimit, ms) => {
+    const { slow, leader, fetch, time } = setUp()
+    const { onStorageError } = leader.leadership
+    leader.log.disk.isLimit = isLimit
+    for (const offset of [1, 2]) {
+      for (const replica of [second, third]) fetch(replica, offset)
+      for (const [afterMs, count] of [
+        [ms, offset - 1],
+        [250, offset],
+      ] as const) {
+        slow.watchLeader(leader)
+        time.advance(afterMs)
+        expect(onStorageError).toHaveBeenCalledTimes(count)
+      }
+      leader.log.storedOffset = offset
+    }
+    time.advance(250)
+    expect(time.pendingCount).toBe(0)
+  },
+)
+
+test.each([0, 100])('no follower is removed after a stop at %i ms', (ms) => {
+  const { run, slow, time } = setUp()
+  run(ms, [second])
+  slow.stop()
+  expect([time.pendingCount, run(2000, [second])]).toEqual([0, [1, 2, 3]])
 })

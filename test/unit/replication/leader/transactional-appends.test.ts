@@ -8,6 +8,7 @@ import {
   ReplicationQuotas,
 } from '../../../../src/replication/index.ts'
 import { appendOne } from '../../../../src/replication/leader/pending-appends.ts'
+import { TransactionalAppends } from '../../../../src/replication/leader/transactional-appends.ts'
 import { ReplicaReads } from '../../../../src/replication/reads/replica-reads.ts'
 import { Metrics } from '../../../../src/telemetry/index.ts'
 import { createSimulation } from '../../../simulation/platform/index.ts'
@@ -178,4 +179,30 @@ test.each([1, 800])('a read_committed long poll for %i bytes sleeps until the ma
     { lastStableOffset: 3, abortedTransactions: [{ producerId: 1, firstOffset: 0 }] },
   ])
   expect(await reads.listOffset({ ...asked, target: 'latest' })).toMatchObject({ offset: 3 })
+})
+
+test.each([
+  ['a batch of a coordinator', { batch: batchOf(1, 'offset', idempotent(0, 0, 0)) }, 5],
+  [
+    'its marker',
+    { batch: buildControlBatch({ type: 'abort', producerId: 0, producerEpoch: 0, coordinatorEpoch: 0, timestamp: 1 }) },
+    6,
+  ],
+  ['999 other refusals', { otherCount: 999 }, 5],
+  ['1,000 other refusals', { otherCount: 1000 }, 6],
+  ['a change to Produce 12', { produceVersion: 12 }, 0],
+])('the refusal of sequence 5, and then %s, set the first sequence of a transaction', async (_, change, expected) => {
+  const { batch, otherCount, produceVersion } = { batch: undefined, otherCount: 0, produceVersion: 11, ...change }
+  let ok = false
+  const appends = new TransactionalAppends({ hasOpenTransaction() {} } as never, { confirm: () => ({ ok }) } as never)
+  const send = (id: number, sequence: number) =>
+    appends.admit(
+      { ...ref, produceVersion, records: batchOf(1, 'v', idempotent(id, 0, sequence)) },
+      't',
+      (confirmation) => confirmation as never,
+    )
+  for (let id = 0; id <= otherCount; id++) await send(id, 5)
+  if (batch !== undefined) appends.noteCoordinatorBatch(batch)
+  ok = true
+  expect(await send(0, 6)).toMatchObject({ firstSequence: expected })
 })
