@@ -56,3 +56,16 @@ test.each([
     ).toEqual(expected)
   },
 )
+
+test('a write of version 2 adds its partition, and each later write is checked anew', async () => {
+  const brokers = { localId: 1, image: () => ({ topics: { byName: () => ({ partitions: [{ leader: 1 }] }) } }) }
+  const membership = new Membership(brokers as unknown as Brokers, (await TestCoordinator.start()).coordinator)
+  const confirm = (add: boolean, epoch = 0) =>
+    membership.confirm({ transactionalId: 'payments', ...producer(1, epoch), topic: 'a', partition: 0, add })
+  expect([await confirm(false), await confirm(true), await confirm(false)].map(({ ok }) => ok)).toEqual([
+    false,
+    true,
+    true,
+  ])
+  expect(await confirm(false, 1)).toEqual({ ok: false, reason: 'producer-fenced' })
+})

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { HeapBudget } from '../../../src/platform/index.ts'
 import { noPartitions, type Transaction } from '../../../src/transaction/transaction.ts'
-import { TransactionTable } from '../../../src/transaction/transaction-table.ts'
-import { producer, TestCoordinator, timeoutMs } from './support.ts'
+import { idleBytesOf, TransactionTable } from '../../../src/transaction/transaction-table.ts'
+import { producer, TestCoordinator, timeoutMs, transactionWith } from './support.ts'
 
 test.each([1, 30_000])('an id of %i characters comes back unchanged, and its removal frees its bytes', (length) => {
   const id = 'a'.repeat(length)
@@ -55,4 +55,28 @@ test('a flood of new ids gets a retriable error, while known ids and other clien
   await test.time.advance(100_001)
   expect(heap.bytesOf('transactions')).toBe(0)
   expect(await init('later')).toMatchObject({ ok: true })
+})
+
+test('idle ids keep their own states, and a time beyond the year 6400 is lowered', () => {
+  const table = new TransactionTable()
+  const first = transactionWith({ transactionalId: 'a', startMs: 5, timeoutMs: 6, version: 2 })
+  const second = transactionWith({ transactionalId: 'b', updatedMs: 2 ** 50 })
+  for (const each of [first, second]) table.set(each.transactionalId, each)
+  expect([...table.all()]).toEqual([first, { ...second, updatedMs: 2 ** 47 - 1 }])
+})
+
+test.each([100, 30_000])('an id of %i characters counts as announced, and more with each partition', (length) => {
+  const transactionalId = 'a'.repeat(length)
+  const table = new TransactionTable()
+  table.set(transactionalId, transactionWith())
+  expect(table.sizeBytes).toBeGreaterThan(length)
+  expect([table.idleBytes, table.sizeBytes - table.outsideBytes]).toEqual(Array(2).fill(idleBytesOf(transactionalId)))
+  // A transaction in progress has its id on the heap.
+  let leastBytes = table.sizeBytes + length
+  for (const indexes of [[0], [0, 1]]) {
+    const partitions = new Map([['a', new Set(indexes)]])
+    table.set(transactionalId, transactionWith({ transactionalId, state: 'Ongoing', partitions }))
+    expect(table.sizeBytes).toBeGreaterThan(leastBytes)
+    leastBytes = table.sizeBytes
+  }
 })

@@ -6,6 +6,7 @@ import { buildBatch, ErrorCode, type TransactionMarker } from '../../../src/prot
 import { Metrics } from '../../../src/telemetry/index.ts'
 import { type Brokers, MarkerSender, producerOf, TransactionCoordinator } from '../../../src/transaction/index.ts'
 import { transactionRecordCodec } from '../../../src/transaction/records.ts'
+import type { Transaction } from '../../../src/transaction/transaction.ts'
 import type { Result } from '../../../src/transaction/types.ts'
 import { inlineOffload, ManualTime, MemoryStore, recordingLogger } from '../coordinator-runtime/support.ts'
 
@@ -13,6 +14,22 @@ const transactionalId = 'payments'
 export const timeoutMs = 60_000
 const idExpirationMs = 20_000
 export const producer = (producerId: number, producerEpoch: number) => producerOf({ producerId, producerEpoch })
+
+export function transactionWith(changes: Partial<Transaction> = {}): Transaction {
+  return {
+    transactionalId,
+    state: 'Empty',
+    producer: producer(1, 0),
+    previous: undefined,
+    nextProducerId: undefined,
+    timeoutMs,
+    partitions: new Map(),
+    startMs: -1,
+    updatedMs: 0,
+    version: 0,
+    ...changes,
+  }
+}
 
 /** A coordinator of one partition, on a store in memory. Topics 'a' and 'b' are led here; no other broker answers. */
 export class TestCoordinator {
@@ -27,6 +44,9 @@ export class TestCoordinator {
   /** Answers to markers by topic, instead of success. */
   readonly markerErrors = new Map<string, ErrorCode>()
   readonly coordinator: TransactionCoordinator
+  readonly metrics = new Metrics()
+  partitionCount: number | undefined = 1
+  hasController = true
   #leaderEpoch = 0
   #nextId = 100
 
@@ -45,11 +65,11 @@ export class TestCoordinator {
       store: this.store,
       platform,
       logger,
-      metrics: new Metrics(),
+      metrics: this.metrics,
       heap,
-      partitionCount: () => 1,
+      partitionCount: () => this.partitionCount,
       writeTimeoutMs: 5000,
-      nextProducerId: async () => this.#nextId++ as ProducerId,
+      nextProducerId: async () => (this.hasController ? (this.#nextId++ as ProducerId) : undefined),
       markers: new MarkerSender({
         brokers,
         platform,
@@ -67,18 +87,7 @@ export class TestCoordinator {
     const started = new TestCoordinator()
     const record = transactionRecordCodec.encode({
       transactionalId,
-      value: {
-        transactionalId,
-        state: 'Empty',
-        producer: producer(1, producerEpoch),
-        previous: undefined,
-        nextProducerId: undefined,
-        timeoutMs,
-        partitions: new Map(),
-        startMs: -1,
-        updatedMs: started.time.now(),
-        version: 0,
-      },
+      value: transactionWith({ producer: producer(1, producerEpoch), updatedMs: started.time.now() }),
     })
     started.store.preload(buildBatch({ records: [{ timestamp: 1, ...record }] }))
     await started.failOver()

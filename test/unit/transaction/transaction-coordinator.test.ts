@@ -125,6 +125,10 @@ describe('a failed write', () => {
     node.store.refusal = 'not-enough-replicas'
     await ended
     expect(await node.describe()).toHaveProperty('state', 'PrepareCommit')
+    await node.time.settle()
+    const append = vi.spyOn(node.store, 'append')
+    await node.time.advance(300)
+    expect(append).toHaveBeenCalledTimes(3)
     node.store.refusal = undefined
     await node.time.advance(1000)
     expect(await node.describe()).toHaveProperty('state', 'CompleteCommit')
@@ -280,4 +284,47 @@ test('ids expire in one sweep, although their tombstones exceed a turn and max.m
   await time.advance(101_000)
   const [listed] = await Promise.all([coordinator.list(), time.settle()])
   expect(listed.ok && [...listed.value.transactions].length).toBe(0)
+})
+
+test.each<[string, string, (node: TestCoordinator) => unknown]>([
+  ['has resigned', 'not-coordinator', ({ coordinator, store }) => coordinator.resign(0, store.lead(1, 2))],
+  ['has stopped', 'not-coordinator', ({ coordinator }) => coordinator.stop()],
+  ['has no topic', 'not-coordinator', (node) => Object.assign(node, { partitionCount: undefined })],
+  ['gets no producer id', 'coordinator-load-in-progress', (node) => Object.assign(node, { hasController: false })],
+  ['cannot fit the record', 'unknown-server-error', ({ store }) => Object.assign(store, { maxBytes: 10 })],
+])('a coordinator that %s answers a new id with %s', async (_, reason, change) => {
+  const node = await TestCoordinator.start()
+  change(node)
+  const client = { principal: 'User:a', address: '::1', clientId: 'a' }
+  const request = { transactionalId: 'new', timeoutMs, producer: undefined }
+  expect(await node.coordinator.init(request, client)).toEqual({ ok: false, reason })
+})
+
+test.each([
+  ['a new producer', undefined, [[first]]],
+  ['its own producer', first, []],
+])('the abort of a transaction by %s is reported only for a takeover', async (_, producer, calls) => {
+  const onAbort = vi.fn()
+  await (await open()).coordinator.init({ transactionalId: 'payments', timeoutMs, producer }, undefined, onAbort)
+  expect(onAbort.mock.calls).toEqual(calls)
+})
+
+test('each ended transaction is counted once, and leaves no timer', async () => {
+  const node = await TestCoordinator.start()
+  const { timerCount } = node.time
+  for (const result of ['commit', 'commit', 'abort'] as const) {
+    await node.add(first)
+    await node.end(first, result, 0)
+  }
+  await node.time.settle()
+  expect(node.metrics.snapshot()).toEqual({ 'transaction-commit-count': 2, 'transaction-abort-count': 1 })
+  expect(node.time.timerCount).toBe(timerCount)
+})
+
+test('abortAll tries a refused abort every 100 ms until its time is up', async () => {
+  const { coordinator, store, time } = await open()
+  store.refusal = 'not-enough-replicas'
+  const append = vi.spyOn(store, 'append')
+  const [isDone] = await Promise.all([coordinator.abortAll(300), time.advance(1000)])
+  expect([isDone, append.mock.calls.length]).toEqual([false, 3])
 })
