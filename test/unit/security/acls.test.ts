@@ -1,5 +1,5 @@
 import fc from 'fast-check'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { noSafeCommand } from '../../../src/base/index.ts'
 import { Requester } from '../../../src/security/acls.ts'
 import { Authorizer, DenialLog } from '../../../src/security/index.ts'
@@ -86,6 +86,7 @@ test.each([
   ['0.0.0.0/0', '::1', false],
   ['::/0', '10.0.0.1', false],
   ['localhost', '127.0.0.1', false],
+  ['::/0', 'no address', false],
 ])('host %s matches %s: %s', (host, address, expected) => {
   const permissions = authorizerOf().permissionsOf(
     clientOf('app', address),
@@ -116,6 +117,7 @@ test('the log names each refusal once a period, is bounded, and quotes names for
     'rookery acls add --user app --group g --allow read',
     noSafeCommand,
   ])
+  expect(lines.map(({ omitted }) => omitted)).toEqual([undefined, 1])
   for (let i = 0; i < 1198; i++) deny(`g${i}`)
   time.advance(10_000)
   deny('g')
@@ -142,3 +144,46 @@ test("only a DENY forbids a write on a client's behalf, and never for a super us
     ['a', 'b', 'c'].filter((topic) => authorizerOf().permissionsOf(clientOf(user), image).isDeniedWrite(topic))
   expect([denied('app'), denied('root')]).toEqual([['a'], []])
 })
+
+test('a super user may do what an ACL denies to everyone', () => {
+  const root = authorizerOf().permissionsOf(clientOf('root'), imageWith(['deny * all topic *']))
+  expect([root.authorize('read', 'topic', 'a'), root.hasOnAnyTopic('write')]).toEqual([true, true])
+})
+
+test('a refusal is reported with its verdict, but a mere question is not', () => {
+  const add = vi.fn()
+  const authorizer = new Authorizer({ superUsers: new Set(), allowsWithoutAcl: false, denials: { add } })
+  const app = authorizer.permissionsOf(clientOf('app'), imageWith(['deny * write topic a', 'allow app read topic b']))
+  for (const name of 'abc') for (const ask of ['has', 'authorize'] as const) app[ask]('write', 'topic', name)
+  for (const name of 'abc') app.isDeniedWrite(name)
+  expect(add.mock.calls.map(([{ verdict }]) => verdict)).toEqual(['denied', 'unmatched', 'no-acl', 'denied'])
+})
+
+test('a connection writes to its first 32 topics again without a search of the ACLs', () => {
+  const [authorizer, client, image] = [authorizerOf(), clientOf('app'), imageWith(['allow app write topic *'])]
+  const topics = Array.from({ length: 34 }, (_, i) => 't'.repeat(250 - i))
+  const write = () => topics.map((topic) => authorizer.permissionsOf(client, image).authorize('write', 'topic', topic))
+  write()
+  const search = vi.spyOn(image.security.acls, 'visitApplying')
+  expect(write()).not.toContain(false)
+  // The first name is too long for a topic.
+  expect(new Set(search.mock.calls.map((call) => call[2]))).toEqual(new Set([topics[0], topics[33]]))
+})
+
+test.each([
+  ['read', 'topic', 'denied', 1, 'topic a: user app may not read, because an ACL denies it', 'acls list --topic a'],
+  ['alter', 'cluster', 'denied', 1, 'cluster: user app may not alter, because', 'rookery acls list --cluster'],
+  ['clusterAction', 'cluster', 'no-acl', 1, 'may not cluster-action', 'add its principal to super.users'],
+  ['read', 'group', 'no-acl', 250, 'may not read', '--allow read'],
+  ['read', 'group', 'no-acl', 251, 'may not read', noSafeCommand],
+] as const)(
+  'a refused %s of a %s (%s, a name of %i characters) is counted and explained',
+  (operation, type, verdict, length, reason, advice) => {
+    const [warn, metrics] = [vi.fn(), new Metrics()]
+    const denial = { requester: new Requester('User:app', '::1'), operation, type, verdict, name: 'a'.repeat(length) }
+    new DenialLog({ ...silentLogger, warn }, new ManualTime(), metrics).add(denial)
+    expect(warn.mock.lastCall![0].reason).toContain(reason)
+    expect(warn.mock.lastCall![0].advice.slice(-advice.length)).toBe(advice)
+    expect(metrics.snapshot()).toEqual({ 'authorization-denied-total': 1 })
+  },
+)

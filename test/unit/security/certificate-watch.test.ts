@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest'
+import forge from 'node-forge'
+import { describe, expect, test, vi } from 'vitest'
 import { parseConfig } from '../../../src/config/index.ts'
 import { CertificateWatch } from '../../../src/security/certificate-watch.ts'
 import { type LogFields, Metrics, silentLogger } from '../../../src/telemetry/index.ts'
@@ -12,12 +13,14 @@ describe('CertificateWatch', () => {
   const storeOf = (name: string, from = '2020-01-01') => Buffer.from(`${privateKey}${certificateOf(name, { from })}`)
 
   /** Starts on 1 November 2020, 61 days before the certificates end. */
-  async function start(trusted = `${certificateOf('ca', { until: '2030-01-01' })}`) {
+  async function start(trusted = `${certificateOf('ca', { until: '2030-01-01' })}`, bytes: Buffer = storeOf('first')) {
     const time = new ManualTime()
     time.advance(Date.UTC(2020, 10, 1) - time.now())
-    const file: { bytes: Buffer | undefined } = { bytes: storeOf('first') }
+    const file: { bytes: Buffer | undefined } = { bytes }
     const lines: unknown[] = []
-    const log = ({ warning, reason }: LogFields, message: string) => void lines.push(warning ?? reason ?? message)
+    const log = ({ warning, reason, names }: LogFields, message: string) =>
+      void lines.push(warning ?? reason ?? names ?? message)
+    const error = vi.fn(log)
     const { listenerTls } = parseConfig({
       overrides: { listeners: 'SSL://:0', 'ssl.keystore.location': 'server.pem', 'ssl.truststore.location': 'ca.pem' },
     })
@@ -28,7 +31,7 @@ describe('CertificateWatch', () => {
       connects: false,
       files: { readFile: async (path) => (path.endsWith('ca.pem') ? Buffer.from(trusted) : file.bytes) },
       time: { clock: time, timers: time },
-      logger: { ...silentLogger, info: log, warn: log, error: log },
+      logger: { ...silentLogger, info: log, warn: log, error },
     })
     /** Runs one poll after each delay, and returns the subject in use. */
     const poll = async (...delaysMs: number[]) => {
@@ -38,7 +41,7 @@ describe('CertificateWatch', () => {
       }
       return watch.identity().chain[0]?.subject
     }
-    return { file, lines, poll, watch, config, time }
+    return { file, lines, poll, watch, config, time, error }
   }
 
   test('takes a file once two polls have seen the same content', async () => {
@@ -65,7 +68,54 @@ describe('CertificateWatch', () => {
     const { file, poll } = await start()
     file.bytes = storeOf('early', '2020-11-01T00:01Z')
     expect(await poll(1000, 1000)).toBe('CN=first')
-    expect(await poll(60_000)).toBe('CN=early')
+    // The tries are 30 s apart.
+    expect(await poll(30_000, 29_000)).toBe('CN=first')
+    expect(await poll(1000)).toBe('CN=early')
+  })
+
+  test('reports a fault at once, and again if it returns after a repair', async () => {
+    const { file, lines, watch, config } = await start()
+    for (const bytes of [undefined, file.bytes, undefined]) {
+      file.bytes = bytes
+      await watch.reload(config)
+    }
+    expect(lines).toEqual(Array(2).fill(expect.stringContaining('no such file')))
+  })
+
+  test('warns of an expired CA in the chain at each load, and of names that a new certificate lacks', async () => {
+    const chainOf = (...hosts: string[]) =>
+      Buffer.from(`${privateKey}${certificateOf('node', { hosts })}${certificateOf('ca', { until: '2020-02-01' })}`)
+    const { file, lines, watch, config } = await start(undefined, chainOf('a', 'b'))
+    file.bytes = chainOf('a', 'c')
+    await watch.reload(config)
+    const expired = 'expired CA certificates left out'
+    expect(lines).toEqual([expired, 'certificates reloaded', ['DNS:b'], expired])
+  })
+
+  test('warns of a short-lived certificate in its last quarter, and of a self-signed one only once', async () => {
+    const own = `${certificateOf('ca', { from: '2020-10-27', until: '2020-11-04' })}`
+    const { lines, poll, error } = await start(own, Buffer.from(privateKey + own))
+    await poll(dayMs, dayMs / 2, 1.5 * dayMs)
+    expect(lines).toEqual(['expires in 2 days', 'has expired'].map((text) => expect.stringContaining(text)))
+    expect(error).toHaveBeenCalledOnce()
+  })
+
+  test('warns of a CA that is trusted only because the key store has it', async () => {
+    const { file, lines, watch, config } = await start()
+    const chain = ['node', 'ca'].map((name) => forge.pki.certificateFromPem(`${certificateOf(name)}`))
+    const store = forge.pkcs12.toPkcs12Asn1(forge.pki.privateKeyFromPem(privateKey), chain, 'secret', { count: 1 })
+    file.bytes = Buffer.from(forge.asn1.toDer(store).getBytes(), 'binary')
+    const keyStore = { ...config.keyStore!, password: { key: 'password', text: 'secret' } }
+    await watch.reload({ ...config, keyStore, trustsKeyStore: true })
+    expect(lines).toEqual(['certificates reloaded', 'trusting CAs that are only in the key store'])
+  })
+
+  test('sets no timer after a stop during a poll', async () => {
+    const { watch, config, time } = await start()
+    time.advance(1000)
+    watch.stop()
+    await watch.reload(config)
+    expect(time.pendingCount).toBe(0)
   })
 
   test('checks files without taking them, reloads at once on request, and takes nothing after its stop', async () => {

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { emptyImage } from '../../../src/metadata/index.ts'
 import type { TlsIdentity } from '../../../src/platform/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
@@ -6,6 +6,7 @@ import { proveScramPassword, SaslError } from '../../../src/protocol/index.ts'
 import type { Admission, PeerGuard } from '../../../src/rpc/index.ts'
 import { openControllerGuard } from '../../../src/security/index.ts'
 import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import { turn } from '../../support/condition.ts'
 import { ManualTime } from '../../support/fakes/manual-time.ts'
 import { certificateOf } from './certificates.ts'
 import { imageWithUser, scram } from './scram-users.ts'
@@ -115,4 +116,35 @@ test.each([
   const isAdmitted = (name: string) =>
     guard.admitWithoutLogin(name === 'none' ? undefined : certificateOf(name)).kind === 'admitted'
   expect(['own', 'listed', 'stranger', 'none'].filter(isAdmitted)).toEqual(admitted)
+})
+
+test.each([
+  [peersOf(['own'], true), []],
+  [peersOf(['other'], true), ['User:CN=own is not in super.users']],
+  [{ ...peersOf(['own'], true), principalRules: [] }, ['No rule of ssl.principal.mapping.rules']],
+])('a node warns if controllers with %j would reject its certificate', async (peers, reasons) => {
+  const warn = vi.fn()
+  await guardOf({ peers, logger: { ...silentLogger, warn } })
+  expect(warn.mock.calls.map(([{ reason }]) => reason)).toEqual(reasons.map((each) => expect.stringContaining(each)))
+})
+
+test('a repeated wrong password is logged once, and each rejection is delayed', async () => {
+  const [timers, warn, onRejected] = [new ManualTime(), vi.fn(), vi.fn()]
+  const { logins } = await guardOf({
+    login: { ...loginOf('PLAIN'), failureDelayMs: 100 },
+    platform: { ...createRealPlatform(), timers },
+    logger: { ...silentLogger, child: () => ({ ...silentLogger, warn }) },
+  })
+  for (let i = 0; i < 2; i++) void logins!.begin('PLAIN', '::1')(Buffer.from('\0node\0wrong')).then(onRejected)
+  for (const count of [0, 2]) {
+    await turn()
+    expect(onRejected).toHaveBeenCalledTimes(count)
+    timers.advance(100)
+  }
+  expect(warn.mock.calls).toMatchObject([[{ address: '::1', mechanism: 'PLAIN', user: 'node' }, 'login failed']])
+})
+
+test("a fault of the node during a login is not reported as the peer's", async () => {
+  const { logins } = await guardOf({ login: loginOf('SCRAM-SHA-256'), image: () => expect.fail('a bug') })
+  await expect(logins!.begin(scram.name, '::1')(Buffer.from('n,,n=node,r=nonce'))).rejects.toThrow('a bug')
 })

@@ -11,7 +11,7 @@ type Issuer = Awaited<ReturnType<typeof createIssuer>>
 const keySetOf = (...issuers: Issuer[]) =>
   JSON.stringify({ keys: issuers.flatMap(({ jwks }) => JSON.parse(jwks).keys) })
 
-async function start(jwksUrl: string) {
+async function start(jwksUrl: string, readsKeys = true) {
   const time = new ManualTime()
   const issuerOf = (kid: string | null) => createIssuer(kid, () => time.now())
   const first = await issuerOf('first')
@@ -38,13 +38,13 @@ async function start(jwksUrl: string) {
     signal: stopping.signal,
   }
   const verifier = new TokenVerifier(rules, surroundings)
-  await verifier.refreshKeys()
+  if (readsKeys) await verifier.refreshKeys()
   const accepts = async (issuer: Issuer) =>
     await verifier.verify(await issuer.token()).then(
       () => true,
       () => false,
     )
-  return { time, provider, first, issuerOf, accepts, stopping, warn }
+  return { verifier, time, provider, first, issuerOf, accepts, stopping, warn }
 }
 
 test.each(['first', 'second'])('a JWKS file key stops working 2 s after key id %s replaces it', async (kid) => {
@@ -128,4 +128,28 @@ test('a JWKS that stays unreadable is reported once, not at every login', async 
     await accepts(first)
   }
   expect([provider.reads, warn.mock.calls.length]).toEqual([4, 1])
+})
+
+test('a JWKS file is not read again within a second, or in the background', async () => {
+  const { time, provider, first, accepts } = await start('file:/keys')
+  time.advance(999)
+  expect([await accepts(first), provider.reads, time.pendingCount]).toEqual([true, 1, 0])
+})
+
+test('a login waits for the first JWKS while it is being read, and otherwise names its address', async () => {
+  const { verifier, provider, first } = await start('https://provider/keys', false)
+  const token = await first.token()
+  await expect(verifier.verify(token)).rejects.toThrow('the keys at https://provider/keys could not be read')
+  provider.keys = first.token().then(() => first.jwks)
+  void verifier.refreshKeys()
+  expect(await verifier.verify(token)).toMatchObject({ user: 'app' })
+})
+
+test('an expired token, or a wrong signature under a known key id, causes no JWKS request', async () => {
+  const { verifier, provider, first, issuerOf, accepts } = await start('https://provider/keys', false)
+  const unnamed = await issuerOf(null)
+  provider.keys = keySetOf(first, unnamed)
+  await verifier.refreshKeys()
+  await expect(verifier.verify(await unnamed.token({ exp: 1 }))).rejects.toThrow('"exp"')
+  expect([await accepts(await issuerOf('first')), provider.reads]).toEqual([false, 1])
 })

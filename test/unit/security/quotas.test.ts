@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { SampledRates } from '../../../src/base/index.ts'
 import { ClientQuotas, connectionRateOf, MutationQuotas } from '../../../src/security/index.ts'
+import { limitOf } from '../../../src/security/quota-limits.ts'
 import { Metrics } from '../../../src/telemetry/index.ts'
 import { quotaEntry } from '../../support/security/acls.ts'
 import { imageOf } from '../metadata/support.ts'
@@ -88,10 +89,12 @@ test('a very long client id does not escape its quota by changing its end', () =
 })
 
 test('request_percentage counts 10 ms a second for each percent, and pauses for one window at most', () => {
-  const quotas = new ClientQuotas('request', windows, () => new SampledRates(windows, 100), new Metrics())
+  const metrics = new Metrics()
+  const quotas = new ClientQuotas('request', windows, () => new SampledRates(windows, 100), metrics)
   const quota = quotas.of(imageOf(quotaOf({ user: 'u' }, 'request_percentage', 10)), 'u', 'c')!
   quota.count(1000, 0)
   expect([0, 50, 5000].map((ms) => quota.charge(ms, 0).throttleMs)).toEqual([0, 500, 1000])
+  expect(metrics.snapshot()).toEqual({ 'throttle-time-total,type=Request': 1500 })
 })
 
 test('controller_mutation_rate allows a burst, and then refuses until the debt is paid', () => {
@@ -117,4 +120,16 @@ test('connection_creation_rate applies to an address in any spelling, and its de
     9,
     undefined,
   ])
+})
+
+test('controller_mutation_rate remembers the 20,000 clients that spent last, and no more limits are cached', () => {
+  const quotas = new MutationQuotas(windows, new Metrics())
+  const image = imageOf(quotaOf({ user: 'a', 'client-id': null }, 'controller_mutation_rate', 1))
+  const limit = (clientId = '') => limitOf(image, 'mutation', 'a', clientId)
+  const cached = limit()
+  expect([256, 257].map((length) => 'c'.repeat(length)).map((id) => new Set([id, id].map(limit)).size)).toEqual([1, 2])
+  const of = (id: string | number) => quotas.of(image, 'a', `${id}`)!
+  for (const id of ['a', 'b', 'a', ...Array(19_999).keys()]) of(id).spend(100, 0)
+  expect([of('a').isExceeded(0), of('b').isExceeded(0), limit() === cached]).toEqual([true, false, false])
+  expect(quotas.of(imageOf(), 'a', '')).toBeUndefined()
 })
