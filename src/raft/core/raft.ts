@@ -112,7 +112,6 @@ export class RaftCore {
   readonly #followers: Followers
   /** Leader only: the leadership transfer in progress. */
   #transfer: { readonly to: NodeId; readonly deadlineTick: number; isAsked: boolean } | undefined
-  /** Leader only. */
   readonly #snapshotReceiver: SnapshotReceiver
   /** Leader only: payload in (commitIndex, lastIndex]. */
   #uncommittedBytes = 0
@@ -121,7 +120,6 @@ export class RaftCore {
 
   #messages: Message[] = []
   #inProgress: InProgress | undefined
-  #durable: HardState
   #toldHardState: HardState
   #toldSoftState: SoftState = { role: 'follower', leaderId: null }
   #toldMembership: Membership
@@ -136,7 +134,6 @@ export class RaftCore {
     this.#term = hardState.term
     this.#votedFor = hardState.votedFor
     this.#votedDirectoryId = hardState.votedDirectoryId
-    this.#durable = hardState
     this.#toldHardState = hardState
     this.#toldMembership = log.membership
     this.#snapshotReceiver = new SnapshotReceiver(partialSnapshot)
@@ -906,7 +903,6 @@ export class RaftCore {
     const done = this.#inProgress
     assert(done !== undefined, 'advance() follows ready()')
     this.#inProgress = undefined
-    this.#durable = done.hardState
     if (done.snapshotIndex !== undefined) this.#log.snapshotStable(done.snapshotIndex)
     if (done.lastEntry !== undefined) this.#log.stableTo(done.lastEntry.index, done.lastEntry.term)
     if (done.handedOutIndex > this.#log.appliedIndex) this.#log.appliedTo(done.handedOutIndex)
@@ -914,7 +910,7 @@ export class RaftCore {
       if (this.#followers.get(this.id)?.maybeUpdate(this.#log.stableIndex)) this.#maybeCommit()
       // Wait until the removal is applied, so that its caller gets the result.
       if (!this.hasVote && this.#log.appliedIndex >= this.#log.membershipIndex) this.#stepAside()
-    } else if (this.#role === 'candidate' && this.#durable.term === this.#term) {
+    } else if (this.#role === 'candidate' && done.hardState.term === this.#term) {
       this.#countVote(this.id, this.directoryId, true)
     }
   }

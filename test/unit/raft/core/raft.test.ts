@@ -1,179 +1,18 @@
-import { crc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'
 import { type Uuid, zeroUuid } from '../../../../src/base/index.ts'
-import type { Random } from '../../../../src/platform/index.ts'
 import {
-  defaultRaftConfig,
   type Entry,
   encodeMembership,
-  type HardState,
-  type LogIndex,
-  type Membership,
   MemoryLog,
   type Message,
-  type NodeId,
-  type RaftConfig,
   RaftCore,
   RaftLog,
-  type Ready,
   type Snapshot,
   type Term,
   type Voter,
 } from '../../../../src/raft/index.ts'
 import { Prng } from '../../../simulation/platform/prng.ts'
-
-const config: RaftConfig = { ...defaultRaftConfig, electionTicks: 10, campaignTicks: 10, heartbeatTicks: 1 }
-
-const id = (value: number) => value as NodeId
-const term = (value: number) => value as Term
-const at = (value: number) => value as LogIndex
-
-function membershipOf(count: number): Membership {
-  return { voters: Array.from({ length: count }, (_, i) => ({ id: id(i + 1), directoryId: zeroUuid })) }
-}
-
-function entry(index: number, ofTerm: number, bytes = 1): Entry {
-  return { index: at(index), term: term(ofTerm), type: 'data', data: Buffer.alloc(bytes, 120) }
-}
-
-/** All of `snapshot` in one message from node 2, the leader of term 5. */
-function chunkOf({ data, ...of }: Snapshot): Message {
-  const header = { ...of, totalBytes: data.length, dataCrc: crc32(data) }
-  const envelope = { from: id(2), fromDirectoryId: zeroUuid, to: id(1), term: term(5) } as const
-  return { type: 'snapshotChunk', ...envelope, header, offset: 0, data, crc: crc32(data) }
-}
-
-/** Node 1 with its disk, which `settle` writes to at once. */
-class Host {
-  readonly durable: MemoryLog
-  readonly log: RaftLog
-  readonly core: RaftCore
-  readonly applied: Entry[] = []
-  readonly chunks: Uint8Array[] = []
-  hardState: HardState
-
-  constructor(
-    options: {
-      own?: number
-      random?: Pick<Random, 'int'>
-      voters?: number
-      entries?: Entry[]
-      term?: number
-      config?: Partial<RaftConfig>
-      commit?: number
-    } = {},
-  ) {
-    const { voters = 3, entries = [] } = options
-    const bootstrap: Snapshot = {
-      index: at(0),
-      term: term(0),
-      membership: membershipOf(voters),
-      data: new Uint8Array(0),
-    }
-    this.durable = new MemoryLog(bootstrap, entries)
-    this.hardState = {
-      term: term(options.term ?? entries.at(-1)?.term ?? 0),
-      votedFor: null,
-      votedDirectoryId: null,
-      commitIndex: at(options.commit ?? 0),
-    }
-    this.log = new RaftLog(this.durable, this.hardState.commitIndex)
-    this.core = new RaftCore({
-      id: id(options.own ?? 1),
-      directoryId: zeroUuid,
-      config: { ...config, ...options.config },
-      log: this.log,
-      hardState: this.hardState,
-      random: options.random ?? { int: () => 0 },
-    })
-  }
-
-  /** Does what every Ready says until there is none; all messages that left. */
-  settle(): Message[] {
-    const sent: Message[] = []
-    for (let ready = this.core.ready(); ready !== undefined; ready = this.core.ready()) sent.push(...this.finish(ready))
-    return sent
-  }
-
-  finish(ready: Ready): readonly Message[] {
-    if (ready.snapshot !== undefined) this.durable.install(ready.snapshot)
-    this.durable.append(ready.entriesToPersist)
-    if (ready.hardState !== undefined) this.hardState = ready.hardState
-    this.applied.push(...ready.committedEntries)
-    for (const chunk of ready.snapshotChunks) this.chunks.push(chunk.data)
-    this.core.advance()
-    const last = ready.snapshotChunks.at(-1)
-    if (last !== undefined && last.offset + last.data.length === last.header.totalBytes) {
-      const { index, term, membership } = last.header
-      this.core.snapshotAssembled(index, { index, term, membership, data: Buffer.concat(this.chunks.splice(0)) })
-    }
-    return ready.messages
-  }
-
-  /** Makes it leader of the next term with the votes of all. */
-  lead(): this {
-    this.core.campaign()
-    this.settle()
-    for (const { id: voter } of this.core.membership.voters) {
-      if (voter !== 1)
-        this.core.step({
-          type: 'preVoteAnswer',
-          from: voter,
-          fromDirectoryId: zeroUuid,
-          to: id(1),
-          term: term(this.core.term + 1),
-          granted: true,
-        })
-      if (this.core.role === 'candidate') break
-    }
-    this.settle()
-    for (const { id: voter } of this.core.membership.voters) {
-      if (voter !== 1)
-        this.core.step({
-          type: 'voteAnswer',
-          from: voter,
-          fromDirectoryId: zeroUuid,
-          to: id(1),
-          term: this.core.term,
-          granted: true,
-        })
-    }
-    this.settle()
-    expect(this.core.role).toBe('leader')
-    return this
-  }
-
-  /** `from` says that it has all up to `index`. */
-  acknowledge(from: number, index: number): void {
-    this.core.step({
-      type: 'appendAnswer',
-      from: id(from),
-      fromDirectoryId: zeroUuid,
-      to: id(1),
-      term: this.core.term,
-      index: at(index),
-      rejection: null,
-    })
-  }
-
-  reject(from: number, index: number, hintIndex: number, hintTerm: number): void {
-    const rejection = { hintIndex: at(hintIndex), hintTerm: term(hintTerm) }
-    this.core.step({
-      type: 'appendAnswer',
-      from: id(from),
-      fromDirectoryId: zeroUuid,
-      to: id(1),
-      term: this.core.term,
-      index: at(index),
-      rejection,
-    })
-  }
-
-  propose(...texts: string[]): void {
-    const outcome = this.core.propose(texts.map((text) => ({ type: 'data', data: Buffer.from(text) })))
-    expect(outcome.ok).toBe(true)
-  }
-}
+import { at, chunkOf, config, entry, Host, id, membershipOf, term } from './host.ts'
 
 describe('a candidate', () => {
   test('gives up the campaign when a higher term comes between pre-vote and vote', () => {

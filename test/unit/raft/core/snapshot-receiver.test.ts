@@ -105,3 +105,8 @@ describe('SnapshotReceiver', () => {
     expect(receiver.isComplete(7 as LogIndex)).toBe(false)
   })
 })
+
+test("SnapshotReceiver does not continue a snapshot from before a restart with another one's chunk", () => {
+  const receiver = new SnapshotReceiver({ header: chunk(0, 4).header, nextOffset: 4 })
+  expect(receiver.accept(chunk(4, 8, { index: 8 }))).toBe(0)
+})
