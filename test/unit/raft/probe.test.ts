@@ -13,6 +13,7 @@ function probed(changes: object = {}) {
     votedFor: null,
     commitIndex: 0,
     lastIndex: 3,
+    term: 7,
     membership,
     ...changes,
   }
@@ -46,17 +47,22 @@ test("a Raft member's metrics time each election and commit once", () => {
     time.advance(5)
     probe.onAdvance()
   }
+  time.advance(2)
   step({}, 1)
   step({ role: 'leader', leaderId: 1 }, 2)
   step({}, 3)
   step({ commitIndex: 2 })
   step({ role: 'follower', leaderId: null })
   step({ role: 'leader', leaderId: 1, commitIndex: 3 })
-  expect(timed).toEqual([[5, 5], [10]])
+  expect(timed).toEqual([[7, 5], [10]])
   expect(metrics.snapshot()).toMatchObject({
     'append-records-total': 2,
     'fetch-records-total': 1,
     'raft-busy-ms-total': 30,
+    'current-leader': 1,
+    'current-vote': -1,
+    'current-epoch': 7,
+    'number-of-voters': 3,
     'high-watermark': 4,
     'log-end-offset': 4,
   })

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { replaceLog, rescuePosition } from '../../../src/raft/index.ts'
+import { isAcrossRescue, replaceLog, rescuePosition } from '../../../src/raft/index.ts'
 import { createSimulation } from '../../simulation/platform/index.ts'
 import { openSimulatedRaftStorage } from '../../support/fakes/simulated-kv.ts'
 import { entry, hardState, membership, ready } from './storage/store-fixture.ts'
@@ -52,4 +52,12 @@ test('a power loss at any step of a rescue leaves the new log, or the old one fo
     expect(state()).toEqual(rescued)
   }
   expect([...termsFound]).toEqual([1, rescued.term])
+})
+
+test.each([
+  [1, 2, false],
+  [1, rescued.term, true],
+  [0, rescued.term, false],
+])('a rescue lies between the terms %i and %i: %s', (a, b, expected) => {
+  expect([isAcrossRescue(a, b), isAcrossRescue(b, a)]).toEqual([expected, expected])
 })

@@ -105,3 +105,16 @@ describe('decoding', () => {
     expect(() => unseal(Buffer.alloc(3), 'it')).toThrow('Checksum')
   })
 })
+
+test('a manifest keeps an endpoint that only one voter has', () => {
+  const voters = [...header.membership.voters, { id: 2 as NodeId, directoryId: zeroUuid }]
+  expect(decodeManifest(encodeManifest({ ...manifest, membership: { voters } })).membership).toEqual({ voters })
+})
+
+test.each([
+  [[0], 'Version 0'],
+  [[1, 7, 3, 'voters'], 'Field 3'],
+  [[1, 7, 3, ['voter']], 'Field 3'],
+])('the manifest %j is refused for its %s', (fields, message) => {
+  expect(() => decodeManifest(seal(fields))).toThrow(message)
+})

@@ -104,7 +104,15 @@ test('a partly received snapshot ends before a missing chunk', async () => {
   expect((await loadState(store, undefined, false)).partial).toMatchObject({ chunkCount: 1, bytes: 2 })
 })
 
-test('a snapshot without its chunks counts as damage', async () => {
-  const loading = loadState(storeWith([[chunkKey(2 as LogIndex, 0)]]), undefined, false)
-  await expect(loading).rejects.toMatchObject({ isDamage: true })
+test.each<[RegExp, Change]>([
+  [/Only 0 of 1 chunks.*backup/, [chunkKey(2 as LogIndex, 0)]],
+  [/Checksum of the snapshot.*backup/, chunkOf(2, 0, 'state 9')],
+  [/Checksum of the hard state.*backup/, [hardStateKey, Buffer.from('damaged value')]],
+])('%s counts as damage', async (message, change) => {
+  const loading = loadState(storeWith([change]), undefined, false)
+  await expect(loading).rejects.toMatchObject({ message: expect.stringMatching(message), isDamage: true })
+})
+
+test('a store that was never formatted counts as damage', async () => {
+  await expect(loadState(new MemoryStore(), undefined, false)).rejects.toMatchObject({ isDamage: true })
 })
