@@ -4,7 +4,7 @@ import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config
 import { LongestFirst } from './test/support/vitest/longest-first.ts'
 import { RunningTests } from './test/support/vitest/running-tests.ts'
 import { SkippedTests } from './test/support/vitest/skipped-tests.ts'
-import { canShareProcess, testFilesOf, tiers } from './test/tiers.ts'
+import { canShareProcess, mocksModules, testFilesOf, tiers } from './test/tiers.ts'
 
 // Workers and the programs that they start share compiled code. `rookery` turns on this same cache itself, but only after
 // its first files and a test's `--import` have loaded Node's TypeScript parser.
@@ -24,16 +24,21 @@ function project(name: string, include: string[], isolate = true): TestProjectIn
   const globalSetup = /^(quick|simulation)/.test(name) ? [] : ['test/support/vitest/built-program.ts']
   const tags = [{ name: 'long', description: 'Runs in `npm run test:long`, and not in `.ci/run`' }]
   // Vite's module runner reads every import through a getter, which costs a simulation a quarter of its time.
-  // Node's own loader is slower to start, so it pays only where files share a process.
-  const experimental = isolate || !hasAwaitUsing ? {} : { viteModuleRunner: false, nodeLoader: false }
+  // It also translates the sources in every run, while Node's own loader finds them in the compile cache.
+  const needsVite = !hasAwaitUsing || /^(system|long|.*-mocking)$/.test(name)
+  const experimental = needsVite ? {} : { viteModuleRunner: false, nodeLoader: false }
   return { test: { name, include, isolate, setupFiles, globalSetup, tags, experimental, pool: 'forks', ...patience } }
 }
 
-/** Isolation is a setting of a project, so a tier in which most files share a process has two projects. */
+/** Isolation and the loader are settings of a project, so a tier in which most files share a process has three. */
 function sharedAndIsolated(tier: 'quick' | 'integration' | 'interop'): TestProjectInlineConfiguration[] {
   const files = testFilesOf(tiers[tier])
-  const isolated = files.filter((path) => !canShareProcess(path))
-  return [project(tier, files.filter(canShareProcess), false), project(`${tier}-isolated`, isolated)]
+  const isolated = files.filter((path) => !canShareProcess(path) && !mocksModules(path))
+  return [
+    project(tier, files.filter(canShareProcess), false),
+    project(`${tier}-isolated`, isolated),
+    project(`${tier}-mocking`, files.filter(mocksModules)),
+  ]
 }
 
 export default defineConfig({

@@ -1,5 +1,5 @@
 /**
- * The tiers of the test suite. Each is one or two vitest projects; CONTRIBUTING.md says what each needs.
+ * The tiers of the test suite. Each is one or more vitest projects; CONTRIBUTING.md says what each needs.
  *
  * A test file belongs to the tier of its directory, unless it is named `*.long.test.ts`.
  */
@@ -40,7 +40,7 @@ export function testFilesOf(tier: Tier): string[] {
 /** What changes or measures the whole process. Spies don't count, because vitest restores them after each file. */
 const touchesProcess = [
   /\bvi\.(?!fn\b|spyOn\b|restoreAllMocks\b|waitFor\b|waitUntil\b)/,
-  /\bprocess\.(?!roles\b|env\.ROOKERY_|hrtime\b|versions\b|ts')/,
+  /(?<![\w.-])process\.(?!env\.ROOKERY_|(?:roles|hrtime|versions|execPath|platform|p?pid)\b|ts')/,
   /\bglobalThis\b|\.prototype\.\w+ = |\bcreateRequire\b/,
   // A hook also sees the timers and promises that an earlier file has left.
   /\bcreateHook\b/,
@@ -55,4 +55,9 @@ const touchesProcess = [
 export function canShareProcess(path: string): boolean {
   const code = readFileSync(join(root, path), 'utf8')
   return !touchesProcess.some((pattern) => pattern.test(code))
+}
+
+/** True if a test file replaces a module, which only Vite's module runner can do cheaply. */
+export function mocksModules(path: string): boolean {
+  return /\bvi\.(?:mock|doMock|hoisted|resetModules)\b/.test(readFileSync(join(root, path), 'utf8'))
 }

@@ -2,8 +2,8 @@
 import { readFileSync } from 'node:fs'
 import { dirname, join, sep } from 'node:path'
 
-/** Each way in which vitest takes the tag. */
-export const longTag = /\btags:\s*(?:\[[^\]]*)?['"`]long['"`]|@module-tag\s+long\b/
+/** Each way in which vitest takes the tag, also under a condition. */
+export const longTag = /\btags(?::| =)(?:\s*\[[^\]]*|.*)['"`]long['"`]|@module-tag\s+long\b/
 
 /** The files that match `pattern`, or that import a module of test/ that does, through any chain of imports. */
 export function filesThatLoad(root: string, files: readonly string[], pattern: RegExp): string[] {

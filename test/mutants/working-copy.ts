@@ -47,7 +47,7 @@ export class WorkingCopy implements AsyncDisposable {
     process.chdir(folder)
     // A killed test leaves its temporary files behind.
     Object.assign(process.env, { TMPDIR: join(folder, 'tmp'), NODE_COMPILE_CACHE: join(folder, '../compiled') })
-    const projects = ['quick', 'simulation', 'quick-isolated'].map((name, groupOrder) => {
+    const projects = ['quick', 'simulation', 'quick-isolated', 'quick-mocking'].map((name, groupOrder) => {
       const { test } = (base.test!.projects as TestProjectInlineConfiguration[]).find(
         (each) => each.test?.name === name,
       )!

@@ -23,10 +23,10 @@ async function expectFigures(name: Name, disk: Disk, { least = {}, most = {} }: 
 }
 
 /** The cases of the gate. All others are long. */
-const gate = ['beside-reader gp3', 'beside-cleaner gp3-strict', 'saturated-reader slow', 'rate-batches-few gp3']
+const gate = ['beside-reader gp3', 'beside-cleaner gp3-strict', 'stall slow', 'steady-regions gp3']
 
-function check(title: string, name: Name, disk: Disk, limits: Parameters<typeof expectFigures>[2], isLong?: boolean) {
-  const tags = (isLong ?? !gate.includes(`${name} ${disk}`)) ? ['long'] : []
+function check(title: string, name: Name, disk: Disk, limits: Parameters<typeof expectFigures>[2]) {
+  const tags = gate.includes(`${name} ${disk}`) ? [] : ['long']
   test(`${title} (${name} on ${disk})`, { timeout, tags }, () => expectFigures(name, disk, limits))
 }
 
@@ -103,7 +103,7 @@ describe.each(['slow', 'slow-strict'] as const)('beside producers that alone fil
 
 describe('a disk that stalls beside background work', () => {
   const limits = { least: { smallestIsr: 2 }, most: { upsetsBefore: 0, noticedMs: 3500 } }
-  check('is noticed as soon as on an idle node', 'stall', 'slow', limits, false)
+  check('is noticed as soon as on an idle node', 'stall', 'slow', limits)
   check('is noticed as soon as on an idle node', 'stall', 'slow-strict', limits)
 })
 
@@ -129,7 +129,7 @@ describe('producers', () => {
 })
 
 describe('with 40 ms between the nodes', () => {
-  check('a record takes about one round trip', 'steady-regions', 'gp3', { most: { p50: 50 } }, false)
+  check('a record takes about one round trip', 'steady-regions', 'gp3', { most: { p50: 50 } })
   check('a record takes about one round trip a minute after they were near', 'changing-distance', 'gp3', {
     most: { p50: 50 },
   })

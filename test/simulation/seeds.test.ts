@@ -21,7 +21,7 @@ describe('a simulated node', { timeout }, () => {
     await expectSeedsPass(['power-losses'], { seeds: powerLosses / 5, least: { powerLosses }, threadsEvery: 2 })
   })
 
-  test('does the same again for the same seed, with one thread and with several', async () => {
+  test('does the same again for the same seed, with one thread and with several', { tags: 'long' }, async () => {
     const { traceHash } = await runSeedTwice(['threads'], { seed: 2 })
     expect((await runSeedTwice(['node'], { seed: 4 })).traceHash).not.toBe(traceHash)
   })
@@ -41,7 +41,7 @@ describe('a simulated cluster', { timeout }, () => {
     expect((await runSeedTwice(['cluster', 'threads'], { seed: 4 })).traceHash).toMatch(/^[\da-f]{16}$/)
   })
 
-  test('keeps transactions atomic, and ends them', async () => {
+  test('keeps transactions atomic, and ends them', { tags: 'long' }, async () => {
     const least = { transactionsCommitted: 2, transactionsAborted: 2, zombies: 2 }
     await expectSeedsPass(['transactions'], { seeds: 2, least, threadsEvery: 2 })
   })

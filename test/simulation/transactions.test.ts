@@ -54,7 +54,7 @@ describe.each(Object.entries(transactionBugs))('the script for "%s"', { timeout 
 
   test('passes without the bug', play)
 
-  test('finds the bug', async () => {
+  test('finds the bug', { tags: 'long' }, async () => {
     onTestFinished(bug.install())
     await expect(play()).rejects.toThrow(`${bug.property}: `)
   })

@@ -122,6 +122,7 @@ await describeWithSmallDisk('a node whose disk is full', () => {
 
   test.each(['SIGTERM', 'SIGKILL'] as const)(
     'can be ended by %s, says why it does not start, and has all when there is room',
+    { tags: 'long' },
     async (signal) => {
       await using disk = await SmallDisk.make(4)
       const folder = `${disk.path}/data`

@@ -129,6 +129,8 @@ export function consumingCases(stage: Stage): void {
     ['the classic protocol', true],
   ])('in a group with %s', (_, isClassic) => {
     const connect = () => connectOn(createRealPlatform(), stage.options, { isClassic })
+    // On Kafka these cases take seconds each, so the gate has one for each protocol.
+    const tags = stage.isKafka ? ['long'] : []
 
     /** A second member joins, and then the first leaves. Each handles records meanwhile. */
     async function handOver(
@@ -167,7 +169,7 @@ export function consumingCases(stage: Stage): void {
       return sentCount
     }
 
-    test.each([{}, { atMostOnce: true }])('a handover with %j repeats and skips nothing', async (options) => {
+    test.each([{}, { atMostOnce: true }])('a handover with %j repeats and skips nothing', { tags }, async (options) => {
       const seen: number[] = []
       const count = await handOver(await stage.topic({ partitions: 4 }), options, (record) => seen.push(record.json()))
       expect(ascending(seen)).toEqual(numbers(count))
@@ -183,7 +185,7 @@ export function consumingCases(stage: Stage): void {
       for (const own of Map.groupBy(values, (value) => value % 10).values()) expect(own).toEqual(ascending(own))
     })
 
-    test.each([{}, { instanceId: 'one' }])('an exactly-once program with %j can be restarted', async (options) => {
+    test.each([{}, { instanceId: 'one' }])('an exactly-once program with %j can be restarted', { tags }, async (options) => {
       const [topic, outputs] = [await stage.topic(), await stage.topic()]
       for (const run of [1, 2, 3]) {
         await using kafka = await connect()

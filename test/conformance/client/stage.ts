@@ -21,6 +21,7 @@ export class Stage {
   readonly issuer = createIssuer()
   /** Reaches the broker as user `app`. */
   options!: ClientOptions
+  readonly isKafka: boolean
   /** Undefined for Rookery. A listener without TLS and login, for Kafka's own tools. */
   plainServers: string | undefined
   readonly #started = new AsyncDisposableStack()
@@ -28,6 +29,7 @@ export class Stage {
 
   /** Registers the hooks that start and stop the broker. Without `kafka` it is Rookery. */
   constructor(kafka?: Peer) {
+    this.isKafka = kafka !== undefined
     beforeAll(() => this.#start(kafka))
     afterAll(() => this.#started.disposeAsync())
   }

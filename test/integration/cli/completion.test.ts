@@ -88,14 +88,15 @@ const shells = [
 for (const [shell, complete] of shells) {
   describeWithPeer(shell, `completion in ${shell}`, () => {
     const at = (line: string) => complete(line.replace('BROKER', broker.bootstrapServers))
+    const tags = shell === 'bash' ? [] : ['long']
 
-    test('offers commands, and those of a command', async () => {
+    test('offers commands, and those of a command', { tags }, async () => {
       expect(await at('rookery to')).toEqual(['topics'])
       expect(await at('rookery topics de')).toEqual(['delete', 'delete-records', 'describe'])
       expect(await at('rookery log ')).toEqual(expect.arrayContaining(['dump', 'verify']))
     })
 
-    test('offers options, and what one of few values can be', async () => {
+    test('offers options, and what one of few values can be', { tags }, async () => {
       expect(await at('rookery topics create x --part')).toEqual(['--partitions'])
       expect(await at('rookery produce orders --compression z')).toEqual(['zstd'])
       expect(await at('rookery produce orders -z s')).toEqual(['snappy'])
@@ -113,11 +114,11 @@ for (const [shell, complete] of shells) {
         .toEqual(['prices'])
     })
 
-    test('offers nothing, and says nothing, where nobody answers', async () => {
+    test('offers nothing, and says nothing, where nobody answers', { tags }, async () => {
       expect(await at('rookery topics describe -b localhost:1 ord')).toEqual([])
     })
 
-    test('a value of an option is no argument', async () => {
+    test('a value of an option is no argument', { tags }, async () => {
       expect(await at('rookery configs describe --timeout 5 to')).toEqual(['topic'])
     })
   })

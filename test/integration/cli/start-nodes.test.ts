@@ -93,7 +93,9 @@ test("the manual's local cluster survives a killed node, stops at Ctrl-C, and ke
   expect(await run(await untilServing(second), 'consume orders --from beginning --max 1')).toBe('latte\n')
 }, 300_000)
 
-test('`start --nodes` passes on settings and users, and its nodes stop cleanly when it is killed', async () => {
+test('`start --nodes` passes on settings and users, and its nodes stop cleanly when it is killed', {
+  tags: 'long',
+}, async () => {
   const settings = [
     'log.dirs=own',
     'security.inter.broker.protocol=SASL_PLAINTEXT',

@@ -81,7 +81,7 @@ describe('a cluster of three processes', () => {
     await workload.verify()
   }, 300_000)
 
-  test('gives leaderships back to the first replica of each partition', async () => {
+  test('gives leaderships back to the first replica of each partition', { tags: 'long' }, async () => {
     await using cluster = await ClusterProcesses.start({ config: { 'leader.imbalance.check.interval.seconds': 1 } })
     await createTopic(cluster)
     await cluster.untilInSync([topic])

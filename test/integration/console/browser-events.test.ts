@@ -52,7 +52,7 @@ describeWithPeer('chromium', 'fields, schemas and ACLs in a browser', () => {
   })
   afterAll(() => broker?.stop())
 
-  test('fields become columns and are filtered on, by keyboard', async () => {
+  test('fields become columns and are filtered on, by keyboard', { tags: 'long' }, async () => {
     await write(
       broker,
       'orders',

@@ -32,7 +32,7 @@ test('a leader with a stalled disk is replaced, and can be killed', async () => 
   await leader.kill()
 })
 
-test('a one-way cut stops only the connections of its first node', async () => {
+test('a one-way cut stops only the connections of its first node', { tags: 'long' }, async () => {
   const { leader, followers } = await roles()
   for (const { id } of followers) cluster.cutLink(id, leader.id, { oneWay: true })
   await until(() => (cluster.leaderOf('orders', 0) ?? leader.id) !== leader.id, 'a follower leads')

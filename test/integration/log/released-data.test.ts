@@ -7,7 +7,7 @@ import { connect } from '../../support/clients/kafka-connection.ts'
 import { initProducerId, produceBatch } from '../../support/clients/producing.ts'
 import { BrokerProcess } from '../../support/processes/broker-process.ts'
 import { freePorts } from '../../support/processes/free-ports.ts'
-import { releasedCheckout } from '../../support/processes/released.ts'
+import { type Release, releasedCheckout } from '../../support/processes/released.ts'
 import { avroRecord } from '../../support/schemas/registry.ts'
 import { setPassword, tryLogin } from '../../support/security/logins.ts'
 import {
@@ -61,7 +61,9 @@ test.each(dataFixtureNames())('a broker serves all contents of the saved data di
   expect(await straysIn(fixture.path), 'nothing is set aside').toEqual(strays)
 })
 
-test('release 0.5.0 serves a data directory with a history, and leaves its set-aside log alone', async () => {
+test('release 0.5.0 serves a data directory with a history, and leaves its set-aside log alone', {
+  tags: 'long',
+}, async () => {
   await using fixture = await copyDataFixture('history')
   await using released = await BrokerProcess.start({ ...fixture.options, checkout: await releasedCheckout('73794730') })
   const client = await connect(released.bootstrapServers)
@@ -73,10 +75,13 @@ test('release 0.5.0 serves a data directory with a history, and leaves its set-a
   ])
 })
 
-test.each([
-  ['this version', undefined, fixtureRetryDelayMs],
-  ['release 0.5.0, which skips the delay,', '73794730', -1],
-] as const)('%s reads a stored retry', async (_, release, delayMs) => {
+test('this version reads a stored retry', () => expectStoredRetry(fixtureRetryDelayMs))
+
+test('release 0.5.0, which skips the delay, reads a stored retry', { tags: 'long' }, () =>
+  expectStoredRetry(-1, '73794730'),
+)
+
+async function expectStoredRetry(delayMs: number, release?: Release): Promise<void> {
   await using fixture = await copyDataFixture('history')
   await using broker = await BrokerProcess.start({
     ...fixture.options,
@@ -86,7 +91,7 @@ test.each([
   const { topicId } = (await contentsOf(client)).topics.find(({ name }) => name === 'orders')!
   const retries = await storedRetriesOf(client, topicId).finally(() => client.close())
   expect(retries).toEqual([{ sequence: 1, deliveries: 1, attempts: 1, dueMs: expect.any(Number), delayMs }])
-})
+}
 
 test('release 0.2.0 refuses a data directory with the new groups as newer', async () => {
   await using fixture = await copyDataFixture('groups')

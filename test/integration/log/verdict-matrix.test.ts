@@ -147,6 +147,7 @@ describe.each(Object.keys(topics) as Topic[])('in a %s topic, all programs agree
 describe.each(dataFixtureNames())('in the saved data directory %s, the programs find', (fixture) => {
   // These two were saved after a kill. In a cluster, recovery also reads the end of the segment before the active one.
   const wasKilled = fixture === 'journal' || fixture === 'integrity'
+  const tags = wasKilled || fixture === '0.1.0' ? [] : ['long']
   test.each<[string, (machine: Machine) => void, Verdicts]>([
     ['no fault', () => {}, ['serves', 'serves', '', 'ok']],
     ['a flipped bit', (machine) => machine.flip(0, 65), ['finds', 'finds', 'cut', 'fault']],
@@ -162,7 +163,7 @@ describe.each(dataFixtureNames())('in the saved data directory %s, the programs 
       (machine) => machine.lose(active, 'log'),
       ['offline', 'offline', wasKilled ? 'cut' : 'remove, cut', 'fault'],
     ],
-  ])('%s', async (_, harm, verdicts) => {
+  ])('%s', { tags }, async (_, harm, verdicts) => {
     const machine = new Machine('prices')
     await machine.copyIn(join(dataFixturesFolder, fixture, 'a'))
     harm(machine)

@@ -95,7 +95,7 @@ test('a flood of groups is refused and named, others go on, and the memory retur
   expect((loaded.liveBytes - (await readHeap(broker.process)).liveBytes) / mb).toBeGreaterThan(70)
 })
 
-test('subjects with the same schema share its text, also after a restart', async () => {
+test('subjects with the same schema share its text, also after a restart', { tags: 'long' }, async () => {
   await using folder = await temporaryFolder()
   await using broker = await MeasuredBroker.start(folder.path, 128, { 'offsets.topic.num.partitions': 1 })
   await broker.registry.register('first', make.schemaOf(1, 200_000))

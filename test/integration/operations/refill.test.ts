@@ -360,7 +360,9 @@ test('a discard keeps a refilled log whose end cannot be read', async () => {
   expect(await succeeds(target, 'strays discard --accept-loss --execute')).toMatch(/damaged +deleted/)
 })
 
-test('all that an earlier release left in cut-records is listed, and only what the partition lacks raises the alert', async () => {
+test('all that an earlier release left in cut-records is listed, and only what the partition lacks raises the alert', {
+  tags: 'long',
+}, async () => {
   const storage = await formerDirectory({ topics: ['orders'] }, (broker) => write(broker, 'abc'))
   const own = await readFile(join(storage, 'orders-0', `${'0'.repeat(20)}.log`))
   const other = buildBatch({ records: [{ key: null, value: Buffer.from('lost'), timestamp: 1 }] })

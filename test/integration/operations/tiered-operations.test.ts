@@ -262,7 +262,9 @@ test('log repair cuts a damaged local segment, and keeps the uploaded records', 
   expect(await valuesOf(broker)).toEqual(['old', 'older', 'new'])
 })
 
-test('a broker with data threads reports the metrics of a tiered topic until it is deleted', async () => {
+test('a broker with data threads reports the metrics of a tiered topic until it is deleted', {
+  tags: 'long',
+}, async () => {
   await using folder = await temporaryFolder()
   const [port] = await freePorts(1)
   const store = { ...storeSettings(join(folder.path, 'store')), ...quick, 'remote.log.copy.interval.ms': 1 }
@@ -289,7 +291,9 @@ test('a broker with data threads reports the metrics of a tiered topic until it 
   await eventually(() => ofKafka('logsizebytes')).toBeNaN()
 })
 
-test('earlier releases and a broker without the store refuse tiered topics by name, and delete nothing', async () => {
+test('earlier releases and a broker without the store refuse tiered topics by name, and delete nothing', {
+  tags: 'long',
+}, async () => {
   await using folder = await temporaryFolder()
   const [storage, tieredStorage] = [join(folder.path, 'data'), join(folder.path, 'store')]
   await mkdir(tieredStorage)

@@ -88,7 +88,7 @@ test('the example tests pass', async () => {
   await runVitest(folder.path, names, 9)
 })
 
-test('the example of a broker for a whole run passes', async () => {
+test('the example of a broker for a whole run passes', { tags: 'long' }, async () => {
   const project = join(folder.path, 'shared')
   await mkdir(project)
   for (const name of ['shared/vitest.config.ts', 'shared/payments.test.ts']) {

@@ -176,7 +176,7 @@ describe('the installed package', () => {
     expect(output).toContain('1 passed')
   })
 
-  test('runs the tests of the example service', async ({ skip }) => {
+  test('runs the tests of the example service', { tags: 'long' }, async ({ skip }) => {
     skip(missing !== undefined, missing)
     await linkTestTools()
     const example = join(project, 'order-service')
@@ -278,7 +278,7 @@ describe('the installed package', () => {
     expect(exitCode, output).toBe(0)
   })
 
-  test('starts a local cluster of processes', async ({ skip }) => {
+  test('starts a local cluster of processes', { tags: 'long' }, async ({ skip }) => {
     skip(missing !== undefined, missing)
     const args = ['start', '--nodes', '2', '--port', '0', '--http-port', '0', '--topic', 'orders']
     const cluster = startProgram(installed('.bin/rookery'), args, { cwd: folder.path })

@@ -288,7 +288,9 @@ test('only the keys of a partition without a leader wait for it', async () => {
   expect((await valuesOf(cluster)).sort()).toEqual(keys.sort())
 })
 
-test('a broker with data threads loads the scheduler for its first schedule topic, and reports a refused record', async () => {
+test('a broker with data threads loads the scheduler for its first schedule topic, and reports a refused record', {
+  tags: 'long',
+}, async () => {
   await using folder = await temporaryFolder()
   const [port] = await freePorts(1)
   const hook = `import { writeSync } from 'node:fs'

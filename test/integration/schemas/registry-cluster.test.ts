@@ -97,7 +97,7 @@ test('a cluster validates with schemas of any node, resets them everywhere, and 
   expect(await registries[survivor]!.register('orders-value', avroRecord('a'))).toBe(id)
 })
 
-test('a leader that was paused and replaced does not answer from its old state', async () => {
+test('a leader that was paused and replaced does not answer from its old state', { tags: 'long' }, async () => {
   await using cluster = await startCluster({ schemaRegistry: true })
   const registries = registriesOf(cluster)
   await patiently(registries[0]!, 'PUT /config', { compatibility: 'NONE' })

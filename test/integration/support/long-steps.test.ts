@@ -15,6 +15,7 @@ test('the long run finds the same tagged files as vitest, also where an imported
     'suites.ts': `export {\n  suite,\n} from './suite.ts'`,
     'imported.test.ts': `import { suite } from './suites.ts'\nsuite()`,
     'own.test.ts': `test('slow', { tags: '${tag}' }, () => {})`,
+    'some.test.ts': `const tags = false ? [] : ['${tag}']\ntest('slow', { tags }, () => {})`,
     'short.test.ts': `test('${tag}', () => {})`,
   }
   mkdirSync(join(folder.path, 'test'))
@@ -29,7 +30,7 @@ test('the long run finds the same tagged files as vitest, also where an imported
   expect(filesThatLoad(folder.path, all, longTag)).toEqual(
     tagged.map(({ relativeModuleId }) => relativeModuleId).sort(),
   )
-  expect(tagged).toHaveLength(2)
+  expect(tagged).toHaveLength(3)
 })
 
 test('the long run has the install matrix', () => {

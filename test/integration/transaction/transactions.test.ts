@@ -100,7 +100,9 @@ test('kafkajs commits, aborts and fences', async () => {
   await clients.expectCommitted(['1', '4'], 4)
 })
 
-test('kafkajs gets no record of overlapping aborted transactions, wherever it starts to read', async () => {
+test('kafkajs gets no record of overlapping aborted transactions, wherever it starts to read', {
+  tags: 'long',
+}, async () => {
   await using broker = await startBroker(options)
   await using clients = clientsOf(broker)
   const producers = await Promise.all(['a', 'b', 'c'].map((id) => clients.producer(id)))

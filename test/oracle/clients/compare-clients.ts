@@ -36,11 +36,14 @@ export function compareClients(pair: () => BrokerPair): void {
   })
 
   describeWithPeer('kcat', 'kcat', (kcat) => {
-    test.each(Object.entries(kcatScripts))('%s', async (title, script) => {
-      const topic = `kcat-${title.replaceAll(/[^a-z]+/g, '-')}`
-      const [theirs, ours] = await both((port, transcript) => script(new KcatRun(kcat, port, topic, transcript)))
-      expect(ours).toEqual(theirs)
-    })
+    for (const [title, script] of Object.entries(kcatScripts)) {
+      // Each run of kcat waits for half a second or more. interop/kcat.test.ts has more cases in the gate.
+      test(title, { tags: /zstd|headers|not there/.test(title) ? [] : ['long'] }, async () => {
+        const topic = `kcat-${title.replaceAll(/[^a-z]+/g, '-')}`
+        const [theirs, ours] = await both((port, transcript) => script(new KcatRun(kcat, port, topic, transcript)))
+        expect(ours).toEqual(theirs)
+      })
+    }
   })
 
   describe('kafkajs', () => {

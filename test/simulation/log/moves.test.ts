@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import type { LeaderEpoch, Uuid } from '../../../src/base/index.ts'
 import { parseConfig } from '../../../src/config/index.ts'
 import { type LogManager, type PartitionLog, StorageError } from '../../../src/log/index.ts'
+import type { LocalLog } from '../../../src/log/local-log.ts'
 import { pause, replaceFile } from '../../../src/platform/index.ts'
 import { deleteBefore, truncateTo } from '../../support/storage/removals.ts'
 import {
@@ -69,7 +70,10 @@ describe('a log that moves to another directory', () => {
       .map(({ path }) => path)
   const copies = () =>
     logs.directories().flatMap(({ path, copies }) => copies.map(({ offsetLag }) => `${path} ${offsetLag}`))
-  const untilIn = (log: PartitionLog, path: string) => simulation.runUntil(() => homeOf(log).join() === path)
+  // This runs after every event, and `homeOf` walks all segments, so the cheap check comes first.
+  const isIn = (log: PartitionLog, path: string) =>
+    (log as LocalLog).directory.startsWith(path) && homeOf(log).join() === path
+  const untilIn = (log: PartitionLog, path: string) => simulation.runUntil(() => isIn(log, path))
   const names = async (path: string) => {
     const listed = (await simulation.run(host.platform.files.list(path))) ?? []
     return listed.filter(({ kind }) => kind === 'directory').map(({ name }) => name)
@@ -124,7 +128,7 @@ describe('a log that moves to another directory', () => {
     let written = 100
     await simulation.runUntil(() => {
       if (written < 3000) fill(log, 1, 'v', written++)
-      return homeOf(log).join() === b
+      return isIn(log, b)
     })
     fill(log, 1, 'v', written++)
     await simulation.run(log.flush())

@@ -7,9 +7,12 @@ const order = [
   'simulation',
   'interop-isolated',
   'integration-isolated',
+  'interop-mocking',
+  'integration-mocking',
   'interop',
   'integration',
   'quick-isolated',
+  'quick-mocking',
   'quick',
 ]
 

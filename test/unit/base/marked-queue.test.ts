@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { MarkedQueue } from '../../../src/base/index.ts'
+import { seriesLength } from '../../support/seeds.ts'
 
 const itemsOf = (length: number) => Array.from({ length }, (_, id) => ({ id, queueMarks: 0 }))
 type Item = ReturnType<typeof itemsOf>[number]
@@ -29,5 +30,6 @@ test('two queues of the same items have the same members as two sets', () => {
         expect(items.map((item) => queue.has(item))).toEqual(items.map((item) => set.has(item)))
       }
     }),
+    { numRuns: seriesLength(25, 100) },
   )
 })

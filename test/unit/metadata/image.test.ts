@@ -10,6 +10,7 @@ import {
   snapshotDelta,
   snapshotRecords,
 } from '../../../src/metadata/index.ts'
+import { seriesLength } from '../../support/seeds.ts'
 import { shortestMs } from '../../support/timing.ts'
 import {
   brokerEpoch,
@@ -43,7 +44,7 @@ describe('the image', () => {
           changedConfigs: { topics: [], brokers: [], groups: [] },
         })
       }),
-      { numRuns: 300 },
+      { numRuns: seriesLength(100, 300) },
     )
   })
 
@@ -59,7 +60,7 @@ describe('the image', () => {
         expect(delta.base).toBe(images[middle])
         expect(images.map(describeImage)).toEqual(before)
       }),
-      { numRuns: 200 },
+      { numRuns: seriesLength(70, 200) },
     )
   })
 
@@ -87,7 +88,7 @@ describe('the image', () => {
           expect(isSame || delta.changedBrokers.has(brokerId(id))).toBe(true)
         }
       }),
-      { numRuns: 200 },
+      { numRuns: seriesLength(70, 200) },
     )
   })
 

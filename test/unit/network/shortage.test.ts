@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { deferred } from '../../../src/base/index.ts'
 import { type Answer, type ConnectionFacts, KafkaServer } from '../../../src/network/index.ts'
 import { type LogFields, Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import { seriesLength } from '../../support/seeds.ts'
 import { frameOf, type MemorySocket, memoryPlatform, settled } from './memory-network.ts'
 
 const kib = 1024
@@ -119,16 +120,19 @@ const notReading = (sockets: MemorySocket[]) => sockets.map((socket) => Object.a
 const requestBound = (connections: number) => limitBytes * 1.75 + connections * 16 * kib
 
 describe('requests', () => {
-  test.each([1000, 3000])('%i producers on slow links are all answered, in bounded memory', async (count) => {
-    const { connect, send, tick, peak, server, warnings } = await setUp()
-    const sockets = connect(count)
-    send(sockets, produce, { bytesPerTick: 30 * kib })
-    await tick(5)
-    expect(answered(sockets)).toBe(count)
-    expect(peak.requestBytes).toBeLessThan(requestBound(count))
-    expect(server.statistics).toEqual({ connections: count, requestBytes: 0, responseBytes: 0 })
-    expect(warnings).toMatchObject([{ message: 'memory limit reached', pool: 'requests', limitBytes }])
-  })
+  test.each(seriesLength([1000], [1000, 3000]))(
+    '%i producers on slow links are all answered, in bounded memory',
+    async (count) => {
+      const { connect, send, tick, peak, server, warnings } = await setUp()
+      const sockets = connect(count)
+      send(sockets, produce, { bytesPerTick: 30 * kib })
+      await tick(5)
+      expect(answered(sockets)).toBe(count)
+      expect(peak.requestBytes).toBeLessThan(requestBound(count))
+      expect(server.statistics).toEqual({ connections: count, requestBytes: 0, responseBytes: 0 })
+      expect(warnings).toMatchObject([{ message: 'memory limit reached', pool: 'requests', limitBytes }])
+    },
+  )
 
   test('producers that take a minute are closed neither as stalled nor as idle', async () => {
     const { connect, send, tick } = await setUp(5000)

@@ -15,6 +15,7 @@ import {
   openRecordBytesOff,
 } from '../../../src/protocol/index.ts'
 import { recodeTask } from '../../../src/protocol/recode.ts'
+import { seriesLength } from '../../support/seeds.ts'
 
 const load = createRequire(import.meta.url)
 const snappy = load('snappy') as { compressSync(bytes: Buffer): Buffer }
@@ -61,7 +62,7 @@ describe.each(codecs)('%s', (codec) => {
         tryDecompress(codec, Buffer.from(random))
         tryDecompress(codec, Buffer.concat([packed.subarray(0, 16), random]))
       }),
-      { numRuns: 500 },
+      { numRuns: seriesLength(150, 500) },
     )
     expect(() => decompress(codec, packed.subarray(0, packed.length / 2), 1 << 20)).toThrow(CorruptBatchError)
   })

@@ -213,7 +213,9 @@ describe('what comes from a thread', () => {
 })
 
 describe('three threads that are a quorum', () => {
-  test('keep leader and term, and commit, while the event loop beside them stands still for longer than an election takes', async () => {
+  test('keep leader and term, and commit, while the event loop beside them stands still for longer than an election takes', {
+    tags: 'long',
+  }, async () => {
     await using folder = await temporaryFolder()
     const ports = await portsOfNodes(3)
     const opening = ports.map(({ client, controller }, i) =>

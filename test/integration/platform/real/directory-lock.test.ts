@@ -161,7 +161,7 @@ test('of many that find one stale lock at once, one gets the folder', async () =
   }
 })
 
-test('of many processes that lock and die, one at a time holds the folder', async () => {
+test('of many processes that lock and die, one at a time holds the folder', { tags: 'long' }, async () => {
   const contenders = Array.from({ length: 5 }, () =>
     spawn(process.execPath, [contenderProgram, folder, '15'], { stdio: ['ignore', 'inherit', 'pipe'] }),
   )

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { type Entry, Window, type WindowOptions } from '../../../../src/client/consumer/window.ts'
+import { seriesLength } from '../../../support/seeds.ts'
 
 const at = (offset: number, leaderEpoch = 0) => ({ offset, leaderEpoch })
 
@@ -114,5 +115,6 @@ test('the invariants hold in any order of admissions, retries and ends', () => {
       }
       expect(passed).toEqual([...keys.keys()].slice(0, window.finished.offset))
     }),
+    { numRuns: seriesLength(25, 100) },
   )
 })

@@ -4,6 +4,7 @@ import { uuidFromBytes } from '../../../../src/base/index.ts'
 import { fromWire, toWire } from '../../../../src/control-plane/peers/raft-codec.ts'
 import type { Entry, Message, Voter } from '../../../../src/raft/index.ts'
 import { loadNodeMessages, type RaftMessage, RpcError } from '../../../../src/rpc/index.ts'
+import { seriesLength } from '../../../support/seeds.ts'
 
 const { peerMessage } = await loadNodeMessages()
 
@@ -74,7 +75,7 @@ describe("Raft's messages", () => {
         seen.add(each.type)
         expect(overTheWire(each)).toEqual(each)
       }),
-      { numRuns: 2000 },
+      { numRuns: seriesLength(500, 2000) },
     )
     expect([...seen].sort()).toEqual(Object.keys(bodies).sort())
   })
@@ -164,7 +165,7 @@ describe("Raft's messages", () => {
           expect(error).toBeInstanceOf(RpcError)
         }
       }),
-      { numRuns: 3000 },
+      { numRuns: seriesLength(750, 3000) },
     )
   })
 
@@ -180,7 +181,7 @@ describe("Raft's messages", () => {
           expect(error).toBeInstanceOf(RpcError)
         }
       }),
-      { numRuns: 2000 },
+      { numRuns: seriesLength(500, 2000) },
     )
   })
 })
