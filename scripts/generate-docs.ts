@@ -116,13 +116,13 @@ function commands(): string {
 function defaults(): string {
   const rows: string[][] = []
   for (const key of Object.values<AnyKey>(brokerKeys)) {
-    const { name, defaultText, kafkaDefaultText, singleNodeDefaultText, documentation } = key
-    if (kafkaDefaultText !== null) rows.push([code(name), code(defaultText), code(kafkaDefaultText), documentation])
+    const { name, defaultText, kafkaDefaultText, singleNodeDefaultText } = key
+    if (kafkaDefaultText !== null) rows.push([code(name), code(defaultText), code(kafkaDefaultText)])
     else if (singleNodeDefaultText !== null) {
-      rows.push([code(name), `${code(singleNodeDefaultText)} on a single node`, code(defaultText), documentation])
+      rows.push([code(name), `${code(singleNodeDefaultText)} on a single node`, code(defaultText)])
     }
   }
-  return table(['Key', 'Rookery', 'Kafka', 'Meaning'], rows)
+  return table(['Key', 'Rookery', 'Kafka'], rows)
 }
 
 function logins(): string {
@@ -137,9 +137,19 @@ function brokerSettings(): string {
   const rows = sortedByName(Object.values(brokerKeys)).map((key) => {
     const onSingleNode =
       key.singleNodeDefaultText === null ? '' : `; ${code(key.singleNodeDefaultText)} on a single node`
-    return [code(key.name), code(key.defaultText || null) + onSingleNode, key.dynamic ? 'yes' : '', ...meaningOf(key)]
+    const meaning = meaningOf({ ...key, documentation: pointerToSameText(key) ?? key.documentation })
+    return [code(key.name), code(key.defaultText || null) + onSingleNode, key.dynamic ? 'yes' : '', ...meaning]
   })
   return table(['Key', 'Default', 'Live', 'Values', 'Meaning'], rows)
+}
+
+/** Links to the topic or group setting that inherits a broker key, if the page would otherwise repeat its text. */
+function pointerToSameText({ name, documentation }: AnyKey): string | undefined {
+  const alike = (keys: readonly AnyKey[]) => keys.filter((key) => key.documentation === documentation)
+  const ofTopic = alike(Object.values(topicKeys)).find((key) => brokerSynonymsOf(key)[0]?.name === name)
+  if (ofTopic !== undefined) return `Each topic's default [${code(ofTopic.name)}](#topic)`
+  const ofGroup = alike(Object.values(groupKeys)).find((key) => `group.${key.name}` === name)
+  return ofGroup && `Each group's default [${code(ofGroup.name)}](#group)`
 }
 
 function topicSettings(): string {

@@ -11,7 +11,7 @@ scrape_configs:
   - job_name: kafka-broker
     basic_auth:
       username: prometheus
-      # The nodes' http.password. Nodes without one ignore it. password_file reads it from a mounted Secret.
+      # The nodes' http.metrics.password. Nodes without one ignore it. password_file reads it from a mounted Secret.
       password: change-me
     kubernetes_sd_configs:
       - role: pod

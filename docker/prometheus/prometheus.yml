@@ -12,7 +12,7 @@ scrape_configs:
   - job_name: kafka-broker
     basic_auth:
       username: prometheus
-      # The nodes' http.password. Nodes without one ignore it. password_file keeps it out of this file.
+      # The nodes' http.metrics.password. Nodes without one ignore it. password_file keeps it out of this file.
       password: change-me
     static_configs:
       - targets: [rookery-1:9644, rookery-2:9644, rookery-3:9644]

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { fromOf, parseFrom, parseFroms } from '../../../src/client/starting-offsets.ts'
 
-test('places are words, offsets, times and counts from the end', () => {
+test('parseFrom accepts keywords, offsets, times and negative counts', () => {
   expect(parseFrom('earliest', 0)).toEqual({ kind: 'beginning' })
   expect(parseFrom('end', 0)).toEqual({ kind: 'latest' })
   expect(parseFrom('17', 0)).toEqual({ kind: 'offset', offset: 17 })
