@@ -185,18 +185,22 @@ export function consumingCases(stage: Stage): void {
       for (const own of Map.groupBy(values, (value) => value % 10).values()) expect(own).toEqual(ascending(own))
     })
 
-    test.each([{}, { instanceId: 'one' }])('an exactly-once program with %j can be restarted', { tags }, async (options) => {
-      const [topic, outputs] = [await stage.topic(), await stage.topic()]
-      for (const run of [1, 2, 3]) {
-        await using kafka = await connect()
-        await kafka.send(topic, { value: run })
-        await kafka.consumeBatches({ ...optionsOf(topic), ...options, exactlyOnce: true }, (records, { send }) => {
-          for (const { value } of records) send(outputs, { value })
-        })
-        await until(async () => (await committedSum(topic)) === run, `run ${run} has committed`)
-      }
-      expect(await stage.values(outputs)).toEqual([1, 2, 3])
-    })
+    test.each([{}, { instanceId: 'one' }])(
+      'an exactly-once program with %j can be restarted',
+      { tags },
+      async (options) => {
+        const [topic, outputs] = [await stage.topic(), await stage.topic()]
+        for (const run of [1, 2, 3]) {
+          await using kafka = await connect()
+          await kafka.send(topic, { value: run })
+          await kafka.consumeBatches({ ...optionsOf(topic), ...options, exactlyOnce: true }, (records, { send }) => {
+            for (const { value } of records) send(outputs, { value })
+          })
+          await until(async () => (await committedSum(topic)) === run, `run ${run} has committed`)
+        }
+        expect(await stage.values(outputs)).toEqual([1, 2, 3])
+      },
+    )
 
     test('a record that fails goes to the dead letters, and a stop leaves the group', async () => {
       const topic = await stage.topic()

@@ -7,6 +7,7 @@ import type { Random } from '../../../src/platform/index.ts'
 import { BatchView, readRecords } from '../../../src/protocol/index.ts'
 import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
 import { scaled } from '../../support/scale.ts'
+import { seriesLength } from '../../support/seeds.ts'
 import { inlineOffload, ManualTime, MemoryStore } from '../coordinator-runtime/support.ts'
 import { defaultConfig, rebalanceMs, sessionMs } from './bench.ts'
 
@@ -290,6 +291,6 @@ test('A coordinator takes nothing back that it told, whatever becomes of its log
       for (const step of actions) await world.run(step)
       await world.end()
     }),
-    { numRuns: scaled(100, 'ROOKERY_GROUP_RUNS') },
+    { numRuns: scaled(seriesLength(40, 100), 'ROOKERY_GROUP_RUNS') },
   )
 })

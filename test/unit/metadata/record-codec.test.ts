@@ -3,6 +3,7 @@ import { Packr } from 'msgpackr'
 import { describe, expect, test } from 'vitest'
 import type { BrokerId, LeaderEpoch, PartitionEpoch, ProducerId } from '../../../src/base/index.ts'
 import { decodeRecords, encodeRecords, MetadataFormatError, type MetadataRecord } from '../../../src/metadata/index.ts'
+import { seriesLength } from '../../support/seeds.ts'
 import { brokerEpoch, brokerId, brokerIds, registration, uuid } from './support.ts'
 
 /** One of each record and version, and the bytes that it has for ever. A change here is a change of what is on disks. */
@@ -219,7 +220,7 @@ describe('record codec', () => {
           expect(error).toBeInstanceOf(MetadataFormatError)
         }
       }),
-      { numRuns: 2000 },
+      { numRuns: seriesLength(600, 2000) },
     )
   })
 })

@@ -5,6 +5,7 @@ import { uuidToBytes } from '../../../src/base/index.ts'
 import { apis, encodeMessage, type Message, Writer } from '../../../src/protocol/index.ts'
 import type { Field, Fields } from '../../../src/protocol/schema.ts'
 import { inRange } from '../../../src/protocol/versions.ts'
+import { seriesLength } from '../../support/seeds.ts'
 import { arbitraryValue } from './arbitrary-message.ts'
 
 /** The client's parser of one version of one response. It throws for any error code but 0. */
@@ -40,7 +41,7 @@ test.each(cases)('@platformatic/kafka reads $name response, version $version, as
       expect(reader.remaining).toBe(0)
       compared += compareFields(response.fields, version, value, parsed as Record<string, unknown>)
     }),
-    { numRuns: 10 },
+    { numRuns: seriesLength(4, 10) },
   )
 })
 
