@@ -290,6 +290,13 @@ describe('the end of a node', () => {
     await stopping
   })
 
+  test('stop() closes the storage even if a listener throws', async () => {
+    const { node, disk } = await leader()
+    node.onLeadership(() => expect.fail('broken'))
+    await node.stop()
+    expect(disk.takeOperations()).toContain('close')
+  })
+
   test('start() rejects with the error of its transport', async () => {
     const { node, transport, events } = await created()
     transport.setMembership.mockImplementation(() => expect.fail('no route'))

@@ -65,3 +65,10 @@ test("Level's errors for a full disk are recognized", async () => {
   await expect(store.batch(put, { sync: true })).rejects.toMatchObject({ systemCode: 'ENOSPC' })
   await expect(openLevelStore(directory)).rejects.toThrow(/^The disk is full.*No space left/)
 })
+
+test("Level's other write errors reach the caller unchanged", async () => {
+  const { store } = await opened()
+  const broken = new Error('IO error: Input/output error')
+  vi.spyOn(level, 'batch').mockRejectedValue(broken)
+  await expect(store.batch(put, { sync: true })).rejects.toBe(broken)
+})
