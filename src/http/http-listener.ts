@@ -84,8 +84,9 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
   let metrics: Promise<MetricsRoute> | undefined
   routes.set('/metrics', async (request) => {
     metrics ??= import('./metrics/index.ts').then(({ MetricsRoute }) => new MetricsRoute(node, metricsTurns.platform))
-    await metricsTurns.admit(request.address)
-    return await (await metrics).answer(request)
+    // The import fails if an upgrade has replaced the package. A rejection that nobody awaits yet would end the node.
+    const [loaded] = await Promise.all([metrics, metricsTurns.admit(request.address)])
+    return await loaded.answer(request)
   })
   // Most nodes never get a visitor, so the console's code loads with the first.
   let consoleRoutes: Promise<ConsoleRoutes> | undefined
@@ -110,8 +111,8 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     consoleRoutes ??= import('./console/console-routes.ts').then(
       ({ ConsoleRoutes }) => new ConsoleRoutes(node, consoleTurns.platform, logger),
     )
-    await consoleTurns.admit(address)
-    return await (await consoleRoutes).answer(request)
+    const [loaded] = await Promise.all([consoleRoutes, consoleTurns.admit(address)])
+    return await loaded.answer(request)
   }
 
   server.on('request', async (request, response) => {
@@ -136,8 +137,9 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
     close: async () => {
       server.close().closeAllConnections()
       await once(server, 'close')
-      await metrics?.then((loaded) => loaded.close())
-      await consoleRoutes?.then((loaded) => loaded.close())
+      for (const loading of await Promise.allSettled([metrics, consoleRoutes])) {
+        if (loading.status === 'fulfilled') await loading.value?.close()
+      }
     },
   }
 }
