@@ -104,7 +104,11 @@ export class ResponseWriter {
       const { answer = 'none', answeredMs } = request
       releaseOf(answer)?.()
       if (answer === 'none') host.probe.recordRequest(request, answeredMs, answeredMs)
-      else if (!isRefusal(answer)) host.probe.recordRequest(request, beganMs, endedMs)
+      else if (!isRefusal(answer)) {
+        host.probe.recordRequest(request, beganMs, endedMs)
+        // A request that has waited is in the old generation, and would keep its answer alive until a full collection.
+        request.answer = 'none'
+      }
     }
     host.responses.remove(memory, bytes)
   }
