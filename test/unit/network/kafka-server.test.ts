@@ -1,7 +1,8 @@
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { deferred } from '../../../src/base/index.ts'
 import { type Answer, KafkaServer, type ResponseLoan } from '../../../src/network/index.ts'
+import { NetworkProbe } from '../../../src/network/probe.ts'
 import { type LogFields, type Logger, Metrics } from '../../../src/telemetry/index.ts'
 import { until } from '../../support/condition.ts'
 import { requestHandlerOf, type StatelessHandler } from '../../support/fakes/answering-server.ts'
@@ -106,6 +107,18 @@ async function serve(handler: StatelessHandler, limits: Partial<ConstructorParam
 function texts(socket: MemorySocket): string[] {
   return socket.frames.map(String)
 }
+
+test('a request does not keep its answer alive once that is written', async () => {
+  const recorded = vi.spyOn(NetworkProbe.prototype, 'recordRequest')
+  onTestFinished(() => recorded.mockRestore())
+  const answer = answerOf('large')
+  const { network } = await serve({ ...echo, handle: () => answer })
+  const socket = network.accept()
+  socket.clientSends(request(plainKey, 'fetch'))
+  await settled()
+  expect(texts(socket)).toEqual(['large'])
+  expect(Object.values(recorded.mock.lastCall![0])).not.toContain(answer)
+})
 
 describe('order', () => {
   test('answers leave in the order of their requests, whichever is ready first', async () => {
