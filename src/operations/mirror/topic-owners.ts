@@ -3,7 +3,9 @@
  * These checks keep an owner from reaching further that way. Brokers guard the entries for ACLs and quotas themselves.
  */
 import { nameText } from '../../base/index.ts'
+import { type Cluster, RequestRefusedError } from '../../client/index.ts'
 import type { Acl } from '../../metadata/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 import { Grants } from '../writers/index.ts'
 import { type Finding, problem } from './finding.ts'
 import { sharedHistories } from './lost-state.ts'
@@ -23,7 +25,7 @@ export async function unprovenCopyFindings(
   const histories = await sharedHistories(clusters, unnamed)
   const unproven = unnamed.filter(({ name }) => !histories.get(name)!.some(({ isShared }) => isShared))
   if (unproven.length === 0) return []
-  const [here, there] = [await Grants.read(clusters.target), await Grants.read(clusters.source)]
+  const [here, there] = [await grantsOf(clusters.target), await grantsOf(clusters.source)]
   return unproven.flatMap(({ name, settings }) => {
     const mayThere = (principal: string, wanted: Acl['operation']) =>
       there?.has(principal, wanted, 'topic', name) !== false
@@ -48,4 +50,14 @@ export async function unprovenCopyFindings(
       'If it was promoted, name it in this command. Otherwise name only the other topics',
     )
   })
+}
+
+/** Also undefined for a hosted cluster that doesn't serve DescribeAcls. */
+async function grantsOf(cluster: Cluster): Promise<Grants | undefined> {
+  try {
+    return await Grants.read(cluster)
+  } catch (error) {
+    if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.UNSUPPORTED_VERSION) return undefined
+    throw error
+  }
 }

@@ -12,8 +12,6 @@ interface AuthorizerSettings {
   readonly allowsWithoutAcl: boolean
 }
 
-const noAuthorizerCodes: readonly number[] = [ErrorCode.SECURITY_DISABLED, ErrorCode.UNSUPPORTED_VERSION]
-
 /** The permissions that a cluster's ACLs give. Super users need no ACLs, so only `settings` names them. */
 export class Grants {
   readonly settings: AuthorizerSettings
@@ -24,7 +22,7 @@ export class Grants {
     try {
       return new Grants(await cluster.retrying(() => listAcls(cluster, [{}])), await authorizerSettings(cluster))
     } catch (error) {
-      if (error instanceof RequestRefusedError && noAuthorizerCodes.includes(error.errorCode))
+      if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.SECURITY_DISABLED)
         return new Grants([], { isEnabled: false, superUsers: [], allowsWithoutAcl: true })
       if (isPermissionFault(error)) return undefined
       throw error
