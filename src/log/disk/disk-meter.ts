@@ -97,8 +97,10 @@ export class DiskMeter {
     return limitWindows > 0 && this.#time.clock.monotonic() - endMs < 2 * (this.#windowMs + this.#meanCommitMs)
   }
 
+  /** A single window at the limit is forgotten with the next one. */
   get wasLimitLately(): boolean {
-    return this.#time.clock.monotonic() - this.#reading.lastLimitMs < limitMemoryMs
+    const { isLimitConfirmed, lastLimitMs } = this.#reading
+    return this.isLimit || (isLimitConfirmed && this.#time.clock.monotonic() - lastLimitMs < limitMemoryMs)
   }
 
   get meanCommitMs(): number {
@@ -167,7 +169,7 @@ export class DiskMeter {
       segmentRate: (diskBytes - journalBytes) / elapsedMs,
       limitWindows: isLimit ? last.limitWindows + 1 : 0,
       lastLimitMs: isLimit ? nowMs : last.lastLimitMs,
-      isLimitConfirmed: isLimit ? this.wasLimitLately : last.isLimitConfirmed,
+      isLimitConfirmed: isLimit ? nowMs - last.lastLimitMs < limitMemoryMs : last.isLimitConfirmed,
     }
   }
 

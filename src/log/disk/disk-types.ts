@@ -35,7 +35,7 @@ export interface DiskTurn {
 export interface LogDisk {
   /** True while producers wait for this disk, and could not go faster. */
   readonly isLimit: boolean
-  /** True if `isLimit` was, at some time in the last 10 s. */
+  /** True while `isLimit` is, and for 10 s after it has been true for more than a moment. */
   readonly wasLimitLately: boolean
   /** True while producers use the disk. */
   readonly hasCommits: boolean

@@ -28,3 +28,27 @@ test('long syncs that end together show the rate that the disk has held', () => 
 test('a commit that stalled for a minute ends its window at once', () => {
   expect(windowsOf([[60_000, 60_000, 60]])).toEqual(['60000: 1'])
 })
+
+test.each([
+  { slowWindows: 1, isRemembered: false },
+  { slowWindows: 2, isRemembered: true },
+])('$slowWindows slow windows count as a full disk afterwards: $isRemembered', ({ slowWindows, isRemembered }) => {
+  let nowMs = 0
+  const tally = new DiskTally()
+  const meter = new DiskMeter(tally, { clock: { monotonic: () => nowMs }, timers: { defer() {} } } as never)
+  const commitFor = (totalMs: number, durationMs: number) => {
+    for (let count = 0; count < totalMs / 100; count++) {
+      nowMs += 100
+      tally.add('endedCommits')
+      tally.add('commitMs', durationMs)
+      meter.onCommit(nowMs, durationMs, true)
+    }
+  }
+  commitFor(400, 1)
+  commitFor(400 * slowWindows, 100)
+  expect(meter.wasLimitLately).toBe(true)
+  commitFor(2000, 1)
+  expect(meter.wasLimitLately).toBe(isRemembered)
+  commitFor(8000, 1)
+  expect(meter.wasLimitLately).toBe(false)
+})
