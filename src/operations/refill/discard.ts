@@ -2,6 +2,7 @@ import { forEachBounded, partitionName, UsageError } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { isInternalTopic } from '../../config/index.ts'
 import { describeTopics, selectorOf } from '../mirror/source-topics.ts'
+import { outsiderCheckOf } from '../writers/index.ts'
 import { BestReplica, maxConcurrentPartitions } from './best-replica.ts'
 import { groupIdsOf } from './coordinator-state.ts'
 import { withLiveTopicId } from './cut-copies.ts'
@@ -45,8 +46,9 @@ export async function planDiscard(options: DiscardOptions): Promise<Discard[]> {
     const compared = [...new Set([...selected, ...(judgesInternal ? strays : [])])].filter(
       (log) => !isCoordinatorLog(log),
     )
+    const hasOutsiders = outsiderCheckOf(target)
     await forEachBounded(compared, maxConcurrentPartitions, async (log) => {
-      states.set(log, await presenceOf(target, identified.get(log) ?? log, described))
+      states.set(log, await presenceOf(target, identified.get(log) ?? log, described, hasOutsiders))
     })
     // A later refill needs the groups and transactions of the internal topics.
     const isRefilled = (log: FoundLog) => states.get(log) === 'present' || states.get(log) === 'expired'

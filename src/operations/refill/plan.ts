@@ -19,11 +19,12 @@ import { readShareGroups } from '../mirror/share-groups.ts'
 import { type DescribedTopic, describeTopics, selectorOf } from '../mirror/source-topics.ts'
 import { TargetLog } from '../mirror/target-log.ts'
 import { mirrorSettingsOf, placesOf } from '../mirror/target-topics.ts'
+import { outsiderCheckOf } from '../writers/index.ts'
 import { type BestReplica, bestReplicasOf } from './best-replica.ts'
 import { DecidedCommits, type FormerGroups, readFormerGroups } from './coordinator-state.ts'
 import { chooseSources, withLiveTopicId } from './cut-copies.ts'
 import { type FoundLog, locationOf } from './found-logs.ts'
-import { compareRecords, standsInFor } from './presence.ts'
+import { compareRecords } from './presence.ts'
 import { findUploaded } from './uploaded-copy.ts'
 
 export interface PlanOptions {
@@ -208,7 +209,7 @@ async function planTopic(
   const verdict = await target.retrying(() => compare(target, existing, replicas, isRelated))
   // A topic's owner can set mirror.source, so only the operator can send records to another name.
   const isChosen = name === (into ?? formerName)
-  if (!isChosen && (verdict !== 'present' || !(await standsInFor(target, name, formerName)))) {
+  if (!isChosen && (verdict !== 'present' || (await outsiderCheckOf(target)(name, formerName)))) {
     const way = (to: string) => suggested`rookery strays refill ${formerName} --topic-id=${topicId} --into ${to}`
     const reason = `The mirror.source of ${name} says that it is a refill of ${formerName}. To refill ${formerName} itself, run \`${way(formerName)}\`. Only if you began that other refill, run \`${way(name)}\``
     return { ...plan, state: 'refused', reason }

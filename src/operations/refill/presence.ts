@@ -19,7 +19,7 @@ import { hasSameContent } from '../mirror/resume-point.ts'
 import { type DescribedTopic, policiesOf } from '../mirror/source-topics.ts'
 import { TargetLog } from '../mirror/target-log.ts'
 import { mirrorSettingsOf } from '../mirror/target-topics.ts'
-import { hasKnownOutsiders } from '../writers/index.ts'
+import type { OutsiderCheck } from '../writers/index.ts'
 import { BestReplica, type Loss } from './best-replica.ts'
 import type { FoundLog } from './found-logs.ts'
 
@@ -44,6 +44,7 @@ export async function presenceOf(
   target: Cluster,
   log: FoundLog,
   described: readonly DescribedTopic[],
+  hasOutsiders: OutsiderCheck,
 ): Promise<Presence> {
   if (log.kind !== 'records' && log.kind !== 'log') return 'missing'
   if (log.kind === 'records' && log.sizeBytes === 0) return 'present'
@@ -56,7 +57,8 @@ export async function presenceOf(
   )
   const found: Presence[] = []
   for (const topic of holders) {
-    if (!(await standsInFor(target, topic.name, log.topic))) continue
+    // Another team could make a copy, have the last log discarded, and delete the copy.
+    if (await hasOutsiders(topic.name, log.topic)) continue
     const place = { topic: topic.name, partition: log.partition }
     const bounds = await target.retrying(async () => {
       const position = (await new TargetLog(target, () => undefined).locate([place])).get(partitionName(place))!
@@ -66,11 +68,6 @@ export async function presenceOf(
     if (bounds.endOffset >= copy.endOffset) found.push(await compareRecords(target, topic, bounds, copy))
   }
   return (['present', 'damaged', 'expired'] as const).find((presence) => found.includes(presence)) ?? 'missing'
-}
-
-/** False if another team can write to `name`. That team could make a copy, have the last log discarded, and delete the copy. */
-export async function standsInFor(target: Cluster, name: string, formerName: string): Promise<boolean> {
-  return name === formerName || !(await hasKnownOutsiders(target, name, formerName))
 }
 
 /** Compares the records that `copy` has on disk below the partition's end. */

@@ -12,10 +12,20 @@ import { everyone, Grants } from './grants.ts'
 export { Grants }
 
 /** True if the ACLs let somebody write to `topic`, but not to `target`. False for a user who may not list ACLs. */
-export async function hasKnownOutsiders(cluster: Cluster, topic: string, target: string): Promise<boolean> {
-  const grants = await Grants.read(cluster)
-  if (!grants?.settings.isEnabled) return false
-  return outsidersOf(grants, await scheduleTargets(cluster), topic, target).length > 0
+export type OutsiderCheck = (topic: string, target: string) => Promise<boolean>
+
+/** The check reads the ACLs once, when it first compares two different topics. */
+export function outsiderCheckOf(cluster: Cluster): OutsiderCheck {
+  let readingGrants: Promise<Grants | undefined> | undefined
+  let readingSchedules: Promise<ReadonlyMap<string, string>> | undefined
+  return async (topic, target) => {
+    if (topic === target) return false
+    readingGrants ??= Grants.read(cluster)
+    const grants = await readingGrants
+    if (!grants?.settings.isEnabled) return false
+    readingSchedules ??= scheduleTargets(cluster)
+    return outsidersOf(grants, await readingSchedules, topic, target).length > 0
+  }
 }
 
 /** The principals who can write to `topic`, but not to `target`. */
