@@ -282,7 +282,7 @@ export class Cluster {
     const connection = await watch(this.broker(nodeId))
     return {
       served: connection.served,
-      serves: (api) => connection.serves(api),
+      serves: (api, minVersion) => connection.serves(api, minVersion),
       call: (...args) => watch(connection.call(...args)),
       callVersion: (...args) => watch(connection.callVersion(...args)),
     }

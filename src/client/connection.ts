@@ -131,9 +131,9 @@ export class BrokerConnection {
     return this.#served
   }
 
-  /** Whether a request of this API can be understood at all. */
-  serves(api: Api): boolean {
-    return this.#newestShared(api) !== undefined
+  /** Whether a request of this API can be understood, and `call` would send at least `minVersion`. */
+  serves(api: Api, minVersion = 0): boolean {
+    return (this.#newestShared(api) ?? -1) >= minVersion
   }
 
   /** Throws `KafkaClientError`; `ClusterUnreachableError` when broker and client share no version. */
@@ -195,7 +195,7 @@ export class BrokerConnection {
     if (version !== undefined) return version
     throw new ClusterUnreachableError(
       `The broker at ${addressText(this.#options)} supports no version of ${api.name} that this client knows`,
-      { retriable: false },
+      { retriable: false, lacksApi: !this.#served.has(api.key) },
     )
   }
 

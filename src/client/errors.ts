@@ -10,18 +10,27 @@ export class ClusterUnreachableError extends RookeryError {
   readonly retriable: boolean
   /** The fault of each address that was tried. */
   readonly faults: readonly unknown[]
+  /** True if a broker was reached, and its ApiVersions doesn't list the request at all. */
+  readonly lacksApi: boolean
 
   constructor(
     message: string,
     {
       retriable,
       faults = [],
+      lacksApi = false,
       ...options
-    }: { readonly retriable: boolean; readonly faults?: readonly unknown[]; readonly cause?: unknown },
+    }: {
+      readonly retriable: boolean
+      readonly faults?: readonly unknown[]
+      readonly lacksApi?: boolean
+      readonly cause?: unknown
+    },
   ) {
     super(message, options)
     this.retriable = retriable
     this.faults = faults
+    this.lacksApi = lacksApi
   }
 }
 
@@ -109,6 +118,13 @@ const adviceByCode: ReadonlyMap<number, string> = new Map([
 
 export function isPermissionFault(error: unknown): error is RequestRefusedError {
   return error instanceof RequestRefusedError && permissionCodes.includes(error.errorCode)
+}
+
+/** True if the cluster has no authorizer, or doesn't serve the request, as some hosted ones don't. */
+export function isAbsentFeature(error: unknown): boolean {
+  if (error instanceof ClusterUnreachableError) return error.lacksApi
+  if (!(error instanceof RequestRefusedError)) return false
+  return error.errorCode === ErrorCode.SECURITY_DISABLED || error.errorCode === ErrorCode.UNSUPPORTED_VERSION
 }
 
 /** Throws `RequestRefusedError` for every code but NONE. */

@@ -5,12 +5,11 @@ import {
   type ConfigResource,
   deadLetterOf,
   deadLetterTopicKey,
-  describeConfigs,
   ensureTopic,
   type Failure,
   groupSettingsOf,
-  isPermissionFault,
   Producer,
+  readBrokerSettings,
   wrappedPartition,
 } from '../client/index.ts'
 import { QueueError } from './errors.ts'
@@ -55,10 +54,8 @@ export class DeadLetterWriter {
 
 /** The broker writes only to topics whose names have its prefix. */
 async function defaultTopicOf(cluster: Cluster, groupId: string): Promise<string> {
-  const { brokers } = await cluster.refresh([])
-  const reading = cluster.retrying(() => describeConfigs(cluster, { kind: 'broker', name: `${brokers[0]?.nodeId}` }))
-  const entries = await reading.catch((error: unknown) => (isPermissionFault(error) ? [] : Promise.reject(error)))
-  const name = (entries.find(({ key }) => key === `${deadLetterTopicKey}.prefix`)?.value ?? 'dlq.') + groupId
+  const prefix = (await readBrokerSettings(cluster))?.get(`${deadLetterTopicKey}.prefix`) ?? 'dlq.'
+  const name = prefix + groupId
   if (isLegalTopicName(name)) return name
   throw new QueueError(
     'CONFIG_INVALID',

@@ -2,7 +2,14 @@ import { chunksOf } from '../../base/index.ts'
 import { apis, configOperations, ErrorCode, resourceTypes } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
-import { expectNoError, RequestRefusedError, UnknownBrokerError, type UnknownTopicError } from '../errors.ts'
+import {
+  expectNoError,
+  isAbsentFeature,
+  isPermissionFault,
+  RequestRefusedError,
+  UnknownBrokerError,
+  type UnknownTopicError,
+} from '../errors.ts'
 
 /** A resource with settings. A broker is named by its id; '' means the defaults for all brokers. */
 export interface ConfigResource {
@@ -40,6 +47,8 @@ export interface ConfigChange {
   readonly value: string | null
 }
 
+const versionWithDocumentation = 3
+
 const sources: Readonly<Record<number, ConfigEntrySource>> = {
   1: 'topic',
   2: 'broker',
@@ -53,7 +62,8 @@ const sources: Readonly<Record<number, ConfigEntrySource>> = {
 export async function describeConfigs(cluster: Cluster, resource: ConfigResource): Promise<readonly ConfigEntry[]> {
   const connection = await connectionFor(cluster, resource)
   const asked = { ...protocolName(resource), configurationKeys: null }
-  const request = { resources: [asked], includeSynonyms: true, includeDocumentation: true }
+  const includeDocumentation = connection.serves(apis.DescribeConfigs, versionWithDocumentation)
+  const request = { resources: [asked], includeSynonyms: true, includeDocumentation }
   const { results } = await connection.call(apis.DescribeConfigs, request)
   const entries: ConfigEntry[] = []
   for (const { errorCode, errorMessage, configs } of results) {
@@ -72,6 +82,21 @@ export async function describeConfigs(cluster: Cluster, resource: ConfigResource
     }
   }
   return entries.sort((left, right) => (left.key < right.key ? -1 : 1))
+}
+
+/** The values of one broker's settings, by key. Undefined if this user may not read them. */
+export async function readBrokerSettings(cluster: Cluster): Promise<ReadonlyMap<string, string> | undefined> {
+  try {
+    const entries = await cluster.retrying(async () => {
+      const brokerId = Math.min(...(await cluster.refresh([])).brokers.map(({ nodeId }) => nodeId))
+      return await describeConfigs(cluster, { kind: 'broker', name: String(brokerId) })
+    })
+    return new Map(entries.flatMap(({ key, value }) => (value === null ? [] : [[key, value]])))
+  } catch (error) {
+    if (isAbsentFeature(error)) return new Map()
+    if (isPermissionFault(error)) return undefined
+    throw error
+  }
 }
 
 /** Applies all changes or none. Returns undefined on success. `validateOnly` only checks them. */

@@ -1,11 +1,15 @@
 import { addressText, partitionName, type TopicPartition } from '../../base/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
+import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
 import { describeMembership, type Membership } from '../membership.ts'
 import { byTopicAndPartition, latest, probeOffsets } from '../offsets.ts'
 import { isConnectionFault } from '../retry-state.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
+
+const versionWithStates = 4
+const versionWithStableOffsets = 7
 
 export interface GroupListing {
   readonly groupId: string
@@ -37,9 +41,21 @@ async function groupsOf(cluster: Cluster, coordinatorId: number): Promise<GroupL
   const connection = await cluster.watched(coordinatorId)
   for (const retryState = cluster.retryState(); ; ) {
     const { errorCode, groups } = await connection.call(apis.ListGroups, {})
-    if (errorCode === 0) return groups.map((group) => listingOf(group, coordinatorId))
+    if (errorCode === 0) {
+      const listed = groups.map((group) => listingOf(group, coordinatorId))
+      return connection.serves(apis.ListGroups, versionWithStates) ? listed : await withStates(connection, listed)
+    }
     await retryState.wait(new RequestRefusedError('Groups', errorCode))
   }
+}
+
+/** For Kafka before 2.6. The state stays empty if the group has moved, or this user may not describe it. */
+async function withStates(connection: BrokerCalls, listed: readonly GroupListing[]): Promise<GroupListing[]> {
+  const { groups } = await connection.call(apis.DescribeGroups, { groups: listed.map(({ groupId }) => groupId) })
+  const states = new Map(
+    groups.map(({ groupId, errorCode, groupState }) => [groupId, errorCode === 0 ? groupState : '']),
+  )
+  return listed.map((group) => ({ ...group, state: states.get(group.groupId) ?? '' }))
 }
 
 /** A broker that names no type has only classic groups. */
@@ -100,21 +116,24 @@ export async function deleteGroup(cluster: Cluster, groupId: string): Promise<vo
   })
 }
 
-/** The group's committed offsets, by `partitionName`. */
+/** The group's committed offsets, in `topics` or in all. */
 export async function fetchCommitted(
   cluster: Cluster,
   groupId: string,
   requireStable = cluster.isolationLevel === 1,
+  topics?: ReadonlySet<string>,
 ): Promise<readonly CommittedOffset[]> {
   return await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)
     const answer = await coordinator.call(apis.OffsetFetch, {
       groupId,
       topics: null,
-      requireStable,
+      // As in Java's client, a broker from before Kafka 2.5 answers without waiting for transactions.
+      requireStable: requireStable && coordinator.serves(apis.OffsetFetch, versionWithStableOffsets),
     })
     expectNoError(`Offsets of group ${groupId}`, answer.errorCode)
-    return answer.topics.flatMap(({ name: topic, partitions }) =>
+    const wanted = answer.topics.filter(({ name }) => topics?.has(name) ?? true)
+    return wanted.flatMap(({ name: topic, partitions }) =>
       partitions.flatMap(({ partitionIndex: partition, committedOffset, metadata, errorCode }) => {
         expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
         return committedOffset < 0 ? [] : [{ topic, partition, committedOffset, metadata }]

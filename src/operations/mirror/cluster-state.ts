@@ -1,7 +1,6 @@
 /** The one list of all that a cluster holds, and of what a mirror and a backup do with each kind. */
 import type { Cluster } from '../../client/index.ts'
-import { describeConfigs, isPermissionFault, RequestRefusedError } from '../../client/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
+import { describeConfigs, isAbsentFeature, isPermissionFault } from '../../client/index.ts'
 
 interface StateKind {
   readonly title: string
@@ -48,8 +47,6 @@ export function deniedText(kind: keyof typeof clusterState): string {
   return `${clusterState[kind].title} cannot be read: this user lacks Describe or DescribeConfigs on the cluster`
 }
 
-const absentCodes: readonly number[] = [ErrorCode.SECURITY_DISABLED, ErrorCode.UNSUPPORTED_VERSION]
-
 /** Empty if the cluster has no such feature. Null if this user may not read it. */
 export async function readIfAllowed<T>(
   cluster: Cluster,
@@ -58,8 +55,7 @@ export async function readIfAllowed<T>(
   try {
     return await cluster.retrying(read)
   } catch (error) {
-    if (!(error instanceof RequestRefusedError)) throw error
-    if (absentCodes.includes(error.errorCode)) return []
+    if (isAbsentFeature(error)) return []
     if (isPermissionFault(error)) return null
     throw error
   }
@@ -74,15 +70,4 @@ export async function readBrokerSettingKeys(cluster: Cluster): Promise<readonly 
     }
   }
   return [...keys].sort()
-}
-
-/** The values of one broker's settings, by key. Undefined if this user may not read them. */
-export async function readBrokerSettings(cluster: Cluster): Promise<ReadonlyMap<string, string> | undefined> {
-  const entries = await readIfAllowed(cluster, async () => {
-    const brokerId = Math.min(...(await cluster.refresh([])).brokers.map(({ nodeId }) => nodeId))
-    return await describeConfigs(cluster, { kind: 'broker', name: String(brokerId) })
-  })
-  return entries === null
-    ? undefined
-    : new Map(entries.flatMap(({ key, value }) => (value === null ? [] : [[key, value]])))
 }

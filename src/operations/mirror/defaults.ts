@@ -10,10 +10,11 @@ import {
   describeConfigs,
   describeLogDirs,
   RequestRefusedError,
+  readBrokerSettings,
 } from '../../client/index.ts'
 import { type AnyKey, brokerSynonymsOf, isInternalTopic, isSchemaStore, topicKeys } from '../../config/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { readBrokerSettings, readIfAllowed } from './cluster-state.ts'
+import { readIfAllowed } from './cluster-state.ts'
 import { MirrorError } from './errors.ts'
 import { type Finding, warning } from './finding.ts'
 import { type Clusters, pairTopics, type TopicPair } from './plan.ts'

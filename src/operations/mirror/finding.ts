@@ -1,4 +1,4 @@
-import { isPermissionFault } from '../../client/index.ts'
+import { isAbsentFeature, isPermissionFault } from '../../client/index.ts'
 import { MirrorError } from './errors.ts'
 
 /** Something that does not move, or that behaves otherwise after a move. The texts have no final full stop. */
@@ -40,7 +40,7 @@ export function refuseProblems(findings: readonly Finding[]): void {
   if (findings.some(isProblem)) throw new MirrorError(findings.filter(isProblem).map(findingText).join('\n'))
 }
 
-/** The findings of `find`, or one that says that this user may not check `subject`. */
+/** The findings of `find`, or one that says that this user may not check `subject`, or that the cluster has no API for it. */
 export async function unlessDenied(
   subject: string,
   find: () => Promise<readonly Finding[]>,
@@ -48,8 +48,10 @@ export async function unlessDenied(
   try {
     return await find()
   } catch (error) {
-    if (!isPermissionFault(error)) throw error
-    return [warning('permission', subject, `The ${subject} could not be checked`, error.message)]
+    const effect = `The ${subject} could not be checked`
+    if (isPermissionFault(error)) return [warning('permission', subject, effect, error.message)]
+    if (isAbsentFeature(error)) return [warning('cluster', subject, effect, (error as Error).message)]
+    throw error
   }
 }
 

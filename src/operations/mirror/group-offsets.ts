@@ -5,12 +5,13 @@ import {
   type Commit,
   commitOffsets,
   expectNoError,
+  fetchCommitted,
   isPermissionFault,
   listGroups,
   RequestRefusedError,
 } from '../../client/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
-import { apis, ErrorCode } from '../../protocol/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 
 export interface GroupCommits {
   readonly groupId: string
@@ -71,31 +72,12 @@ export async function readGroups(
 ): Promise<readonly GroupCommits[]> {
   const groups: GroupCommits[] = []
   await forEachGroup(cluster, 'consumer', reading, async (groupId, hasMembers) => {
-    const commits = await readCommits(cluster, groupId, topics, requireStable)
+    const commits = (await fetchCommitted(cluster, groupId, requireStable, topics)).map(
+      ({ topic, partition, committedOffset: offset, metadata }) => ({ topic, partition, offset, metadata }),
+    )
     if (commits.length > 0) groups.push({ groupId, hasMembers, commits })
   })
   return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
-}
-
-async function readCommits(
-  cluster: Cluster,
-  groupId: string,
-  topics: ReadonlySet<string>,
-  requireStable: boolean,
-): Promise<readonly Commit[]> {
-  return await cluster.retrying(async () => {
-    const coordinator = await cluster.coordinatorOf(groupId)
-    const response = await coordinator.call(apis.OffsetFetch, { groupId, topics: null, requireStable })
-    expectNoError(`Offsets of group ${groupId}`, response.errorCode)
-    return response.topics
-      .filter(({ name }) => topics.has(name))
-      .flatMap(({ name: topic, partitions }) =>
-        partitions.flatMap(({ partitionIndex: partition, committedOffset: offset, metadata, errorCode }) => {
-          expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
-          return offset < 0 ? [] : [{ topic, partition, offset, metadata }]
-        }),
-      )
-  })
 }
 
 export interface CopiedGroups {

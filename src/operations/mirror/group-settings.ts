@@ -21,8 +21,8 @@ export async function readGroupSettings(
   cluster: Cluster,
   { knownIds = [], onLeftOut }: Pick<GroupReading, 'knownIds' | 'onLeftOut'>,
 ): Promise<{ readonly groups: readonly GroupSettings[]; readonly denied: ReadonlySet<string> }> {
-  const { served } = await cluster.retrying(() => cluster.any())
-  const canList = (served.get(apis.ListConfigResources.key)?.max ?? 0) >= versionWithGroups
+  const connection = await cluster.retrying(() => cluster.any())
+  const canList = connection.serves(apis.ListConfigResources, versionWithGroups)
   const listed = canList ? await readIfAllowed(cluster, () => groupsWithConfigs(cluster)) : null
   // No setting applies to a classic group.
   const existing = async () => (await listAllGroups(cluster)).filter(({ type }) => type !== 'classic')

@@ -1,10 +1,9 @@
 /** Findings about the schemas that the source's registry has stored. */
 import { nameText, someOf } from '../../base/index.ts'
-import type { Cluster } from '../../client/index.ts'
+import { type Cluster, readBrokerSettings } from '../../client/index.ts'
 import { isSchemaStore, schemasTopic } from '../../config/index.ts'
 import { createSchemaEngine } from '../../schemas/index.ts'
 import { SchemaState } from '../../schemas/topic/index.ts'
-import { readBrokerSettings } from './cluster-state.ts'
 import { type Finding, problem, warning } from './finding.ts'
 import type { Clusters, TopicPair } from './plan.ts'
 import { rangesIn, recordsIn } from './record-ranges.ts'

@@ -1,8 +1,9 @@
 /** The findings that `mirror check` and `mirror status` share. It only reads. */
-import { isTrue, partitionName, sizeText, suggested } from '../../base/index.ts'
-import { type Cluster, describeLogDirs, probeOffsets } from '../../client/index.ts'
+import { isTrue, partitionName, sizeText, suggested, zeroUuid } from '../../base/index.ts'
+import { type Cluster, describeLogDirs, probeOffsets, readBrokerSettings } from '../../client/index.ts'
+import { isTieredTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
-import { readBrokerSettings, readIfAllowed } from './cluster-state.ts'
+import { readIfAllowed } from './cluster-state.ts'
 import { defaultFindings } from './defaults.ts'
 import { type Finding, namesText, problem, unlessDenied, warning } from './finding.ts'
 import { clusterFindings } from './permissions.ts'
@@ -25,6 +26,7 @@ export async function survey(
     ...pairs.flatMap(settingFindings),
     ...pairs.flatMap(scheduleFindings),
     ...unselectedFindings(unselected, patterns),
+    ...oldSourceFindings(open),
     ...(await clusterFindings(clusters)),
     ...(await toolFindings(clusters.source, open)),
     ...(await producerFindings(clusters.source, open)),
@@ -41,6 +43,18 @@ export function unselectedFindings(unselected: readonly string[], patterns: read
       'source',
       `These topics are copied only by name: ${unselected.join(', ')}`,
       'Name those that you need',
+    ),
+  ]
+}
+
+function oldSourceFindings(pairs: readonly TopicPair[]): Finding[] {
+  if (pairs.every(({ source }) => source.topicId !== zeroUuid)) return []
+  return [
+    warning(
+      'topic',
+      'source',
+      'The source has no topic ids, like Kafka before 2.8. A running mirror may overlook a recreated topic or an unclean election there',
+      'After either, delete the copy. The mirror then copies the topic anew',
     ),
   ]
 }
@@ -136,9 +150,7 @@ async function diskFindings({ source, target }: Clusters, pairs: readonly TopicP
       neededBytes += missingBytes * (pair.target?.replicationFactor ?? newReplicas)
     }
   }
-  const tiered = pairs
-    .filter((pair) => isTrue(pair.source.effective.get('remote.storage.enable')))
-    .map(({ name }) => name)
+  const tiered = pairs.filter((pair) => isTieredTopic(pair.source.effective)).map(({ name }) => name)
   const findings =
     tiered.length === 0
       ? []

@@ -3,9 +3,8 @@
  * These checks keep an owner from reaching further that way. Brokers guard the entries for ACLs and quotas themselves.
  */
 import { nameText } from '../../base/index.ts'
-import { type Cluster, RequestRefusedError } from '../../client/index.ts'
+import { type Cluster, isAbsentFeature } from '../../client/index.ts'
 import type { Acl } from '../../metadata/index.ts'
-import { ErrorCode } from '../../protocol/index.ts'
 import { Grants } from '../writers/index.ts'
 import { type Finding, problem } from './finding.ts'
 import { sharedHistories } from './lost-state.ts'
@@ -57,7 +56,7 @@ async function grantsOf(cluster: Cluster): Promise<Grants | undefined> {
   try {
     return await Grants.read(cluster)
   } catch (error) {
-    if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.UNSUPPORTED_VERSION) return undefined
+    if (isAbsentFeature(error)) return undefined
     throw error
   }
 }

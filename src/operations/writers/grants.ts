@@ -1,6 +1,6 @@
 import { isTrue } from '../../base/index.ts'
 import { listAcls } from '../../client/admin/acls/index.ts'
-import { type Cluster, describeConfigs, isPermissionFault, RequestRefusedError } from '../../client/index.ts'
+import { type Cluster, isPermissionFault, RequestRefusedError, readBrokerSettings } from '../../client/index.ts'
 import { type Acl, aclCovers } from '../../metadata/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 
@@ -74,17 +74,10 @@ export class Grants {
 
 /** A user who may not read the settings gets their defaults. */
 async function authorizerSettings(cluster: Cluster): Promise<AuthorizerSettings> {
-  const read = async () =>
-    describeConfigs(cluster, { kind: 'broker', name: `${(await cluster.refresh([])).brokers[0]?.nodeId}` })
-  const entries = await cluster
-    .retrying(read)
-    .catch((error: unknown) => (isPermissionFault(error) ? [] : Promise.reject(error)))
-  const textOf = (key: string) => entries.find((each) => each.key === key)?.value ?? ''
+  const values = await readBrokerSettings(cluster)
   return {
     isEnabled: true,
-    superUsers: textOf('super.users')
-      .split(';')
-      .map((each) => each.trim()),
-    allowsWithoutAcl: isTrue(textOf('allow.everyone.if.no.acl.found')),
+    superUsers: (values?.get('super.users') ?? '').split(';').map((each) => each.trim()),
+    allowsWithoutAcl: isTrue(values?.get('allow.everyone.if.no.acl.found')),
   }
 }

@@ -5,6 +5,7 @@ import { expectNoError } from '../../../src/client/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { LiveGroups } from '../../../src/operations/mirror/live-groups.ts'
 import { apis, ConsumerProtocolSubscription, encodeVersioned } from '../../../src/protocol/index.ts'
+import { kafka24Versions, limitApis } from '../../support/clients/limited-apis.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import {
   clientOf,
@@ -110,6 +111,35 @@ test('mirror check only reads, and shares its findings with status', async () =>
   )
   expect(JSON.parse(await mirror('status --json')).findings).toEqual(expect.arrayContaining(shared))
   expect(await mirror('check orders')).toContain('Checked 1 topic: 0 problems')
+})
+
+test('a source without the APIs for users, ACLs and quotas is checked and backed up', async () => {
+  await using folder = await temporaryFolder()
+  const { source, mirror } = await startBoth({ topics: ['orders'] })
+  const hidden = [apis.DescribeUserScramCredentials.key, apis.DescribeAcls.key, apis.DescribeClientQuotas.key]
+  limitApis(source, (key) => (hidden.includes(key) ? undefined : Infinity))
+  expect(await mirror('check')).toContain('0 problems')
+  expect(await on(source, `backup --to ${folder.path}/backup`)).toContain('Backed up 1 topic')
+  expect(await mirror('copy --quotas', 1)).toContain('DescribeClientQuotas')
+})
+
+test("a source with Kafka 2.4's API versions is moved, and only its live groups count", async () => {
+  const { source, target, mirror } = await startBoth({ topics: ['orders'] })
+  await write(source, 'orders', 'abc')
+  await on(source, 'groups reset-offsets billing --topic orders --to latest --execute')
+  await join(source, 'workers', 'connect', Buffer.of(0))
+  limitApis(source, (key) => kafka24Versions[key])
+  const findings = await mirror('check')
+  expect(findings).toContain('has no topic ids')
+  expect(findings).toContain('The producers could not be checked')
+  expect(findings).toContain('Group workers')
+  expect(findings).not.toContain('billing')
+  const running = await startMirror(source, target)
+  await target.waitForRecords('orders', 3, inTime)
+  await running.stop()
+  expect(await mirror('promote --ignore-group workers')).toContain('Groups with their offsets: billing')
+  await write(target, 'orders', 'd')
+  expect(await letters(target, 'orders')).toBe('abcd')
 })
 
 test("--defaults copies the source's defaults, except one that would shorten another topic's retention", async () => {

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { noSafeCommand } from '../../../src/base/index.ts'
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
+import { limitApis } from '../../support/clients/limited-apis.ts'
 import { ShareMember } from '../../support/groups/share-member.ts'
 import { callConsole } from '../../support/http/console.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
@@ -101,6 +102,14 @@ describe('a retry', () => {
     await admin.run('queues retry red-jobs --execute --yes')
     expect(await values('blue-pay')).toEqual(['first', 'second', 'second', 'first'])
     expect(await admin.run('consume blue-pay --exit --json')).not.toContain('to the letter')
+  })
+
+  test('does not take a broker without DescribeAcls for one without an authorizer', async () => {
+    const { broker, admin, writeLetter, values } = await withQueue('red')
+    await writeLetter(0, 'forged')
+    limitApis(broker, (key) => (key === apis.DescribeAcls.key ? undefined : Infinity))
+    expect(await admin.attempt('queues retry red-jobs --execute --yes')).toEqual(fails('DescribeAcls'))
+    expect(await values('blue-pay')).toEqual(['first', 'second'])
   })
 
   test.each(['admin', 'blue'] as const)(
