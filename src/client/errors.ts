@@ -120,11 +120,10 @@ export function isPermissionFault(error: unknown): error is RequestRefusedError 
   return error instanceof RequestRefusedError && permissionCodes.includes(error.errorCode)
 }
 
-/** True if the cluster has no authorizer, or doesn't serve the request, as some hosted ones don't. */
-export function isAbsentFeature(error: unknown): boolean {
+/** True if the cluster doesn't serve the request, like an older Kafka or some hosted ones. */
+export function isMissingApi(error: unknown): boolean {
   if (error instanceof ClusterUnreachableError) return error.lacksApi
-  if (!(error instanceof RequestRefusedError)) return false
-  return error.errorCode === ErrorCode.SECURITY_DISABLED || error.errorCode === ErrorCode.UNSUPPORTED_VERSION
+  return error instanceof RequestRefusedError && error.errorCode === ErrorCode.UNSUPPORTED_VERSION
 }
 
 /** Throws `RequestRefusedError` for every code but NONE. */

@@ -166,7 +166,7 @@ export {
   ClusterUnreachableError,
   connectionFaultText,
   expectNoError,
-  isAbsentFeature,
+  isMissingApi,
   isPermissionFault,
   RequestRefusedError,
   UnknownBrokerError,

@@ -4,7 +4,7 @@ import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import {
   expectNoError,
-  isAbsentFeature,
+  isMissingApi,
   isPermissionFault,
   RequestRefusedError,
   UnknownBrokerError,
@@ -93,7 +93,7 @@ export async function readBrokerSettings(cluster: Cluster): Promise<ReadonlyMap<
     })
     return new Map(entries.flatMap(({ key, value }) => (value === null ? [] : [[key, value]])))
   } catch (error) {
-    if (isAbsentFeature(error)) return new Map()
+    if (isMissingApi(error)) return new Map()
     if (isPermissionFault(error)) return undefined
     throw error
   }

@@ -1,7 +1,7 @@
 /** Reads the parts of a snapshot that have no slices. */
 import { listAcls } from '../../client/admin/acls/index.ts'
 import { type Cluster, listQuotas, listUsers } from '../../client/index.ts'
-import { deniedText, readBrokerSettingKeys, readIfAllowed } from '../mirror/cluster-state.ts'
+import { readBrokerSettingKeys, readState, unreadableText } from '../mirror/cluster-state.ts'
 import { readGroups } from '../mirror/group-offsets.ts'
 import { readGroupSettings } from '../mirror/group-settings.ts'
 import { readShareGroups } from '../mirror/share-groups.ts'
@@ -29,10 +29,11 @@ export async function readClusterParts(
   const isDenied = ({ groupId }: { readonly groupId: string }) => denied.has(groupId)
   if (denied.size > 0)
     leftOut.add(`This user may no longer describe these groups, so their offsets are old: ${[...denied].join(', ')}`)
-  const allowed = async <T>(kind: Parameters<typeof deniedText>[0], read: () => Promise<readonly T[]>) => {
-    const found = await readIfAllowed(source, read)
-    if (found === null) leftOut.add(deniedText(kind))
-    return found
+  const allowed = async <T>(kind: Parameters<typeof unreadableText>[0], read: () => Promise<readonly T[]>) => {
+    const found = await readState(source, read)
+    if (typeof found !== 'string') return found
+    leftOut.add(unreadableText(kind, found))
+    return null
   }
   const settings = await readGroupSettings(source, known(base?.groupSettings ?? []))
   const parts = {

@@ -24,7 +24,7 @@ import { findingText, refuseProblems } from './finding.ts'
 import { readGroups } from './group-offsets.ts'
 import { KeptRecords } from './late-records.ts'
 import { LiveGroups } from './live-groups.ts'
-import { lostStateFindings } from './lost-state.ts'
+import { readableStateFindings } from './lost-state.ts'
 import { pairTopics, type TopicPair } from './plan.ts'
 import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
 import {
@@ -82,7 +82,7 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   const { pairs: all } = await pairTopics(former, current, isSelected)
   const pairs = all.filter(({ relation }) => relation === 'promoted')
   const clusters = { source: former, target: current }
-  const namesakes = await lostStateFindings(clusters, all, 'promoted')
+  const namesakes = await readableStateFindings(clusters, all, 'promoted')
   refuseProblems(namesakes)
   for (const pair of all) checkPair(pair)
   refuseProblems(await unprovenCopyFindings(clusters, pairs, topics, 'write'))

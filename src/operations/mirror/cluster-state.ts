@@ -1,6 +1,7 @@
 /** The one list of all that a cluster holds, and of what a mirror and a backup do with each kind. */
 import type { Cluster } from '../../client/index.ts'
-import { describeConfigs, isAbsentFeature, isPermissionFault } from '../../client/index.ts'
+import { describeConfigs, isMissingApi, isPermissionFault, RequestRefusedError } from '../../client/index.ts'
+import { ErrorCode } from '../../protocol/index.ts'
 
 interface StateKind {
   readonly title: string
@@ -43,22 +44,40 @@ export const clusterState = {
   },
 } as const satisfies Record<string, StateKind>
 
-export function deniedText(kind: keyof typeof clusterState): string {
-  return `${clusterState[kind].title} cannot be read: this user lacks Describe or DescribeConfigs on the cluster`
+/** `denied`: this user may not read it. `unserved`: the cluster has no API for it, but may have the thing itself. */
+export type Unreadable = 'denied' | 'unserved'
+
+export function unreadableText(kind: keyof typeof clusterState, cause: Unreadable): string {
+  const reason =
+    cause === 'denied'
+      ? 'this user lacks Describe or DescribeConfigs on the cluster'
+      : 'the cluster has no API for them'
+  return `${clusterState[kind].title} cannot be read: ${reason}`
 }
 
-/** Empty if the cluster has no such feature. Null if this user may not read it. */
+/** A cluster without an authorizer has no ACLs. */
+export async function readState<T>(
+  cluster: Cluster,
+  read: () => Promise<readonly T[]>,
+): Promise<readonly T[] | Unreadable> {
+  try {
+    return await cluster.retrying(read)
+  } catch (error) {
+    if (error instanceof RequestRefusedError && error.errorCode === ErrorCode.SECURITY_DISABLED) return []
+    if (isMissingApi(error)) return 'unserved'
+    if (isPermissionFault(error)) return 'denied'
+    throw error
+  }
+}
+
+/** Empty if the cluster has no API for it. Null if this user may not read it. */
 export async function readIfAllowed<T>(
   cluster: Cluster,
   read: () => Promise<readonly T[]>,
 ): Promise<readonly T[] | null> {
-  try {
-    return await cluster.retrying(read)
-  } catch (error) {
-    if (isAbsentFeature(error)) return []
-    if (isPermissionFault(error)) return null
-    throw error
-  }
+  const found = await readState(cluster, read)
+  if (found === 'denied') return null
+  return found === 'unserved' ? [] : found
 }
 
 /** The keys that were set while the cluster ran, for all brokers or for one. No settings file has them. */

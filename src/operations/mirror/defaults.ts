@@ -47,7 +47,12 @@ export async function defaultFindings(
   pairs: readonly TopicPair[],
   depth?: 'all',
 ): Promise<Finding[]> {
-  const [there, here] = [await readBrokerSettings(clusters.source), await readBrokerSettings(clusters.target)]
+  // Advice must not end a mirror. Without the source's settings, its topics still show what they inherit.
+  const there = await readBrokerSettings(clusters.source).catch((error: unknown) => {
+    if (error instanceof RequestRefusedError) return undefined
+    throw error
+  })
+  const here = await readBrokerSettings(clusters.target)
   if (here === undefined) {
     const effect =
       "The defaults for topics were not compared, so the target's retention may be shorter than the source's"

@@ -1,4 +1,5 @@
-import { isAbsentFeature, isPermissionFault } from '../../client/index.ts'
+import { isMissingApi, isPermissionFault } from '../../client/index.ts'
+import { CorruptBatchError } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
 
 /** Something that does not move, or that behaves otherwise after a move. The texts have no final full stop. */
@@ -40,7 +41,7 @@ export function refuseProblems(findings: readonly Finding[]): void {
   if (findings.some(isProblem)) throw new MirrorError(findings.filter(isProblem).map(findingText).join('\n'))
 }
 
-/** The findings of `find`, or one that says that this user may not check `subject`, or that the cluster has no API for it. */
+/** The findings of `find`, or one that says why `subject` cannot be checked: a permission, a missing API or unreadable records. */
 export async function unlessDenied(
   subject: string,
   find: () => Promise<readonly Finding[]>,
@@ -50,7 +51,8 @@ export async function unlessDenied(
   } catch (error) {
     const effect = `The ${subject} could not be checked`
     if (isPermissionFault(error)) return [warning('permission', subject, effect, error.message)]
-    if (isAbsentFeature(error)) return [warning('cluster', subject, effect, (error as Error).message)]
+    if (isMissingApi(error) || error instanceof CorruptBatchError)
+      return [warning('cluster', subject, effect, (error as Error).message)]
     throw error
   }
 }

@@ -1,6 +1,6 @@
 /** Finds copies whose `mirror.*` settings another tool has deleted, and works out those settings from the records. */
 import { forEachBounded, type Offset, suggested, type TopicPartition } from '../../base/index.ts'
-import { type Finding, problem, warning } from './finding.ts'
+import { type Finding, problem, unlessDenied, warning } from './finding.ts'
 import type { Clusters, TopicPair } from './plan.ts'
 import { firstRecordIn, maxConcurrentPartitions, type Range, rangesIn } from './record-ranges.ts'
 import { hasSameContent } from './resume-point.ts'
@@ -15,6 +15,21 @@ export async function lostStateFindings(
   const lacking = pairs.filter((pair) => missingKeysOf(pair).length > 0)
   const histories = await sharedHistories(clusters, lacking)
   return lacking.map((pair) => findingOf(pair, histories.get(pair.name)!, assumed))
+}
+
+/** Like `lostStateFindings`, but the user need not be allowed to read a namesake that has no `mirror.*` settings. */
+export async function readableStateFindings(
+  clusters: Clusters,
+  pairs: readonly TopicPair[],
+  assumed?: 'following' | 'promoted',
+): Promise<Finding[]> {
+  const hasState = ({ target }: TopicPair) => Object.values(mirrorKeys).some((key) => target?.own.has(key))
+  const findings = await lostStateFindings(clusters, pairs.filter(hasState), assumed)
+  for (const pair of pairs.filter((each) => !hasState(each)))
+    findings.push(
+      ...(await unlessDenied(`records of ${pair.name}`, () => lostStateFindings(clusters, [pair], assumed))),
+    )
+  return findings.sort((left, right) => (left.subject < right.subject ? -1 : 1))
 }
 
 /** Empty also for a topic that came from elsewhere. */

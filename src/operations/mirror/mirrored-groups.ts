@@ -24,7 +24,8 @@ interface MirroredGroupsOptions {
   readonly notices: Notices
 }
 
-const unprovenText = "A topic's mirror.copied calls that a copy, but the topic's owner may have written it"
+const unprovenText =
+  "A topic's mirror.copied calls that a copy, but the topic's owner may have written it. To check owners, this user needs Describe on the cluster"
 
 /** Keeps the target's consumer groups, share groups and group settings in step with the source's. */
 export class MirroredGroups {
@@ -159,7 +160,10 @@ export class MirroredGroups {
           this.#onLeftOut(`Group ${groupId} keeps ${key}=${present[key]}, which the source lacks. ${unprovenText}`)
         else if (value === undefined || groupIds?.has(groupId) === false) continue
         else if (present[key] === undefined) changes.set(key, value)
-        else this.#onLeftOut(`Group ${groupId} keeps ${key}=${present[key]}. The source has ${value}`)
+        else {
+          const text = `Group ${groupId} keeps ${key}=${present[key]}. The source has ${value}`
+          this.#onLeftOut(isListed ? `${text}. ${unprovenText}` : text)
+        }
       }
       ledger.add(
         scope,

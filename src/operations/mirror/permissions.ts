@@ -5,7 +5,7 @@ import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.
 import type { Cluster } from '../../client/index.ts'
 import { alterQuotas, listQuotas, listUsers } from '../../client/index.ts'
 import { aclCovers } from '../../metadata/index.ts'
-import { clusterState, readBrokerSettingKeys, readIfAllowed } from './cluster-state.ts'
+import { clusterState, readBrokerSettingKeys, readState, type Unreadable } from './cluster-state.ts'
 import { type Finding, namesText, warning } from './finding.ts'
 import type { Ledger } from './ledger.ts'
 import type { Clusters } from './plan.ts'
@@ -112,10 +112,19 @@ async function reconcile<Item>(
 
 /** The source's SCRAM users that the target lacks. A password cannot be read. Null if either cluster doesn't tell. */
 export async function missingUsers({ source, target }: Clusters): Promise<readonly string[] | null> {
-  const namesIn = (cluster: Cluster) =>
-    readIfAllowed(cluster, async () => (await listUsers(cluster)).map(({ name }) => name))
-  const [theirs, here] = [await namesIn(source), await namesIn(target)]
-  return theirs === null || here === null ? null : theirs.filter((name) => !here.includes(name))
+  const [theirs, here] = [await userNamesOf(source), await userNamesOf(target)]
+  return typeof theirs === 'string' || typeof here === 'string' ? null : theirs.filter((name) => !here.includes(name))
+}
+
+function userNamesOf(cluster: Cluster): Promise<readonly string[] | Unreadable> {
+  return readState(cluster, async () => (await listUsers(cluster)).map(({ name }) => name))
+}
+
+function uncompared(kind: keyof typeof clusterState, side: keyof Clusters, cause: Unreadable): Finding {
+  const effect = `${clusterState[kind].title} were not compared`
+  return cause === 'denied'
+    ? warning('permission', side, effect, `Grant this user Describe and DescribeConfigs on the ${side} cluster`)
+    : warning('cluster', side, `${effect}, since the ${side} has no API for them`, 'Compare them by hand')
 }
 
 /** The users, ACLs, quotas and settings of brokers in which the clusters differ. */
@@ -125,35 +134,28 @@ export async function clusterFindings({ source, target }: Clusters): Promise<Fin
     quotas: async (cluster: Cluster) => [...(await quotasOf(cluster)).keys()],
     brokerSettings: readBrokerSettingKeys,
   }
-  const users = (await missingUsers({ source, target })) ?? []
-  const findings =
-    users.length === 0
-      ? []
-      : [
-          warning(
-            'user',
-            'target',
-            `Users to create here, since passwords cannot be copied: ${users.map(nameText).join(', ')}`,
-            'See `rookery users`',
-          ),
-        ]
+  const users = await missingUsers({ source, target })
+  const findings: Finding[] = []
+  if (users === null) {
+    // The finding about the ACLs names a missing permission.
+    if ((await userNamesOf(source)) === 'unserved') findings.push(uncompared('users', 'source', 'unserved'))
+  } else if (users.length > 0) {
+    const effect = `Users to create here, since passwords cannot be copied: ${users.map(nameText).join(', ')}`
+    findings.push(warning('user', 'target', effect, 'See `rookery users`'))
+  }
   const name = (side: keyof Clusters, lead: string, ids: readonly string[], remedy: string) => {
     if (ids.length > 0) findings.push(warning('cluster', side, `${lead}: ${namesText(ids.map(nameText))}`, remedy))
   }
   for (const kind of ['acls', 'quotas', 'brokerSettings'] as const) {
     const { title } = clusterState[kind]
-    const theirs = await readIfAllowed(source, () => readers[kind](source))
-    const here = await readIfAllowed(target, () => readers[kind](target))
-    if (theirs === null || here === null) {
-      const side = theirs === null ? 'source' : 'target'
-      findings.push(
-        warning(
-          'permission',
-          side,
-          `${title} were not compared`,
-          `Grant this user Describe and DescribeConfigs on the ${side} cluster`,
-        ),
-      )
+    const theirs = await readState(source, () => readers[kind](source))
+    if (typeof theirs === 'string') {
+      findings.push(uncompared(kind, 'source', theirs))
+      continue
+    }
+    const here = await readState(target, () => readers[kind](target))
+    if (typeof here === 'string') {
+      findings.push(uncompared(kind, 'target', here))
       continue
     }
     const only = (left: readonly string[], right: ReadonlySet<string>) => left.filter((id) => !right.has(id))

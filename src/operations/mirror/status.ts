@@ -4,18 +4,18 @@ import { connectionFaultText } from '../../client/index.ts'
 import { isFinishedCopy } from '../../config/index.ts'
 import { conflictOf } from './conflicts.ts'
 import { adviceFor } from './errors.ts'
-import { type Finding, findingText, isProblem, problem, unlessDenied } from './finding.ts'
+import { type Finding, findingText, isProblem, problem } from './finding.ts'
 import { readGroups } from './group-offsets.ts'
-import { lostStateFindings } from './lost-state.ts'
+import { readableStateFindings } from './lost-state.ts'
 import { missingUsers } from './permissions.ts'
-import { followedTopicOf, isFollowing, pairTopics, type Relation, type TopicPair } from './plan.ts'
+import { followedTopicOf, isFollowing, pairTopics, type Relation } from './plan.ts'
 import { endOffsets } from './quiet.ts'
 import { findResumePoints } from './resume-point.ts'
 import { readShareGroups } from './share-groups.ts'
 import { checkReadable, copySelectorOf } from './source-topics.ts'
 import { expiredCopyFindings, survey } from './survey.ts'
 import { TargetLog } from './target-log.ts'
-import { mirrorKeys, movedEndOf, placesOf } from './target-topics.ts'
+import { movedEndOf, placesOf } from './target-topics.ts'
 
 interface TopicStatus {
   readonly name: string
@@ -70,17 +70,10 @@ export async function mirrorStatus(
   const reachable = pairs.filter(
     (pair) => !placesOf([pair.source]).some((place) => points.get(partitionName(place)) instanceof Error),
   )
-  // A user who only watches the lag need not be allowed to read the records of a namesake.
-  const isNamesake = ({ target: copy }: TopicPair) => !Object.values(mirrorKeys).some((key) => copy?.own.has(key))
   const states = [
-    ...(await lostStateFindings(
-      clusters,
-      pairs.filter((pair) => !isNamesake(pair)),
-    )),
+    ...(await readableStateFindings(clusters, pairs)),
     ...(await expiredCopyFindings(clusters, reachable)),
   ]
-  for (const pair of pairs.filter(isNamesake))
-    states.push(...(await unlessDenied(`records of ${pair.name}`, () => lostStateFindings(clusters, [pair]))))
   for (const pair of pairs) if (pair.relation === 'recreated') states.push((await conflictOf(clusters, pair))!)
   const findings: Finding[] = []
   const topics = pairs.map((pair): TopicStatus => {

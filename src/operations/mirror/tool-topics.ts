@@ -1,6 +1,7 @@
 /** Recognizes the topics in which Kafka Connect and schema registries keep their state. Users choose those topics' names. */
 import { forEachBounded } from '../../base/index.ts'
 import { type Cluster, isPermissionFault } from '../../client/index.ts'
+import { CorruptBatchError } from '../../protocol/index.ts'
 import { firstRecordIn, maxConcurrentPartitions, rangesIn, recordsIn } from './record-ranges.ts'
 import { type DescribedTopic, policiesOf } from './source-topics.ts'
 import { placesOf } from './target-topics.ts'
@@ -12,8 +13,8 @@ const keyPatterns = {
   schemas: /^\{.*"keytype"/,
 } as const
 
-/** An empty compacted topic may be any tool's. */
-type ToolTopicKind = keyof typeof keyPatterns | 'empty'
+/** A compacted topic may be any tool's if it is empty, or has a format from before Kafka 0.11. */
+type ToolTopicKind = keyof typeof keyPatterns | 'unknown'
 
 /** The kinds by topic. Other topics are left out, as are those that this user may not read. */
 export async function toolTopicsOf(
@@ -32,9 +33,10 @@ export async function toolTopicsOf(
         if (kind !== undefined) kinds.set(topic.name, kind as ToolTopicKind)
         return
       }
-      kinds.set(topic.name, 'empty')
+      kinds.set(topic.name, 'unknown')
     } catch (error) {
-      if (!isPermissionFault(error)) throw error
+      if (error instanceof CorruptBatchError) kinds.set(topic.name, 'unknown')
+      else if (!isPermissionFault(error)) throw error
     }
   })
   return kinds

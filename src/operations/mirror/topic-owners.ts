@@ -3,7 +3,7 @@
  * These checks keep an owner from reaching further that way. Brokers guard the entries for ACLs and quotas themselves.
  */
 import { nameText } from '../../base/index.ts'
-import { type Cluster, isAbsentFeature } from '../../client/index.ts'
+import { type Cluster, isMissingApi } from '../../client/index.ts'
 import type { Acl } from '../../metadata/index.ts'
 import { Grants } from '../writers/index.ts'
 import { type Finding, problem } from './finding.ts'
@@ -56,7 +56,7 @@ async function grantsOf(cluster: Cluster): Promise<Grants | undefined> {
   try {
     return await Grants.read(cluster)
   } catch (error) {
-    if (isAbsentFeature(error)) return undefined
+    if (isMissingApi(error)) return undefined
     throw error
   }
 }

@@ -3,9 +3,16 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import { BrokerConnection } from '../../../src/client/connection.ts'
 import { expectNoError } from '../../../src/client/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
+import { deletingDefaults } from '../../../src/operations/mirror/defaults.ts'
 import { LiveGroups } from '../../../src/operations/mirror/live-groups.ts'
-import { apis, ConsumerProtocolSubscription, encodeVersioned } from '../../../src/protocol/index.ts'
-import { kafka24Versions, limitApis } from '../../support/clients/limited-apis.ts'
+import {
+  apis,
+  ConsumerProtocolSubscription,
+  ErrorCode,
+  encodeVersioned,
+  resourceTypes,
+} from '../../../src/protocol/index.ts'
+import { changeResponses, kafka24Versions, limitApis } from '../../support/clients/limited-apis.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import {
   clientOf,
@@ -113,14 +120,42 @@ test('mirror check only reads, and shares its findings with status', async () =>
   expect(await mirror('check orders')).toContain('Checked 1 topic: 0 problems')
 })
 
-test('a source without the APIs for users, ACLs and quotas is checked and backed up', async () => {
+test('a check and a backup name the users, ACLs and quotas for which the source has no API', async () => {
   await using folder = await temporaryFolder()
   const { source, mirror } = await startBoth({ topics: ['orders'] })
+  const backup = `backup --to ${folder.path}/backup`
+  await on(source, 'quotas set --user bob --produce 1234')
+  await on(source, backup)
   const hidden = [apis.DescribeUserScramCredentials.key, apis.DescribeAcls.key, apis.DescribeClientQuotas.key]
   limitApis(source, (key) => (hidden.includes(key) ? undefined : Infinity))
-  expect(await mirror('check')).toContain('0 problems')
-  expect(await on(source, `backup --to ${folder.path}/backup`)).toContain('Backed up 1 topic')
+  for (const output of [await mirror('check'), await on(source, backup)]) {
+    for (const title of ['User names', 'ACLs', 'Quotas']) expect(output).toMatch(new RegExp(`${title} .* no API`))
+  }
+  expect(JSON.parse(await mirror('status --json')).missingUsers).toBeNull()
   expect(await mirror('copy --quotas', 1)).toContain('DescribeClientQuotas')
+  await using restored = await startBroker()
+  await on(restored, `restore --from ${folder.path}/backup`)
+  expect(await on(restored, 'quotas list --json')).toContain('1234')
+})
+
+test('status shows a compacted topic whose records have an old format', async () => {
+  const { source, mirror } = await startBoth({ topics: [compacted('legacy')] })
+  await write(source, 'legacy', 'a')
+  const magicPosition = 16
+  changeResponses(source, apis.Fetch, ({ responses }) =>
+    responses[0]!.partitions[0]!.records!.writeInt8(1, magicPosition),
+  )
+  expect(await mirror('status')).toMatch(/^legacy /m)
+})
+
+test("the source's topics show its defaults if it refuses to describe its brokers", async () => {
+  const { source, client: target } = await startBoth({ topics: ['orders'], config: { 'log.retention.hours': 2160 } })
+  changeResponses(source, apis.DescribeConfigs, ({ results: [result] }) => {
+    if (result?.resourceType === resourceTypes.broker) Object.assign(result, { errorCode: ErrorCode.POLICY_VIOLATION })
+  })
+  expect(await deletingDefaults({ source: await clientOf(source), target }, [])).toMatchObject([
+    { subject: 'retention.ms' },
+  ])
 })
 
 test("a source with Kafka 2.4's API versions is moved, and only its live groups count", async () => {

@@ -105,6 +105,17 @@ test("mirror.source on red's topic does not draw blue's records into it", async 
   expect([(await broker.records('red', inTime)).length, (await broker.records('blue', inTime)).length]).toEqual([0, 1])
 })
 
+test('mirror back names an unrelated namesake that its user may not read, and copies the rest', async () => {
+  const source = await start({ red: 'red' }, ['red', 'other'])
+  const { broker, admin } = await start({ red: 'red' }, ['other'])
+  await source.admin('acls add --user red --topic other --allow describe,describe-configs')
+  await admin(`mirror copy red --from-config ${source.fileOf('admin')}`)
+  for (const each of [source.broker, broker]) await each.produce('other', { value: 'own' }, inTime)
+  await broker.produce('red', { value: 'new' }, inTime)
+  expect(await admin(`mirror back --to-config ${source.fileOf('red')}`)).toContain('other could not be checked')
+  expect(await source.broker.records('red', inTime)).toMatchObject([{ valueText: 'new' }])
+})
+
 test('mirror check reports each missing permission as a finding', async () => {
   const source = await start({ red: 'red' }, ['red', 'seen', '_schemas', 'hidden'])
   const { red } = await start({})
