@@ -126,7 +126,8 @@ export class FairQueue<Task> {
    * first or repeated high cost, because the queue may be one of a crowd that has become slow.
    */
   #capped(cost: number): number {
-    if (this.#hasNoHistory) return cost
+    // The very first task also loads and compiles its code. It shows only whether such tasks may be costly.
+    if (this.#hasNoHistory) return Math.min(cost, maxCostFactor * maxCheapCost)
     const plausible = Math.min(this.#peakCost ?? cost, this.#parent!.#averageCost)
     return Math.min(cost, Math.max(maxCostFactor * this.#averageCost, plausible))
   }

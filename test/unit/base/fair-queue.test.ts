@@ -58,3 +58,18 @@ test('a pause of the process during a cheap task costs its queue only a few turn
   for (; root.take() === 'other'; turns++) other.charge(1)
   expect(turns).toBe(5)
 })
+
+test('the very first task, which runs cold code, is not taken for cheap and does not starve its queue', () => {
+  const kind = new FairQueue(new FairQueue<string>())
+  const [first, other] = [new FairQueue(kind), new FairQueue(kind)]
+  other.push('other')
+  first.charge(300)
+  expect(kind.isCheap).toBe(false)
+  first.push('first')
+  let waited = 0
+  for (; kind.take() === 'other'; waited += 0.5) {
+    other.push('other')
+    other.charge(0.5)
+  }
+  expect(waited).toBeLessThan(10)
+})
