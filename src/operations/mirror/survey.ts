@@ -54,7 +54,7 @@ function oldSourceFindings(pairs: readonly TopicPair[]): Finding[] {
       'topic',
       'source',
       'The source has no topic ids, like Kafka before 2.8. A running mirror may overlook a recreated topic or an unclean election there',
-      'After either, delete the copy. The mirror then copies the topic anew',
+      'After either, deleting the copy makes the mirror copy the topic anew. That loses the records that only the target has',
     ),
   ]
 }
