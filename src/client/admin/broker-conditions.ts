@@ -31,7 +31,7 @@ const advice: Readonly<Record<string, string>> = {
 /** Asks every registered broker, fenced ones too. Leaves out those that don't respond. Kafka reports no conditions. */
 export async function findBrokerConditions(cluster: Cluster): Promise<ReportedCondition[]> {
   const connection = await cluster.any()
-  if ((connection.served.get(apis.DescribeCluster.key)?.max ?? 0) < 2) return []
+  if (!connection.serves(apis.DescribeCluster, 2)) return []
   const request = { includeClusterAuthorizedOperations: false, includeFencedBrokers: true }
   const { brokers } = await connection.call(apis.DescribeCluster, request)
   return await cluster.withTimeout(timeoutMs, async (brief) => {

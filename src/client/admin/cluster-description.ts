@@ -171,7 +171,7 @@ export function downNodesText(ids: readonly number[], fullIds: readonly number[]
 export async function registeredBrokers(cluster: Cluster): Promise<readonly { id: number; rack: string | null }[]> {
   const connection = await cluster.any()
   const { brokers: up } = await cluster.refresh([])
-  if ((connection.served.get(apis.DescribeCluster.key)?.max ?? 0) >= 2) {
+  if (connection.serves(apis.DescribeCluster, 2)) {
     const request = { includeClusterAuthorizedOperations: false, includeFencedBrokers: true }
     const { errorCode, brokers } = await connection.call(apis.DescribeCluster, request)
     if (errorCode === ErrorCode.NONE) return brokers.map(({ brokerId: id, rack }) => ({ id, rack }))

@@ -13,7 +13,7 @@ export interface FullDisk {
 /** The full log directories of fenced brokers. Such a broker is missing from the metadata, but it still responds. */
 export async function findFencedFullDisks(cluster: Cluster): Promise<readonly FullDisk[]> {
   const connection = await cluster.any()
-  if ((connection.served.get(apis.DescribeCluster.key)?.max ?? 0) < 2) return []
+  if (!connection.serves(apis.DescribeCluster, 2)) return []
   const request = { includeClusterAuthorizedOperations: false, includeFencedBrokers: true }
   const { errorCode, brokers } = await connection.call(apis.DescribeCluster, request)
   const fenced = errorCode === ErrorCode.NONE ? brokers.filter(({ isFenced }) => isFenced) : []

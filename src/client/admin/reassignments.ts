@@ -40,7 +40,7 @@ export async function alterReassignments(
     name,
     partitions: partitions.map(({ partition, replicas }) => ({ partitionIndex: partition, replicas })),
   }))
-  const canRefuse = (connection.served.get(apis.AlterPartitionReassignments.key)?.max ?? 0) >= 1
+  const canRefuse = connection.serves(apis.AlterPartitionReassignments, 1)
   const request = {
     topics,
     timeoutMs: cluster.timeoutMs,

@@ -12,7 +12,7 @@ export async function findRetentionHolders(
   topics: readonly TopicDescription[],
 ): Promise<ReadonlyMap<string, readonly (string | null)[]>> {
   const connection = await cluster.any()
-  if ((connection.served.get(apis.DescribeConfigs.key)?.max ?? 0) < 4) return new Map()
+  if (!connection.serves(apis.DescribeConfigs, 4)) return new Map()
   const configurationKeys = ['retention.ms', 'cleanup.policy']
   const resources = topics.map(({ name }) => ({
     resourceType: resourceTypes.topic,

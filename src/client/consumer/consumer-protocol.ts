@@ -143,5 +143,5 @@ export class ConsumerProtocol implements GroupProtocol {
 }
 
 function isServed(connection: BrokerConnection): boolean {
-  return (connection.served.get(apis.ConsumerGroupHeartbeat.key)?.max ?? -1) >= minVersion
+  return connection.serves(apis.ConsumerGroupHeartbeat, minVersion)
 }

@@ -33,7 +33,7 @@ export async function recordsAt(cluster: Cluster, position: RawPosition, maxByte
 
 /** A fetch below this offset may be empty only because tiered storage is slow. -1 if the broker does not say. */
 async function localStartOf(leader: BrokerConnection, { topic, partition }: TopicPartition): Promise<Offset> {
-  if ((leader.served.get(apis.ListOffsets.key)?.max ?? 0) < earliestLocalVersion) return -1
+  if (!leader.serves(apis.ListOffsets, earliestLocalVersion)) return -1
   const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: -4n }] }]
   const response = await leader.callVersion(apis.ListOffsets, earliestLocalVersion, { replicaId: -1, topics })
   const { errorCode, offset } = response.topics[0]!.partitions[0]!
