@@ -27,6 +27,7 @@ import {
 import { certificatePrincipal, unrestricted } from '../security/index.ts'
 import type { Fields } from './access.ts'
 import type { Reply, RequestContext, ServedApi } from './api.ts'
+import { handshakeAfter } from './audience.ts'
 import { withAudit } from './audit/rule.ts'
 import { auditRules } from './audit/rules.ts'
 import { ClientSoftware } from './client-software.ts'
@@ -156,11 +157,12 @@ export class Dispatcher implements RequestHandler {
   openForwarded(connection: ConnectionFacts): Forward {
     const session = new Session(connection)
     connection.loop.meter = session.requestMeter
-    return (frame, { principal, isLibrdkafka }) => {
+    return (frame, { principal, isLibrdkafka, handshake }) => {
       // The authorizer knows a principal by its identity, and each request brings a clone.
       if (principal.name !== session.principal.name || principal.type !== session.principal.type)
         session.principal = principal
       session.isLibrdkafka = isLibrdkafka
+      session.handshake = handshake
       return this.#handle(frame, session)
     }
   }
@@ -207,6 +209,7 @@ export class Dispatcher implements RequestHandler {
       session.connection.loop.replicationApi = isFollower ? name : undefined
     } else if (apiKey === apis.ApiVersions.key) {
       const { clientSoftwareName, clientSoftwareVersion } = request as MessageType<typeof apis.ApiVersions.request>
+      session.handshake = handshakeAfter(session.handshake, apiVersion, clientSoftwareName)
       this.#software.identify(session, clientSoftwareName, clientSoftwareVersion)
     }
   }
@@ -289,7 +292,8 @@ function forwardFrom(session: Session, frame: Buffer, forward: Forward): Answer 
     // The first thread refuses a malformed request.
     if (!(error instanceof MalformedRequestError)) throw error
   }
-  return forward(frame, { principal: session.principal, isLibrdkafka: session.isLibrdkafka })
+  const { principal, isLibrdkafka, handshake } = session
+  return forward(frame, { principal, isLibrdkafka, handshake })
 }
 
 function encode(served: ServedApi, header: RequestHeader, reply: Reply<MessageInput<ApiMessage>>): Answer {

@@ -11,7 +11,7 @@ export const dataApiKeys: ReadonlySet<number> = new Set([
 ])
 
 /** The state of a connection that a forwarded request depends on. */
-export type ForwardedClient = Pick<Session, 'principal' | 'isLibrdkafka'>
+export type ForwardedClient = Pick<Session, 'principal' | 'isLibrdkafka' | 'handshake'>
 
 /** Has one connection's requests answered on the thread of the coordinators. */
 export type Forward = (frame: Buffer, client: ForwardedClient) => Answer | Promise<Answer>

@@ -2,6 +2,7 @@ import type { TopicPartition } from '../base/index.ts'
 import type { ConnectionFacts } from '../network/index.ts'
 import { FrameCheck } from '../protocol/index.ts'
 import { anonymous, type Principal } from '../security/index.ts'
+import type { Handshake } from './audience.ts'
 import { RequestMeter } from './request-meter.ts'
 
 /** The state of one client connection that outlasts a request. */
@@ -19,6 +20,7 @@ export class Session {
   fetchTurnaroundMs: number | undefined
   /** The first partition that the last full fetch postponed. The next one begins to read there. */
   postponedPartition: TopicPartition | undefined
+  handshake: Handshake = 'unknown'
   /** True if ApiVersions named librdkafka, or a client built on it. */
   isLibrdkafka = false
   /** True if ApiVersions named Kafka's Java client. */

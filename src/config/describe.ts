@@ -1,3 +1,4 @@
+import { type Audience, describeAs } from './audience.ts'
 import type { ParsedConfig } from './broker-config.ts'
 import type { ConfigEntry } from './config-entry.ts'
 import { type GroupOverrides, groupValueOf } from './group-config.ts'
@@ -71,6 +72,7 @@ const brokerSettings = new WeakMap<ParsedConfig, readonly DescribedConfig[]>()
 export function describeTopicConfig(
   overrides: TopicOverrides,
   config: ParsedConfig,
+  audience: Audience = 'rookery-command',
   askedKeys?: ReadonlySet<string>,
 ): readonly DescribedConfig[] {
   const defaults = topicDefaults.get(config) ?? sortedTopicKeys.map((key) => describeTopicDefault(key, config))
@@ -80,9 +82,12 @@ export function describeTopicConfig(
     const inherited = defaults[i]!
     const value = overrides.get(key.name)
     if (value !== undefined) {
-      if (mirrorKeys.has(key) && isFinishedCopy(overrides) && askedKeys?.has(key.name) !== true) return
-      const synonyms = [{ name: key.name, value, source: configSource.topic }, ...inherited.synonyms]
-      described.push(describe(key, value, configSource.topic, synonyms, false))
+      const isNamed = askedKeys?.has(key.name) === true
+      if (mirrorKeys.has(key) && isFinishedCopy(overrides) && !isNamed) return
+      const shown = describeAs(key, overrides, audience, isNamed)
+      const source = configSource[shown.source]
+      const synonyms = [{ name: key.name, value, source }, ...inherited.synonyms]
+      described.push(describe(key, value, source, synonyms, shown.readOnly))
     } else if (!key.internal) described.push(inherited)
   })
   return described
@@ -150,7 +155,7 @@ function describe(
     value: key.sensitive ? null : value,
     source: source ?? configSource.default,
     type: configType[key.type],
-    readOnly: readOnly || key.role !== undefined,
+    readOnly,
     sensitive: key.sensitive,
     documentation: key.documentation,
     synonyms: key.sensitive ? synonyms.map((synonym) => ({ ...synonym, value: null })) : synonyms,

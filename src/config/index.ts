@@ -35,6 +35,7 @@
  * file, no environment of its own.
  */
 
+export type { Audience } from './audience.ts'
 export { type ParsedConfig, parseConfig } from './broker-config.ts'
 export { parseClientSettings } from './client-settings.ts'
 export { bitnamiUsers } from './compat/bitnami-security.ts'

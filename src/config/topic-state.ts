@@ -11,7 +11,7 @@ export const topicStateKeys: readonly string[] = namesOf('state')
 const ownSettingKeys = namesOf('setting')
 const { schedulePaused, mirrorPausedSchedule } = topicKeys
 
-/** Rookery's own topic settings are described as read-only, although a user may change them. */
+/** A broker of 0.9 describes Rookery's own topic settings as read-only, although a user may change them. */
 export function isAlterable({ key, readOnly }: { readonly key: string; readonly readOnly: boolean }): boolean {
   return !readOnly || ownSettingKeys.includes(key)
 }

@@ -9,6 +9,7 @@ import {
   type MessageInput,
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
+import { audienceOf } from '../audience.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
 import { targetDenial } from '../indirect-writes.ts'
 import { mirrorLedgerDenial } from '../mirror-access.ts'
@@ -142,7 +143,9 @@ function settingsOf(asked: CreateTopicRequest, context: RequestContext) {
   const configs = withScheduleSettings(asked.configs, { isNew: true })
   const overrides = new Map([...configs].filter((entry): entry is [string, string] => entry[1] !== null))
   const { dynamicConfig, coordination } = context.services
-  return describeTopicConfig(overrides, dynamicConfig.at(coordination.image.configs)).map((setting) => ({
+  const config = dynamicConfig.at(coordination.image.configs)
+  const audience = audienceOf(context.session.handshake, context.clientId)
+  return describeTopicConfig(overrides, config, audience).map((setting) => ({
     name: setting.name,
     value: setting.value,
     readOnly: setting.readOnly,

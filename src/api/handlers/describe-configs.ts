@@ -17,6 +17,7 @@ import {
   resourceTypes,
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
+import { audienceOf } from '../audience.ts'
 import { describeLoggers } from '../broker-loggers.ts'
 import { brokerNameFault } from '../config-resources.ts'
 import { ElementCache } from '../element-cache.ts'
@@ -109,8 +110,9 @@ function describe(resource: AskedResource, request: DescribeConfigsRequest, cont
   })
   const variant = `${includeSynonyms} ${includeDocumentation}`
   const cachedAnswer = settingCache.cached(context.services.config, context.apiVersion, variant, answer)
-  const isInherited = ({ source }: DescribedConfig) =>
-    resourceType === resourceTypes.topic && source !== configSource.topic
+  // State that is shown as a default is read-only. Unlike a real default, it differs from topic to topic.
+  const isInherited = ({ source, readOnly }: DescribedConfig) =>
+    resourceType === resourceTypes.topic && source !== configSource.topic && !readOnly
   const configs = described.settings
     .filter(({ name }) => keys === undefined || keys.has(name))
     .map((setting) => (isInherited(setting) ? cachedAnswer(setting) : answer(setting)))
@@ -130,7 +132,9 @@ function settingsOf(
     if (topics.byName(resourceName) === undefined) {
       return refused(resource, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic ${resourceName}`)
     }
-    return { settings: describeTopicConfig(configs.of('topic', resourceName), config, resource.keys) }
+    return {
+      settings: describeTopicConfig(configs.of('topic', resourceName), config, audience, resource.keys),
+    }
   }
   if (resourceType === resourceTypes.brokerLogger) {
     const fault = brokerNameFault(resourceName, context)

@@ -2,8 +2,8 @@
 export type KeyType = 'BOOLEAN' | 'STRING' | 'INT' | 'SHORT' | 'LONG' | 'DOUBLE' | 'LIST' | 'PASSWORD'
 
 /**
- * The role of a topic's or group's key that Kafka lacks. Such a key is listed only where it is set, and as read-only, so that
- * MirrorMaker does not copy it. A request that names the key can still change or delete it.
+ * The role of a topic's or group's key that Kafka lacks. Such a key is listed only where it is set, and `describeAs` decides
+ * how. A request that names the key can change or delete it, even if it is described as read-only.
  *
  * | role    | written by | a request that replaces all settings | `rookery mirror` and backups | the console |
  * |---------|------------|--------------------------------------|------------------------------|-------------|

@@ -23,6 +23,7 @@ export type Release =
   | '38307d28'
   | '9f8846fd'
   | '207053eb'
+  | 'fb1dee3a'
 
 const root = join(import.meta.dirname, '../../..')
 const cache = join(root, 'node_modules/.cache/released')

@@ -66,10 +66,9 @@ test('the role of a key decides its description, its copy, and whether a replace
   })
   const client = await clientOf(broker)
   const described = async () => (await describeSource(client, () => true)).topics
-  const readOnly = (await describeConfigs(client, { kind: 'topic', name: 'moved' })).filter((each) => each.readOnly)
-  const valuesOf = (entries: typeof readOnly) => Object.fromEntries(entries.map(({ key, value }) => [key, value]))
-  expect(valuesOf(readOnly.filter(({ source }) => source === 'topic'))).toEqual(all)
-  expect(valuesOf(readOnly.filter(isAlterable))).toEqual(roles.setting)
+  const entries = await describeConfigs(client, { kind: 'topic', name: 'moved' })
+  const readOnly = entries.filter((each) => each.readOnly && each.source === 'topic' && !isAlterable(each))
+  expect(Object.fromEntries(readOnly.map(({ key, value }) => [key, value]))).toEqual(roles.state)
   const copied = [...(await described())[0]!.settings].filter(([key]) => key in all)
   expect(Object.fromEntries(copied)).toEqual(roles.setting)
 
