@@ -212,6 +212,7 @@ export {
   ensureScheduleTopic,
   ensureTopic,
   groupSettingsOf,
+  scheduleTargetFault,
 } from './queue-topics.ts'
 export { badField, type RecordJson, recordContentOf, recordJson } from './record-json.ts'
 export { isConnectionFault } from './retry-state.ts'

@@ -26,11 +26,21 @@ export async function ensureScheduleTopic(cluster: Cluster, target: string): Pro
     const reason = 'This cluster has no schedule topics, which need Rookery 0.4'
     throw isUnknownKey ? new RequestRefusedError(`Topic ${name}`, ErrorCode.INVALID_CONFIG, reason) : error
   })
+  const fault = scheduleTargetFault(target, settings)
+  if (fault !== undefined) throw fault
+  return name
+}
+
+/** The error for a `TOPIC.scheduled` whose `settings` do not deliver to `target`. */
+export function scheduleTargetFault(
+  target: string,
+  settings: ReadonlyMap<string, string | null>,
+): RequestRefusedError | undefined {
   const actual = settings.get('schedule.target') || undefined
-  if (actual === target) return name
+  if (actual === target) return undefined
   const found = actual === undefined ? 'It is no schedule topic' : `It has schedule.target=${actual}`
   const reason = `${found}, so its records would never reach ${target}. Set schedule.target=${target} and cleanup.policy=compact, or delete it if its records are not needed`
-  throw new RequestRefusedError(`Topic ${name}`, ErrorCode.INVALID_CONFIG, reason)
+  return new RequestRefusedError(`Topic ${target}${scheduleSuffix}`, ErrorCode.INVALID_CONFIG, reason)
 }
 
 /** Creates a topic with `configs` if it is missing. Returns its settings, which are others if it was there. */

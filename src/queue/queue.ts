@@ -14,6 +14,7 @@ import { QueueError, queueErrorOf } from './errors.ts'
 import { countJobs } from './job-counts.ts'
 import { checkId, type JobRecord, jobRecordOf, withHeaders } from './job-record.ts'
 import { checkQueueOptions, invalid } from './options.ts'
+import { ScheduleWatch } from './schedule-watch.ts'
 import type { AddedJob, AddOptions, Queue, QueueOptions } from './types.ts'
 
 const sendChannel = tracingChannel('rookery.client.send')
@@ -32,11 +33,14 @@ export async function openQueueOn(platform: ClientPlatform, options: QueueOption
 
 async function open(cluster: Cluster, topic: string): Promise<Queue> {
   const { clock, random } = cluster.platform
+  const watch = new ScheduleWatch(cluster, topic)
   const findTopic = async (name: string) => {
     // A new cluster lacks the queue's topic too, and a delayed job would never reach it.
     const target = (await knownOrCreated(cluster, topic)).topic
     if (name === topic) return target
-    return await cluster.topic(await cluster.retrying(() => ensureScheduleTopic(cluster, topic)))
+    const scheduleTopic = await cluster.retrying(() => ensureScheduleTopic(cluster, topic))
+    watch.confirm()
+    return await cluster.topic(scheduleTopic)
   }
   const producer = new Producer(cluster, { findTopic, partitioner: inTurn(random.int(2 ** 16)) })
   await producer.open(topic)
@@ -49,10 +53,20 @@ async function open(cluster: Cluster, topic: string): Promise<Queue> {
   const requireOpen = () => {
     if (closing !== undefined) throw new QueueError('QUEUE_CLOSED', `The queue ${topic} is closed`)
   }
+  /** The producer keeps the place of a promised record, so a cancellation cannot overtake its job. */
+  const checked = (record: JobRecord['record']) => {
+    // A cancellation is right even while nothing is delivered.
+    if (!record.value) return record
+    const check = watch.maybeCheck()
+    if (check === undefined) return record
+    // The caller may change the value's bytes during the check.
+    const copy = { ...record, value: Buffer.from(record.value) }
+    return check.then(() => copy)
+  }
   const send = async ({ id, record, isScheduled }: JobRecord): Promise<AddedJob> => {
     requireOpen()
     try {
-      await producer.send(isScheduled ? topic + scheduleSuffix : topic, record)
+      await (isScheduled ? producer.send(topic + scheduleSuffix, checked(record)) : producer.send(topic, record))
       return { id }
     } catch (error) {
       throw queueErrorOf(error)

@@ -1,4 +1,4 @@
-import { isTrue, nameText, RookeryError, suggested } from '../../base/index.ts'
+import { isTrue, nameText, RookeryError, scheduleSuffix, suggested } from '../../base/index.ts'
 import {
   type Cluster,
   describeTopicSettings,
@@ -25,16 +25,27 @@ class ScanLimitError extends RookeryError {
 /** One finding for each schedule topic. `cluster` must be `read_committed`. */
 export async function checkSchedules(cluster: Cluster): Promise<readonly DoctorFinding[]> {
   const names = (await cluster.allTopics()).map(({ name }) => name)
-  const keys = ['schedule.target', 'schedule.paused', 'mirror.source', 'mirror.state']
+  const keys = ['schedule.target', 'schedule.paused', 'mirror.source', 'mirror.state', 'cleanup.policy']
   const findings: DoctorFinding[] = []
   for (const settings of await describeTopicSettings(cluster, names, keys)) {
     const target = scheduleTargetOf(settings.own)
+    if (target === undefined) findings.push(...lostTargetFindings(settings, names))
     // A mirror's copy is not meant to deliver.
     if (target === undefined || isUnpromotedCopy(settings.own)) continue
     const [targetSettings] = await describeTopicSettings(cluster, [target], keys)
     findings.push(settingsFinding(settings, targetSettings!) ?? (await recordsFinding(cluster, settings.topic, target)))
   }
   return findings
+}
+
+/** A tool that replaces all settings can remove `schedule.target`. The topic's name and compaction then remain. */
+function lostTargetFindings({ topic, own }: TopicSettings, names: readonly string[]): DoctorFinding[] {
+  if (!topic.endsWith(scheduleSuffix) || own.get('cleanup.policy') !== 'compact' || isUnpromotedCopy(own)) return []
+  const target = topic.slice(0, -scheduleSuffix.length)
+  if (!names.includes(target)) return []
+  const command = suggested`rookery configs alter topic ${topic} --set schedule.target=${target}`
+  const advice = `If it holds delayed jobs for ${target}, run \`${command}\``
+  return [warn(check, `${topic} has no schedule.target, so it delivers nothing`, advice)]
 }
 
 function settingsFinding({ topic, own }: TopicSettings, target: TopicSettings): DoctorFinding | undefined {

@@ -1,6 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { alterTopicSettings, Cluster } from '../../../src/client/index.ts'
 import { type Broker, startBroker, startCluster } from '../../../src/index.ts'
+import { createClientPlatform } from '../../../src/platform/index.ts'
+import { openQueueOn } from '../../../src/queue/queue.ts'
 import { type Job, type JobHandler, openQueue, type WorkOptions, work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
 import { queueScenarios } from '../../support/groups/queue-scenarios.ts'
@@ -144,6 +147,35 @@ describe.concurrent('add()', () => {
     await using queue = await open(broker)
     await expect(queue.add(1, { delay: '1h' })).rejects.toThrow('jobs.scheduled: It is no schedule topic')
     expect(await broker.records('jobs.scheduled')).toEqual([])
+  })
+
+  test('refuses delayed jobs while the schedule topic has lost its target', async () => {
+    await using broker = await startBroker({ topics: ['jobs'] })
+    const platform = createClientPlatform()
+    let skippedMs = 0
+    const clock = { ...platform.clock, monotonic: () => platform.clock.monotonic() + skippedMs }
+    await using queue = await openQueueOn(
+      { ...platform, clock },
+      { bootstrapServers: broker.bootstrapServers, topic: 'jobs' },
+    )
+    const later = (id: string, value: unknown = id) => queue.add(value, { delay: '1h', id })
+    await later('before')
+    const admin = await Cluster.connect({ platform, bootstrapServers: broker.bootstrapServers, timeoutMs: 60_000 })
+    using _ = { [Symbol.dispose]: () => admin.close() }
+    const setTarget = (target: string | null) =>
+      alterTopicSettings(admin, new Map([['jobs.scheduled', new Map([['schedule.target', target]])]]), () => {})
+    await setTarget(null)
+    skippedMs += 5000
+    for (const id of ['first', 'second']) await expect(later(id)).rejects.toThrow('It is no schedule topic')
+    await Promise.all([queue.add('at once'), queue.cancel('before')])
+
+    await setTarget('jobs')
+    const value = Buffer.from('kept')
+    const calls = [later('after', value), queue.cancel('after')]
+    value.fill(0)
+    await Promise.all(calls)
+    const stored = (await broker.records('jobs.scheduled')).map((each) => `${each.keyText}=${each.valueText}`)
+    expect(stored).toEqual(['before="before"', 'before=null', 'after=kept', 'after=null'])
   })
 
   test('creates the schedule topic again after reset()', async () => {

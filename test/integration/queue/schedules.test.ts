@@ -211,6 +211,15 @@ describe('a schedule topic', () => {
     await node.broker.waitForRecords('jobs', 1, { timeoutMs })
     expect(await rookery(node, 'doctor')).toMatch(/OK +schedules +later delivers to jobs/)
   })
+
+  test('that has lost its target is named by doctor, with the repair', async () => {
+    const lost = { name: 'jobs.scheduled', configs: { 'cleanup.policy': 'compact' } }
+    await using node = await startLoggedBroker({ topics: ['jobs', lost], storage: 'memory' })
+    const output = await rookery(node, 'doctor')
+    expect(output).toMatch(/WARN +schedules +jobs.scheduled has no schedule.target/)
+    await rookery(node, /run `rookery (configs alter topic [^`]+)`/.exec(output)![1]!)
+    expect(await rookery(node, 'doctor')).toMatch(/OK +schedules +jobs.scheduled delivers to jobs/)
+  })
 })
 
 test('a secured cluster asks for Write on the target, reserves the transactional id, and delivers after a kill', async () => {
