@@ -132,9 +132,8 @@ function settingsOf(
     if (topics.byName(resourceName) === undefined) {
       return refused(resource, ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, `There is no topic ${resourceName}`)
     }
-    return {
-      settings: describeTopicConfig(configs.of('topic', resourceName), config, audience, resource.keys),
-    }
+    const audience = audienceOf(context.session.handshake, context.clientId)
+    return { settings: describeTopicConfig(configs.of('topic', resourceName), config, audience, resource.keys) }
   }
   if (resourceType === resourceTypes.brokerLogger) {
     const fault = brokerNameFault(resourceName, context)
