@@ -1,5 +1,6 @@
 /** Translates the option `security` into Kafka's settings, users and ACLs. */
 import { resolve } from 'node:path'
+import { decodeTextFile } from '../base/index.ts'
 import {
   ConfigError,
   passwordSettings,
@@ -124,7 +125,7 @@ async function readPem(name: keyof TlsOptions, value: string | Uint8Array): Prom
         .files.readFile(resolve(value), maxStoreBytes)
         .catch(() => undefined)
     : value
-  const text = Buffer.from(content ?? '').toString()
+  const text = decodeTextFile(Buffer.from(content ?? ''))
   const label = name === 'key' ? 'PRIVATE KEY' : 'CERTIFICATE'
   if (text.includes(`${label}-----`)) return text
   // Text without a dot may be a key that lost its header.

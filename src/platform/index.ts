@@ -98,6 +98,7 @@ export type {
 } from './ports.ts'
 export { diskBlockBytes } from './ports.ts'
 export { createAuthority, issueCertificate, type KeyAndCertificate } from './real/certificate-authority.ts'
+export { certificateFault } from './real/certificate-check.ts'
 export { createClientPlatform } from './real/client-platform.ts'
 export { directoryLockHolder } from './real/directory-lock.ts'
 export { machineFiles } from './real/files.ts'

@@ -1,9 +1,9 @@
 /** The folder of `rookery init`: one folder for each machine, and the operator's. Every change checks first, and then writes. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync } from 'node:fs'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/index.ts'
-import { createAuthority, issueCertificate, type KeyAndCertificate } from '../../platform/index.ts'
+import { certificateFault, createAuthority, issueCertificate, type KeyAndCertificate } from '../../platform/index.ts'
 import { javaProperties } from '../client-files.ts'
 import { UsageError } from '../exit.ts'
 import { note } from '../output.ts'
@@ -26,6 +26,7 @@ const authorityValidMs = 20 * 365 * 86_400_000
 export class ClusterFolder {
   plan: ClusterPlan
   readonly #path: string
+  /** The CA's own certificate comes first. An operator's CA may be followed by its issuers. */
   readonly #authority: KeyAndCertificate
   /** Of the machines' certificates. */
   readonly #validMs: number
@@ -44,7 +45,7 @@ export class ClusterFolder {
       'ca.pem': authority.certificate,
       'admin.properties': adminProperties(plan, authority),
     })
-    for (const machine of plan.machines) await folder.#createMachine(machine)
+    for (const machine of plan.machines) await folder.#createMachine(machine, await folder.#issue(machine))
     await folder.#savePlan()
     return folder
   }
@@ -59,6 +60,7 @@ export class ClusterFolder {
     const { validToDate } = new X509Certificate(authority.certificate)
     if (validToDate.getTime() <= Date.now())
       throw new UsageError(`${certificatePath} expired on ${validToDate.toISOString()}`)
+    warnOfOtherAuthority(join(path, operatorFolder, 'admin.properties'), authority, certificatePath)
     return new ClusterFolder(path, plan, authority, validMs)
   }
 
@@ -97,8 +99,9 @@ export class ClusterFolder {
     checkMachines([...kept, ...added])
     const taken = added.map((each) => this.pathOf(each)).find(existsSync)
     if (taken !== undefined) throw new UsageError(`${taken} is in use: move it away first`)
+    const pems = await Promise.all(added.map((machine) => this.#issue(machine)))
     this.plan = { ...before, machines: [...kept, ...added].sort((left, right) => left.nodeId - right.nodeId) }
-    for (const machine of added) await this.#createMachine(machine)
+    for (const [index, machine] of added.entries()) await this.#createMachine(machine, pems[index]!)
     await this.#savePlan()
     for (const machine of kept) {
       const path = this.pathOf(machine, 'node.properties')
@@ -120,13 +123,12 @@ export class ClusterFolder {
   /** Issues new certificates. A machine whose folder was moved away gets all its files again, with a new key. */
   async renew(machines: readonly Machine[], keys: 'same-keys' | 'new-keys'): Promise<void> {
     const ownKeys = machines.map((machine) => this.#ownKeyOf(machine))
+    const pems = await Promise.all(
+      machines.map((machine, index) => this.#issue(machine, keys === 'same-keys' ? ownKeys[index] : undefined)),
+    )
     for (const [index, machine] of machines.entries()) {
-      if (!existsSync(this.pathOf(machine))) await this.#createMachine(machine)
-      else
-        await writePrivateFile(
-          this.pathOf(machine, 'node.pem'),
-          this.#issue(machine, keys === 'same-keys' ? ownKeys[index] : undefined),
-        )
+      if (existsSync(this.pathOf(machine))) await writePrivateFile(this.pathOf(machine, 'node.pem'), pems[index]!)
+      else await this.#createMachine(machine, pems[index]!)
     }
   }
 
@@ -143,13 +145,27 @@ export class ClusterFolder {
     )
   }
 
-  #issue({ host }: Machine, oldKey?: string): string {
+  /** The text of a `node.pem`. Throws `UsageError` unless the operator and all machines would accept it. */
+  async #issue({ host }: Machine, oldKey?: string): Promise<string> {
     const { key, certificate } = issueCertificate(this.#authority, host, this.#validMs, oldKey)
-    return key + certificate
+    const intermediates = certificatesIn(this.#authority.certificate).filter((each) => each.issuer !== each.subject)
+    const pem = key + certificate + intermediates.join('')
+    const ownPath = this.operatorPath('ca.pem')
+    const paths = [ownPath, ...this.plan.machines.map((each) => this.pathOf(each, 'ca.pem')).filter(existsSync)]
+    for (const [trusted, [path]] of Map.groupBy(paths, readSettingsFile)) {
+      const fault = await certificateFault(pem, trusted)
+      if (fault === undefined) continue
+      const remedy =
+        path === ownPath
+          ? 'Expected a CA that may issue certificates for this host, followed by its issuers up to the root'
+          : `Append ${ownPath} to that file, here and on the machine`
+      throw new UsageError(`A certificate for ${host} would not verify with ${path}: ${fault}. ${remedy}`)
+    }
+    return pem
   }
 
-  #createMachine(machine: Machine): Promise<void> {
-    const certificates = { 'node.pem': this.#issue(machine), 'ca.pem': this.#authority.certificate }
+  #createMachine(machine: Machine, nodePem: string): Promise<void> {
+    const certificates = { 'node.pem': nodePem, 'ca.pem': this.#authority.certificate }
     return createPrivateFiles(this.pathOf(machine), { ...machineFiles(this.plan, machine), ...certificates })
   }
 
@@ -175,12 +191,31 @@ async function updateUnlessEdited(
   else if (textOf(after) !== textOf(before)) await writePrivateFile(path, textOf(after))
 }
 
+/** `admin.properties` holds a copy of the CA, which is outdated when the operator has put in another. */
+function warnOfOtherAuthority(path: string, { certificate }: KeyAndCertificate, certificatePath: string): void {
+  const text = existsSync(path) ? readSettingsFile(path) : ''
+  const isTrusted = (each: X509Certificate) => text.includes(each.toString().split('\n')[1]!)
+  if (!text.includes('ssl.truststore.certificates') || certificatesIn(certificate).some(isTrusted)) return
+  note(
+    `Warning: ${path} trusts another CA. Replace its ssl.truststore.certificates with ssl.truststore.location=${resolve(certificatePath)}`,
+  )
+}
+
+function certificatesIn(text: string): X509Certificate[] {
+  const pems = text.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs) ?? []
+  return pems.map((pem) => new X509Certificate(pem))
+}
+
+/** The key's own certificate comes first in the result. */
 function readPair(keyPath: string, certificatePath: string): KeyAndCertificate {
   const [keyText, certificateText] = [readSettingsFile(keyPath), readSettingsFile(certificatePath)]
   try {
-    const [key, certificate] = [createPrivateKey(keyText), new X509Certificate(certificateText)]
-    if (key.asymmetricKeyType !== 'rsa' || !certificate.checkPrivateKey(key)) throw new Error('it is another key')
-    return { key: key.export({ type: 'pkcs8', format: 'pem' }).toString(), certificate: certificate.toString() }
+    const [key, all] = [createPrivateKey(keyText), certificatesIn(certificateText)]
+    const own = all.find((each) => each.checkPrivateKey(key))
+    if (key.asymmetricKeyType !== 'rsa') throw new Error(`its type is ${key.asymmetricKeyType}`)
+    if (own === undefined) throw new Error('it is another key')
+    const certificate = [own, ...all.filter((each) => each !== own)].join('')
+    return { key: key.export({ type: 'pkcs8', format: 'pem' }).toString(), certificate }
   } catch (error) {
     throw new UsageError(
       `${keyPath}: expected the unencrypted RSA key of the certificate in ${certificatePath} (${messageOf(error)})`,

@@ -1,6 +1,6 @@
 /** The facts from which `rookery init` makes all files. They are stored as `operator/cluster.json`. */
 import { isIP } from 'node:net'
-import { addressText, ipAddressOf, isEveryAddress, isLoopback, isUuid } from '../../base/index.ts'
+import { addressText, ipAddressOf, isEveryAddress, isLoopback, isUuid, messageOf } from '../../base/index.ts'
 import { UsageError } from '../exit.ts'
 
 export const planFormat = 1
@@ -46,6 +46,8 @@ export function parseHost(text: string): string {
     .trim()
     .toLowerCase()
     .replace(/^\[(.*)\]$/, '$1')
+    // A full name may end with a dot, but a name in a certificate may not.
+    .replace(/(?<=[a-z\d])\.$/, '')
   const isAddress = isIP(plain) !== 0 && !plain.includes('%')
   if (!isAddress && (!hostName.test(plain) || numericEnd.test(plain))) {
     throw refuse(
@@ -73,24 +75,44 @@ export function checkMachines(machines: readonly Machine[]): void {
 
 /** Throws `UsageError`, which quotes no password. */
 export function parsePlan(text: string, path: string): ClusterPlan {
-  const damaged = new UsageError(`${path} is damaged: restore it from a copy`)
-  let plan: ClusterPlan | null
-  try {
-    plan = JSON.parse(text)
-  } catch {
-    throw damaged
+  const plan = parseJson(text, path) as ClusterPlan | null
+  const check = (isValid: boolean, key: string, expected: string) => {
+    if (!isValid)
+      throw new UsageError(`${path}: ${key} must be ${expected}. Correct the file, or restore it from a copy`)
   }
   if (plan !== null && plan.format > planFormat)
     throw new UsageError(
       `${path} has format ${plan.format}, and this release reads format ${planFormat}: use a newer Rookery`,
     )
-  const isMachine = (each: Machine | null) =>
-    Number.isInteger(each?.nodeId) && typeof each?.host === 'string' && parseHost(each.host) === each.host
-  if (plan?.format !== planFormat || !Array.isArray(plan.machines) || !plan.machines.every(isMachine)) throw damaged
-  const { clusterId, port, httpPort, passwords } = plan
-  const hasPasswords = (['admin', 'node', 'console', 'metrics'] as const).every((name) =>
-    /^[^\s"\\]+$/.test(passwords?.[name] ?? ''),
-  )
-  if (!hasPasswords || !isUuid(`${clusterId}`) || ![port, httpPort].every(Number.isInteger)) throw damaged
-  return plan
+  check(plan?.format === planFormat, 'format', `${planFormat}`)
+  const { clusterId, port, httpPort, passwords, machines } = plan!
+  check(isUuid(`${clusterId}`), 'clusterId', 'an id of 22 characters')
+  for (const [key, value] of Object.entries({ port, httpPort })) check(Number.isInteger(value), key, 'a whole number')
+  for (const name of ['admin', 'node', 'console', 'metrics'] as const)
+    check(
+      /^[^\s"\\]+$/.test(passwords?.[name] ?? ''),
+      `passwords.${name}`,
+      'text without blanks, quotes or backslashes',
+    )
+  check(Array.isArray(machines), 'machines', 'a list')
+  machines.forEach((machine: Machine | null, index) => {
+    check(Number.isInteger(machine?.nodeId), `machines[${index}].nodeId`, 'a whole number')
+    check(typeof machine!.host === 'string', `machines[${index}].host`, 'a host name or an IP address')
+    check(parseHost(machine!.host) === machine!.host, `machines[${index}].host`, `spelled ${parseHost(machine!.host)}`)
+  })
+  return plan!
+}
+
+/** Ignores a comma too many, which remains when somebody deletes the last entry of a list. */
+function parseJson(text: string, path: string): unknown {
+  const stringOrSpareComma = /"(?:[^"\\]|\\.)*"|,(?=\s*[,\]}])/g
+  try {
+    return JSON.parse(text.replace(stringOrSpareComma, (match) => (match === ',' ? ' ' : match)))
+  } catch (error) {
+    // The rest of the parser's message may quote a password.
+    const place = /line \d+ column \d+/.exec(messageOf(error))?.[0]
+    throw new UsageError(
+      `${path} is not valid JSON${place ? ` at ${place}` : ''}. Correct the file, or restore it from a copy`,
+    )
+  }
 }

@@ -2,7 +2,7 @@
  * The certificates of `rookery init`. Node makes the keys, and node-forge the certificates, which it can sign only with RSA.
  * Keys and certificates are PEM.
  */
-import { createPublicKey, generateKeyPairSync, randomBytes } from 'node:crypto'
+import { createPublicKey, generateKeyPairSync, randomBytes, sign } from 'node:crypto'
 import { createRequire } from 'node:module'
 import { isIP } from 'node:net'
 import type Forge from 'node-forge'
@@ -75,17 +75,38 @@ function signed(
   issuer: Forge.pki.Certificate,
   issuerKey: string,
 ): string {
-  const { pki, md } = forge()
-  certificate.setIssuer(issuer.subject.attributes)
-  // Strict verifiers require the key identifiers.
-  const keyIdentifier = issuer.generateSubjectKeyIdentifier().getBytes()
+  const { pki, asn1 } = forge()
+  // Strict verifiers require the key identifiers. The issuer's is any value that it has chosen, so it is copied.
+  const { subjectKeyIdentifier } = (issuer.getExtension('subjectKeyIdentifier') ?? {}) as {
+    subjectKeyIdentifier?: string
+  }
+  const keyIdentifier = Buffer.from(subjectKeyIdentifier ?? issuer.generateSubjectKeyIdentifier().toHex(), 'hex')
   certificate.setExtensions([
     ...extensions,
     { name: 'subjectKeyIdentifier' },
-    { name: 'authorityKeyIdentifier', keyIdentifier },
+    { name: 'authorityKeyIdentifier', keyIdentifier: keyIdentifier.toString('latin1') },
   ])
-  certificate.sign(pki.privateKeyFromPem(issuerKey), md.sha256.create())
+  certificate.signatureOid = certificate.siginfo.algorithmOid = pki.oids.sha256WithRSAEncryption!
+  const body = bodyOf(certificate)
+  // node-forge would encode the issuer's name anew, and so change one that has umlauts or a part with several values.
+  const issuerBody = issuer === certificate ? body : issuer.tbsCertificate
+  partsOf(body).splice(issuerIndex, 1, partsOf(issuerBody)[issuer.version === 0 ? subjectIndex - 1 : subjectIndex]!)
+  certificate.tbsCertificate = body
+  certificate.signature = sign('sha256', Buffer.from(asn1.toDer(body).getBytes(), 'latin1'), issuerKey).toString(
+    'latin1',
+  )
   return pki.certificateToPem(certificate).replaceAll('\r\n', '\n')
+}
+
+/** Places in a TBSCertificate (RFC 5280). Version 1 lacks the first part, which is the version. */
+const [issuerIndex, subjectIndex] = [3, 5]
+
+function bodyOf(certificate: Forge.pki.Certificate): Forge.asn1.Asn1 {
+  return partsOf(forge().pki.certificateToAsn1(certificate))[0]!
+}
+
+function partsOf(sequence: Forge.asn1.Asn1): Forge.asn1.Asn1[] {
+  return sequence.value as Forge.asn1.Asn1[]
 }
 
 /** Loaded late, because a broker does not need it. */

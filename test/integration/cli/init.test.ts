@@ -1,9 +1,9 @@
 import { X509Certificate } from 'node:crypto'
-import { appendFileSync, cpSync, existsSync, globSync, readFileSync, statSync, writeFileSync } from 'node:fs'
+import { appendFileSync, cpSync, existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { parseConfig } from '../../../src/config/index.ts'
-import { issueCertificate } from '../../../src/platform/index.ts'
+import { createRealPlatform, issueCertificate, loadTlsIdentity } from '../../../src/platform/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { inlineCommand } from '../../support/manual/readme.ts'
 import { describeWithPeer } from '../../support/processes/peers.ts'
@@ -26,7 +26,7 @@ function clusterIn(name: string) {
 }
 
 const first = clusterIn('first')
-await first.init('Kafka-1 192.0.2.2 [2001:DB8:0::3]')
+await first.init('Kafka-1. 192.0.2.2 [2001:DB8:0::3]')
 
 function copy(name: string) {
   cpSync(first.path(), clusterIn(name).path(), { recursive: true })
@@ -43,7 +43,7 @@ test.each([
   ['a b localhost', 'loopback'],
   ['0.0.0.0', 'one machine'],
   ['operator', "operator's folder"],
-  ...['a:9092', 'a,b,c', '../a', 'a_b', '10.0.0.256', 'a.', '*.a', 'fe80::1%eth0'].map((host) => [
+  ...['a:9092', 'a,b,c', '../a', 'a_b', '10.0.0.256', 'a..', '*.a', 'fe80::1%eth0'].map((host) => [
     host,
     'expected an IP address',
   ]),
@@ -79,6 +79,78 @@ describeWithPeer('openssl', 'a certificate', (openssl) => {
     }
     expect([await verify(`-verify_${kind}`, host), await verify('-verify_hostname', 'localhost')]).toEqual([0, 2])
   })
+})
+
+describeWithPeer('openssl', "an operator's own CA", (openssl) => {
+  /** Gives the cluster's key another certificate. */
+  async function withAuthority(name: string, options: string) {
+    const cluster = copy(name)
+    const run = (line: string) => runPeer(openssl, line.split(' '), { cwd: cluster.path('operator') })
+    await run(
+      'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -keyout root.key -out root.pem -subj /CN=root',
+    )
+    expect(await run(`req -x509 -utf8 -key ca.key -out ca.pem ${options}`)).toMatchObject({ exitCode: 0 })
+    const moveMachinesAway = () => {
+      for (const host of ['kafka-1', '192.0.2.2', '2001_db8__3']) rmSync(cluster.path(host), { recursive: true })
+    }
+    return { ...cluster, run, moveMachinesAway }
+  }
+  const intermediate = '-subj /CN=CA -CA root.pem -CAkey root.key'
+
+  test.each([
+    ['an umlaut and a name part with two values', '-subj /O=Müller+OU=IT/CN=CA'],
+    ['its own key identifier', '-subj /CN=CA -addext subjectKeyIdentifier=abcd -addext authorityKeyIdentifier=none'],
+    ['a root above it', intermediate],
+  ])('with %s issues certificates that verify', async (name, options) => {
+    const cluster = await withAuthority(name, options)
+    cluster.moveMachinesAway()
+    if (options === intermediate) appendFileSync(cluster.path('operator/ca.pem'), cluster.read('operator/root.pem'))
+    const warning = expect.stringContaining('admin.properties trusts another CA')
+    expect(await cluster.init('--renew kafka-1')).toMatchObject({ code: 0, stderr: warning })
+    expect(await cluster.run('verify -CAfile ../kafka-1/ca.pem ../kafka-1/node.pem')).toMatchObject({ exitCode: 0 })
+  })
+
+  test.each([
+    ['without its root', intermediate, 'operator'],
+    ['that is no CA', '-subj /CN=CA -addext basicConstraints=CA:false', 'operator'],
+    ['for other names', '-subj /CN=CA -addext nameConstraints=permitted;DNS:example.com', 'operator'],
+    ['that the machines do not trust', '-subj /CN=CA', 'kafka-1'],
+  ])('%s is refused, and nothing is written', async (name, options, folder) => {
+    const cluster = await withAuthority(name, options)
+    const before = cluster.files()
+    for (const line of ['--renew', '--add kafka-4'])
+      expect(await cluster.init(line)).toMatchObject(
+        refusal(`would not verify with ${cluster.path(`${folder}/ca.pem`)}`),
+      )
+    expect(cluster.files()).toEqual(before)
+  })
+})
+
+test('a node reads certificates that were saved as UTF-16', async () => {
+  const cluster = copy('utf-16')
+  const [nodePem, caPem] = ['node.pem', 'ca.pem'].map((name) => {
+    const path = cluster.path(`kafka-1/${name}`)
+    writeFileSync(path, `\ufeff${cluster.read(`kafka-1/${name}`)}`, 'utf16le')
+    return path.replaceAll('\\', '/')
+  })
+  const file = `${cluster.read('kafka-1/node.properties')}ssl.keystore.location=${nodePem}\nssl.truststore.location=${caPem}\n`
+  const surroundings = { files: createRealPlatform().files, nowMs: Date.now(), listens: true }
+  const identity = await loadTlsIdentity(parseConfig({ file }).listenerTls.get('SASL_SSL')!.config, surroundings)
+  expect(identity.trusted.map(String)).toEqual([first.read('operator/ca.pem')])
+})
+
+test('cluster.json may have a comma too many, and other mistakes in it are named without a password', async () => {
+  const cluster = copy('edited')
+  const stored = cluster.read('operator/cluster.json')
+  const renewWith = (text: string) => {
+    writeFileSync(cluster.path('operator/cluster.json'), text)
+    return cluster.init('--renew kafka-1')
+  }
+  expect(await renewWith(stored.replace(/(?=\s+[\]}])(?<=\S)/g, ','))).toMatchObject({ code: 0 })
+  expect(await renewWith(stored.replace('9092', '"9092"'))).toMatchObject(refusal('port must be a whole number'))
+  expect(await renewWith(stored.replace('9092,', '9092'))).toMatchObject(refusal('not valid JSON at line 5'))
+  const { admin } = JSON.parse(stored).passwords
+  expect((await renewWith(stored.replace(`"${admin}"`, `x${admin}`))).stderr).not.toContain(admin.slice(0, 6))
 })
 
 test.each([
