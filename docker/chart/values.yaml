@@ -60,7 +60,8 @@ logins:
 # Only the nodes reach the controllers' port. It needs a network plugin that enforces policies.
 networkPolicy:
   enabled: false
-  # Who else reaches port 9092, and port 9644, as in a policy's `from`. Empty is everybody. `external` stays open to all.
+  # Who else reaches port 9092 and the schema registry, and who reaches port 9644, as in a policy's `from`.
+  # Empty is everybody. `external` stays open to all.
   clients: []
   monitoring: []
 

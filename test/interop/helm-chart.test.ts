@@ -189,6 +189,16 @@ describeWithPeer('helm', 'the Helm chart', (helm) => {
     expect((await podConfigs(sets[0]!))[0]!.values.httpMetricsPassword).toBe('secret-password')
   })
 
+  test("opens the schema registry's ports to the clients", async () => {
+    const clients = [{ podSelector: { matchLabels: { app: 'shop' } } }]
+    const settings = { 'schema.registry.listeners': 'http://:8081, https://[::]:8082/' }
+    const { ofKind } = await render({ networkPolicy: { enabled: true, clients }, settings })
+    expect(ofKind('NetworkPolicy')[0].spec.ingress[1]).toEqual({
+      ports: [{ port: 9092 }, { port: 8081 }, { port: 8082 }],
+      from: expect.arrayContaining(clients),
+    })
+  })
+
   test("changes the nodes' password in three rollouts, without a failed write", {
     tags: ['long'],
     timeout: 600_000,

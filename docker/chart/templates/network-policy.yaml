@@ -14,7 +14,14 @@ spec:
   ingress:
     - from:
         - podSelector: {{ $nodes }}
-    - ports: [{ port: 9092 }]
+    - ports:
+        - port: 9092
+        {{- /* Clients also need the schema registry. */}}
+        {{- range splitList "," (get .Values.settings "schema.registry.listeners" | toString) }}
+        {{- with regexFind ":[0-9]+/?$" (trim .) }}
+        - port: {{ trimAll ":/" . | atoi }}
+        {{- end }}
+        {{- end }}
       {{- with .Values.networkPolicy.clients }}
       from:
         {{- toYaml . | nindent 8 }}
