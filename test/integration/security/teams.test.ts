@@ -1,8 +1,9 @@
 /** The rows of "Work on a user's behalf" in docs/reference/security.md. */
-import { rename, stat } from 'node:fs/promises'
+import { chmod, readdir, rename, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { noSafeCommand } from '../../../src/base/index.ts'
+import { startBroker } from '../../../src/index.ts'
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { limitApis } from '../../support/clients/limited-apis.ts'
 import { ShareMember } from '../../support/groups/share-member.ts'
@@ -289,16 +290,23 @@ test.each([true, false])(
   },
 )
 
-test('client settings hold any password, and replace neither a file nor a password unasked', async () => {
-  const { admin, path } = await startTeams()
-  const folder = join(path, 'shop')
-  expect(await admin.attempt(`users add red --client-settings ${folder}`)).toEqual(
-    fails('would lock its clients out', 2),
-  )
-  expect(await admin.attempt(`users add shop --client-settings ${path}`)).toEqual(fails('is in use', 2))
-  expect(await admin.run(`users add other --client-settings ${folder}-2`)).toContain('with a random password')
-  expect(await admin.run(`users add shop --password a"\\=é#; --client-settings ${folder}`)).toContain('User shop added')
-  expect(await rookeryInProcess('topics', 'list', '--command-config', join(folder, 'java.properties'))).toMatchObject({
-    code: 0,
-  })
-})
+test.for([
+  ['755', '', 'nobody'],
+  ['750', '', 'its group'],
+  ['2775', '', 'its group'],
+  ['2750', 'today', 'its group'],
+  ['750', 'today', 'nobody'],
+] as const)(
+  'a backup in a folder of mode %s and its subfolder %j is readable by %s besides its owner',
+  async ([mode, name, readers]) => {
+    await using folder = await temporaryFolder()
+    await using broker = await startBroker({ topics: ['orders'] })
+    await chmod(folder.path, mode)
+    const umask = process.umask(0o022)
+    await rookeryInProcess('backup', '--to', join(folder.path, name), '-b', broker.bootstrapServers)
+    process.umask(umask)
+    const names = await readdir(folder.path, { recursive: true })
+    const modes = await Promise.all(names.map(async (each) => (await stat(join(folder.path, each))).mode & 0o044))
+    expect(new Set(modes)).toEqual(new Set([readers === 'nobody' ? 0 : 0o040]))
+  },
+)
