@@ -1,4 +1,5 @@
 /** The settings of one user, for each kind of client. */
+import { isIPv6 } from 'node:net'
 import { join } from 'node:path'
 import { escapeValue } from 'properties-file/escape'
 import { addressText } from '../base/index.ts'
@@ -7,6 +8,7 @@ import type { Target } from './client-settings.ts'
 import { UsageError } from './exit.ts'
 import { note } from './output.ts'
 import { claimPrivateFolder, createPrivateFiles } from './private-files.ts'
+import { literalValuesComment } from './settings.ts'
 
 interface ClientAccess {
   readonly servers: readonly string[]
@@ -46,7 +48,14 @@ export async function prepareClientFiles(
     note(
       `Warning: you log in with ${own}. These settings work only if the listener also has ${mechanism} in sasl.enabled.mechanisms`,
     )
-  const servers = (await cluster.refresh([])).brokers.map(addressText).sort()
+  const { brokers } = await cluster.refresh([])
+  const servers = brokers.map(addressText).sort()
+  if (brokers.some(({ host }) => isIPv6(host))) {
+    const clients = identity
+      ? 'kafkajs cannot connect to those, and librdkafka may reject their certificates'
+      : 'kafkajs cannot connect to those'
+    note(`Warning: the brokers advertise IPv6 addresses. ${clients}. Host names work with every client`)
+  }
   const files = clientFiles({ ...user, mechanism, servers, tls: identity && (ca ? { ca } : {}) }, folder)
   await claimPrivateFolder(folder, 'Nothing was changed')
   return async () => {
@@ -64,6 +73,7 @@ function clientFiles(access: ClientAccess, folder: string): Record<string, strin
     ...(tls?.ca !== undefined && { 'ca.pem': tls.ca }),
     'java.properties': javaProperties(access),
     'librdkafka.properties': linesText([
+      literalValuesComment,
       ...commonLines(access),
       `sasl.username=${username}`,
       `sasl.password=${password}`,

@@ -94,7 +94,7 @@ export async function agreed(question: string): Promise<boolean> {
   return false
 }
 
-function canAsk(): boolean {
+export function canAsk(): boolean {
   return process.stdin.isTTY === true && process.stderr.isTTY === true
 }
 

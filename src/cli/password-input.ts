@@ -1,15 +1,15 @@
+import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { buffer } from 'node:stream/consumers'
 import { decodeTextFile } from '../base/index.ts'
 import { UsageError } from './exit.ts'
+import { note } from './output.ts'
+
+const maxSilenceMs = 3000
 
 /** Asks twice at a terminal, without an echo. Otherwise reads one line from the standard input. Throws `UsageError`. */
 export async function readPassword(prompt: string): Promise<string> {
-  if (process.stdin.isTTY !== true) {
-    const password = decodeTextFile(await buffer(process.stdin)).replace(/[\r\n]+$/, '')
-    if (password.includes('\n')) throw new UsageError('Standard input has several lines: expected one password')
-    return password
-  }
+  if (process.stdin.isTTY !== true) return passwordIn(await buffer(process.stdin))
   const terminal = createInterface({ input: process.stdin, terminal: true, historySize: 0 })
   const lines = terminal[Symbol.asyncIterator]()
   const ask = async (question: string): Promise<string> => {
@@ -26,4 +26,27 @@ export async function readPassword(prompt: string): Promise<string> {
   } finally {
     terminal.close()
   }
+}
+
+/**
+ * The password on the standard input of a command that needs none. Undefined at a terminal, and for empty input. The wait is
+ * limited, because `ssh` and many programs leave the input open without ever writing to it.
+ */
+export async function readPipedPassword(): Promise<string | undefined> {
+  const { stdin } = process
+  if (stdin.isTTY === true || !stdin.readable) return undefined
+  const isSilent = await once(stdin, 'readable', { signal: AbortSignal.timeout(maxSilenceMs) }).then(
+    () => false,
+    () => true,
+  )
+  if (!isSilent) return passwordIn(await buffer(stdin)) || undefined
+  stdin.destroy()
+  note(`Standard input is open, but no password came within ${maxSilenceMs / 1000} seconds`)
+  return undefined
+}
+
+function passwordIn(input: Buffer): string {
+  const password = decodeTextFile(input).replace(/[\r\n]+$/, '')
+  if (password.includes('\n')) throw new UsageError('Standard input has several lines: expected one password')
+  return password
 }

@@ -14,13 +14,17 @@ export function parseSettings(option: string, texts: readonly string[] = []): Re
 
 export type Properties = ReadonlyMap<string, string>
 
+/** The first line of a generated file for librdkafka, whose format differs from Java's in this. */
+export const literalValuesComment = '# For librdkafka: a backslash in a value is an ordinary character.'
+
 /** The properties of a file, overridden by `key=value` texts. Throws `ConfigError`, `UsageError`. */
 export async function readProperties(path: string | undefined, texts?: readonly string[]): Promise<Properties> {
   const given = parseSettings('Property', texts)
   if (path === undefined) return given
   const { parseProperties } = await import('../config/index.ts')
   const { readSettingsFile } = await import('./settings-files.ts')
-  const content = readSettingsFile(path)
+  const saved = readSettingsFile(path)
+  const content = saved.startsWith(literalValuesComment) ? saved.replaceAll('\\', '\\\\') : saved
   try {
     return new Map([...parseProperties(content).map(({ key, text }) => [key, text] as const), ...given])
   } catch {

@@ -1,9 +1,11 @@
 import { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from '../../client/index.ts'
+import { canLogIn } from '../can-log-in.ts'
 import { prepareClientFiles } from '../client-files.ts'
+import type { Target } from '../client-settings.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { confirmed, note, show, table } from '../output.ts'
-import { readPassword } from '../password-input.ts'
+import { canAsk, confirmed, note, show, table } from '../output.ts'
+import { readPassword, readPipedPassword } from '../password-input.ts'
 import { randomPassword } from '../private-files.ts'
 import { noteSchedulesOfUsers } from '../schedule-grants.ts'
 import { printable } from '../table.ts'
@@ -32,35 +34,61 @@ export async function add(name: string, options: AddOptions): Promise<void> {
   if (name.includes('=') && options.password === undefined) {
     throw new UsageError('Expected only a user name; pass the password with --password or on standard input')
   }
-  const { clientSettings: folder } = options
-  const password =
-    options.password ?? (folder === undefined ? await readPassword(`Password of ${printable(name)}`) : randomPassword())
-  if (password === '') throw new UsageError('The password is empty: pass it with --password or on standard input')
-  const { iterations } = options
+  const { clientSettings: folder, iterations } = options
+  const prompt = `Password of ${printable(name)}`
+  const given = options.password ?? (await (folder === undefined ? readPassword(prompt) : readPipedPassword()))
+  if (given === '') throw new UsageError('The password is empty: pass it with --password or on standard input')
   const mechanisms: ScramName[] = options.mechanism ? [options.mechanism] : ['SCRAM-SHA-256', 'SCRAM-SHA-512']
   await withCluster(options, async (cluster, target) => {
     const [before] = await listUsers(cluster, [name])
-    if (folder !== undefined && before !== undefined && options.password === undefined) {
-      throw new UsageError(
-        `User ${name} exists, and a random password would lock its clients out. Choose another name, or give its present password with --password`,
-      )
-    }
+    const password = given ?? (before === undefined ? randomPassword() : await askPresentPassword(name))
     const writeSettings =
       folder === undefined
         ? undefined
         : await prepareClientFiles(folder, cluster, target, { username: name, password, mechanism: options.mechanism })
+    // With --client-settings, the operator of an existing user usually wants the files, and no other password.
+    const isChecked = folder !== undefined && before !== undefined
+    const isPresent = isChecked && (await isPasswordOf(before, password, target, options))
+    if (isChecked && !isPresent && !(await mayReplacePassword(name, options))) return
     for (const mechanism of mechanisms) await setPassword(cluster, { name, mechanism, password, iterations })
     const files = await writeSettings?.()
-    const done = before === undefined ? `User ${name} added` : `Password of ${name} changed`
+    const done = before === undefined ? `User ${name} added` : `Password of ${name} ${isPresent ? 'stays' : 'changed'}`
+    const isRandom = given === undefined && before === undefined
     await show(
       options,
       { name, mechanisms, isNew: before === undefined, files },
       () =>
-        `${printable(done)}\n${files ? `Its settings${options.password === undefined ? ', with a random password' : ''}: ${files.join(', ')}\n` : ''}`,
+        `${printable(done)}\n${files ? `Its settings${isRandom ? ', with a random password' : ''}: ${files.join(', ')}\n` : ''}`,
     )
     const kept = before?.credentials.find(({ mechanism }) => !mechanisms.includes(mechanism))
-    if (kept !== undefined) note(`Warning: the earlier password still works with ${kept.mechanism}`)
+    if (kept !== undefined && !isPresent) note(`Warning: the earlier password still works with ${kept.mechanism}`)
   })
+}
+
+function askPresentPassword(name: string): Promise<string> {
+  if (canAsk()) return readPassword(`Present password of ${printable(name)}`)
+  throw new UsageError(
+    `User ${name} exists, and a random password would lock its clients out. Choose another name, or give its present password on standard input`,
+  )
+}
+
+/** Only a login can tell, since a broker never shows a credential. */
+async function isPasswordOf(user: ScramUser, password: string, target: Target, options: AddOptions): Promise<boolean> {
+  for (const { mechanism } of user.credentials) {
+    const login = { mechanism: mechanism as ScramName, username: user.name, password }
+    if (await canLogIn(target, login, options.timeout * 1000)) return true
+  }
+  return false
+}
+
+async function mayReplacePassword(name: string, options: AddOptions): Promise<boolean> {
+  const problem = `${printable(name)} cannot log in with this password now`
+  if (options.password !== undefined) {
+    note(`Warning: ${problem}, so --password replaces the present one. Clients that still use that one are locked out`)
+    return true
+  }
+  if (canAsk()) return await confirmed(`${problem}. Replace the present one, and lock out the clients that use it?`)
+  throw new UsageError(`${problem}: nothing was changed. To replace the present password, use --password`)
 }
 
 export interface DeleteOptions extends ClusterCommandOptions {
