@@ -19,6 +19,7 @@ const refusals: Readonly<Record<string, readonly [value: RegExp, reason: string]
   'controller.quorum.voters': [/./, 'there is no Raft quorum'],
   'controller.quorum.bootstrap.servers': [/./, 'there is no Raft quorum'],
   'controller.quorum.auto.join.enable': [/^true$/i, 'there is no Raft quorum'],
+  'node.mark.file': [/./, 'the nodes form no quorum'],
   'authorizer.class.name': [/./, 'ACLs are not stored in ZooKeeper'],
   'schema.registry.listeners': [/./, 'the schema registry needs Raft mode'],
   'zookeeper.ssl.client.enable': [/^true$/i, 'Rookery has no TLS to ZooKeeper'],

@@ -239,6 +239,8 @@ export class LocalControlPlane implements ControlPlane {
         const advice = `add controller to process.roles, or run ${suggested`rookery quorum remove-voter ${id}`}`
         logger.warn({ advice }, 'this node is a voter, but has no controller role and cannot lead the quorum')
       }
+      const { mark } = this.#directory
+      if (mark !== undefined) await mark.write(folders.clusterId)
       this.#raft = raft
       this.#options.onRaft?.(raft, directoryId)
       const quorum = new LocalQuorum(this.#quorumOptions(raft, folders), this.#options.commits)

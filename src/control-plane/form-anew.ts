@@ -15,6 +15,7 @@ import {
 } from '../log/index.ts'
 import type { Platform } from '../platform/index.ts'
 import { type Logger, Metrics } from '../telemetry/index.ts'
+import { NodeMark } from './raft/node-mark.ts'
 
 interface FormAnewOptions {
   readonly platform: Platform
@@ -24,7 +25,7 @@ interface FormAnewOptions {
 
 /** The parts of a cluster that a node has. */
 interface Belongings {
-  /** Undefined if no directory was used yet. */
+  /** Undefined if the node has not run yet. */
   readonly clusterId: string | undefined
   /** By name, such as `orders-0`. */
   readonly partitions: readonly string[]
@@ -40,8 +41,9 @@ export async function findBelongings({ platform: { files }, config }: FormAnewOp
   const directories = directoriesOf(config)
   const partitions = await Promise.all(directories.map((each) => listPartitionNames(files, each)))
   const hasLog = await Promise.all(directories.map((each) => hasMetadataLog(files, each)))
+  const { clusterId } = await findClusterData(files, directories)
   return {
-    clusterId: (await findClusterData(files, directories)).clusterId,
+    clusterId: clusterId ?? (await NodeMark.of(files, config)?.formerClusterId()),
     partitions: partitions.flat().sort(),
     metadataLogsIn: directories.filter((_, i) => hasLog[i]),
   }
@@ -82,6 +84,7 @@ async function setAllAside(options: FormAnewOptions): Promise<void> {
     }
     // With a new cluster id, the peers refuse a node that still has the old metadata.
     for (const directory of directoriesOf(options.config)) await removeMetaProperties(options, directory)
+    await NodeMark.of(options.platform.files, options.config)?.remove()
   } finally {
     await claims.release()
   }

@@ -28,6 +28,8 @@ cluster.id=${clusterId}
 node.id=${nodeId}
 process.roles=${isVoter ? 'broker,controller' : 'broker'}
 log.dirs=data
+# With this file, a node whose volume is not mounted yet forms no empty cluster.
+node.mark.file=has-run
 
 # Clients and the other nodes connect to the advertised addresses.
 listeners=${listenersAt(bound)}

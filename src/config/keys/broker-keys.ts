@@ -232,6 +232,10 @@ export const brokerKeys = declareKeys({
     default: null,
     doc: 'The directory of the metadata log; defaults to the first data directory',
   }),
+  nodeMarkFile: string('node.mark.file', {
+    default: null,
+    doc: 'A file outside the data directories, which the node writes once it has run. With that file, a node whose directories are empty joins its cluster, but forms no new one',
+  }),
   logSegmentBytes: int('log.segment.bytes', {
     default: 1_073_741_824,
     min: 1_048_576,

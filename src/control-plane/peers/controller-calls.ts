@@ -64,7 +64,7 @@ export class ControllerCalls {
     try {
       return await link.channel.call('Ask', bytes, timeoutMs)
     } catch (error) {
-      // A channel keeps the address that it resolved, and a restarted pod has a new one.
+      // A channel may wait long for an address that has gone silent, and a restarted pod has a new one.
       if (this.#link === link) this.#link = undefined
       throw error
     } finally {

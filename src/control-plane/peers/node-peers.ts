@@ -52,6 +52,8 @@ interface NodeRun {
   readonly isAmongNewNodes?: boolean | undefined
 }
 
+const maxAskers = 1000
+
 /** A node's connection to its peers: its CONTROLLER listener, its streams and its self-description. */
 export class NodePeers {
   readonly transport: PeerTransport
@@ -78,6 +80,8 @@ export class NodePeers {
   #quorum: () => { readonly leaderId: number | null; readonly term: number } = () => ({ leaderId: null, term: 0 })
   #ask: ((request: Buffer) => Promise<Uint8Array>) | undefined
   #caller: Caller | undefined
+  /** The nodes that have asked for a description while this one looks for its cluster. */
+  readonly #askers = new Set<number>()
   #contacts: Contacts | undefined
   readonly #accepted: AcceptedStreams
   readonly #watch: BrokerWatch
@@ -187,6 +191,8 @@ export class NodePeers {
       accepted: this.#accepted,
       describe: ({ nodeId, clusterId }) => {
         if (clusterId !== '' && nodeId !== undefined) this.#caller ??= { nodeId, clusterId }
+        if (this.#obstacle !== undefined && nodeId !== undefined && this.#askers.size < maxAskers)
+          this.#askers.add(nodeId)
         return this.#describe()
       },
       ask: (request) => {
@@ -226,7 +232,12 @@ export class NodePeers {
       incarnationId: this.#incarnationId,
       isController: this.#config.roles.controller,
       places: this.#places,
-      describeOwn: (target) => (isOwnListener(this.#config, target) ? this.#description() : undefined),
+      own: {
+        describe: () => this.#description(),
+        listensAt: (target) => isOwnListener(this.#config, target),
+        advertises: (target) => addressText(target) === this.endpoint,
+        wasAskedBy: (nodeId) => this.#askers.has(nodeId),
+      },
       calledBy,
       // A single node with Kafka's usual settings must start at once.
       mayBeCalled: !this.#isAmongNewNodes && !(this.#targets.size === 1 && namesOnlyItself(this.#config)),

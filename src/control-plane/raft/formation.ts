@@ -49,8 +49,15 @@ export interface FormationOptions {
   readonly mayBeCalled: boolean
   /** Set if the node has data of a cluster, which it may only join: the explanation for the operator. */
   readonly lossOfLog?: string | undefined
-  /** Describes this node if `target` is certainly its own listener, which saves the call. */
-  readonly describeOwn?: (target: RpcTarget) => NodeDescription | undefined
+  /** Tells this node's own place without a call to it. */
+  readonly own?: {
+    describe(): NodeDescription
+    /** True if `target` is certainly this node's listener. */
+    listensAt(target: RpcTarget): boolean
+    advertises(target: RpcTarget): boolean
+    /** True if that node has asked this one to describe itself. */
+    wasAskedBy(nodeId: number): boolean
+  }
   /** Aborted when the node stops: the wait rejects. */
   readonly signal: AbortSignal
 }
@@ -85,7 +92,7 @@ const roundsForCalls = 10
  * A node with partitions never forms a cluster, and does not count as empty for its peers. Nor does a node that a member
  * of an existing cluster has called: the voters have lost their disks, and that member may have the last metadata.
  *
- * If the only address is this node's own, it forms a quorum of one.
+ * If the only address is this node's own, it forms a quorum of one. A node need not reach its own address: see `inferOwnPlace`.
  *
  * Throws `CoordinationError`: other nodes have other voters in their settings, are of several clusters or of another
  * than this node, another process answers where this node should or has its id, or the node stops.
@@ -93,12 +100,16 @@ const roundsForCalls = 10
 export async function formQuorum(options: FormationOptions): Promise<Formation> {
   const { places, nodeId, timers, logger, signal } = options
   const timeout = new GrowingTimeout()
+  let ownPlace: Place | undefined
   for (let round = 1; ; round++) {
-    const found = await unlessAborted(askAll(options, timeout), signal).catch((error: unknown) => {
+    const found = await unlessAborted(askAll(options, timeout, ownPlace), signal).catch((error: unknown) => {
       throwIfStopped(signal)
       throw error
     })
     throwIfStopped(signal)
+    const assumed = ownPlace
+    ownPlace = inferOwnPlace(found, assumed, options)
+    if (assumed !== undefined && ownPlace !== assumed) continue
     const contradiction = contradictionOf(found, options)
     if (contradiction !== undefined) {
       logger.error({ reason: contradiction }, 'cluster not formed')
@@ -162,15 +173,16 @@ interface Found {
 }
 
 async function askAll(
-  { places, nodeId, network, messages, describeOwn, lossOfLog, newClusterId }: FormationOptions,
+  { places, nodeId, network, messages, own, lossOfLog, newClusterId }: FormationOptions,
   timeout: GrowingTimeout,
+  ownPlace: Place | undefined,
 ): Promise<readonly Found[]> {
   const clusterId = lossOfLog === undefined ? '' : newClusterId
   return await Promise.all(
     places.map(async (place): Promise<Found> => {
       const { id, target } = place
-      const own = id === undefined || id === nodeId ? describeOwn?.(target) : undefined
-      if (own !== undefined) return { place, description: own, fault: undefined }
+      const isOwnPlace = place === ownPlace || ((id === undefined || id === nodeId) && own?.listensAt(target))
+      if (isOwnPlace) return { place, description: own!.describe(), fault: undefined }
       const { description, fault } = await describeNode({ network, messages }, target, nodeId, timeout, clusterId)
       if (description === undefined || id === undefined || description.nodeId === id || id === nodeId) {
         return { place, description, fault }
@@ -178,6 +190,32 @@ async function askAll(
       return { place, description: undefined, fault: `node ${description.nodeId} responds there` }
     }),
   )
+}
+
+/**
+ * Behind NAT a node may not reach its own address, and its own name may not resolve. If the node has found itself nowhere,
+ * its place is the silent one that it advertises. Failing that, it is the only silent one, once a peer has reached the node.
+ */
+function inferOwnPlace(
+  found: readonly Found[],
+  assumed: Place | undefined,
+  options: FormationOptions,
+): Place | undefined {
+  const { own } = options
+  const answers = found.filter(({ place }) => place !== assumed)
+  if (own === undefined) return undefined
+  // With controller.quorum.voters, the id tells the place.
+  const known = answers.find((each) => isOwn(each, options))
+  if (known !== undefined) return assumed === undefined && known.description === undefined ? known.place : undefined
+  if (assumed !== undefined) return assumed
+  const silent = answers.filter(({ place, description }) => place.id === undefined && description === undefined)
+  const advertised = silent.find(({ place }) => own.advertises(place.target))
+  const ownList = listOf(options.places.map(nameOf))
+  const isReached = answers.some(
+    ({ description }) =>
+      description && listOf(description.bootstrapServers) === ownList && own.wasAskedBy(description.nodeId),
+  )
+  return (advertised ?? (silent.length === 1 && isReached ? silent[0] : undefined))?.place
 }
 
 function isOwn({ place, description }: Found, { nodeId, incarnationId }: FormationOptions): boolean {

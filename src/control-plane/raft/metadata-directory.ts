@@ -4,6 +4,7 @@ import { metadataLogFolder, type ParsedConfig } from '../../config/index.ts'
 import { type ClusterData, findClusterData, hasMetadataLog, readMetaProperties } from '../../log/index.ts'
 import { type Files, replaceFile } from '../../platform/index.ts'
 import { RaftStorageError } from '../../raft/index.ts'
+import { NodeMark } from './node-mark.ts'
 
 /** The id of a directory that is about to become a voter's; gone once its log is begun. */
 const formingFile = 'forming.id'
@@ -11,7 +12,7 @@ const formingFile = 'forming.id'
 const idAdvice =
   'If the file is lost, stop the node and run rookery quorum rescue without --execute: it prints the lines'
 
-type DirectoryConfig = Pick<ParsedConfig, 'roles' | 'logDirs' | 'metadataLogDir'>
+type DirectoryConfig = Pick<ParsedConfig, 'values' | 'roles' | 'logDirs' | 'metadataLogDir'>
 
 /** A node with a metadata log. */
 export interface UsedDirectory {
@@ -20,7 +21,7 @@ export interface UsedDirectory {
   readonly directoryId: Uuid
 }
 
-/** A node without one. If it has other data of a cluster, it may join that cluster, but never forms one. */
+/** A node without one. If it has other data of a cluster, or its `NodeMark`, it may join that cluster, but never forms one. */
 export interface UnusedDirectory extends ClusterData {
   readonly hasLog: false
   /** Set after a crash during formation. */
@@ -31,12 +32,14 @@ export interface UnusedDirectory extends ClusterData {
 export class MetadataDirectory {
   readonly path: string
   readonly logPath: string
+  readonly mark: NodeMark | undefined
   readonly #files: Files
   readonly #config: DirectoryConfig
 
   constructor(files: Files, config: DirectoryConfig) {
     this.path = resolve(config.metadataLogDir)
     this.logPath = join(this.path, metadataLogFolder)
+    this.mark = NodeMark.of(files, config)
     this.#files = files
     this.#config = config
   }
@@ -61,6 +64,7 @@ export class MetadataDirectory {
       if (isInPlaceNeeded) throw logIsElsewhere(path, other)
       data ??= join(other, metadataLogFolder)
     }
+    if (this.mark !== undefined && (await this.mark.formerClusterId()) !== undefined) data ??= this.mark.path
     const formingId = forming !== undefined && isUuid(forming) ? forming : undefined
     return { hasLog: false, clusterId: found.clusterId, path: data, formingId }
   }
@@ -81,6 +85,13 @@ export class MetadataDirectory {
   /** Explains why a node with the data at `dataPath` forms no cluster. */
   lossOfLog(dataPath: string): string {
     if (dataPath === this.logPath) return `${lacksId(this.path)}, so this node does not form a new cluster. ${idAdvice}`
+    if (dataPath === this.mark?.path) {
+      return (
+        `Directory ${this.path} is empty, but ${dataPath} says that this node has run before, so it does not form a new cluster. ` +
+        'Check that its volume is mounted. If a majority of voters has lost its disks, run rookery quorum rescue on a node that has the metadata. ' +
+        'To begin again without the data, stop all nodes and run rookery quorum form-anew on each'
+      )
+    }
     return (
       `Directory ${this.path} has no metadata log, but this node has data of a cluster (${dataPath}), so it does not form a new one. ` +
       'Check that metadata.log.dir and log.dirs are as before, and that their volumes are mounted. ' +
