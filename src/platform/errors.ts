@@ -8,8 +8,8 @@ export class FileError extends RookeryError {
   readonly path: string
   readonly systemCode: string
 
-  constructor(operation: string, path: string, systemCode: string, options?: { cause?: unknown }) {
-    super(`Cannot ${operation} ${path} (${systemCode})`, options)
+  constructor(operation: string, path: string, systemCode: string, options?: { cause?: unknown; reason?: string }) {
+    super(`Cannot ${operation} ${path} (${systemCode})${options?.reason ? `: ${options.reason}` : ''}`, options)
     this.operation = operation
     this.path = path
     this.systemCode = systemCode

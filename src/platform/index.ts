@@ -11,6 +11,7 @@
  *   disk-room.ts    whether a disk that was full has room again
  *   replace-file.ts a small file as a whole, over the port; open-if-exists.ts opens a file that may be missing
  *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
+ *   resolver.ts     look-ups of host names that survive a slow or dead name server
  *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
  *   loop-clock.ts   time without this event loop's pauses, for failure detectors
  *   pacer.ts        long work in turns of the event loop; byte-limiter.ts limits its bytes per second
@@ -26,6 +27,7 @@
  * - Bytes are durable after `sync`, names after `syncDirectory`, and not before: a file handle whose sync failed
  *   fails each later one, since the system has dropped the pages by then.
  * - A directory lock is held by one node at most, also across containers.
+ * - No call by path changes a directory that has taken the place of a locked one.
  * - All writes to a socket in one turn of the loop leave in one system call.
  * - Timers and idle workers don't keep the process alive; sockets, listeners, calls and tasks under way do.
  */
@@ -106,15 +108,18 @@ export { createHdrHistogram } from './real/hdr-histogram.ts'
 export { readUrl, tokenSource } from './real/identity-provider.ts'
 export { fileErrorOfLevel, loadLevel } from './real/level.ts'
 export { type AcceptTls, loadAcceptTls, loadTlsIdentity, selfSignedCertificate } from './real/load-tls.ts'
+export { checkLockedPath } from './real/locked-paths.ts'
 export { areTimersFaked, isDateFaked, nativeTimers } from './real/native-timers.ts'
 export { openObjectStore } from './real/open-store.ts'
 export { maxStolenShare, meterStolenTime, processorTicks } from './real/processor-ticks.ts'
-export { createRealPlatform } from './real/real-platform.ts'
+export { createRealPlatform, realResolver } from './real/real-platform.ts'
 export { createRealThreads } from './real/threads.ts'
 export { zlibChunks } from './real/zlib-chunks.ts'
 export { replaceFile } from './replace-file.ts'
+export { type LookUp, Resolver } from './resolver.ts'
 export { type ErrorCodec, ThreadChannel } from './thread-channel.ts'
 export {
+  authorityOf,
   type KeyStoreConfig,
   maxStoreBytes,
   type NamedText,

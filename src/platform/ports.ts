@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto'
 import type { Uuid } from '../base/index.ts'
+import type { Resolver } from './resolver.ts'
 import type { TlsIdentity } from './tls.ts'
 
 /** All of a node's side effects, as one value that is passed down. */
@@ -175,6 +176,11 @@ export interface FileStat {
 }
 
 export interface DirectoryLock {
+  /**
+   * Throws `FileError` if the path no longer leads to the locked directory, as after a mount. So does every call that would
+   * open, create, rename or remove something below that path. Absent where a directory cannot be replaced.
+   */
+  check?(): void
   release(): Promise<void>
 }
 
@@ -214,6 +220,8 @@ export interface Network {
   connect(options: ConnectOptions): Promise<Socket>
   /** All addresses of a name; none if the look-up fails. Absent in a network whose names stand for one machine each. */
   addressesOf?(host: string): Promise<readonly string[]>
+  /** The resolver that `connect` uses. Absent if each connection looks up its own name, as in an application's client. */
+  readonly resolver?: Resolver | undefined
 }
 
 export interface ConnectOptions {

@@ -72,3 +72,11 @@ export interface TlsIdentity {
 export function subjectOf({ subject, serialNumber }: X509Certificate): string {
   return (subject?.replaceAll('\n', ', ') || `number ${serialNumber}`).slice(0, 200)
 }
+
+/** The longest-lived trusted issuer of the chain, if any. The rest of a trust store may expire without harm. */
+export function authorityOf(chain: readonly X509Certificate[], trusted: readonly X509Certificate[]): X509Certificate[] {
+  const last = chain.at(-1)
+  if (last === undefined || last.issuer === last.subject) return []
+  const issuers = trusted.filter(({ subject }) => subject === last.issuer)
+  return issuers.sort((a, b) => b.validToDate.getTime() - a.validToDate.getTime()).slice(0, 1)
+}

@@ -20,6 +20,7 @@ import { nativeTimers, type TlsIdentity, tlsText } from '../platform/index.ts'
 import { connectWithLogin } from './caller-login.ts'
 import { Connections } from './connections.ts'
 import { RpcError, type RpcFailure } from './errors.ts'
+import { registerResolver, resolvedTarget } from './grpc-resolver.ts'
 import type { PeerGuard, PeerLogins } from './peer-guard.ts'
 import type {
   CallMethod,
@@ -38,7 +39,10 @@ let library: typeof import('@grpc/grpc-js') | undefined
 
 /** Loads gRPC with the first connection. A quorum of one listens, but may never be called. */
 function grpc(): NonNullable<typeof library> {
-  library ??= createRequire(import.meta.url)('@grpc/grpc-js') as NonNullable<typeof library>
+  if (library === undefined) {
+    library = createRequire(import.meta.url)('@grpc/grpc-js') as NonNullable<typeof library>
+    registerResolver(library)
+  }
   return library
 }
 
@@ -149,7 +153,7 @@ class GrpcChannel implements RpcChannel {
 
   constructor(target: RpcTarget, security: ChannelSecurity) {
     this.#address = addressText(target)
-    this.#client = new (grpc().Client)(this.#address, security.credentials, security.options)
+    this.#client = new (grpc().Client)(resolvedTarget(this.#address), security.credentials, security.options)
   }
 
   call(method: CallMethod, request: Uint8Array, timeoutMs: number): Promise<Buffer> {

@@ -3,6 +3,7 @@ import { resolve } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import { messageOf } from '../base/index.ts'
 import {
+  authorityOf,
   type Files,
   maxStoreBytes,
   subjectOf,
@@ -50,7 +51,7 @@ export class CertificateWatch {
   #identity: TlsIdentity
   #loaded: Snapshot
   #lastSeen: Snapshot
-  #failed: { readonly snapshot: Snapshot; readonly atMs: number } | undefined
+  #failed: { readonly snapshot: Snapshot; readonly atMs: number; readonly reason: string } | undefined
   /** Monotonic time of the last expiry warning about each certificate. */
   readonly #warnedMs = new WeakMap<X509Certificate, number>()
   #lastCheck: Promise<void> = Promise.resolve()
@@ -85,6 +86,24 @@ export class CertificateWatch {
   reload(config: TlsConfig): Promise<void> {
     this.#config = config
     return this.#check(false)
+  }
+
+  /** The reason why a start would refuse the present files, if any. The running node goes on with what it has loaded. */
+  get startProblem(): { readonly message: string; readonly detail?: string } | undefined {
+    const { listenerName, time } = this.#options
+    if (this.#failed !== undefined) {
+      return {
+        message: `The certificate files of listener ${listenerName} cannot be loaded`,
+        detail: this.#failed.reason,
+      }
+    }
+    const { chain, trusted } = this.#identity
+    const expired = [...chain, ...authorityOf(chain, trusted)].find(
+      (each) => each.validToDate.getTime() <= time.clock.now(),
+    )
+    if (expired === undefined) return undefined
+    const subject = `The ${expired === chain[0] ? '' : 'CA '}certificate of listener ${listenerName}`
+    return { message: `${subject} expired at ${expired.validToDate.toISOString()}` }
   }
 
   /** Adds the earliest end of the certificates in use to `metrics`. */
@@ -126,7 +145,7 @@ export class CertificateWatch {
     try {
       this.#identity = await load(snapshot, this.#options)
     } catch (error) {
-      this.#failed = { snapshot, atMs: time.clock.monotonic() }
+      this.#failed = { snapshot, atMs: time.clock.monotonic(), reason: messageOf(error) }
       const fields = { listener, reason: messageOf(error) }
       if (failedAtMs === undefined) logger.warn(fields, 'certificates not reloaded: the previous ones stay in use')
       return
@@ -195,14 +214,6 @@ function load(
   const readFile: Files['readFile'] = async (path, maxBytes) =>
     contents.get(path) ?? (await files.readFile(path, maxBytes))
   return loadTls(config, { files: { readFile }, nowMs: time.clock.now(), listens, connects })
-}
-
-/** The longest-lived trusted issuer of the chain, if any. The rest of a trust store may expire without harm. */
-function authorityOf(chain: readonly X509Certificate[], trusted: readonly X509Certificate[]): X509Certificate[] {
-  const last = chain.at(-1)
-  if (last === undefined || last.issuer === last.subject) return []
-  const issuers = trusted.filter(({ subject }) => subject === last.issuer)
-  return issuers.sort((a, b) => b.validToDate.getTime() - a.validToDate.getTime()).slice(0, 1)
 }
 
 function factsOf(certificate: X509Certificate): Record<string, string> {

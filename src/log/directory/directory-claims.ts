@@ -1,7 +1,7 @@
 import { dirname, join, resolve } from 'node:path'
 import type { Uuid } from '../../base/index.ts'
 import { metadataLogFolder, type ParsedConfig } from '../../config/index.ts'
-import { type DirectoryLock, FileError, type Files, type Platform } from '../../platform/index.ts'
+import { type DirectoryLock, FileError, type Files, type Platform, type Timer } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import { ClusterIdMismatchError, ForeignFormatError, isDamage, StorageError, storageErrorOf } from '../errors.ts'
 import { PartitionFiles } from '../segments/partition-files.ts'
@@ -40,6 +40,8 @@ export type Claims = Pick<
   'metadataDirectory' | 'logDirectories' | 'unopened' | 'label' | 'leaveOut' | 'release'
 >
 
+const watchIntervalMs = 250
+
 /** A node's exclusive hold on its log directories and its metadata directory. Paths are absolute. */
 export class DirectoryClaims {
   readonly metadataDirectory: string
@@ -49,7 +51,7 @@ export class DirectoryClaims {
   readonly #options: ClaimOptions
   /** The usable directories. One that was never used has no properties. */
   readonly #metas = new Map<string, MetaProperties | undefined>()
-  readonly #locks: DirectoryLock[] = []
+  readonly #locks = new Map<string, DirectoryLock>()
 
   private constructor(options: ClaimOptions) {
     this.#options = options
@@ -115,7 +117,31 @@ export class DirectoryClaims {
 
   /** May be called again. A failed disk only costs the removal of its `.lock`, which the next start replaces. */
   async release(): Promise<void> {
-    await Promise.allSettled(this.#locks.splice(0).map((lock) => lock.release()))
+    const locks = [...this.#locks.values()]
+    this.#locks.clear()
+    await Promise.allSettled(locks.map((lock) => lock.release()))
+  }
+
+  /**
+   * Calls `onReplaced` once for each path that no longer leads to the locked directory. Without this, appends to open files would
+   * go on, and be hidden under a new mount. Returns the function that ends the watch.
+   */
+  watch(onReplaced: (path: string, error: StorageError) => void): () => void {
+    const watched = new Map([...this.#locks].filter(([, lock]) => lock.check !== undefined))
+    let timer: Timer | undefined
+    const look = (): void => {
+      if (watched.size > 0) timer = this.#options.platform.timers.set(watchIntervalMs, look)
+      for (const [path, lock] of watched) {
+        try {
+          lock.check!()
+        } catch (error) {
+          watched.delete(path)
+          onReplaced(path, storageErrorOf(error, path))
+        }
+      }
+    }
+    look()
+    return () => timer?.cancel()
   }
 
   async #inspect(path: string): Promise<void> {
@@ -138,7 +164,7 @@ export class DirectoryClaims {
     const isNew = this.#metas.get(path) === undefined
     if (isNew) await makeDurably(files, path)
     else await new DiskReserve(this.#options, path).releaseIfFull()
-    this.#locks.push(await files.lockDirectory(path))
+    this.#locks.set(path, await files.lockDirectory(path))
     // Another node may have used it since the inspection.
     if (isNew) this.#metas.set(path, await readMetaProperties(files, path))
   }

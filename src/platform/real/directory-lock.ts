@@ -13,6 +13,7 @@ import { DirectoryLockedError, FileError, systemCodeOf } from '../errors.ts'
 import type { DirectoryLock } from '../ports.ts'
 import { patiently } from './busy-files.ts'
 import { fileErrorOfLevel, loadLevel } from './level.ts'
+import { checkLockedPath, guardPaths } from './locked-paths.ts'
 import { fillWithRandomBytes } from './random-bytes.ts'
 
 interface Holder {
@@ -47,7 +48,9 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
   lockedHere.add(folder)
   let database: { close(): Promise<void> } | undefined
   let isNamed = false
+  let endGuard: (() => void) | undefined
   const unlock = async () => {
+    endGuard?.()
     await database?.close()
     lockedHere.delete(folder)
   }
@@ -55,6 +58,7 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
     // First, because another thread's attempt on the database would drop the kernel's lock for the whole process.
     const holderPid = await directoryLockHolder(path)
     if (holderPid !== undefined) throw new DirectoryLockedError(path, holderPid, holderPid === process.pid)
+    endGuard = await attempt(path, async () => guardPaths(path))
     database = await lockInKernel(path, join(folder, databaseName))
     isNamed = await attempt(path, () => writeHolder(folder))
   } catch (error) {
@@ -62,10 +66,19 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
     throw error
   }
   let released: Promise<void> | undefined
-  const removeHolder = async () => {
-    if (isNamed) await patiently(() => rm(join(folder, lockName), { force: true }))
+  const check = () => checkLockedPath('use', path)
+  const isInPlace = () => {
+    try {
+      check()
+      return true
+    } catch {
+      return false
+    }
   }
-  return { release: () => (released ??= attempt(path, () => removeHolder().finally(unlock))) }
+  const removeHolder = async () => {
+    if (isNamed && isInPlace()) await patiently(() => rm(join(folder, lockName), { force: true }))
+  }
+  return { check, release: () => (released ??= attempt(path, () => removeHolder().finally(unlock))) }
 }
 
 /** Undefined on a file system without locks. There `.lock` is the only guard. */

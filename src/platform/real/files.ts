@@ -15,6 +15,7 @@ import {
 import { BlockingReads } from './blocking-reads.ts'
 import { isBusy, patiently, patientlySync } from './busy-files.ts'
 import { lockDirectory } from './directory-lock.ts'
+import { checkLockedPath } from './locked-paths.ts'
 import { nativeTimers } from './native-timers.ts'
 import { maxOpenFiles } from './open-file-limit.ts'
 
@@ -68,7 +69,7 @@ export class RealFiles implements Files {
 
   openSync(path: string, mode: OpenMode): FileHandle {
     try {
-      const fd = patientlySync(() => fs.openSync(checked(path), openFlags[mode]))
+      const fd = patientlySync(() => fs.openSync(guarded('open', path), openFlags[mode]))
       return new RealFileHandle(path, fd, this.#blocking)
     } catch (error) {
       throw failure('open', path, error)
@@ -166,7 +167,7 @@ export class RealFiles implements Files {
 
   makeDirectorySync(path: string): void {
     try {
-      fs.mkdirSync(checked(path))
+      fs.mkdirSync(guarded('make directory', path))
     } catch (error) {
       const isThere = systemCodeOf(error) === 'EEXIST' && fs.statSync(path, { throwIfNoEntry: false })?.isDirectory()
       if (isThere !== true) throw failure('make directory', path, error)
@@ -175,7 +176,7 @@ export class RealFiles implements Files {
 
   async #makeOne(folder: string, path: string): Promise<void> {
     try {
-      await call('make directory', path, (done) => fs.mkdir(folder, done))
+      await call('make directory', path, (done) => fs.mkdir(guarded('make directory', folder), done))
     } catch (error) {
       const isThere = error instanceof FileError && error.systemCode === 'EEXIST'
       if (!isThere || (await this.stat(folder))?.kind !== 'directory') throw error
@@ -183,12 +184,14 @@ export class RealFiles implements Files {
   }
 
   rename(from: string, to: string): Promise<void> {
-    return patiently(() => call('rename', from, (done) => fs.rename(checked(from), checked(to), done)))
+    return patiently(() =>
+      call('rename', from, (done) => fs.rename(guarded('rename', from), guarded('rename', to), done)),
+    )
   }
 
   renameSync(from: string, to: string): void {
     try {
-      patientlySync(() => fs.renameSync(checked(from), checked(to)))
+      patientlySync(() => fs.renameSync(guarded('rename', from), guarded('rename', to)))
     } catch (error) {
       throw failure('rename', from, error)
     }
@@ -198,21 +201,23 @@ export class RealFiles implements Files {
     // Every replaced file comes here for a leftover that is mostly missing, and an error costs a stack trace.
     return patiently(() =>
       call('remove', path, (done) =>
-        fs.unlink(checked(path), (error) => done(isMissingCode(error?.code) ? null : error)),
+        fs.unlink(guarded('remove', path), (error) => done(isMissingCode(error?.code) ? null : error)),
       ),
     )
   }
 
   async removeDirectory(path: string): Promise<void> {
     try {
-      await patiently(() => call('remove', path, (done) => fs.rmdir(checked(path), done)))
+      await patiently(() => call('remove', path, (done) => fs.rmdir(guarded('remove', path), done)))
     } catch (error) {
       if (!isMissing(error) && !(error instanceof FileError && error.systemCode === 'ENOTEMPTY')) throw error
     }
   }
 
   removeTree(path: string): Promise<void> {
-    return patiently(() => call('remove', path, (done) => fs.rm(checked(path), { recursive: true, force: true }, done)))
+    return patiently(() =>
+      call('remove', path, (done) => fs.rm(guarded('remove', path), { recursive: true, force: true }, done)),
+    )
   }
 
   async syncDirectory(path: string): Promise<void> {
@@ -249,7 +254,7 @@ export class RealFiles implements Files {
 
 /** Opens a file, retrying while it is busy, or the process or system is at its open-file limit. */
 function openSoon(operation: string, path: string, flags: number): Promise<number> {
-  const open = () => call<number>(operation, path, (done) => fs.open(path, flags, done))
+  const open = () => call<number>(operation, path, (done) => fs.open(guarded(operation, path), flags, done))
   return patiently(open, (error) => isOutOfFiles(error) || isBusy(error))
 }
 
@@ -448,6 +453,11 @@ function isMissingCode(code: string | undefined): boolean {
 
 function checked(path: string): string {
   assert(isAbsolute(path), 'a path is absolute')
+  return path
+}
+
+function guarded(operation: string, path: string): string {
+  checkLockedPath(operation, checked(path))
   return path
 }
 

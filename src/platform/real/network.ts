@@ -2,6 +2,8 @@ import * as net from 'node:net'
 import { assert } from '../../base/index.ts'
 import { NetworkError, systemCodeOf } from '../errors.ts'
 import type { ConnectOptions, Listener, ListenOptions, Network, Socket, SocketHandlers } from '../ports.ts'
+import type { Resolver } from '../resolver.ts'
+import { lookUpInSystem } from './look-up.ts'
 import { nativeTimers } from './native-timers.ts'
 import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
 
@@ -32,6 +34,14 @@ const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay, h
 
 /** TCP over node:net, with or without TLS. */
 export class RealNetwork implements Network {
+  readonly resolver: Resolver | undefined
+  readonly #options: Partial<net.TcpNetConnectOpts>
+
+  constructor(resolver?: Resolver) {
+    this.resolver = resolver
+    this.#options = resolver !== undefined && isNode ? { ...socketOptions, lookup: lookupOf(resolver) } : socketOptions
+  }
+
   async listen(options: ListenOptions, onConnection: (socket: Socket) => void): Promise<Listener> {
     const { host, tls } = options
     if (tls === undefined) {
@@ -45,19 +55,29 @@ export class RealNetwork implements Network {
     const { host, ipAddress = host, port, tls } = options
     if (tls === undefined) {
       const reading = new Reading()
-      const socket = net.connect({ ...socketOptions, host: ipAddress, port, onread: reading })
+      const socket = net.connect({ ...this.#options, host: ipAddress, port, onread: reading })
       socket.pause() // until there is a handler
       return await whenConnected(socket, 'connect', options, () => new RealSocket(socket, reading))
     }
     const { connectTls, SecureSocket } = await import('./tls-sockets.ts')
-    const socket = connectTls(net.connect({ ...socketOptions, host: ipAddress, port }), host, tls)
+    const socket = connectTls(net.connect({ ...this.#options, host: ipAddress, port }), host, tls)
     return await whenConnected(socket, 'secureConnect', options, () => SecureSocket.connected(socket))
   }
 
   async addressesOf(host: string): Promise<readonly string[]> {
-    const { promises, ADDRCONFIG } = process.getBuiltinModule('node:dns')
-    const found = await promises.lookup(host, { all: true, hints: ADDRCONFIG }).catch(() => [])
-    return found.map(({ address }) => address)
+    return (await (this.resolver?.resolve(host) ?? lookUpInSystem(host))).addresses
+  }
+}
+
+function lookupOf(resolver: Resolver): net.LookupFunction {
+  return (host, { all }, done) => {
+    void resolver.resolve(host).then(({ addresses, systemCode: code }) => {
+      const found = addresses.map((address) => ({ address, family: net.isIP(address) }))
+      const [first] = found
+      if (first === undefined) done(Object.assign(new Error(`getaddrinfo ${code} ${host}`), { code }), [])
+      else if (all) done(null, found)
+      else done(null, first.address, first.family)
+    })
   }
 }
 

@@ -1,14 +1,21 @@
 import { performance } from 'node:perf_hooks'
 import type { LoopTimes, Platform } from '../ports.ts'
+import { Resolver } from '../resolver.ts'
 import { createClientPlatform } from './client-platform.ts'
 import { RealFiles } from './files.ts'
+import { lookUpInSystem } from './look-up.ts'
 import { realMemoryLimits } from './memory-limits.ts'
+import { RealNetwork } from './network.ts'
 import { RealOffload } from './offload.ts'
+
+/** One for the thread's Kafka and gRPC connections. */
+export const realResolver = new Resolver(createClientPlatform(), lookUpInSystem)
 
 /** The operating system through Node. Several in one process share the directory locks and the workers. */
 export function createRealPlatform(): Platform {
   return {
     ...createClientPlatform(),
+    network: new RealNetwork(realResolver),
     files: new RealFiles(),
     offload: realOffload,
     memory: realMemoryLimits(),

@@ -3,14 +3,16 @@ import { performance } from 'node:perf_hooks'
 import { type MessagePort, parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/index.ts'
 import type { GroupMember, GroupProgram, ThreadPort, ThreadProgram } from '../ports.ts'
+import { inheritLockedPaths } from './locked-paths.ts'
 import type { SocketMessage, ThreadStart } from './worker-messages.ts'
 
 // Entry point of a thread: loads its program's module and runs it. Any failure ends the thread.
 const port = parentPort
 assert(port !== null, 'runs as a worker only')
-const { module, name, input, compileCache, group } = workerData as ThreadStart
+const { module, name, input, compileCache, lockedPaths, group } = workerData as ThreadStart
 
 if (compileCache !== undefined) nodeModule.enableCompileCache(compileCache)
+inheritLockedPaths(lockedPaths)
 const exported: Record<string, unknown> = await import(module)
 const program = exported[name] as Partial<ThreadProgram<unknown> | GroupProgram<unknown>> | undefined
 assert(typeof program?.run === 'function', `${module} exports no program ${name}`)

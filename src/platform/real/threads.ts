@@ -4,6 +4,7 @@ import { dirname } from 'node:path'
 import type { MessagePort } from 'node:worker_threads'
 import { errorOf } from '../../base/index.ts'
 import type { GroupProgram, GroupThread, Socket, ThreadGroups, ThreadProgram, Threads } from '../ports.ts'
+import { lockedPaths } from './locked-paths.ts'
 import { moduleExtension } from './module-extension.ts'
 import { tcpSocket } from './tcp.ts'
 import type { SocketMessage, ThreadStart } from './worker-messages.ts'
@@ -45,7 +46,7 @@ function startThread<Input>(
     name: group === undefined ? name : `${name}-${group.index}`,
     // V8 would double the space for young objects again and again, over hours, up to 128 MB.
     resourceLimits: { maxYoungGenerationSizeMb: group === undefined ? 24 : 48 },
-    workerData: { module, name, input, compileCache, group } satisfies ThreadStart,
+    workerData: { module, name, input, compileCache, lockedPaths: lockedPaths(), group } satisfies ThreadStart,
     transferList: group?.ports.filter((port) => port !== undefined) ?? [],
   })
   let error: Error | undefined

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net'
 import type { MessagePort } from 'node:worker_threads'
+import type { LockedPath } from './locked-paths.ts'
 
 /** A task for a worker. One is under way in each worker at a time, so an answer needs no id. */
 export interface OffloadRequest {
@@ -17,6 +18,7 @@ export interface ThreadStart {
   readonly input: unknown
   /** The parent's compile cache, if any. The thread loads many of the same modules. */
   readonly compileCache: string | undefined
+  readonly lockedPaths: readonly LockedPath[]
   /** Set for a member of a group. `ports` leads to the other members, except member 0. */
   readonly group?: { readonly index: number; readonly ports: readonly (MessagePort | undefined)[] } | undefined
 }

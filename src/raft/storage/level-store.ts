@@ -1,5 +1,5 @@
 import { messageOf } from '../../base/index.ts'
-import { type FileError, fileErrorOfLevel, isDiskFull, loadLevel } from '../../platform/index.ts'
+import { checkLockedPath, type FileError, fileErrorOfLevel, isDiskFull, loadLevel } from '../../platform/index.ts'
 import { RaftStorageError } from './errors.ts'
 import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts'
 
@@ -28,6 +28,7 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
     writeBufferSize: 4 << 20,
   })
   const open = async (createIfMissing: boolean): Promise<void> => {
+    checkLockedPath('open', directory)
     try {
       await level.open({ createIfMissing })
     } catch (error) {
@@ -59,6 +60,8 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
     iterate: (from, end) => level.iterator({ gte: from, lt: end, highWaterMarkBytes }),
     batch: (operations) =>
       inTurn(async () => {
+        // LevelDB creates and removes its files by path.
+        checkLockedPath('write', directory)
         try {
           // Always synced: LevelDB leaves a full write-ahead log unsynced, so a later sync may not cover this batch.
           await level.batch(operations.map(toLevel), { sync: true })
@@ -68,6 +71,7 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
       }),
     reclaim: async () => {
       try {
+        checkLockedPath('write', directory)
         await (level as unknown as Compactable).compactRange(Uint8Array.of(0), Uint8Array.of(255))
         // Each compaction adds to LevelDB's MANIFEST and LOG, which only an opening starts afresh.
         await inTurn(async () => {

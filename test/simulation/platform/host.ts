@@ -139,12 +139,13 @@ export class SimulatedHost implements NetworkHost {
       random: this.#latencies,
       now: clock.now,
     })
+    const timers = timersOf(process, scheduler)
     return {
       clock,
-      timers: timersOf(process, scheduler),
+      timers,
       random: tracedRandom(this.#random, process, scheduler),
       files,
-      network: this.#network.portOf(this, process),
+      network: this.#network.portOf(this, process, { clock, timers }),
       offload: offloadOf(process, scheduler, this.#latencies),
       memory: memoryOf(this),
     }

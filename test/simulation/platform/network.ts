@@ -1,5 +1,7 @@
 import { NetworkError } from '../../../src/platform/errors.ts'
-import type { Listener, ListenOptions, Network, Socket } from '../../../src/platform/ports.ts'
+import type { Listener, ListenOptions, Network, Socket, Time } from '../../../src/platform/ports.ts'
+import { Resolver } from '../../../src/platform/resolver.ts'
+import { pause } from '../../../src/platform/waiting.ts'
 import type { Prng } from './prng.ts'
 import type { Process } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
@@ -16,6 +18,12 @@ export interface NetworkHost {
   readonly address: string
   /** The process that runs on the host; undefined while it is down. */
   readonly process: Process | undefined
+}
+
+export interface BadLookUps {
+  readonly delayMs: number
+  /** True if no name server answers in the end. */
+  readonly fails: boolean
 }
 
 /** The hosts' network, and the faults of its links. A link is one direction between two hosts. */
@@ -42,6 +50,8 @@ export class SimulatedNetwork {
   readonly #rates = new Map<string, { readonly bytesPerSecond: number; busyUntilUs: number }>()
   /** By caller and name. */
   readonly #wrongNames = new Map<string, string>()
+  /** By caller. */
+  readonly #badLookUps = new Map<string, BadLookUps>()
   #nextPort = firstEphemeralPort
 
   constructor(scheduler: Scheduler, random: Prng) {
@@ -101,6 +111,12 @@ export class SimulatedNetwork {
     return () => this.#wrongNames.delete(linkName(caller, name))
   }
 
+  /** Makes the look-ups of `caller` slow, or makes them fail. The result mends its name servers. */
+  breakLookUps(caller: string, fault: BadLookUps): () => void {
+    this.#badLookUps.set(caller, fault)
+    return () => this.#badLookUps.delete(caller)
+  }
+
   /** No cut, no delay and no limit is left. */
   healAll(): void {
     this.#rates.clear()
@@ -118,10 +134,17 @@ export class SimulatedNetwork {
   }
 
   /** The network as one process sees it. */
-  portOf(host: NetworkHost, process: Process): Network {
+  portOf(host: NetworkHost, process: Process, time: Time): Network {
+    const resolver = new Resolver(time, async (name) => {
+      const fault = this.#badLookUps.get(host.name)
+      if (fault !== undefined) await pause(time.timers, fault.delayMs)
+      const found = fault?.fails ? undefined : this.#resolve(host, name)
+      if (found !== undefined) return { addresses: [found.address] }
+      return { addresses: [], systemCode: fault?.fails ? 'EAI_AGAIN' : 'ENOTFOUND' }
+    })
     return {
       listen: (options, onConnection) => this.#listen(host, process, options, onConnection),
-      connect: (options) => this.#connect(host, process, options),
+      connect: (options) => this.#connect(host, process, options, resolver),
     }
   }
 
@@ -203,6 +226,7 @@ export class SimulatedNetwork {
     from: NetworkHost,
     process: Process,
     options: { host: string; port: number; timeoutMs: number },
+    resolver: Resolver,
   ): Promise<Socket> {
     const { host, port } = options
     return new Promise((resolve, reject) => {
@@ -216,16 +240,11 @@ export class SimulatedNetwork {
         isTimedOut = true
         fail('ETIMEDOUT')
       })
-      const to = this.#resolve(from, host)
-      if (to === undefined) {
-        settle(this.#random.between(5, 30), () => fail('ENOTFOUND'))
-        return
-      }
       // The peer's system answers, not its process: a paused one accepts, and takes the connection when it runs again.
-      const arrive = (): void => {
+      const arrive = (to: NetworkHost): void => {
         if (isTimedOut || process.isDead) return
         if (this.isCut(from.name, to.name) || this.isCut(to.name, from.name)) {
-          this.#scheduler.schedule(connectRetryUs, undefined, arrive)
+          this.#scheduler.schedule(connectRetryUs, undefined, () => arrive(to))
           return
         }
         const backUs = this.drawLatencyUs(to.name, from.name)
@@ -249,7 +268,20 @@ export class SimulatedNetwork {
         this.#scheduler.schedule(0, listener.process, () => listener.onConnection(server))
         settle(backUs, () => resolve(client))
       }
-      this.#scheduler.schedule(this.drawLatencyUs(from.name, to.name), undefined, arrive)
+      const send = (to: NetworkHost | undefined, systemCode = 'ENOTFOUND'): void => {
+        if (to === undefined) settle(this.#random.between(5, 30), () => fail(systemCode))
+        else this.#scheduler.schedule(this.drawLatencyUs(from.name, to.name), undefined, () => arrive(to))
+      }
+      if (this.#badLookUps.has(from.name) && !isLoopback(host)) {
+        void resolver.resolve(host).then(({ addresses: [address], systemCode }) => {
+          if (!isTimedOut) send(address === undefined ? undefined : this.#resolve(from, address), systemCode)
+        })
+        return
+      }
+      // A sound name server answers at once, which saves the simulation its events.
+      const to = this.#resolve(from, host)
+      if (to !== undefined) resolver.remember(host, [to.address])
+      send(to)
     })
   }
 

@@ -50,6 +50,7 @@ const faults = {
   election: 0.15,
   'wrong-clock': 0.15,
   'wrong-name': 0.1,
+  'bad-lookups': 0.08,
   'no-descriptors': 0.08,
   'replication-bit': 0.1,
   'quorum-bit': 0.1,

@@ -26,6 +26,13 @@ export const wrongName: Lasting = (nemesis, { host }) => {
   return simulation.network.misdirect(caller, host.name, target)
 }
 
+/** As when one of two name servers is dead, or both. */
+const badLookUps: Lasting = (nemesis, { host }) => {
+  const fault = { delayMs: nemesis.pick([0, 300, 1200, 5000]), fails: nemesis.chance(0.4) }
+  nemesis.tell(`the look-ups of ${host.name} take ${fault.delayMs} ms${fault.fails ? ', and fail' : ''}`)
+  return nemesis.world.simulation.network.breakLookUps(host.name, fault)
+}
+
 export const noDescriptors: Lasting = (_nemesis, server) => {
   server.isExcused = true
   const takeBack = server.host.disk.failNext({ operation: 'open', code: 'EMFILE', times: Number.POSITIVE_INFINITY })
@@ -73,6 +80,7 @@ export const nodeFaults: Readonly<Record<string, OwnFault>> = {
   // Until two heartbeats have passed, the wrong time would confirm that of the next node.
   'wrong-clock': (nemesis, server) => passing(wrongClock)(nemesis, server).then(() => nemesis.pass(1100, 1100)),
   'wrong-name': passing(wrongName),
+  'bad-lookups': passing(badLookUps),
   'no-descriptors': passing(noDescriptors),
   'replication-bit': passing(flippingBits(serverPort)),
   'quorum-bit': async (nemesis, server) => {
