@@ -124,6 +124,8 @@ export interface ApiServicesOptions {
   readonly coordination: Coordination
   readonly voterReach: () => Promise<VoterReach>
   readonly conditions?: () => readonly BrokerCondition[]
+  /** Connects to that broker's inter-broker address. False if it does not respond there. */
+  readonly reachBroker?: (brokerId: number) => Promise<boolean>
   readonly load?: () => Promise<BrokerLoad>
   readonly groups: GroupService
   readonly shareGroups: Pick<

@@ -11,6 +11,8 @@ export const brokerConditionKinds = [
   'held-retention',
   'low-memory',
   'busy-disk',
+  'slow-lookup',
+  'unusable-certificate',
 ] as const
 
 export interface BrokerCondition {

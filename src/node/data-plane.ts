@@ -6,6 +6,7 @@ import { type LogManager, StrayLogAccess } from '../log/index.ts'
 import { directoryOf } from '../metadata/index.ts'
 import type { FollowerWatch } from '../replication/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
+import { reachBroker } from './advertised-addresses.ts'
 import { createCoordinators } from './coordinators.ts'
 import { DirectoryAssignments } from './directory-assignments.ts'
 import { ClientFailover } from './failover/client-failover.ts'
@@ -15,6 +16,7 @@ import { askForIsrs } from './isr-answers.ts'
 import type { ListenerCertificates } from './listener-certificates.ts'
 import { interBrokerSecurity } from './listener-certificates.ts'
 import { brokerLoadOf } from './load/load-watch.ts'
+import { LookupWatch } from './lookup-watch.ts'
 import type { NodeClock } from './node-clock.ts'
 import type { NodeThreads } from './node-threads.ts'
 import type { OutboundWatch } from './outbound-watch.ts'
@@ -45,6 +47,8 @@ interface DataPlaneOptions
   readonly nodeClock: NodeClock
   readonly tiering: ThreadTiering | undefined
   readonly voterReach: ControlPlane['voterReach']
+  /** Whether this run began without the data of an earlier one. Known before the broker registers. */
+  readonly hasEmptyDisk: () => boolean
   /** Whether the node has had a fatal error. */
   readonly hasFailed: () => boolean
   /** Called as soon as a part exists, so that a failed start stops it too. The stops run in reverse order. */
@@ -140,18 +144,30 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   const failover = new ClientFailover({ ...options, steering, publish: (order) => threads.steerClients(order) })
   addStop(async () => failover.stop())
   const currentConfig = () => dynamicConfig.at(coordination.image.configs)
-  const retention = new RetentionNotes({ config, currentConfig, coordination, timers: waitPlatform.timers, logger })
+  const disk = { directoryIds: () => threads.logs.directoryIds, isEmpty: options.hasEmptyDisk }
+  const retention = new RetentionNotes({
+    config,
+    currentConfig,
+    coordination,
+    disk,
+    timers: waitPlatform.timers,
+    logger,
+  })
   addStop(async () => retention.stop())
   coordination.onMetadata(() => retention.onMetadata())
   const pauseWatch = new RetentionPauseWatch({ coordination, platform: waitPlatform, logDirs: config.logDirs, logger })
   addStop(async () => pauseWatch.stop())
   coordination.onMetadata(() => pauseWatch.onMetadata())
+  const lookups = new LookupWatch({ platform: waitPlatform, config, image: () => coordination.image })
+  addStop(async () => lookups.stop())
   const conditions = () => [
     ...failover.conditions(),
     ...(tiering?.conditions() ?? []),
     ...retention.conditions(),
     ...options.heapWatch.conditions(),
     ...logs.conditions(),
+    ...lookups.conditions(),
+    ...certificates.startProblems(),
     ...heldRetention(coordination.image, config.values.logRetentionShareExtensionMs),
   ]
   instruments.conditions = conditions
@@ -170,6 +186,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     traffic: replicas.probe.topics,
     voterReach: options.voterReach,
     conditions,
+    reachBroker: (id) => reachBroker({ platform, config, security, image: coordination.image }, id),
     load,
     certificates: {
       refusalOf: (keys, texts) => certificates.refusalOf(keys, texts),

@@ -50,6 +50,8 @@ export interface HealthSubject extends HealthOptions {
   readonly membership: Membership | undefined
   /** Undefined until the broker is assembled. */
   readonly conditions?: readonly BrokerCondition[] | undefined
+  /** The certificates with which the node could not start again. A controller has them too. */
+  readonly certificateProblems?: readonly BrokerCondition[] | undefined
   /** Paths of the log directories whose disk is full. */
   readonly fullDirectories?: readonly string[] | undefined
   readonly threads: Pick<ThreadsWatch, 'unresponsive'>
@@ -80,8 +82,10 @@ export async function checkHealth(check: HealthCheck, node: HealthSubject): Prom
   if (check !== 'live') (problem === undefined ? warnings : problems).push(...fullDiskFindings(node))
   if (problem !== undefined) problems.push(problem)
   if (check !== 'live' && state === 'running') {
-    for (const condition of node.conditions ?? []) {
-      const findings = condition.isCritical ? problems : warnings
+    for (const condition of node.conditions ?? node.certificateProblems ?? []) {
+      // All nodes' certificates expire together, so a failed `ready` would take every pod out of service at once.
+      const forbidsRestart = check === 'rolling' && condition.kind === 'unusable-certificate'
+      const findings = condition.isCritical || forbidsRestart ? problems : warnings
       findings.push(conditionText(condition, node.hidesNames !== true))
     }
     if (problem === undefined && membership?.coordination.state.controllerId === null) warnings.push(noController)

@@ -1,4 +1,4 @@
-import { messageOf } from '../base/index.ts'
+import { type BrokerCondition, messageOf } from '../base/index.ts'
 import {
   ConfigError,
   type ListenerTls,
@@ -10,7 +10,7 @@ import {
 import type { ClientSecurity } from '../network/index.ts'
 import { machineFiles, type Time, type TlsConfig, type TlsIdentity } from '../platform/index.ts'
 import { CertificateWatch } from '../security/index.ts'
-import type { Logger, Metrics } from '../telemetry/index.ts'
+import { type Logger, type Metrics, silentLogger } from '../telemetry/index.ts'
 
 type Texts = ReadonlyMap<string, string>
 
@@ -20,6 +20,8 @@ export class ListenerCertificates {
   readonly #time: Time
   readonly #logger: Logger
   readonly #watches = new Map<string, CertificateWatch>()
+  /** Only for `startProblems`. The control plane has a watch of its own, often on another thread. */
+  #controllerWatch: CertificateWatch | undefined
   #dynamicTexts: Texts = new Map()
 
   constructor(config: ParsedConfig, time: Time, logger: Logger) {
@@ -39,6 +41,26 @@ export class ListenerCertificates {
       const connects = name === interBrokerListenerName && !isAlone
       this.#watches.set(name, await CertificateWatch.start(tls.config, { ...shared, listenerName: name, connects }))
     }
+  }
+
+  /** Also watches the files of the controller listener. Throws `ConfigError`. */
+  async watchControllerListener(): Promise<void> {
+    const { controllerTls, controllerListeners, roles, values, isAlone } = this.#config
+    if (controllerTls === undefined || isAlone) return
+    const listenerName = controllerListeners[0]?.name ?? values.controllerListenerNames[0]!
+    const use = { listenerName, listens: roles.controller, connects: true }
+    const shared = { files: machineFiles, time: this.#time, logger: silentLogger }
+    this.#controllerWatch = await CertificateWatch.start(controllerTls, { ...use, ...shared })
+  }
+
+  /** The certificates with which the node could not start again. */
+  startProblems(): BrokerCondition[] {
+    return [...this.#watches.values(), this.#controllerWatch].flatMap((watch) => {
+      const problem = watch?.startProblem
+      if (problem === undefined) return []
+      const message = `${problem.message}, so the node could not start again`
+      return { kind: 'unusable-certificate', message, detail: problem.detail, isCritical: false }
+    })
   }
 
   /** Undefined for a listener without TLS. */
@@ -96,6 +118,7 @@ export class ListenerCertificates {
 
   stop(): void {
     for (const watch of this.#watches.values()) watch.stop()
+    this.#controllerWatch?.stop()
   }
 }
 

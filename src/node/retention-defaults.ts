@@ -1,7 +1,7 @@
 /**
  * A leader's retention deletes on all replicas, so one broker's settings file must not shorten it. The brokers note their static
  * limits in the metadata, and each uses the majority's if its own is shorter. They note `log.cleanup.policy` too, since a broker
- * that alone compacts or deletes would lose records. Dynamic settings are obeyed as they are.
+ * that alone compacts or deletes would lose records. Dynamic settings are obeyed as they are. `retention-votes.ts` has the rules.
  */
 import { type BrokerCondition, messageOf } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
@@ -9,46 +9,37 @@ import type { Coordination } from '../control-plane/index.ts'
 import { type MetadataImage, retentionResource } from '../metadata/index.ts'
 import type { Timer, Timers } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
+import {
+  agreedValue,
+  builtInRetention,
+  noteChanges,
+  overruledValue,
+  removesMore,
+  saferValue,
+  votesOf,
+} from './retention-votes.ts'
 
-/** The topic keys, with their built-in defaults. */
-const builtIn = new Map([
-  ['retention.ms', '604800000'],
-  ['retention.bytes', '-1'],
-  ['cleanup.policy', 'delete'],
-])
 /** A controller of release 0.4 refuses the notes. */
 const retryMs = 10_000
+const nextNoteMs = 200
 
 const notesOf = ({ configs }: MetadataImage) => configs.of('broker', retentionResource.resourceName)
-const limitOf = (text: string) => (Number(text) < 0 ? Number.MAX_VALUE : Number(text))
+const brokerIdsOf = ({ cluster }: MetadataImage) => [...cluster.brokers()].map(({ brokerId }) => brokerId)
 
-/** `own` is among `all`. Undefined if it is the majority's value. Of two brokers, the longer limit counts. */
-function compareLimits(own: string, all: string[]) {
-  const agreed = all.sort((a, b) => limitOf(a) - limitOf(b))[all.length >> 1]!
-  if (limitOf(agreed) === limitOf(own)) return undefined
-  return { agreed, used: limitOf(own) < limitOf(agreed) ? agreed : own }
-}
-
-/** A broker compacts or deletes only if most brokers do. It never does more than its own file says. */
-function comparePolicies(own: string, all: string[]) {
-  const policies = ['compact', 'delete']
-  const agreed = policies.filter((policy) => all.filter((text) => text.includes(policy)).length * 2 > all.length)
-  if (policies.every((policy) => own.includes(policy) === agreed.includes(policy))) return undefined
-  return { agreed: agreed.join(), used: agreed.filter((policy) => own.includes(policy)).join() }
-}
-
-/** The settings in which this broker differs from the majority, with the value that it uses. */
+/** The settings in which this broker's file differs from the majority, with the value that the broker uses. */
 function differences({ nodeId, entries, topicDefaultTexts }: ParsedConfig, image: MetadataImage) {
   const notes = notesOf(image)
   if (notes.size === 0) return []
-  const others = [...image.cluster.brokers()].filter(({ brokerId }) => brokerId !== nodeId)
-  return [...builtIn.keys()].flatMap((key) => {
+  const otherIds = brokerIdsOf(image).filter((id) => id !== nodeId)
+  return [...builtInRetention.keys()].flatMap((key) => {
     const entry = entries.get(`log.${key}`)
     if ((entry?.dynamicText ?? entry?.clusterDefaultText ?? null) !== null) return []
     const own = topicDefaultTexts.get(key)!
-    const all = [own, ...others.flatMap(({ brokerId }) => notes.get(`${brokerId}.${key}`) ?? [])]
-    const difference = (key === 'cleanup.policy' ? comparePolicies : compareLimits)(own, all)
-    return difference === undefined ? [] : { key, own, ...difference }
+    // A changed file counts once it is noted, since only then is it known that the disk is not new.
+    const agreed = agreedValue(key, [notes.get(`${nodeId}.${key}`) ?? own, ...votesOf(notes, key, otherIds)])
+    if (!removesMore(key, own, agreed) && !removesMore(key, agreed, own)) return []
+    const isOverruled = overruledValue(notes, key, nodeId) !== undefined
+    return { key, own, agreed, used: saferValue(key, own, agreed), isOverruled }
   })
 }
 
@@ -68,7 +59,8 @@ interface RetentionNotesOptions {
   readonly config: ParsedConfig
   /** With the dynamic ones. */
   readonly currentConfig: () => ParsedConfig
-  readonly coordination: Pick<Coordination, 'image' | 'admin'>
+  readonly coordination: Pick<Coordination, 'image' | 'admin' | 'brokerEpoch'>
+  readonly disk: { directoryIds(): readonly string[]; isEmpty(): boolean }
   readonly timers: Timers
   readonly logger: Logger
 }
@@ -77,6 +69,8 @@ interface RetentionNotesOptions {
 export class RetentionNotes {
   readonly #options: RetentionNotesOptions
   #isBusy = false
+  /** Decided when the broker has registered. */
+  #isArriving: boolean | undefined
   #isStopped = false
   #timer: Timer | undefined
   #warning: string | undefined
@@ -88,27 +82,33 @@ export class RetentionNotes {
   conditions(): BrokerCondition[] {
     const { currentConfig, coordination } = this.#options
     const texts = differences(currentConfig(), coordination.image).map(
-      ({ key, own, agreed, used }) =>
-        `log.${key} is ${own || 'none'} here and ${agreed || 'none'} on most brokers, so this broker uses ${used || 'none'}`,
+      ({ key, own, agreed, used, isOverruled }) =>
+        `log.${key} is ${own || 'none'} here and ${agreed || 'none'} ${isOverruled ? 'in the cluster that this broker joined with an empty disk' : 'on most brokers'}, so this broker uses ${used || 'none'}`,
     )
     if (texts.length === 0) return []
     return [{ kind: 'different-retention', message: `Retention differs: ${texts.join('; ')}`, isCritical: false }]
   }
 
   onMetadata(): void {
-    const { config, coordination, logger } = this.#options
-    const { image } = coordination
+    const { config, coordination, disk, logger } = this.#options
+    const { image, brokerEpoch } = coordination
+    const { nodeId: brokerId, topicDefaultTexts: file } = config
     const notes = notesOf(image)
-    const own = [...builtIn.keys()].map((key) => [key, config.topicDefaultTexts.get(key)!] as const)
-    if (notes.size === 0 && own.every(([key, text]) => text === builtIn.get(key))) return
-    const warning = this.conditions()[0]?.message
+    // Before this run's registration, the image may be an old one.
+    if (brokerEpoch === undefined || image.cluster.broker(brokerId)?.brokerEpoch !== brokerEpoch) return
+    const hasDefaults = [...builtInRetention].every(([key, text]) => text === file.get(key))
+    // If there are no notes for it to outvote, a broker with the defaults is like those that were there.
+    this.#isArriving ??= disk.isEmpty() && !(hasDefaults && notes.size === 0) && [...image.topics.all()].length > 0
+    if (hasDefaults && notes.size === 0) return
+    const brokerIds = brokerIdsOf(image)
+    if (notes.size === 0 && brokerIds.length < 2) return
+    const voter = { brokerId, file, directoryIds: disk.directoryIds(), isArriving: this.#isArriving }
+    const changes = noteChanges(notes, voter, brokerIds)
+    if (changes.size > 0 && !this.#isBusy && !this.#isStopped) void this.#note(changes)
+    const warning = changes.size === 0 ? this.conditions()[0]?.message : this.#warning
     if (warning !== undefined && warning !== this.#warning)
       logger.warn({ reason: warning }, 'retention settings differ')
     this.#warning = warning
-    const changes = new Map(own.map(([key, text]) => [`${config.nodeId}.${key}`, text]))
-    const isNoted = [...changes].every(([key, text]) => notes.get(key) === text)
-    if (!isNoted && !this.#isBusy && !this.#isStopped && [...image.cluster.brokers()].length > 1)
-      void this.#note(changes)
   }
 
   stop(): void {
@@ -116,15 +116,16 @@ export class RetentionNotes {
     this.#timer?.cancel()
   }
 
-  async #note(changes: ReadonlyMap<string, string>): Promise<void> {
+  async #note(changes: ReadonlyMap<string, string | null>): Promise<void> {
     const { coordination, timers, logger } = this.#options
     this.#isBusy = true
-    this.#timer = timers.set(retryMs, () => {
+    const results = await coordination.admin
+      .alterConfigs([{ ...retentionResource, changes, replaces: false }], { timeoutMs: retryMs, validateOnly: false })
+      .catch((error: unknown) => void logger.debug({ error: messageOf(error) }, 'retention settings not noted yet'))
+    if (this.#isStopped) return
+    this.#timer = timers.set(results?.[0]?.ok ? nextNoteMs : retryMs, () => {
       this.#isBusy = false
       this.onMetadata()
     })
-    await coordination.admin
-      .alterConfigs([{ ...retentionResource, changes, replaces: false }], { timeoutMs: retryMs, validateOnly: false })
-      .catch((error: unknown) => logger.debug({ error: messageOf(error) }, 'retention settings not noted yet'))
   }
 }

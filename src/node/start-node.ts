@@ -28,7 +28,7 @@ import { type MetadataImage, tieredStorageVersion } from '../metadata/index.ts'
 import { createHeapTable, HeapBudget, lowerMemoryLimits, type Platform, type Timer } from '../platform/index.ts'
 import { FollowerWatch } from '../replication/index.ts'
 import { AuditLog, type LogFields, Metrics } from '../telemetry/index.ts'
-import { unreachableBrokers } from './advertised-addresses.ts'
+import { askPeersToReach, unreachableBrokers } from './advertised-addresses.ts'
 import { type BrokerAccess, restrictsClients } from './broker-access.ts'
 import { checkNoReplicas } from './controller-only.ts'
 import { openDataPlane } from './data-plane.ts'
@@ -45,7 +45,7 @@ import {
 } from './health.ts'
 import { HeapWatch } from './heap-watch.ts'
 import { countElections, type Instruments } from './instruments.ts'
-import { ListenerCertificates } from './listener-certificates.ts'
+import { interBrokerSecurity, ListenerCertificates } from './listener-certificates.ts'
 import { bootstrapServersOf } from './listeners.ts'
 import { ImageAccount } from './metadata-account.ts'
 import type { NodeThreads } from './node-threads.ts'
@@ -134,8 +134,8 @@ class Node implements RunningNode {
   #schemaRegistry: SchemaRegistry | undefined
   /** The fatal error, if any. */
   #fault: Error | undefined
-  /** Set if a data thread ended during the start. */
-  #threadFault: Error | undefined
+  /** Set if a data thread ended, or a directory was replaced, during the start. */
+  #startFault: Error | undefined
   #membership: Membership | undefined
   /** The step that the start has reached. */
   #reached: Exclude<NodeState, 'stopping'> = 'starting'
@@ -280,8 +280,12 @@ class Node implements RunningNode {
         .flatMap(({ path, error }) => (error?.isDiskFull ? path : [])),
       membership: this.#membership,
       conditions: this.instruments.conditions?.(),
-      unreachableBrokers: (image) =>
-        unreachableBrokers(this.#machine.network, this.#config, image, options?.hidesNames),
+      certificateProblems: this.#certificates.startProblems(),
+      unreachableBrokers: (image) => {
+        const security = interBrokerSecurity(this.#config, this.#certificates)
+        const askPeers = () => askPeersToReach({ platform: this.#machine, config: this.#config, security, image })
+        return unreachableBrokers(this.#machine.network, this.#config, image, { ...options, askPeers })
+      },
       minInSyncReplicas: (topic, image) => topicConfigAt(this.#dynamicConfig, topic, image).minInSyncReplicas,
     })
   }
@@ -293,7 +297,7 @@ class Node implements RunningNode {
     try {
       await this.#start()
     } catch (error) {
-      throw this.#threadFault ?? error
+      throw this.#startFault ?? error
     } finally {
       signal?.removeEventListener('abort', giveUp)
     }
@@ -305,9 +309,9 @@ class Node implements RunningNode {
     this.#coordination?.giveUp()
   }
 
-  /** Throws if the start was aborted, or has lost a data thread. Called between its steps. */
+  /** Throws if the start was aborted, or has had a fatal error. Called between its steps. */
   #checkGoesOn(): void {
-    if (this.#threadFault !== undefined) throw this.#threadFault
+    if (this.#startFault !== undefined) throw this.#startFault
     if (this.#options.signal?.aborted) throw new CoordinationError('stopped', 'The node was stopped while it started')
   }
 
@@ -318,6 +322,7 @@ class Node implements RunningNode {
     this.#stops.push(async () => this.#heap.stop())
     this.#stops.push(async () => this.#certificates.stop())
     await this.#certificates.start()
+    if (this.#config.controllerTls !== undefined) await this.#certificates.watchControllerListener()
     this.#certificates.report(this.metrics)
     await this.#shareOpenFiles()
     const incarnationId = platform.random.uuid()
@@ -325,6 +330,12 @@ class Node implements RunningNode {
     // Before the control plane, which writes into a new metadata directory.
     const claims = await DirectoryClaims.take(this.#options)
     this.#stops.push(() => claims.release())
+    let openLogs: LogManager | undefined
+    const endWatch = claims.watch((path, error) => {
+      if (openLogs === undefined || path === claims.metadataDirectory) this.#failAtAnyStep(error)
+      else openLogs.failDirectory(path, error)
+    })
+    this.#stops.push(async () => endWatch())
     await this.#startDataThreads(incarnationId)
     const control = await this.#openControlPlane(incarnationId)
     this.#control = control
@@ -338,6 +349,7 @@ class Node implements RunningNode {
     this.#reached = 'recovering'
     const reports = this.#reportRepeatedly('recovering logs', async () => ({ ...this.#recovery }))
     const [ownLogs, logs] = await this.#openLogs(claims, identity).finally(() => reports.stop())
+    openLogs = ownLogs
     this.#reached = 'joining'
     this.#checkGoesOn()
     await this.#openTiering()
@@ -360,6 +372,7 @@ class Node implements RunningNode {
 
   async #startBroker({ ownLogs, logs, control, coordination, incarnationId }: Parts): Promise<void> {
     const { logger, topics = [] } = this.#options
+    let hasEmptyDisk = false
     const dataPlane = await openDataPlane({
       ...this.#options,
       metrics: this.metrics,
@@ -377,6 +390,7 @@ class Node implements RunningNode {
       nodeClock: this.#base.clock,
       tiering: this.#tiering,
       voterReach: () => control.voterReach(),
+      hasEmptyDisk: () => hasEmptyDisk,
       hasFailed: () => this.#fault !== undefined,
       addStop: (stop) => this.#stops.push(stop),
     })
@@ -385,6 +399,7 @@ class Node implements RunningNode {
     const { files } = this.#machine
     const online = () => logs.directoryStates().flatMap(({ path, error }) => (error === undefined ? path : []))
     const earlierRuns = this.#config.isAlone ? undefined : await noteRun(files, online(), incarnationId)
+    hasEmptyDisk = earlierRuns === undefined && logs.isEmpty
     const seenMetadata = await readSeenMetadata(files, online())
     this.#stops.push(storeSeenMetadata(coordination, files, online, this.#config.isAlone && seenMetadata === undefined))
     const reports = this.#reportWaiting(control)
@@ -420,7 +435,7 @@ class Node implements RunningNode {
     else await maybeReleaseSchemaStore(coordination, logger)
     const parts = { ...dataPlane, coordination, logs: ownLogs, schemaRegistry: this.#schemaRegistry }
     await this.#options.beforeServing?.(parts)
-    if (this.#threadFault !== undefined) throw this.#threadFault
+    if (this.#startFault !== undefined) throw this.#startFault
     this.#serving = parts
     this.#stops.push(() => this.#maybeHandOver(coordination)) // first of all: everything else still serves
     listeners.resume()
@@ -550,12 +565,7 @@ class Node implements RunningNode {
       heapTable: this.#heapTable,
       diskTable: this.#diskTable,
       onTopClient: (client) => this.#heap.onReport(client),
-      onFault: (error) => {
-        this.#fail(error)
-        if (this.#reached === 'running') return
-        this.#threadFault ??= error
-        this.#giveUp()
-      },
+      onFault: (error) => this.#failAtAnyStep(error),
     })
     this.#threads = threads
     this.instruments.threads = threads.watch
@@ -639,6 +649,14 @@ class Node implements RunningNode {
     const thread = { index: isOnOwnThread ? this.#threadCount : 0, table: this.#heapTable }
     const account = new ImageAccount(new HeapBudget({ ...this.#machine, thread }))
     coordination.onMetadata((_delta, image) => account.set(image))
+  }
+
+  /** As `#fail`, and also ends a start that is under way. */
+  #failAtAnyStep(error: Error): void {
+    this.#fail(error)
+    if (this.#reached === 'running') return
+    this.#startFault ??= error
+    this.#giveUp()
   }
 
   /** Handles a fatal error of the quorum or of a data thread. The node must stop now to keep its guarantees. */

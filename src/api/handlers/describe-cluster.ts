@@ -15,7 +15,7 @@ import { errorMessageOf } from '../errors.ts'
  * This is a broker's endpoint: a request for controllers gets MISMATCHED_ENDPOINT_TYPE.
  *
  * Rookery adds the tagged field `conditions` while the broker is impaired, `rescues` after a rescue, and `waitingPartitions`
- * or `load` on request. They are for `rookery doctor`, `rookery clients` and the console.
+ * or `load` on request. They are for `rookery doctor`, `rookery clients` and the console. `reach` is for the rolling check.
  */
 export const describeCluster = defineApi({
   api: apis.DescribeCluster,
@@ -42,6 +42,12 @@ export const describeCluster = defineApi({
         message: conditionText(each, context.permissions.has('describe', 'cluster')),
       })),
       rescues: rescuesOf(context),
+    }
+    if (request.reachesBrokerId >= 0 && context.services.reachBroker !== undefined) {
+      if (!context.permissions.authorize('clusterAction', 'cluster'))
+        return { body: refused(ErrorCode.CLUSTER_AUTHORIZATION_FAILED) }
+      const reaching = context.services.reachBroker(request.reachesBrokerId)
+      return reaching.then((isReached) => ({ body: { ...body, reach: Number(isReached) } }))
     }
     if (request.describesLoad && context.services.load !== undefined) {
       if (!context.permissions.authorize('describe', 'cluster'))

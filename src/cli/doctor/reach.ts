@@ -1,4 +1,4 @@
-import { lookup } from 'node:dns/promises'
+import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { addressText, isLoopback } from '../../base/index.ts'
 import {
@@ -11,16 +11,19 @@ import {
   parseBootstrapServers,
   SecurityError,
 } from '../../client/index.ts'
+import { type LookUp, type Network, realResolver } from '../../platform/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Target } from '../client-settings.ts'
 import { connectionFlags } from '../fault-report.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
-import { securityFindings } from './security.ts'
+import { expiryFindings, securityFindings } from './security.ts'
 
 /** Result of resolving an address and connecting to it. */
 interface Reached {
   readonly address: Address
   readonly ips: readonly string[]
+  readonly lookUpMs: number
+  readonly certificate: X509Certificate | undefined
   /** Undefined when a broker answers. */
   readonly fault: unknown
   readonly clusterId: string | null
@@ -28,6 +31,7 @@ interface Reached {
 
 /** A longer wait tells nothing more. */
 const maxConnectMs = 5000
+const slowLookUpMs = 1000
 
 /** Each address that was given on the command line. */
 export async function checkBootstrap(target: Target, timeoutMs: number): Promise<readonly DoctorFinding[]> {
@@ -78,40 +82,50 @@ export async function checkAdvertised(
   const isRemote = !(await Promise.all(bootstrap.map(({ host }) => isThisMachine(host)))).includes(true)
   // Only then is it certain that the broker runs, and that the bootstrap address is its own.
   const isOnlyBroker = brokers.length === 1 && bootstrap.length === 1
-  return await Promise.all(
-    brokers.map(async ({ nodeId, host, port }) => {
-      const name = addressText({ host, port })
-      const reached = await reach({ host, port }, target, timeoutMs)
-      const broker = `Broker ${nodeId} advertises ${name}`
-      const setting = isOnlyBroker
-        ? `set advertised.listeners=${protocol}://${addressText(bootstrap[0]!)} on broker ${nodeId}`
-        : `set advertised.listeners on broker ${nodeId} to an address at which clients reach it`
-      const isLocal = isLoopback(host) || reached.ips.some(isLoopback)
-      if (isUnspecified(host))
-        return fail('reach', `${broker}, which is a wildcard address that clients cannot connect to`, setting)
-      const isSame = reached.fault === undefined && reached.clusterId === clusterId
-      if (isLocal && isRemote) {
-        if (isSame) {
-          const message = `${broker}, which is reachable only from the broker's own machine`
-          return warn('reach', message, `For clients on other machines, ${setting}`)
-        }
-        const message = `${broker}, which resolves to this machine instead of the broker's`
-        return fail('reach', message, `The address must be one that clients can reach: ${setting}`)
-      }
-      if (reached.fault instanceof SecurityError)
-        return fail(reached.fault.step, `${broker}. ${reached.fault.reason}`, reached.fault.advice)
-      if (reached.fault !== undefined) {
-        const ifRunning = hasQuorum ? setting : 'it waits for the quorum before it serves clients'
-        const advice = isOnlyBroker
-          ? adviceFor(reached, isLocal, setting)
-          : `Start the broker. If it is running, ${ifRunning}`
-        return fail('reach', `${broker}, ${advertisedFaultText(reached.fault)}`, advice)
-      }
-      if (isSame) return ok('reach', `${broker}${ipsText(reached)}: reachable`)
-      const message = `${broker}, but a broker of another cluster (${reached.clusterId}) responds there`
-      return fail('reach', message, `Two brokers advertise one address; ${setting}`)
-    }),
+  const all = await Promise.all(brokers.map(({ host, port }) => reach({ host, port }, target, timeoutMs)))
+  const certificates = new Map(
+    all.flatMap(({ certificate }, i) => (certificate ? [[brokers[i]!.nodeId, certificate]] : [])),
   )
+  const findings = brokers.map(({ nodeId, host, port }, i) => {
+    const name = addressText({ host, port })
+    const reached = all[i]!
+    const broker = `Broker ${nodeId} advertises ${name}`
+    const setting = isOnlyBroker
+      ? `set advertised.listeners=${protocol}://${addressText(bootstrap[0]!)} on broker ${nodeId}`
+      : `set advertised.listeners on broker ${nodeId} to an address at which clients reach it`
+    const isLocal = isLoopback(host) || reached.ips.some(isLoopback)
+    if (isUnspecified(host))
+      return fail('reach', `${broker}, which is a wildcard address that clients cannot connect to`, setting)
+    const isSame = reached.fault === undefined && reached.clusterId === clusterId
+    if (isLocal && isRemote) {
+      if (isSame) {
+        const message = `${broker}, which is reachable only from the broker's own machine`
+        return warn('reach', message, `For clients on other machines, ${setting}`)
+      }
+      const message = `${broker}, which resolves to this machine instead of the broker's`
+      return fail('reach', message, `The address must be one that clients can reach: ${setting}`)
+    }
+    if (reached.fault instanceof SecurityError)
+      return fail(reached.fault.step, `${broker}. ${reached.fault.reason}`, reached.fault.advice)
+    if (reached.fault !== undefined) {
+      const ifRunning = hasQuorum ? setting : 'it waits for the quorum before it serves clients'
+      const advice = isOnlyBroker
+        ? adviceFor(reached, isLocal, setting)
+        : `Start the broker. If it is running, ${ifRunning}`
+      return fail('reach', `${broker}, ${advertisedFaultText(reached.fault)}`, advice)
+    }
+    if (isSame) return ok('reach', `${broker}${ipsText(reached)}: reachable`)
+    const message = `${broker}, but a broker of another cluster (${reached.clusterId}) responds there`
+    return fail('reach', message, `Two brokers advertise one address; ${setting}`)
+  })
+  return [...findings, ...lookUpFindings(all), ...expiryFindings(certificates, target)]
+}
+
+function lookUpFindings(all: readonly Reached[]): DoctorFinding[] {
+  const slowest = all.toSorted((a, b) => b.lookUpMs - a.lookUpMs)[0]
+  if (slowest === undefined || slowest.lookUpMs < slowLookUpMs) return []
+  const message = `A DNS look-up of ${slowest.address.host} takes ${(slowest.lookUpMs / 1000).toFixed(1)} s on this machine`
+  return [warn('reach', message, 'Check that each of its name servers answers, or clients time out when they connect')]
 }
 
 /** The classic case: a broker in a container advertises an address that only means something in there. */
@@ -126,18 +140,28 @@ function adviceFor({ ips }: Reached, isLocal: boolean, setting: string): string 
 }
 
 async function reach(address: Address, target: Target, timeoutMs: number): Promise<Reached> {
-  const ips = await ipsOf(address.host)
+  const { addresses: ips, durationMs: lookUpMs } = await lookUp(address.host)
+  let certificate: X509Certificate | undefined
+  const network: Network = {
+    listen: (...input) => target.platform.network.listen(...input),
+    connect: async (options) => {
+      const socket = await target.platform.network.connect(options)
+      certificate = socket.peerCertificate
+      return socket
+    },
+  }
   try {
     const limit = Math.min(timeoutMs, maxConnectMs)
-    const connection = await BrokerConnection.connect({ ...address, ...target, timeoutMs: limit })
+    const platform = { ...target.platform, network }
+    const connection = await BrokerConnection.connect({ ...address, ...target, platform, timeoutMs: limit })
     try {
       const metadata = await connection.call(apis.Metadata, { topics: [], allowAutoTopicCreation: false })
-      return { address, ips, fault: undefined, clusterId: metadata.clusterId }
+      return { address, ips, lookUpMs, certificate, fault: undefined, clusterId: metadata.clusterId }
     } finally {
       connection.close()
     }
   } catch (error) {
-    return { address, ips, fault: error, clusterId: null }
+    return { address, ips, lookUpMs, certificate, fault: error, clusterId: null }
   }
 }
 
@@ -150,14 +174,14 @@ export function checkVersions(connection: BrokerConnection): DoctorFinding {
   return warn('versions', `There is no common version of ${missing.join(', ')}`, advice)
 }
 
-async function ipsOf(host: string): Promise<readonly string[]> {
-  if (isIP(host) !== 0) return [host]
-  const found = await lookup(host, { all: true }).catch(() => [])
-  return found.map(({ address }) => address)
+/** The connections that follow get the resolver's result, however slow it was. */
+async function lookUp(host: string): Promise<LookUp> {
+  if (host === '') return { addresses: [], durationMs: 0 }
+  return isIP(host) === 0 ? await realResolver.resolve(host) : { addresses: [host], durationMs: 0 }
 }
 
 async function isThisMachine(host: string): Promise<boolean> {
-  return isLoopback(host) || (await ipsOf(host)).some(isLoopback)
+  return isLoopback(host) || (await lookUp(host)).addresses.some(isLoopback)
 }
 
 function isUnspecified(host: string): boolean {

@@ -1,3 +1,4 @@
+import type { X509Certificate } from 'node:crypto'
 import { counted, dashed, isLoopback } from '../../base/index.ts'
 import {
   type Cluster,
@@ -7,10 +8,14 @@ import {
   type SecurityError,
 } from '../../client/index.ts'
 import { type Acl, aclCodes, aclOperations, grantCommand } from '../../metadata/index.ts'
+import { authorityOf } from '../../platform/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Target } from '../client-settings.ts'
+import { durationText } from '../output.ts'
 import { reachableBroker } from './cluster-checks.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
+
+const expiryWarningMs = 30 * 86_400_000
 
 /** One finding for each step of a connection after its address, up to the step that failed. */
 export function securityFindings(
@@ -36,6 +41,26 @@ export function securityFindings(
   if (login === undefined) return findings
   const who = 'username' in login ? `user ${login.username}` : 'the token'
   return [...findings, ok('login', `${address} accepts ${who} with ${login.mechanism}`)]
+}
+
+/** Warns of the brokers' certificates, and of their CA's, that end within 30 days. `certificates` is by broker id. */
+export function expiryFindings(
+  certificates: ReadonlyMap<number, X509Certificate>,
+  { platform, security }: Target,
+): DoctorFinding[] {
+  const trusted = security?.tls?.().trusted ?? []
+  const subjects = new Map<X509Certificate, string>()
+  for (const [brokerId, certificate] of certificates) {
+    subjects.set(certificate, `The certificate of broker ${brokerId}`)
+    const [authority] = authorityOf([certificate], trusted)
+    if (authority !== undefined) subjects.set(authority, "The brokers' CA certificate")
+  }
+  return [...subjects].flatMap(([{ validToDate }, subject]) => {
+    const leftMs = validToDate.getTime() - platform.clock.now()
+    if (leftMs > expiryWarningMs) return []
+    const message = `${subject} expires in ${durationText(Math.max(0, leftMs))}, at ${validToDate.toISOString()}`
+    return warn('certificate', message, 'Renew it: no client can connect after that time, and no node can start')
+  })
 }
 
 /** One warning for all listeners of one broker that other machines can use without a login or a client certificate. */

@@ -26,6 +26,9 @@ const advice: Readonly<Record<string, string>> = {
   'low-memory': 'Stop the client that floods it, delete what is unused, or give the node more memory',
   'busy-disk':
     'If it lasts, give the disk more throughput or operations, or add a broker. A backlog or a catch-up ends by itself',
+  'slow-lookup':
+    "Check the name servers in the node's /etc/resolv.conf. Until they answer, a restarted node takes long to find its peers",
+  'unusable-certificate': 'Renew the certificate, or put usable files back. The node loads them without a restart',
 } satisfies Record<BrokerCondition['kind'], string>
 
 /** Asks every registered broker, fenced ones too. Leaves out those that don't respond. Kafka reports no conditions. */

@@ -14,6 +14,8 @@ export const DescribeClusterRequest = request({
     listsWaitingPartitions: boolean({ default: false, ignorable: true, tag: 10_000 }),
     /** Only Rookery has it. Asks for `load`. */
     describesLoad: boolean({ default: false, tag: 10_020 }),
+    /** Only Rookery has it. A broker that cannot reach its own address asks another for `reach`. */
+    reachesBrokerId: int32({ default: -1, tag: 10_030 }),
   },
 })
 export type DescribeClusterRequest = MessageType<typeof DescribeClusterRequest>
@@ -86,6 +88,8 @@ export const DescribeClusterResponse = response({
       },
       { tag: 10_020 },
     ),
+    /** Rookery's too. 1 if the broker of `reachesBrokerId` responded at its inter-broker address, and 0 if not. */
+    reach: int8({ default: -1, tag: 10_030 }),
   },
 })
 export type DescribeClusterResponse = MessageType<typeof DescribeClusterResponse>

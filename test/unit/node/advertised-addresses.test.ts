@@ -13,14 +13,17 @@ const network: Pick<Network, 'connect'> = {
 }
 
 /** The findings of node 1. `hosts` are those of the brokers from 1 on. */
-function findingsFor(hosts: readonly string[], { fencedId = 0, hidesNames = false } = {}): Promise<string[]> {
+function findingsFor(
+  hosts: readonly string[],
+  { fencedId = 0, hidesNames = false, isReachedByPeers = undefined as boolean | undefined } = {},
+): Promise<string[]> {
   const brokers = hosts.map((host, i) => ({
     brokerId: i + 1,
     fenced: i + 1 === fencedId,
     endpoints: [{ name: 'PLAINTEXT', host, port: 9092 }],
   }))
   const image = { cluster: { brokers: () => brokers } } as unknown as MetadataImage
-  return unreachableBrokers(network, parseConfig(), image, hidesNames)
+  return unreachableBrokers(network, parseConfig(), image, { hidesNames, askPeers: async () => isReachedByPeers })
 }
 
 test('names each unfenced broker that cannot be reached, its own included', async () => {
@@ -30,7 +33,15 @@ test('names each unfenced broker that cannot be reached, its own included', asyn
   ])
 })
 
-test('accepts a timeout of its own address, and any address of a single broker', async () => {
+test.each(['ENOTFOUND', 'ECONNREFUSED', 'ETIMEDOUT'])(
+  'lets the peers decide about its own address after %s',
+  async (own) => {
+    expect(await findingsFor([own, 'b'], { isReachedByPeers: true })).toEqual([])
+    expect(await findingsFor([own, 'b'], { isReachedByPeers: false })).toHaveLength(1)
+  },
+)
+
+test('accepts a timeout of its own address if no peer can tell, and any address of a single broker', async () => {
   expect(await findingsFor(['ETIMEDOUT', 'b'])).toEqual([])
   expect(await findingsFor(['ECONNREFUSED'])).toEqual([])
 })

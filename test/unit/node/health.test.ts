@@ -145,3 +145,10 @@ describe('checkHealth', () => {
     expect(warnings).toHaveLength(warningCount)
   })
 })
+
+test('an unusable certificate fails the rolling check, and only warns in the readiness check', async () => {
+  const message = 'The certificate of listener SSL expired'
+  const conditions = [{ kind: 'unusable-certificate', message, isCritical: false }] as const
+  expect(await check('rolling', { conditions })).toMatchObject(failure(message))
+  expect(await check('ready', { conditions })).toMatchObject({ ok: true, warnings: [message] })
+})

@@ -91,6 +91,7 @@ describe('the declared keys', () => {
         'log.journal.mode',
         'log.scrub.interval.ms',
         'log.scrub.io.max.bytes.per.second',
+        'node.mark.file',
         'node.memory.bytes',
         'producer.id.retry.window.ms',
         'replica.catch.up.min.producer.percent',
