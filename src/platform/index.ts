@@ -77,6 +77,7 @@ export type {
   GroupThread,
   Listener,
   ListenOptions,
+  LookUp,
   LoopTimes,
   MemoryLimits,
   Network,
@@ -116,7 +117,7 @@ export { createRealPlatform, realResolver } from './real/real-platform.ts'
 export { createRealThreads } from './real/threads.ts'
 export { zlibChunks } from './real/zlib-chunks.ts'
 export { replaceFile } from './replace-file.ts'
-export { type LookUp, Resolver } from './resolver.ts'
+export { Resolver } from './resolver.ts'
 export { type ErrorCodec, ThreadChannel } from './thread-channel.ts'
 export {
   authorityOf,

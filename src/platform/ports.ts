@@ -1,6 +1,5 @@
 import type { X509Certificate } from 'node:crypto'
 import type { Uuid } from '../base/index.ts'
-import type { Resolver } from './resolver.ts'
 import type { TlsIdentity } from './tls.ts'
 
 /** All of a node's side effects, as one value that is passed down. */
@@ -221,7 +220,24 @@ export interface Network {
   /** All addresses of a name; none if the look-up fails. Absent in a network whose names stand for one machine each. */
   addressesOf?(host: string): Promise<readonly string[]>
   /** The resolver that `connect` uses. Absent if each connection looks up its own name, as in an application's client. */
-  readonly resolver?: Resolver | undefined
+  readonly resolver?: NameResolver | undefined
+}
+
+/** See `resolver.ts`. Its calls never reject. */
+export interface NameResolver {
+  /** The addresses to connect to. They may be those of an earlier look-up. */
+  resolve(host: string): Promise<LookUp>
+  /** The name server's answer, however long it takes. */
+  lookUp(host: string): Promise<LookUp>
+}
+
+/** The result of one look-up of a host name. */
+export interface LookUp {
+  /** Empty if the look-up failed. */
+  readonly addresses: readonly string[]
+  /** ENOTFOUND if the name does not exist. Another code, such as EAI_AGAIN, means that no name server has answered. */
+  readonly systemCode?: string
+  readonly durationMs: number
 }
 
 export interface ConnectOptions {

@@ -1,14 +1,5 @@
-import type { Time } from './ports.ts'
+import type { LookUp, NameResolver, Time } from './ports.ts'
 import { within } from './waiting.ts'
-
-/** The result of one look-up of a host name. */
-export interface LookUp {
-  /** Empty if the look-up failed. */
-  readonly addresses: readonly string[]
-  /** ENOTFOUND if the name does not exist. Another code, such as EAI_AGAIN, means that no name server has answered. */
-  readonly systemCode?: string
-  readonly durationMs: number
-}
 
 interface Name {
   /** The last look-up that succeeded, while the name exists. */
@@ -29,7 +20,7 @@ const maxNames = 1024
  * - While look-ups are slow or get no answer, the last good addresses are used.
  * - A name that no longer exists is forgotten. It is often that of a deleted pod, whose address would only time out.
  */
-export class Resolver {
+export class Resolver implements NameResolver {
   readonly #time: Time
   readonly #ask: (host: string) => Promise<Omit<LookUp, 'durationMs'>>
   readonly #names = new Map<string, Name>()
@@ -40,7 +31,6 @@ export class Resolver {
     this.#ask = ask
   }
 
-  /** The addresses to connect to. Never rejects. */
   async resolve(host: string): Promise<LookUp> {
     const name = this.#nameOf(host)
     const pending = this.lookUp(host)
@@ -49,7 +39,6 @@ export class Resolver {
     return name.good ?? (await pending)
   }
 
-  /** The name server's answer, however long it takes. Never rejects. */
   lookUp(host: string): Promise<LookUp> {
     const name = this.#nameOf(host)
     name.pending ??= this.#refresh(host, name)

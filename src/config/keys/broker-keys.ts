@@ -17,6 +17,7 @@ import {
   string,
   type ValuesOf,
 } from './keys.ts'
+import { quorumKeys } from './quorum-keys.ts'
 import { schemaRegistryKeys } from './schema-registry-keys.ts'
 import { threadKeys } from './thread-keys.ts'
 import { tieringKeys } from './tiering-keys.ts'
@@ -47,29 +48,7 @@ export const brokerKeys = declareKeys({
     doc: 'The cluster id, 22 characters of base64url; if not set, an empty data directory gets a new id. Only Rookery has this key',
   }),
   ...zookeeperKeys,
-  controllerQuorumVoters: list('controller.quorum.voters', {
-    default: [],
-    doc: 'The voters of the metadata quorum as id@host:port, identical on every node. If not set, controller.quorum.bootstrap.servers applies; a node with neither runs alone',
-  }),
-  controllerQuorumBootstrapServers: list('controller.quorum.bootstrap.servers', {
-    default: [],
-    doc: 'Controller addresses as host:port, for a quorum whose voters can be added and removed. If all listed controllers start with empty directories, they form a new cluster',
-  }),
-  controllerQuorumElectionTimeoutMs: int('controller.quorum.election.timeout.ms', {
-    default: 1000,
-    min: 1,
-    doc: 'How long a candidate waits for votes before it starts a new election, plus a random time of up to the same length',
-  }),
-  controllerQuorumFetchTimeoutMs: int('controller.quorum.fetch.timeout.ms', {
-    default: 1000,
-    kafkaDefault: 2000,
-    min: 1,
-    doc: 'A voter starts an election after this long without contact with the leader, plus a random time of up to the same length. A leader steps down after this long without contact with a majority',
-  }),
-  controllerQuorumAutoJoinEnable: boolean('controller.quorum.auto.join.enable', {
-    default: false,
-    doc: 'A controller that is not a voter adds itself to the quorum, replacing any voter with its node id and another directory id. Requires controller.quorum.bootstrap.servers',
-  }),
+  ...quorumKeys,
   brokerSessionTimeoutMs: int('broker.session.timeout.ms', {
     default: 3000,
     kafkaDefault: 9000,
@@ -231,10 +210,6 @@ export const brokerKeys = declareKeys({
   metadataLogDir: string('metadata.log.dir', {
     default: null,
     doc: 'The directory of the metadata log; defaults to the first data directory',
-  }),
-  nodeMarkFile: string('node.mark.file', {
-    default: null,
-    doc: 'A file outside the data directories, which the node writes once it has run. With that file, a node whose directories are empty joins its cluster, but forms no new one',
   }),
   logSegmentBytes: int('log.segment.bytes', {
     default: 1_073_741_824,

@@ -1,5 +1,5 @@
 import { systemCodeOf } from '../errors.ts'
-import type { LookUp } from '../resolver.ts'
+import type { LookUp } from '../ports.ts'
 
 /** Asks the system's resolver, as `net.connect` does. Never rejects. */
 export async function lookUpInSystem(host: string): Promise<Omit<LookUp, 'durationMs'>> {
