@@ -131,3 +131,14 @@ function valuesOf(config: TlsConfig): string {
 export function interBrokerSecurity(config: ParsedConfig, certificates: ListenerCertificates): ClientSecurity {
   return { tls: certificates.identityOf(config.interBrokerListenerName), login: config.interBrokerLogin }
 }
+
+/** Loads all certificates and keys as a start does, and drops them. Throws `ConfigError`. */
+export async function checkCertificates(config: ParsedConfig, time: Time): Promise<void> {
+  const certificates = new ListenerCertificates(config, time, silentLogger)
+  await certificates.start().finally(() => certificates.stop())
+  if (config.controllerTls === undefined) return
+  const use = { listenerName: 'controller', listens: config.roles.controller, connects: true }
+  const options = { ...use, files: machineFiles, time, logger: silentLogger }
+  const watch = await CertificateWatch.start(config.controllerTls, options)
+  watch.stop()
+}

@@ -16,6 +16,7 @@ import {
   type StartOptions,
   warnOfOpenListeners,
 } from '../start/settings.ts'
+import { reportStartToSystemd } from '../start/systemd.ts'
 import { sizeThreadPool } from '../thread-pool.ts'
 
 /**
@@ -37,6 +38,7 @@ async function serve(options: StartOptions): Promise<void> {
     return ofFlags.length === 0 ? parsed : parseConfig({ ...input, overrides: [...input.overrides, ...ofFlags] })
   })
   const { config } = settings
+  if (options.check === true) return await (await import('../start/check.ts')).checkStart(config)
   const style = logStyleOf(options)
   const logger = openLog(style)
   logSettings(config, logger, style.format)
@@ -48,6 +50,7 @@ async function serve(options: StartOptions): Promise<void> {
     logger: style.format === 'human' ? withQuietQuorum(logger, () => isStarting) : logger,
     onStarting: (view) => {
       endProgress = showRecovery(view)
+      void reportStartToSystemd(view, logger)
     },
     onServing: (node, http, threadCount) => {
       endProgress?.()

@@ -34,6 +34,12 @@ export function addStart(program: Command, version: string): void {
     .option('--user <name=password>', 'a SCRAM user to create if the cluster never had one; repeatable', collect)
     .option('--users-file <file>', 'SCRAM users to create, one name=password per line; also read from ROOKERY_USERS')
     .addOption(
+      new Option(
+        '--check',
+        'only check the settings, certificates, directories and ports; also works beside the running node',
+      ).conflicts('nodes'),
+    )
+    .addOption(
       choice('--log-level <level>', 'the minimum level to log', ['debug', 'info', 'warn', 'error', 'silent'], 'info'),
     )
     .addOption(

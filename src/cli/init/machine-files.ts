@@ -1,8 +1,9 @@
 /** The files of one machine. Their paths are relative, so a node runs wherever its folder is copied. */
 import { addressText, isLoopback } from '../../base/index.ts'
 import { type ClusterPlan, type Machine, voterAddresses } from './cluster-plan.ts'
+import { minNotifySystemd, nodeHome, startArguments, unitPath, unitText } from './unit.ts'
 
-export const startCommand = 'rookery start --config node.properties --users-file users.txt'
+export const startCommand = `rookery ${startArguments}`
 
 /** All files but the certificates, by name. */
 export function machineFiles(plan: ClusterPlan, machine: Machine): Record<string, string> {
@@ -10,8 +11,8 @@ export function machineFiles(plan: ClusterPlan, machine: Machine): Record<string
   return {
     'node.properties': nodeProperties(plan, machine),
     'users.txt': `# The first users. They are created only in a cluster that has never had one.\nadmin=${admin}\nnode=${node}\n`,
-    'rookery.service': unit,
-    'install.sh': installScript,
+    'rookery.service': scriptUnit,
+    'install.sh': installScript(plan),
   }
 }
 
@@ -69,44 +70,22 @@ http.metrics.password=${passwords.metrics}
 `
 }
 
-const unit = `[Unit]
-Description=Rookery
-Wants=network-online.target
-After=network-online.target
+/** npm may install any release under this unit. One without --check doesn't tell systemd that it has started. */
+const notifyingCommand = `/bin/sh -c 'help=$$(rookery start --help) || exit; echo "$$help" | grep -q -e --check || systemd-notify --ready; exec ${startCommand}'`
 
-[Service]
-ExecStart=/usr/bin/env ${startCommand}
-User=rookery
-StateDirectory=rookery
-StateDirectoryMode=0700
-UMask=0077
-WorkingDirectory=/var/lib/rookery
-# A preloaded agent starts libuv's pool before Rookery can size it. 064 means 64 threads in that case only.
-Environment=UV_THREADPOOL_SIZE=064
-LimitNOFILE=100000
-Restart=on-failure
-RestartSec=5
-# Exit code 2 means invalid settings, which a restart doesn't fix.
-RestartPreventExitStatus=2
-TimeoutStopSec=120
-NoNewPrivileges=true
-ProtectSystem=strict
-ProtectHome=true
-PrivateTmp=true
+export const scriptUnit = unitText({ command: notifyingCommand, notifies: true, directories: [`${nodeHome}/data`] })
 
-[Install]
-WantedBy=multi-user.target
-`
-
-const installScript = `#!/bin/sh
+const installScript = ({ httpPort }: ClusterPlan) => `#!/bin/sh
 # Installs this node in /var/lib/rookery, and starts it with systemd. Run it as root.
 # A later run installs a renewed certificate. It replaces no other file, and restarts nothing.
 set -eu
 cd "$(dirname "$0")"
-home=/var/lib/rookery
-unit=/etc/systemd/system/rookery.service
+home=${nodeHome}
+unit=${unitPath}
 
 fail() { echo "$1. Nothing was changed" >&2; exit 1; }
+start_failed() { journalctl --quiet --unit rookery --lines 15 --output cat >&2; echo "$1. Its log: journalctl --unit rookery" >&2; exit 1; }
+property() { systemctl show --property "$1" rookery | cut -d = -f 2; }
 identity() { grep -E '^(cluster|node)\\.id=' "$1" | tr -d '\\r ' | sort; }
 # usage: add FILE TARGET OPTION...
 add() {
@@ -120,6 +99,10 @@ add() {
 [ "$(id -u)" = 0 ] || fail 'Run this as root'
 [ -d /run/systemd/system ] || fail 'systemd is not running. Run this in the folder instead: ${startCommand}'
 env PATH=/usr/local/bin:/usr/bin:/bin rookery --version >/dev/null || fail 'Install node and the rookery command in /usr/local/bin or /usr/bin'
+env PATH=/usr/local/bin:/usr/bin:/bin:/opt/rookery/current/bin node -e '
+  const { validTo } = new (require("crypto").X509Certificate)(require("fs").readFileSync("node.pem"))
+  process.exit(Date.parse(validTo) > Date.now() ? 0 : 1)' ||
+  fail 'The certificate in node.pem has expired, or is damaged. Run rookery init --renew, and copy this folder again'
 if [ -e "$home/node.properties" ]; then
   [ "$(identity node.properties)" = "$(identity "$home/node.properties")" ] || fail "$home belongs to another node"
 elif [ -e "$unit" ] || ls -A "$home" 2>/dev/null | grep -qvx 'lost+found'; then
@@ -134,7 +117,18 @@ install -d -o rookery -m 700 "$home"
 for name in node.properties users.txt ca.pem; do add "$name" "$home/$name" -o rookery -m 600; done
 install -o rookery -m 600 node.pem "$home/node.pem.new"
 mv "$home/node.pem.new" "$home/node.pem"
-add rookery.service "$unit" -m 644
-systemctl enable --now rookery
+if [ ! -e "$unit" ] && [ "$(systemctl --version | grep -o '[0-9]\\+' | head -1)" -lt ${minNotifySystemd} ]; then
+  # This systemd could miss the node's report that it has started.
+  (umask 022; grep -v '^Type=notify' rookery.service >"$unit")
+else add rookery.service "$unit" -m 644
+fi
+systemctl enable rookery
+timeout 300 systemctl start rookery || start_failed 'The node has not started'
+# With an older unit or release, systemctl returns before the node has read its settings.
+pid=$(property MainPID)
+for attempt in 1 2 3; do
+  if env PATH=/usr/local/bin:/usr/bin:/bin rookery health --http-port ${httpPort} --wait 1 >/dev/null 2>&1; then break; fi
+done
+[ "$pid" != 0 ] && [ "$pid" = "$(property MainPID)" ] || start_failed 'The node has not started'
 echo "The node runs in $home. Its log: journalctl --unit rookery"
 `

@@ -23,6 +23,7 @@ export interface StartOptions {
   readonly topicsFile?: string
   readonly user?: readonly string[]
   readonly usersFile?: string
+  readonly check?: boolean
   readonly logLevel: LogLevel | 'silent'
   readonly logFormat?: 'human' | 'json'
   readonly version: string
