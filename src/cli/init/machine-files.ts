@@ -73,7 +73,7 @@ http.metrics.password=${passwords.metrics}
 /** npm may install any release under this unit. One without --check doesn't tell systemd that it has started. */
 const notifyingCommand = `/bin/sh -c 'help=$$(rookery start --help) || exit; echo "$$help" | grep -q -e --check || systemd-notify --ready; exec ${startCommand}'`
 
-export const scriptUnit = unitText({ command: notifyingCommand, notifies: true, directories: [`${nodeHome}/data`] })
+const scriptUnit = unitText({ command: notifyingCommand, notifies: true, directories: [`${nodeHome}/data`] })
 
 const installScript = ({ httpPort }: ClusterPlan) => `#!/bin/sh
 # Installs this node in /var/lib/rookery, and starts it with systemd. Run it as root.
