@@ -1,5 +1,5 @@
 /**
- * Writes the tables of the manual that come from the code. A test fails when they are stale.
+ * Writes the tables of the manual that come from the code, and the report in surface/. A test fails when they are stale.
  *
  *     npm run docs
  */
@@ -13,10 +13,11 @@ import { createProgram } from '../src/cli/program.ts'
 import { type AnyKey, brokerKeys, brokerSynonymsOf, groupKeys, saslKeys, topicKeys } from '../src/config/index.ts'
 import { metricSections } from '../src/http/metrics/index.ts'
 import { acceptedDifferences } from '../test/oracle/accepted-differences.ts'
+import { surfaceLists } from './surface/lists.ts'
 
 /** Whole files, by their path from the root. */
 export function generatedFiles(): Record<string, string> {
-  return benchFiles
+  return { ...benchFiles, ...surfaceLists() }
 }
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
@@ -206,7 +207,9 @@ function table(head: readonly string[], rows: readonly (readonly string[])[]): s
 }
 
 if (import.meta.main) {
-  for (const [path, text] of Object.entries(generatedFiles()))
+  // Loaded late, because the quick tests import this file and need no compiler.
+  const { surfaceTypes } = await import('./surface/types.ts')
+  for (const [path, text] of Object.entries({ ...generatedFiles(), ...(await surfaceTypes()) }))
     await writeFile(join(import.meta.dirname, '..', path), text)
   for (const document of Object.keys(parts)) {
     const path = join(import.meta.dirname, '..', document)

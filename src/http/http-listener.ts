@@ -14,6 +14,8 @@ import { HttpTurns } from './http-turns.ts'
 import type { MetricsRoute } from './metrics/index.ts'
 import { DroppedReply, type Reply, type Route, textReply, wrongMethod } from './route.ts'
 
+export const metricsPath = '/metrics'
+
 const idleTimeoutMs = 30_000
 const metricsKind: WorkKind = { name: 'metrics' }
 const consoleKind: WorkKind = { name: 'console' }
@@ -82,7 +84,7 @@ export async function openConsole({ node, host, port, logger, secret }: ConsoleO
   const metricsTurns = new HttpTurns(node, platform, metricsKind)
   const consoleTurns = new HttpTurns(node, platform, consoleKind)
   let metrics: Promise<MetricsRoute> | undefined
-  routes.set('/metrics', async (request) => {
+  routes.set(metricsPath, async (request) => {
     metrics ??= import('./metrics/index.ts').then(({ MetricsRoute }) => new MetricsRoute(node, metricsTurns.platform))
     // The import fails if an upgrade has replaced the package. A rejection that nobody awaits yet would end the node.
     const [loaded] = await Promise.all([metrics, metricsTurns.admit(request.address)])

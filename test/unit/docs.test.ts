@@ -31,7 +31,7 @@ describe.each([...documents, ...forContributors])('$name', ({ name, text }) => {
   })
 })
 
-test.each(Object.entries(generatedFiles()))('%s shows the stored runs; `npm run docs` writes it anew', (name, text) => {
+test.each(Object.entries(generatedFiles()))('%s is up to date; `npm run docs` writes it anew', (name, text) => {
   expect(page(name)).toBe(text)
 })
 
