@@ -54,6 +54,8 @@ export function registerBroker(
     readonly isHeard?: (broker: BrokerImage) => boolean
     /** Set if the registration shows that older metadata was restored. */
     readonly restore?: Restore | undefined
+    /** The records that skip the counters of metadata that has gone back. */
+    readonly skips?: readonly MetadataRecord[]
   },
 ): Decision<RegisterBrokerResult> {
   const { brokerId, incarnationId } = registration
@@ -82,6 +84,7 @@ export function registerBroker(
   return {
     records: [
       registrationRecord(image, registration, brokerEpoch, true),
+      ...(context.skips ?? []),
       ...(context.restore?.records ?? []),
       ...changesWithout(image, brokerId, context.settings, {
         isLost,

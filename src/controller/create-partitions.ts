@@ -5,6 +5,7 @@ import { assignmentFault, partitionRecords } from './assignment.ts'
 import { type ControllerSettings, type Decision, maxRecordsPerRequest } from './decision.ts'
 import { placePartitions } from './placement.ts'
 import type { CreatePartitionsRequest, CreatePartitionsResult } from './requests.ts'
+import { addedLeaderEpoch } from './skipped-counters.ts'
 
 export interface CreatePartitionsContext {
   readonly settings: ControllerSettings
@@ -54,7 +55,9 @@ export function createPartitions(
     }
     const placed = replicasOf(image, topic, request, context.placementStart + records.length)
     if (!placed.ok) return placed
-    records.push(...partitionRecords(image, topic.topicId, topic.partitions.length, placed.replicas))
+    records.push(
+      ...partitionRecords(image, topic.topicId, topic.partitions.length, placed.replicas, addedLeaderEpoch(topic)),
+    )
     return { ok: true, name }
   })
   return { records: context.validateOnly ? [] : records, response }

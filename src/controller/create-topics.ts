@@ -8,8 +8,8 @@ import { type ConfigRules, type ControllerSettings, type Decision, maxRecordsPer
 import { newerKeyFault } from './newer-topic-keys.ts'
 import { placePartitions } from './placement.ts'
 import type { CreateTopicRefusal, CreateTopicRequest, CreateTopicResult } from './requests.ts'
-import { refilledLeaderEpoch, refilledProducerIds } from './rescue.ts'
 import { ScheduleTargets } from './schedule-topics.ts'
+import { refilledLeaderEpoch, refilledProducerIds } from './skipped-counters.ts'
 import { TieredTopics, withTieringFeature } from './tiered-topics.ts'
 
 export interface CreateTopicsContext {

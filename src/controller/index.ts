@@ -105,4 +105,5 @@ export type {
   UnregisterControllerResult,
   UpdateFeaturesResult,
 } from './requests.ts'
-export { rescuedRecords, rescueProgress, rescueSpread, skippedProducerIds, survivorsOf } from './rescue.ts'
+export { rescuedRecords, rescueProgress, rescueSpread, survivorsOf } from './rescue.ts'
+export { type Counters, hasSkipped, skippedProducerIds } from './skipped-counters.ts'

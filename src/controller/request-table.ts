@@ -46,7 +46,7 @@ import type {
   FeatureUpdate,
   ListReassignmentsRequest,
 } from './requests.ts'
-import { restoreShownBy } from './restored-metadata.ts'
+import { restoreShownBy, skipsShownBy } from './restored-metadata.ts'
 import type { StepBacks } from './step-backs.ts'
 import { listWaitingPartitions } from './waiting-partitions.ts'
 
@@ -200,17 +200,20 @@ export const metadataRequests = {
         intactLogDirs: arrayOf(uuid),
         earlierRuns: arrayOf(uuid),
         seenMetadata: struct({ position: text, term: whole }),
+        seenCounters: struct({ leaderEpoch: whole, nextProducerId: whole }),
         replicasInDoubt: arrayOf(topicPartition),
       },
     ),
     isIdempotent: true,
-    decide(registration: BrokerRegistration, { settings, clock, sessions, isStillAlive }) {
+    decide(registration: BrokerRegistration, { settings, clock, random, sessions, isStillAlive, voterIds }) {
       return (head, nextIndex) => {
         const registered = head.cluster.broker(registration.brokerId)
         const registeredRunIsAlive = registered !== undefined && isStillAlive(registered, registration)
         const isHeard = (broker: BrokerImage) => sessions.hasHeartbeat(broker)
         const restore = restoreShownBy(head, registration, clock)
-        return registerBroker(head, registration, { settings, nextIndex, registeredRunIsAlive, isHeard, restore })
+        const skips = skipsShownBy(head, registration, random, voterIds?.() ?? [])
+        const context = { settings, nextIndex, registeredRunIsAlive, isHeard, restore, skips }
+        return registerBroker(head, registration, context)
       }
     },
   },

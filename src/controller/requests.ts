@@ -14,6 +14,7 @@ import type {
   ReplicaReport,
   SupportedFeature,
 } from '../metadata/index.ts'
+import type { Counters } from './skipped-counters.ts'
 
 export interface CreateTopicRequest {
   readonly name: string
@@ -125,6 +126,8 @@ export interface BrokerRegistration {
   readonly earlierRuns?: readonly Uuid[] | undefined
   /** The newest metadata that an earlier run has seen: its position in the history, and its controller epoch. */
   readonly seenMetadata?: { readonly position: string; readonly term: number } | undefined
+  /** The metadata's counters after the last skip that an earlier run has seen. */
+  readonly seenCounters?: Counters | undefined
   /** The replicas that may have lost acknowledged records, however the run before ended. */
   readonly replicasInDoubt?: readonly TopicPartition[]
 }

@@ -1,5 +1,5 @@
 /**
- * The metadata that a rescued quorum or a refilled topic starts with.
+ * The metadata that a rescued quorum starts with.
  *
  * A rescue elects nobody: it writes the ISR, and `election-table.ts` elects from that ISR once the brokers register. It cannot
  * ask the table whom to put there, because it runs on a stopped node, where no broker reports its log. So it goes by
@@ -7,8 +7,7 @@
  * lists the partition as behind. A single survivor then becomes the ISR. With several, no replica is trusted, so the table
  * compares their logs. That needs `electsByLength`; without it, the first survivor leads.
  */
-import { crc32 } from 'node:zlib'
-import type { BrokerEpoch, BrokerId, LeaderEpoch, PartitionEpoch, ProducerId, Uuid } from '../base/index.ts'
+import type { BrokerId, PartitionEpoch } from '../base/index.ts'
 import {
   electsByLength,
   isTrusted,
@@ -22,15 +21,7 @@ import {
   withoutRescueRoles,
 } from '../metadata/index.ts'
 import type { Random } from '../platform/index.ts'
-
-/*
- * The lost voters may have given out epochs and producer ids that this copy never saw. Clients and surviving logs still
- * hold them: a repeated epoch would hide a divergence, and a repeated producer id would drop records as duplicates.
- */
-export const skippedProducerIds = 1_000_000_000
-/** Whoever may create a topic can ask for a refill, and must not use up the epochs or the ids. */
-const maxRefilledEpoch = 2 ** 30
-const maxRefilledProducerId = 2 ** 51
+import { noCounters, producerIdSkip, skippedLeaderEpoch } from './skipped-counters.ts'
 
 interface Survivors {
   /** The in-sync replicas after the rescue, unless `withPlaceholder` replaces them. */
@@ -65,6 +56,7 @@ export function* rescuedRecords(
   image: MetadataImage,
   lost: ReadonlySet<number>,
   spread = 0,
+  seen = noCounters,
 ): Generator<MetadataRecord> {
   for (const record of snapshotRecords(image)) {
     if (record.type === 'RegisterBroker') {
@@ -80,7 +72,7 @@ export function* rescuedRecords(
         elr: partition.elr.filter((id) => !lost.has(id) && !isr.includes(id)),
         lastKnownElr: [],
         leader: noLeader,
-        leaderEpoch: (record.leaderEpoch + skippedEpochs + spread) as LeaderEpoch,
+        leaderEpoch: skippedLeaderEpoch(Math.max(record.leaderEpoch, seen.leaderEpoch), spread),
         partitionEpoch: (record.partitionEpoch + skippedEpochs) as PartitionEpoch,
         ...(comparesLogs && withPlaceholder(partition)),
       }
@@ -88,7 +80,7 @@ export function* rescuedRecords(
       yield record
     }
   }
-  yield producerIdsFrom(image.nextProducerId + skippedProducerIds + spread * (skippedProducerIds / skippedEpochs))
+  yield producerIdSkip(image, seen, spread)
 }
 
 /** The records that remove from the rescue's note what has happened by now. */
@@ -116,23 +108,4 @@ function withPlaceholder({
   lastKnownElr,
 }: PartitionImage): Pick<PartitionImage, 'isr' | 'lastKnownElr' | 'leaderRecoveryState'> {
   return { isr: isr.slice(0, 1), lastKnownElr, leaderRecoveryState: 'recovering' }
-}
-
-/** The first leader epoch of a topic that is refilled from logs whose newest epoch is `formerEpoch`. */
-export function refilledLeaderEpoch(formerEpoch: number): LeaderEpoch {
-  return Math.min(formerEpoch + skippedEpochs, maxRefilledEpoch) as LeaderEpoch
-}
-
-/**
- * Skips producer ids for a refill. The distance varies with the new topic's id: the former cluster may itself have been
- * refilled or rescued, and nothing tells how far its ids had come.
- */
-export function refilledProducerIds({ nextProducerId }: MetadataImage, topicId: Uuid): MetadataRecord[] {
-  if (nextProducerId >= maxRefilledProducerId) return []
-  return [producerIdsFrom(nextProducerId + skippedProducerIds * (2 + (crc32(topicId) % 1000)))]
-}
-
-function producerIdsFrom(first: number): MetadataRecord {
-  const nextProducerId = first as ProducerId
-  return { type: 'ProducerIds', brokerId: -1 as BrokerId, brokerEpoch: -1 as BrokerEpoch, nextProducerId }
 }

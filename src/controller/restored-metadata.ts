@@ -7,13 +7,15 @@ import {
   type MetadataImage,
   type MetadataRecord,
   type PartitionImage,
+  readsEpochJumps,
   restoreNoteRecords,
   seenChangeCount,
   type TopicImage,
 } from '../metadata/index.ts'
-import type { Clock } from '../platform/index.ts'
+import type { Clock, Random } from '../platform/index.ts'
 import { isAcrossRescue } from '../raft/index.ts'
 import type { BrokerRegistration } from './requests.ts'
+import { noCounters, skipsAfterRestore } from './skipped-counters.ts'
 
 export interface Restore {
   /** The records that pause retention, and note how much the broker has seen. */
@@ -43,4 +45,17 @@ export function restoreShownBy(
         ? [...isr, ...replicas].reduce((best, id) => (countOf(id) > countOf(best) ? id : best))
         : undefined,
   }
+}
+
+/** Empty unless the broker has seen changes that the metadata lacks. That includes a rescue and a new cluster. */
+export function skipsShownBy(
+  image: MetadataImage,
+  registration: BrokerRegistration,
+  random: Pick<Random, 'int'>,
+  voterIds: readonly number[],
+): MetadataRecord[] {
+  const { seenMetadata, seenCounters = noCounters } = registration
+  const lacksPosition = seenMetadata !== undefined && hasGoneBack(image, seenMetadata.position)
+  if (!lacksPosition && seenCounters.nextProducerId <= image.nextProducerId) return []
+  return skipsAfterRestore(image, seenCounters, random, readsEpochJumps(image, voterIds, registration))
 }

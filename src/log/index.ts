@@ -105,6 +105,7 @@ export {
 export { metaPropertiesFile, readMetaProperties, removeMetaProperties } from './directory/meta-properties.ts'
 export type { PartitionCopy } from './directory/moving/log-moves.ts'
 export { mergeIntegrity } from './directory/replica-integrity.ts'
+export { noteSeenCounters, readSeenCounters } from './directory/seen-counters.ts'
 export { SharedDirectory } from './directory/shared-directory.ts'
 export { openStoredLogs, type ReadableLog, type StoredLog } from './directory/stored-log.ts'
 export { discardSetAside, StrayLogAccess } from './directory/stray-log-access.ts'

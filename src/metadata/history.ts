@@ -3,9 +3,10 @@
  * restored, rescued from a lagging node, or begun anew. Cluster ids, indexes and epochs can't tell, because users set the
  * first, and a restore repeats the others.
  *
- * Each activation of a controller gets a random id, and each entry that assigns replicas, shrinks an ISR or changes retention is counted.
- * The two make a `HistoryPosition`. A restored copy goes on under a new id, so it never passes a position that it lacks. Metadata with
- * fewer topics than it has counted descends from nothing: somebody has removed znodes by hand.
+ * Each activation of a controller gets a random id, and each entry that assigns replicas, shrinks an ISR, changes retention or
+ * gives out producer ids is counted. The two make a `HistoryPosition`. A restored copy goes on under a new id, so it never
+ * passes a position that it lacks. Metadata with fewer topics than it has counted descends from nothing: somebody has removed
+ * znodes by hand.
  *
  * As in `tiered-store.ts`, these are the settings of broker resources whose names are no broker ids. Both coordination modes
  * and earlier releases keep them, so they need no feature level. A controller of an earlier release counts nothing, and the
@@ -55,7 +56,9 @@ export function activationRecords(image: History, activationId: Uuid, term: numb
 /** The records that an entry with `records` must have too. None before the first activation. */
 export function historyRecords(image: History, records: readonly MetadataRecord[]): MetadataRecord[] {
   if (lastPositionOf(image) === undefined) return []
-  const counts = records.some((record) => changesHolders(image, record) || changesRetention(record))
+  const counts = records.some(
+    (record) => changesHolders(image, record) || changesRetention(record) || record.type === 'ProducerIds',
+  )
   // The count skips the changes that a restore has undone. Otherwise a broker's note would outrank newer ones at the next restore.
   const seen = records.reduce((most, record) => Math.max(most, seenChangeCountIn(record)), assignmentsOf(image))
   const count = seen + (counts ? 1 : 0)

@@ -122,9 +122,14 @@ export function takesReplicaReports(image: MetadataImage): boolean {
 /** Part of the registration of a node that reads `PartitionChange.leaderEpoch`. It never gets a level. */
 export const epochJumpFeature: SupportedFeature = { name: 'rookery.epoch.jumps', minLevel: 0, maxLevel: 1 }
 
-/** True if all voters are registered, and every registered node has `epochJumpFeature`. */
-export function readsEpochJumps({ cluster }: MetadataImage, voterIds: readonly number[]): boolean {
-  const nodes = [...cluster.brokers(), ...cluster.controllers()]
+/** True if all voters are registered, and every registered node has `epochJumpFeature`. `registering` replaces its earlier run. */
+export function readsEpochJumps(
+  { cluster }: MetadataImage,
+  voterIds: readonly number[],
+  registering?: Pick<BrokerImage, 'brokerId' | 'features'>,
+): boolean {
+  const brokers = [...cluster.brokers()].filter(({ brokerId }) => brokerId !== registering?.brokerId)
+  const nodes = [...brokers, ...(registering ? [registering] : []), ...cluster.controllers()]
   const ids = nodes.map((node): number => ('brokerId' in node ? node.brokerId : node.controllerId))
   return (
     voterIds.every((id) => ids.includes(id)) &&

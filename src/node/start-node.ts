@@ -21,6 +21,7 @@ import {
   noteRun,
   openLogManager,
   type RecoveryProgress,
+  readSeenCounters,
   readSeenMetadata,
   recoveryProgress,
 } from '../log/index.ts'
@@ -401,7 +402,9 @@ class Node implements RunningNode {
     const earlierRuns = this.#config.isAlone ? undefined : await noteRun(files, online(), incarnationId)
     hasEmptyDisk = earlierRuns === undefined && logs.isEmpty
     const seenMetadata = await readSeenMetadata(files, online())
-    this.#stops.push(storeSeenMetadata(coordination, files, online, this.#config.isAlone && seenMetadata === undefined))
+    const seenCounters = await readSeenCounters(files, online())
+    const isDeferred = this.#config.isAlone && seenMetadata === undefined
+    this.#stops.push(storeSeenMetadata(coordination, files, online, isDeferred, seenCounters))
     const reports = this.#reportWaiting(control)
     const integrity = logs.integrity()
     const started = coordination.start({
@@ -418,6 +421,7 @@ class Node implements RunningNode {
       previousBrokerEpoch: logs.cleanBrokerEpoch,
       earlierRuns,
       seenMetadata,
+      seenCounters,
       intactLogDirs: integrity.filter(({ isIntact }) => isIntact).map(({ directoryId }) => directoryId),
       replicasInDoubt: integrity.flatMap(({ inDoubt }) => inDoubt),
     })

@@ -111,24 +111,33 @@ describe.each(modes)('in %s', (_name, options) => {
     await cluster.until(() => cluster.partition('orders').isr.length === 3)
   })
 
-  test('metadata with older leader epochs than the logs skips past them, and no record is cut', async () => {
-    const cluster = await HandRunCluster.start(options)
-    await cluster.createTopic('orders')
-    await cluster.createTopic('single', [1])
-    const restore = cluster.copyMetadata()
-    for (const id of [1, 2, 1, 1]) {
-      await cluster.stop([id])
-      await cluster.serve([id])
-      for (const topic of ['orders', 'single']) await cluster.produce(topic)
-    }
-    await cluster.stop(cluster.ids)
-    restore()
-    await cluster.serve(cluster.ids)
-    await cluster.until(() => cluster.partition('orders').isr.length === 3)
-    expect(cluster.lines.map(({ fields }) => fields.error)).toContainEqual(expect.stringContaining('metadata is older'))
-    expect([await cluster.produce('orders'), await cluster.produce('single')]).toEqual([5, 5])
-    expect(cluster.ids.flatMap((id) => cluster.entries(id, /cut-records|stray/))).toEqual([])
-  })
+  test.each(['a position', 'only logs'])(
+    'older metadata skips the epochs of brokers with %s, and no record is cut',
+    async (kind) => {
+      const cluster = await HandRunCluster.start(options)
+      await cluster.createTopic('orders')
+      await cluster.createTopic('single', [1])
+      const restore = cluster.copyMetadata()
+      for (const id of [1, 2, 1, 1]) {
+        await cluster.stop([id])
+        await cluster.serve([id])
+        for (const topic of ['orders', 'single']) await cluster.produce(topic)
+      }
+      await cluster.stop(cluster.ids)
+      restore()
+      for (const id of kind === 'only logs' ? cluster.ids : [])
+        cluster.simulation.host(`n${id}`).disk.loseFile('/data/.rookery-runs')
+      await cluster.serve(cluster.ids)
+      await cluster.until(() => cluster.partition('orders').isr.length === 3)
+      const isReported = cluster.lines.some(({ fields }) => String(fields.error).includes('metadata is older'))
+      expect([isReported, cluster.partition('orders').leaderEpoch > 1e6]).toEqual([
+        kind === 'only logs',
+        kind === 'a position',
+      ])
+      expect([await cluster.produce('orders'), await cluster.produce('single')]).toEqual([5, 5])
+      expect(cluster.ids.flatMap((id) => cluster.entries(id, /cut-records|stray/))).toEqual([])
+    },
+  )
 
   test('a replica that has moved away stays until another one leads', async () => {
     const cluster = await HandRunCluster.start({ ...options, brokerIds: [1, 2, 3], voterIds: [1] })

@@ -31,7 +31,8 @@ export function registeredFeatures(config: {
   return [
     ...supportedFeatures,
     ...(config.controllerLogin === undefined ? [] : [loginFeature]),
-    config.zookeeper === undefined ? epochJumpFeature : logReportsFeature,
+    ...(config.zookeeper === undefined ? [] : [logReportsFeature]),
+    epochJumpFeature,
   ]
 }
 

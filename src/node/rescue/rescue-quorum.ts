@@ -11,7 +11,7 @@ import {
 import type { ParsedConfig } from '../../config/index.ts'
 import { type CopyReport, isOfOtherRescue, type StoredCopy } from '../../control-plane/index.ts'
 import { rescuedRecords, rescueSpread } from '../../controller/index.ts'
-import { keepMetadataLog, noteSeenMetadata, setMetadataLogAside } from '../../log/index.ts'
+import { keepMetadataLog, noteSeenMetadata, readSeenCounters, setMetadataLogAside } from '../../log/index.ts'
 import { defaultRetentionPauseHours, rescueNoteOf, rescueNoteRecords } from '../../metadata/index.ts'
 import { lastRescueTerm, type NodeId, type Voter } from '../../raft/index.ts'
 import type { NodeDescription } from '../../rpc/index.ts'
@@ -94,8 +94,13 @@ export function rescueQuorum(environment: RescueEnvironment, request: RescueRequ
     const voter = voterOf(copy, config, directoryId)
     const voterIds = copy.voters.map(({ id }): number => id).sort((a, b) => a - b)
     const rank = [...new Set([...voterIds, ...brokerIds, nodeId])].indexOf(nodeId)
+    const spread = Math.min(epochsAhead, maxEpochsAhead) + rescueSpread(rank, platform.random)
+    const seen = await readSeenCounters(
+      platform.files,
+      config.logDirs.map((each) => resolve(each)),
+    )
     const records = [
-      ...rescuedRecords(image, lost, Math.min(epochsAhead, maxEpochsAhead) + rescueSpread(rank, platform.random)),
+      ...rescuedRecords(image, lost, spread, seen),
       ...rescueNoteRecords(image, { timeMs, retentionResumesMs, formerVoters, survivors, awaited: survivors }),
     ]
     const keptIn = await keepUnlessEmpty(environment, node, 'rescued')

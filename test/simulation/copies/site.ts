@@ -1,14 +1,22 @@
 import { Cluster } from '../../../src/client/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
-import { silentLogger } from '../../../src/telemetry/index.ts'
+import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
+import { memberSettings } from '../cluster/member.ts'
 import { ClusterNemesis } from '../cluster/nemesis.ts'
 import type { Operator } from '../cluster/operator.ts'
 import { allFaults, drawClusterScenario } from '../cluster/scenario.ts'
-import { type ClusterWorld, controllerPort, nodeIdOf } from '../cluster/world.ts'
+import { type ClusterWorld, nodeIdOf } from '../cluster/world.ts'
+import type { SimulatedZooKeeper } from '../cluster/zookeeper.ts'
+import { logDirectory } from '../node/directory-watch.ts'
 import type { History } from '../node/history.ts'
 import { Server, serverPort } from '../node/server.ts'
 import { Pace } from '../node/world.ts'
 import type { Simulation } from '../platform/index.ts'
+
+interface SiteOptions {
+  readonly zookeeper?: SimulatedZooKeeper | undefined
+  readonly loggerOf?: ((name: string) => Logger) | undefined
+}
 
 /** One of several clusters in a simulation. Its hosts are named by a letter and the node id. */
 export class Site {
@@ -21,16 +29,14 @@ export class Site {
     letter: string,
     nodeCount: 1 | 3,
     moreSettings: readonly string[] = [],
+    { zookeeper, loggerOf }: SiteOptions = {},
   ) {
     const { random, timers } = simulation.host(`nemesis-${letter}`).platform
     const scenario = drawClusterScenario(random, allFaults)
     const names = Array.from({ length: nodeCount }, (_, index) => `${letter}${index + 1}`)
+    const brokerIds = names.map(nodeIdOf)
     const settingsOf = (name: string) => [
-      `node.id=${nodeIdOf(name)}`,
-      'process.roles=broker,controller',
-      `controller.quorum.voters=${names.map((each) => `${nodeIdOf(each)}@${each}:${controllerPort}`)}`,
-      `listeners=PLAINTEXT://${name}:${serverPort},CONTROLLER://${name}:${controllerPort}`,
-      'controller.listener.names=CONTROLLER',
+      ...memberSettings(nodeIdOf(name), { brokerIds, zookeeper, logDirectory, hostOf: (id) => `${letter}${id}` }),
       'broker.session.timeout.ms=3000',
       'broker.heartbeat.interval.ms=500',
       'replica.lag.time.max.ms=2000',
@@ -48,7 +54,7 @@ export class Site {
       (name) =>
         new Server(simulation.host(name), () => this.#world, {
           settings: settingsOf(name),
-          logger: silentLogger,
+          logger: loggerOf?.(name) ?? silentLogger,
           mayFailToStart: true,
         }),
     )
