@@ -1,7 +1,7 @@
 import { rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { readGroups } from '../../src/operations/mirror/group-offsets.ts'
+import { readGroups } from '../../src/operations/copy/group-offsets.ts'
 import { Clients } from '../smoke/clients.ts'
 import { until } from '../support/condition.ts'
 import { startWorker, workOff } from '../support/groups/jobs.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { createTopics } from '../../src/client/admin/topics.ts'
+import { endOffsets } from '../../src/operations/copy/quiet.ts'
 import { Mirror } from '../../src/operations/mirror/index.ts'
-import { endOffsets } from '../../src/operations/mirror/quiet.ts'
 import { Site } from './copies/site.ts'
 import { places, topic, writePlain } from './copies/workload.ts'
 import { History } from './node/history.ts'

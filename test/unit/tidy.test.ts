@@ -15,6 +15,7 @@ import {
   leftovers,
   longFiles,
   owners,
+  procedures,
   removals,
   suggestedCommands,
 } from '../support/tidy/tidy-rules.ts'
@@ -30,6 +31,7 @@ const repository = readSourceFiles(root, ['src', 'test', 'bench', 'scripts'])
 const rules: Readonly<Record<string, Rule>> = {
   'an import points to a lower row': layering,
   'another folder is imported through its face': faces,
+  'backup and refill import operations/copy/index.ts, and no file of the mirror': procedures,
   'a face says what it is': faceHeaders,
   'no file imports itself through others': cycles,
   'nothing that bench/ imports imports bench/': benchImports,
@@ -125,6 +127,14 @@ describe('the rules', () => {
       "import { a } from '../platform/simulated/index.ts'",
       "import { a } from './segment.ts'",
     ])
+  })
+
+  test('catch a backup that imports the mirror, or an inner file of the shared code', () => {
+    expectCaught(procedures, 'src/operations/backup/restore.ts', [
+      "import { a } from '../mirror/index.ts'",
+      "import type { A } from '../copy/target-log.ts'",
+    ])
+    expectAllowed(procedures, 'src/operations/backup/restore.ts', ["import { a } from '../copy/index.ts'"])
   })
 
   test('catch a face without a header, or with nameless exports', () => {

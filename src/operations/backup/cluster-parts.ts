@@ -1,10 +1,14 @@
 /** Reads the parts of a snapshot that have no slices. */
 import { listAcls } from '../../client/admin/acls/index.ts'
 import { type Cluster, listQuotas, listUsers } from '../../client/index.ts'
-import { readBrokerSettingKeys, readState, unreadableText } from '../mirror/cluster-state.ts'
-import { readGroups } from '../mirror/group-offsets.ts'
-import { readGroupSettings } from '../mirror/group-settings.ts'
-import { readShareGroups } from '../mirror/share-groups.ts'
+import {
+  readBrokerSettingKeys,
+  readGroupSettings,
+  readGroups,
+  readShareGroups,
+  readState,
+  unreadableText,
+} from '../copy/index.ts'
 import { clusterParts, type Snapshot } from './format/index.ts'
 
 type Parts = Pick<Snapshot, 'groups' | 'shareGroups' | 'readTimes' | 'leftOut' | (typeof clusterParts)[number]>

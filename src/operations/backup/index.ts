@@ -9,7 +9,7 @@
  *
  * Invariants:
  * - Nothing is deleted on a guess. A topic expires only after every broker has said that it is gone.
- * - Whatever a backup or a restore leaves out, it names. `mirror/cluster-state.ts` lists all that a cluster holds.
+ * - Whatever a backup or a restore leaves out, it names. `copy/cluster-state.ts` lists all that a cluster holds.
  * - A snapshot is reported only after all of its slices were listed, or written since the last listing.
  * - A restored partition is a prefix of the source's. Partitions end at different moments, so a restore is no snapshot.
  * - A restore changes nothing if the target has other data, or if the backup is damaged and it was not told to skip that.

@@ -2,10 +2,9 @@
 import { RookeryError } from '../../base/index.ts'
 import { type Cluster, expectNoError } from '../../client/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
-import { MirrorError } from '../mirror/errors.ts'
-import type { DescribedTopic, ListedTopic } from '../mirror/source-topics.ts'
-import { mirrorSettingsOf, sourceIdOf } from '../mirror/target-topics.ts'
-import { logsAtBrokers } from '../refill/found-logs.ts'
+import type { DescribedTopic, ListedTopic } from '../copy/index.ts'
+import { MirrorError, mirrorSettingsOf, sourceIdOf } from '../copy/index.ts'
+import { logsAtBrokers } from '../refill/index.ts'
 import { isoTime } from './archive.ts'
 import type { Snapshot } from './format/index.ts'
 

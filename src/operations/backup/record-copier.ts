@@ -2,14 +2,17 @@ import { type Offset, partitionName, type TopicPartition } from '../../base/inde
 import type { Cluster } from '../../client/index.ts'
 import { describeLogDirs, groupByLeader } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
-import { readIfAllowed } from '../mirror/cluster-state.ts'
-import { isTransient } from '../mirror/errors.ts'
-import { Follower } from '../mirror/follower.ts'
-import type { Notices } from '../mirror/notices.ts'
-import { reachableEndOffsets } from '../mirror/quiet.ts'
-import type { Stop } from '../mirror/resume-point.ts'
-import { policiesOf, type SourceTopic, tombstoneLifeMsOf } from '../mirror/source-topics.ts'
-import { placesOf } from '../mirror/target-topics.ts'
+import type { Notices, Stop } from '../copy/index.ts'
+import {
+  Follower,
+  isTransient,
+  placesOf,
+  policiesOf,
+  reachableEndOffsets,
+  readIfAllowed,
+  type SourceTopic,
+  tombstoneLifeMsOf,
+} from '../copy/index.ts'
 import type { Archive } from './archive.ts'
 import { type Inventory, type PartitionRange, type Snapshot, type SnapshotTopic, slicesFrom } from './format/index.ts'
 import { Scrubber } from './scrubber.ts'

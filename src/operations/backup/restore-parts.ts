@@ -1,54 +1,12 @@
-/** Restores the parts of a snapshot that have no slices. Each function names what it cannot bring back. */
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import { createAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster, EntityQuotas } from '../../client/index.ts'
 import { alterQuotas, listUsers, RequestRefusedError } from '../../client/index.ts'
 import type { Acl } from '../../metadata/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { readBrokerSettingKeys, readIfAllowed } from '../mirror/cluster-state.ts'
-import { MirrorError } from '../mirror/errors.ts'
-import { type CopiedGroups, GroupCopier, joinGroups } from '../mirror/group-offsets.ts'
-import { ownSettingsOf, setGroupSettings } from '../mirror/group-settings.ts'
-import { activeShareGroups, ShareGroupCopier } from '../mirror/share-groups.ts'
+import { ownSettingsOf, readBrokerSettingKeys, readIfAllowed, setGroupSettings } from '../copy/index.ts'
 import type { Snapshot } from './format/index.ts'
 
 type OnLeftOut = (text: string) => void
-
-/** A share group with members cannot be moved, and its members may have begun at the end, after the open jobs. */
-export async function checkNoWorkers(
-  target: Cluster,
-  { shareGroups }: Pick<Snapshot, 'shareGroups'>,
-  topics: ReadonlySet<string>,
-): Promise<void> {
-  const needed = shareGroups.filter(({ positions }) => positions.some(({ topic }) => topics.has(topic)))
-  if (needed.length === 0) return
-  const active = await activeShareGroups(target)
-  const busy = needed.find(({ groupId }) => active.has(groupId))
-  if (busy === undefined) return
-  throw new MirrorError(
-    `Share group ${busy.groupId} has members here, so its open jobs would be lost. Stop them, and run this again`,
-  )
-}
-
-/** `ends` has the restored partitions, by `partitionName`. */
-export async function restoreGroups(
-  target: Cluster,
-  snapshot: Pick<Snapshot, 'groups' | 'shareGroups'>,
-  ends: ReadonlyMap<string, Offset>,
-  onLeftOut: OnLeftOut,
-): Promise<CopiedGroups> {
-  const endOf = (place: TopicPartition) => ends.get(partitionName(place))
-  const isRestored = (place: TopicPartition) => ends.has(partitionName(place))
-  const consumers = snapshot.groups.filter(({ commits }) => commits.some(isRestored))
-  const shared = snapshot.shareGroups.filter(({ positions }) => positions.some(isRestored))
-  const shareGroups = await new ShareGroupCopier(target, onLeftOut).copy(shared, endOf)
-  // Workers may have started while the records were written.
-  const refused = shared.filter(({ groupId }) => shareGroups.leftAlone.includes(groupId))
-  const topics = new Set(refused.flatMap(({ positions }) => positions.map(({ topic }) => topic)))
-  await checkNoWorkers(target, { shareGroups: refused }, topics)
-  const groups = consumers.map((group) => ({ ...group, hasMembers: false }))
-  return joinGroups(await new GroupCopier(target, false).copy(groups, endOf), shareGroups)
-}
 
 /** Of `groupIds`, or of all groups. A key that a group has here keeps its value. */
 export async function restoreGroupSettings(

@@ -1,25 +1,30 @@
 import { partitionName, suggested, type TopicPartition, UsageError } from '../../base/index.ts'
 import type { Cluster, OpenTransaction } from '../../client/index.ts'
 import { isTieredTopic } from '../../config/index.ts'
-import { MirrorError } from '../mirror/errors.ts'
-import type { CopiedGroups } from '../mirror/group-offsets.ts'
-import { openCopies } from '../mirror/promote.ts'
-import { endOffsets } from '../mirror/quiet.ts'
-import { type DescribedTopic, describeTopics, policiesOf, selectorOf } from '../mirror/source-topics.ts'
-import { TargetLog } from '../mirror/target-log.ts'
+import type { CopiedGroups } from '../copy/index.ts'
 import {
+  checkNoWorkers,
   checkTarget,
   checkWritable,
+  type DescribedTopic,
+  describeTopics,
+  endOffsets,
   ensureCopies,
+  MirrorError,
   mirrorKeys,
   mirrorSettingsOf,
+  openCopies,
   placesOf,
+  policiesOf,
+  restoreGroups,
+  selectorOf,
+  TargetLog,
   weakeningsOf,
-} from '../mirror/target-topics.ts'
+} from '../copy/index.ts'
 import { isoTime } from './archive.ts'
 import { fill, filledEndOffset, type RestoredPartition } from './fill.ts'
 import { ArchiveError, type SnapshotTopic } from './format/index.ts'
-import { checkNoWorkers, restoreAccess, restoreGroupSettings, restoreGroups } from './restore-parts.ts'
+import { restoreAccess, restoreGroupSettings } from './restore-parts.ts'
 import {
   type BackupSelection,
   bytesOf,

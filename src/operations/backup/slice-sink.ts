@@ -9,7 +9,7 @@ import {
 } from '../../base/index.ts'
 import { ObjectStoreError } from '../../platform/index.ts'
 import { BatchView, checkBatch } from '../../protocol/index.ts'
-import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../mirror/batch-sink.ts'
+import type { BatchSink, Chunk, ChunkResult, SinkPosition } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
 import {
   ArchiveError,

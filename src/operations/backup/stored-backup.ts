@@ -2,7 +2,7 @@
 
 import { forEachBounded, type Offset, partitionName, type TopicPartition, UsageError } from '../../base/index.ts'
 import type { ObjectStore, Timers } from '../../platform/index.ts'
-import { selectorOf } from '../mirror/source-topics.ts'
+import { selectorOf } from '../copy/index.ts'
 import { Archive, isoTime, noBackupError, unlessDamaged } from './archive.ts'
 import {
   ArchiveError,

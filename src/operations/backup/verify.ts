@@ -1,6 +1,6 @@
 import { forEachBounded, UsageError } from '../../base/index.ts'
 import type { Timers } from '../../platform/index.ts'
-import { selectorOf } from '../mirror/source-topics.ts'
+import { selectorOf } from '../copy/index.ts'
 import { isoTime, unlessDamaged } from './archive.ts'
 import { DamagedObjectError, type Snapshot, type SnapshotName, snapshotNameOf } from './format/index.ts'
 import {

@@ -19,14 +19,32 @@ import {
 } from '../../client/index.ts'
 import { schemasTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
-import { MirrorError } from './errors.ts'
+import {
+  type DescribedTopic,
+  describeTopics,
+  endOffsets,
+  firstDifference,
+  hasSameContent,
+  isScheduleTopic,
+  MirrorError,
+  movedEndOf,
+  pauseSchedules,
+  placesOf,
+  policiesOf,
+  readGroups,
+  readShareGroups,
+  resumeCommand,
+  ShareGroupCopier,
+  type SharePosition,
+  selectorOf,
+  tombstoneLifeMsOf,
+  waitUntilQuiet,
+} from '../copy/index.ts'
 import { findingText, refuseProblems } from './finding.ts'
-import { readGroups } from './group-offsets.ts'
 import { KeptRecords } from './late-records.ts'
 import { LiveGroups } from './live-groups.ts'
 import { readableStateFindings } from './lost-state.ts'
 import { pairTopics, type TopicPair } from './plan.ts'
-import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
 import {
   flush,
   flushBytes,
@@ -36,11 +54,6 @@ import {
   withDueTime,
   writerOf,
 } from './record-ranges.ts'
-import { hasSameContent } from './resume-point.ts'
-import { isScheduleTopic, pauseSchedules, resumeCommand } from './schedules.ts'
-import { readShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
-import { type DescribedTopic, describeTopics, policiesOf, selectorOf, tombstoneLifeMsOf } from './source-topics.ts'
-import { movedEndOf, placesOf } from './target-topics.ts'
 import { unprovenCopyFindings } from './topic-owners.ts'
 
 export interface BackOptions {

@@ -5,17 +5,20 @@ import { type Cluster, listFeatures } from '../../client/index.ts'
 import { type AnyKey, groupKeys } from '../../config/index.ts'
 import { type Acl, aclCodes, metadataVersion } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
+import {
+  copySelectorOf,
+  isScheduleTopic,
+  listAllGroups,
+  placesOf,
+  reachableEndOffsets,
+  readGroupSettings,
+  readGroups,
+  readShareGroups,
+} from '../copy/index.ts'
 import { conflictOf } from './conflicts.ts'
 import { type Finding, isProblem, namesText, problem, unlessDenied, warning } from './finding.ts'
-import { listAllGroups, readGroups } from './group-offsets.ts'
-import { readGroupSettings } from './group-settings.ts'
 import { type Clusters, pairTopics } from './plan.ts'
-import { reachableEndOffsets } from './quiet.ts'
-import { isScheduleTopic } from './schedules.ts'
-import { readShareGroups } from './share-groups.ts'
-import { copySelectorOf } from './source-topics.ts'
 import { survey } from './survey.ts'
-import { placesOf } from './target-topics.ts'
 
 export interface MoveCheck {
   /** The selected topics of the source. */

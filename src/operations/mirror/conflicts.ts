@@ -1,10 +1,7 @@
+import { endOffsets, findResumePoints, mirrorKeys, placesOf, TargetLog } from '../copy/index.ts'
 import { type Finding, isProblem, problem } from './finding.ts'
 import { lostStateFindings } from './lost-state.ts'
 import { type Clusters, followedTopicOf, type TopicPair } from './plan.ts'
-import { endOffsets } from './quiet.ts'
-import { findResumePoints } from './resume-point.ts'
-import { TargetLog } from './target-log.ts'
-import { mirrorKeys, placesOf } from './target-topics.ts'
 
 interface ConflictOptions extends Clusters {
   readonly adopts?: boolean | undefined

@@ -14,11 +14,9 @@ import {
 } from '../../client/index.ts'
 import { type AnyKey, brokerSynonymsOf, isInternalTopic, isSchemaStore, topicKeys } from '../../config/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { readIfAllowed } from './cluster-state.ts'
-import { MirrorError } from './errors.ts'
+import { copySelectorOf, describeTopics, inheritedKeys, MirrorError, policiesOf, readIfAllowed } from '../copy/index.ts'
 import { type Finding, warning } from './finding.ts'
 import { type Clusters, pairTopics, type TopicPair } from './plan.ts'
-import { copySelectorOf, describeTopics, inheritedKeys, policiesOf } from './source-topics.ts'
 
 interface Difference {
   readonly key: string

@@ -1,6 +1,6 @@
 import { isMissingApi, isPermissionFault } from '../../client/index.ts'
 import { CorruptBatchError } from '../../protocol/index.ts'
-import { MirrorError } from './errors.ts'
+import { MirrorError } from '../copy/index.ts'
 
 /** Something that does not move, or that behaves otherwise after a move. The texts have no final full stop. */
 export interface Finding {

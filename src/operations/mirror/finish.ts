@@ -13,17 +13,26 @@ import {
 } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { refillSourceOf, schemasTopic } from '../../config/index.ts'
+import {
+  checkReadable,
+  copySelectorOf,
+  type DescribedTopic,
+  describeTopics,
+  endOffsets,
+  MirrorError,
+  mirrorKeys,
+  mirrorSettingsOf,
+  movedEndOf,
+  placesOf,
+  setTopicSettings,
+} from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
-import { MirrorError } from './errors.ts'
 import { type Finding, problem, refuseProblems, warning } from './finding.ts'
 import { LateRecords } from './late-records.ts'
 import { lostStateFindings, missingKeysOf } from './lost-state.ts'
 import { type Clusters, pairTopics, type TopicPair } from './plan.ts'
-import { endOffsets } from './quiet.ts'
 import { fromOffset, maxConcurrentPartitions, type Range, rangesIn } from './record-ranges.ts'
-import { checkReadable, copySelectorOf, type DescribedTopic, describeTopics } from './source-topics.ts'
 import { scheduleFindings } from './survey.ts'
-import { mirrorKeys, mirrorSettingsOf, movedEndOf, placesOf, setTopicSettings } from './target-topics.ts'
 import { unprovenCopyFindings } from './topic-owners.ts'
 import { toolFindings } from './writers.ts'
 

@@ -15,21 +15,20 @@
  * - A promoted partition has no open transaction.
  * - A group's copied offset is never beyond the copied end. A consumer group that has had members in the target is left alone.
  * - Only what a mirror has made in the target is removed there. `Ledger` remembers it.
- * - `cluster-state.ts` lists all that a cluster holds. Each kind is copied, or named in the output.
+ * - `copy/cluster-state.ts` lists all that a cluster holds. Each kind is copied, or named in the output.
  * - Missing or partial state never means that there is nothing to do. `lost-state.ts` names its repair.
  * - A topic's owner can write that state, and gains no rights by it: see `topic-owners.ts`.
  * - The commands report in one form, `Finding`. `checkMove` and `mirrorStatus` only read.
  * - No record is skipped silently. A partition that cannot go on stops, and the others continue.
  */
+
+export type { Follower } from '../copy/index.ts'
+export { MirrorError, resumeCommand, selectorOf } from '../copy/index.ts'
 export { copyBack, type WayBack } from './back.ts'
 export { checkMove, type MoveCheck } from './check.ts'
 export { defaultFindings, deletingDefaults } from './defaults.ts'
-export { MirrorError } from './errors.ts'
 export { type Finding, findingText, isProblem } from './finding.ts'
 export { type FinishedMove, finishMove, forceFinish } from './finish.ts'
-export type { Follower } from './follower.ts'
 export { Mirror, type MirrorOptions } from './mirror.ts'
 export { copyOnce, forcePromotion, type Promotion, promote } from './promote.ts'
-export { resumeCommand } from './schedules.ts'
-export { selectorOf } from './source-topics.ts'
 export { type MirrorStatus, mirrorStatus } from './status.ts'

@@ -1,11 +1,9 @@
 import { createHash } from 'node:crypto'
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { type FetchedRecord, listOffsets } from '../../client/index.ts'
+import { hasSameContent, isScheduleTopic, policiesOf } from '../copy/index.ts'
 import type { TopicPair } from './plan.ts'
 import { flush, flushBytes, fromOffset, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
-import { hasSameContent } from './resume-point.ts'
-import { isScheduleTopic } from './schedules.ts'
-import { policiesOf } from './source-topics.ts'
 
 /** Marks an appended record in a topic with LogAppendTime, where its timestamp cannot identify it. */
 const originHeader = 'mirror-source-offset'

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import type { Cluster } from '../../client/index.ts'
 import { copiedLetters as letters } from '../../config/index.ts'
-import type { DescribedTopic } from './source-topics.ts'
-import { mirrorKeys, setTopicSettings } from './target-topics.ts'
+import type { DescribedTopic } from '../copy/index.ts'
+import { isOfTopic, mirrorKeys, setTopicSettings } from '../copy/index.ts'
 
 /** Topic settings and groups belong to a topic. The other kinds belong to the cluster, and have no `topic`. */
 export interface Scope {
@@ -12,7 +12,6 @@ export interface Scope {
 
 /** An older client reads a setting as a string of at most 32,767 bytes. */
 const maxEntriesOfTopic = 3000
-const isOfTopic = (entry: string): boolean => entry[0] === letters.topicSettings || entry[0] === letters.groups
 
 /**
  * Remembers what mirrors have made in the target, so that they remove that and nothing else. It is stored as fingerprints
@@ -124,10 +123,4 @@ export class Ledger {
     const hash = createHash('sha256').update(`${this.#sourceClusterId} ${id}`).digest('base64url')
     return `${letters[kind]}${hash.slice(0, 8)}`
   }
-}
-
-/** The value of `mirror.copied` after a promotion, or null. Mirrors of other topics still need the cluster's entries. */
-export function promotedLedgerOf({ own }: DescribedTopic): string | null {
-  const entries = own.get(mirrorKeys.copied)?.split(',') ?? []
-  return entries.filter((entry) => !isOfTopic(entry)).join() || null
 }

@@ -8,9 +8,7 @@ import {
 } from '../../client/index.ts'
 import { schemasTopic } from '../../config/index.ts'
 import { apis, ConsumerProtocolSubscription, decodeVersioned } from '../../protocol/index.ts'
-import { isActive, listAllGroups, readGroups } from './group-offsets.ts'
-import { readShareGroups } from './share-groups.ts'
-import { copySelectorOf, describeTopics } from './source-topics.ts'
+import { copySelectorOf, describeTopics, isActive, listAllGroups, readGroups, readShareGroups } from '../copy/index.ts'
 import { type ConnectStatus, readConnectStatus, toolTopicsOf } from './tool-topics.ts'
 
 const maxConcurrentGroups = 16

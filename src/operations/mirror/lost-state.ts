@@ -1,10 +1,9 @@
 /** Finds copies whose `mirror.*` settings another tool has deleted, and works out those settings from the records. */
 import { forEachBounded, type Offset, suggested, type TopicPartition } from '../../base/index.ts'
+import { hasSameContent, mirrorKeys, placesOf } from '../copy/index.ts'
 import { type Finding, problem, unlessDenied, warning } from './finding.ts'
 import type { Clusters, TopicPair } from './plan.ts'
 import { firstRecordIn, maxConcurrentPartitions, type Range, rangesIn } from './record-ranges.ts'
-import { hasSameContent } from './resume-point.ts'
-import { mirrorKeys, placesOf } from './target-topics.ts'
 
 /** One finding for each of the target's topics that has a part of its state, or has none and a namesake in the source. */
 export async function lostStateFindings(

@@ -5,31 +5,37 @@ import { topicStateKeys } from '../../config/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { conflictOf } from './conflicts.ts'
-import { copyDefaults } from './defaults.ts'
-import { adviceFor, isTransient, MirrorError } from './errors.ts'
-import { type Finding, findingText } from './finding.ts'
-import { Follower } from './follower.ts'
-import type { CopiedGroups } from './group-offsets.ts'
-import { Ledger } from './ledger.ts'
-import { MirroredGroups, type SourceGroups } from './mirrored-groups.ts'
-import { Notices } from './notices.ts'
-import { planAcls, planQuotas } from './permissions.ts'
-import { followedTopicOf, isFollowing, layoutOf, type Pairs, pairTopics, type TopicPair } from './plan.ts'
-import { pausedKey } from './schedules.ts'
-import { checkReadable, copySelectorOf, type DescribedTopic, inheritedKeys, policiesOf } from './source-topics.ts'
-import { settingFindings, unselectedFindings } from './survey.ts'
-import { TargetLog } from './target-log.ts'
+import type { CopiedGroups } from '../copy/index.ts'
 import {
+  checkReadable,
   checkTarget,
   checkWritable,
+  copySelectorOf,
+  type DescribedTopic,
   ensureTopics,
+  Follower,
+  inheritedKeys,
+  isTransient,
   lacksFittingSettings,
+  MirrorError,
   mirrorKeys,
   mirrorSettingsOf,
+  Notices,
+  pausedKey,
   placesOf,
+  policiesOf,
   setTopicSettings,
-} from './target-topics.ts'
+  TargetLog,
+} from '../copy/index.ts'
+import { adviceFor } from './advice.ts'
+import { conflictOf } from './conflicts.ts'
+import { copyDefaults } from './defaults.ts'
+import { type Finding, findingText } from './finding.ts'
+import { Ledger } from './ledger.ts'
+import { MirroredGroups, type SourceGroups } from './mirrored-groups.ts'
+import { planAcls, planQuotas } from './permissions.ts'
+import { followedTopicOf, isFollowing, layoutOf, type Pairs, pairTopics, type TopicPair } from './plan.ts'
+import { settingFindings, unselectedFindings } from './survey.ts'
 
 export interface MirrorOptions {
   readonly source: Cluster

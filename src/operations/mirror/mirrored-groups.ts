@@ -2,12 +2,21 @@ import type { Offset, TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { deleteGroup, expectNoError, isPermissionFault } from '../../client/index.ts'
 import { apis } from '../../protocol/index.ts'
+import type { Notices } from '../copy/index.ts'
+import {
+  type CopiedGroups,
+  GroupCopier,
+  isActive,
+  joinGroups,
+  listAllGroups,
+  readGroupSettings,
+  readGroups,
+  readShareGroups,
+  ShareGroupCopier,
+  setGroupSettings,
+} from '../copy/index.ts'
 import { Grants } from '../writers/index.ts'
-import { type CopiedGroups, GroupCopier, isActive, joinGroups, listAllGroups, readGroups } from './group-offsets.ts'
-import { readGroupSettings, setGroupSettings } from './group-settings.ts'
 import type { Ledger } from './ledger.ts'
-import type { Notices } from './notices.ts'
-import { readShareGroups, ShareGroupCopier } from './share-groups.ts'
 
 /** The groups of some topics in the source. */
 export interface SourceGroups {

@@ -5,12 +5,17 @@ import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.
 import type { Cluster } from '../../client/index.ts'
 import { alterQuotas, listQuotas, listUsers } from '../../client/index.ts'
 import { aclCovers } from '../../metadata/index.ts'
-import { clusterState, readBrokerSettingKeys, readState, type Unreadable } from './cluster-state.ts'
+import {
+  clusterState,
+  describeTopics,
+  mirrorSettingsOf,
+  readBrokerSettingKeys,
+  readState,
+  type Unreadable,
+} from '../copy/index.ts'
 import { type Finding, namesText, warning } from './finding.ts'
 import type { Ledger } from './ledger.ts'
 import type { Clusters } from './plan.ts'
-import { describeTopics } from './source-topics.ts'
-import { mirrorSettingsOf } from './target-topics.ts'
 
 interface Change {
   readonly ledger: Ledger

@@ -1,16 +1,19 @@
 /** Compares the topics of source and target. It changes nothing. */
 import { zeroUuid } from '../../base/index.ts'
 import { type Cluster, describeTopicSettings } from '../../client/index.ts'
-import type { FollowedTopic } from './resume-point.ts'
+import type { FollowedTopic } from '../copy/index.ts'
 import {
   type DescribedTopic,
   describeSource,
   describeTopics,
+  type MirrorSettings,
+  mirrorKeys,
+  mirrorSettingsOf,
   policiesOf,
   type SourceTopic,
+  sourceIdOf,
   tombstoneLifeMsOf,
-} from './source-topics.ts'
-import { type MirrorSettings, mirrorKeys, mirrorSettingsOf, sourceIdOf } from './target-topics.ts'
+} from '../copy/index.ts'
 
 /**
  * - `missing`: the target has no such topic.

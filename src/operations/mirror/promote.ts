@@ -1,37 +1,40 @@
 /** Ends a mirror: the copies become ordinary topics. */
 
-import { isTrue, type Offset, partitionName, suggested } from '../../base/index.ts'
+import { suggested } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { type OpenTransaction, openTransactions, RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
-import { closingWriterOf } from '../../config/index.ts'
+import { RequestRefusedError, UnknownTopicError } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
+import type { CopiedGroups } from '../copy/index.ts'
+import {
+  activeShareGroups,
+  describeTopics,
+  endOffsets,
+  firstDifference,
+  MirrorError,
+  mirrorSettingsOf,
+  type Opened,
+  openCopies,
+  pausedKey,
+  pauseSchedules,
+  placesOf,
+  resumeCommand,
+  selectorOf,
+  setMirrorState,
+  waitUntilQuiet,
+} from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
-import { MirrorError } from './errors.ts'
 import { type Finding, findingText, refuseProblems, warning } from './finding.ts'
-import type { CopiedGroups } from './group-offsets.ts'
-import { promotedLedgerOf } from './ledger.ts'
 import { LiveGroups } from './live-groups.ts'
 import type { Mirror } from './mirror.ts'
 import { clusterFindings } from './permissions.ts'
 import { type Clusters, isFollowing } from './plan.ts'
-import { endOffsets, firstDifference, waitUntilQuiet } from './quiet.ts'
-import { isScheduleTopic, markPaused, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
-import { activeShareGroups } from './share-groups.ts'
-import { type DescribedTopic, describeTopics, selectorOf } from './source-topics.ts'
 import { expiredCopyFindings } from './survey.ts'
-import { barrierAt, markerChunk, TargetLog } from './target-log.ts'
-import { mirrorKeys, mirrorSettingsOf, placesOf, setMirrorState, setTopicSettings } from './target-topics.ts'
 import { producerFindings } from './writers.ts'
 
-export interface Promotion {
-  readonly topics: readonly { readonly name: string; readonly endOffsets: readonly Offset[] }[]
-  /** Transactions that were open in the copies. */
-  readonly abortedTransactions: readonly OpenTransaction[]
+export interface Promotion extends Opened {
   /** Null if the source was not asked. */
   readonly groups: CopiedGroups | null
-  /** Schedule topics that deliver nothing until they are resumed. */
-  readonly pausedTopics: readonly string[]
   /** Sentences that name what else the source has and the target lacks. */
   readonly leftOut: readonly string[]
   /** The same as data. */
@@ -43,8 +46,6 @@ interface PromoteOptions extends Clusters {
   readonly ignoredGroups?: readonly string[] | undefined
   readonly skipsDeleted?: boolean | undefined
 }
-
-type Opened = Omit<Promotion, 'groups' | 'leftOut' | 'findings'>
 
 const pollMs = 200
 
@@ -207,61 +208,4 @@ async function closeAll(mirror: Mirror, target: Cluster, mode?: 'pause-schedules
   const gone = pairs.find(({ name }) => !topics.some((topic) => topic.name === name && ids.has(topic.topicId)))
   if (gone !== undefined) throw new MirrorError(`The copy of ${gone.name} was deleted meanwhile. Run this again`)
   return await openCopies(target, topics, mode)
-}
-
-/**
- * Fences all mirrors of the topics, aborts their open transactions, and lets clients write. Topics that are promoted
- * already are left out. It can be repeated after a failure at any step.
- *
- * `pause-schedules` is for copies of a source that was running: they may have only a part of a delivery's transaction.
- */
-export async function openCopies(
-  target: Cluster,
-  all: readonly DescribedTopic[],
-  mode?: 'pause-schedules',
-): Promise<Opened> {
-  const copies = all.filter((topic) => mirrorSettingsOf(topic)!.state !== 'promoted')
-  const writers = new Map(copies.map((topic) => [topic.name, closingWriterOf(mirrorSettingsOf(topic)!.source)]))
-  const log = new TargetLog(target, (name) => ({ writer: writers.get(name)!, canDeleteRecords: false }))
-  const places = placesOf(copies)
-  const settle = async (): Promise<ReadonlyMap<string, Offset>> => {
-    const ends = await endOffsets(target, places)
-    // A leader that confirms this has stopped taking a mirror's batches.
-    await log.appendOrThrow(places.map((place) => barrierAt(place, ends.get(partitionName(place))!)))
-    return ends
-  }
-  await setMirrorState(target, [...writers.keys()], 'closing')
-  const copiedEnds = await target.retrying(settle)
-  const topics = copies.map((topic) => {
-    const saved = mirrorSettingsOf(topic)!.promotedOffsets
-    const ends = placesOf([topic]).map((place) => copiedEnds.get(partitionName(place))!)
-    return { name: topic.name, endOffsets: saved.length > 0 ? saved : ends }
-  })
-  const isPaused = (topic: DescribedTopic) =>
-    isScheduleTopic(topic) && (mode !== undefined || isTrue(topic.own.get(pausedKey)))
-  const save = (state: string) => {
-    const changes = copies.map((topic, index) => {
-      const settings = new Map<string, string | null>([
-        [mirrorKeys.promotedOffsets, topics[index]!.endOffsets.join(',')],
-        [mirrorKeys.state, state],
-      ])
-      if (isPaused(topic)) settings.set(pausedKey, 'true')
-      if (topic.own.has(mirrorKeys.copied)) settings.set(mirrorKeys.copied, promotedLedgerOf(topic))
-      return [topic.name, settings] as const
-    })
-    return setTopicSettings(target, new Map(changes))
-  }
-  const abortedTransactions = await openTransactions(target, places)
-  if (abortedTransactions.length > 0) {
-    await save('closing') // the markers move the ends
-    await target.retrying(async () => {
-      const ends = await settle()
-      const open = Map.groupBy(await openTransactions(target, places), partitionName)
-      await log.appendOrThrow([...open].map(([name, own]) => markerChunk('abort', own, ends.get(name)!)))
-    })
-  }
-  await save('promoted')
-  const pausedTopics = copies.filter(isPaused).map(({ name }) => name)
-  if (mode !== undefined) await markPaused(target, pausedTopics)
-  return { topics, abortedTransactions, pausedTopics }
 }

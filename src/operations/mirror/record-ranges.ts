@@ -13,10 +13,8 @@ import {
   TopicWriter,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { MirrorError } from './errors.ts'
-import { endOffsets } from './quiet.ts'
-import { noBytes } from './raw-fetch.ts'
-import type { DescribedTopic } from './source-topics.ts'
+import type { DescribedTopic } from '../copy/index.ts'
+import { endOffsets, MirrorError, noBytes } from '../copy/index.ts'
 
 export interface Range {
   readonly cluster: Cluster

@@ -2,20 +2,24 @@ import { counted, type Offset, partitionName } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText } from '../../client/index.ts'
 import { isFinishedCopy } from '../../config/index.ts'
+import {
+  checkReadable,
+  copySelectorOf,
+  endOffsets,
+  findResumePoints,
+  movedEndOf,
+  placesOf,
+  readGroups,
+  readShareGroups,
+  TargetLog,
+} from '../copy/index.ts'
+import { adviceFor } from './advice.ts'
 import { conflictOf } from './conflicts.ts'
-import { adviceFor } from './errors.ts'
 import { type Finding, findingText, isProblem, problem } from './finding.ts'
-import { readGroups } from './group-offsets.ts'
 import { readableStateFindings } from './lost-state.ts'
 import { missingUsers } from './permissions.ts'
 import { followedTopicOf, isFollowing, pairTopics, type Relation } from './plan.ts'
-import { endOffsets } from './quiet.ts'
-import { findResumePoints } from './resume-point.ts'
-import { readShareGroups } from './share-groups.ts'
-import { checkReadable, copySelectorOf } from './source-topics.ts'
 import { expiredCopyFindings, survey } from './survey.ts'
-import { TargetLog } from './target-log.ts'
-import { movedEndOf, placesOf } from './target-topics.ts'
 
 interface TopicStatus {
   readonly name: string

@@ -3,16 +3,13 @@ import { isTrue, partitionName, sizeText, suggested, zeroUuid } from '../../base
 import { type Cluster, describeLogDirs, probeOffsets, readBrokerSettings } from '../../client/index.ts'
 import { isTieredTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
-import { readIfAllowed } from './cluster-state.ts'
+import { isScheduleTopic, pausedKey, placesOf, policiesOf, readIfAllowed, weakeningsOf } from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
 import { type Finding, namesText, problem, unlessDenied, warning } from './finding.ts'
 import { clusterFindings } from './permissions.ts'
 import { type Clusters, isFollowing, type Pairs, type TopicPair } from './plan.ts'
 import { rangesIn } from './record-ranges.ts'
-import { isScheduleTopic, pausedKey } from './schedules.ts'
-import { policiesOf } from './source-topics.ts'
 import { schemaFindings } from './stored-schemas.ts'
-import { placesOf, weakeningsOf } from './target-topics.ts'
 import { producerFindings, toolFindings } from './writers.ts'
 
 export async function survey(

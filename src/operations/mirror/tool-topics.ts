@@ -2,9 +2,8 @@
 import { forEachBounded } from '../../base/index.ts'
 import { type Cluster, isPermissionFault } from '../../client/index.ts'
 import { CorruptBatchError } from '../../protocol/index.ts'
+import { type DescribedTopic, placesOf, policiesOf } from '../copy/index.ts'
 import { firstRecordIn, maxConcurrentPartitions, rangesIn, recordsIn } from './record-ranges.ts'
-import { type DescribedTopic, policiesOf } from './source-topics.ts'
-import { placesOf } from './target-topics.ts'
 
 /** The start of a record's key in each kind of topic. */
 const keyPatterns = {

@@ -1,10 +1,10 @@
 /** Findings about the programs that write to the source, and that are easily forgotten. */
 import { someOf } from '../../base/index.ts'
 import { type Cluster, describeProducers } from '../../client/index.ts'
+import { placesOf } from '../copy/index.ts'
 import { type Finding, namesText, unlessDenied, warning } from './finding.ts'
 import { groupTitleOf, LiveGroups } from './live-groups.ts'
 import type { TopicPair } from './plan.ts'
-import { placesOf } from './target-topics.ts'
 
 /** Brokers forget a producer after a day by default. Producers that are not idempotent are never known. */
 export function producerFindings(source: Cluster, pairs: readonly TopicPair[]): Promise<readonly Finding[]> {

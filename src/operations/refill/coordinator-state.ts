@@ -18,11 +18,9 @@ import {
   TransactionLogKey,
   TransactionLogValue,
 } from '../../protocol/index.ts'
-import type { Snapshot } from '../backup/format/index.ts'
+import type { SavedGroups } from '../copy/index.ts'
 import { bestReplicasOf } from './best-replica.ts'
 import type { FoundLog } from './found-logs.ts'
-
-export type FormerGroups = Pick<Snapshot, 'groups' | 'shareGroups'>
 
 type OnLeftOut = (text: string) => void
 
@@ -30,11 +28,11 @@ type OnLeftOut = (text: string) => void
 const prepareCommit = 2
 
 /** The partitions that the groups have offsets in. */
-export function placesReadBy({ groups, shareGroups }: FormerGroups): TopicPartition[] {
+export function placesReadBy({ groups, shareGroups }: SavedGroups): TopicPartition[] {
   return [...groups.flatMap(({ commits }) => commits), ...shareGroups.flatMap(({ positions }) => positions)]
 }
 
-export function groupIdsOf({ groups, shareGroups }: FormerGroups): string[] {
+export function groupIdsOf({ groups, shareGroups }: SavedGroups): string[] {
   return [...groups, ...shareGroups].map(({ groupId }) => groupId).sort()
 }
 
@@ -68,7 +66,7 @@ export async function readFormerGroups(
   topics: readonly { readonly topicId: string; readonly formerName: string; readonly name: string }[],
   decided: DecidedCommits,
   onLeftOut: OnLeftOut,
-): Promise<FormerGroups> {
+): Promise<SavedGroups> {
   const byId = new Map(topics.map((topic) => [topic.topicId, topic]))
   const byName = new Map(topics.map((topic) => [topic.formerName, topic]))
   const nameOf = (topicId: Uuid, formerName = '') =>

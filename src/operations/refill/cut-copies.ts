@@ -4,7 +4,7 @@
  */
 import { counted, suggested } from '../../base/index.ts'
 import { isInternalTopic } from '../../config/index.ts'
-import type { DescribedTopic } from '../mirror/source-topics.ts'
+import type { DescribedTopic } from '../copy/index.ts'
 import type { FoundLog } from './found-logs.ts'
 
 /** Earlier releases cut damaged logs without their topic id. Such a copy takes the id of the topic that has its name. */

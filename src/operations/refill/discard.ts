@@ -1,7 +1,7 @@
 import { forEachBounded, partitionName, UsageError } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { isInternalTopic } from '../../config/index.ts'
-import { describeTopics, selectorOf } from '../mirror/source-topics.ts'
+import { describeTopics, selectorOf } from '../copy/index.ts'
 import { outsiderCheckOf } from '../writers/index.ts'
 import { BestReplica, maxConcurrentPartitions } from './best-replica.ts'
 import { groupIdsOf } from './coordinator-state.ts'

@@ -12,7 +12,7 @@ import { cutRecordsFolder, discardSetAside, isStrayName, openStoredLogs, type Re
 import type { Platform } from '../../platform/index.ts'
 import { apis, ownApis } from '../../protocol/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
-import { MirrorError } from '../mirror/errors.ts'
+import { MirrorError } from '../copy/index.ts'
 
 /** A partition directory on a broker, or on this machine. */
 export interface FoundLog extends ReadableLog {

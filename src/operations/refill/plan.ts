@@ -12,16 +12,22 @@ import { type Cluster, openTransactions } from '../../client/index.ts'
 import { isInternalTopic, refillSourceOf } from '../../config/index.ts'
 import type { ObjectStore } from '../../platform/index.ts'
 import { BatchView } from '../../protocol/index.ts'
-import { readGroups } from '../mirror/group-offsets.ts'
-import { batchAt } from '../mirror/raw-fetch.ts'
-import { isSameBatch } from '../mirror/resume-point.ts'
-import { readShareGroups } from '../mirror/share-groups.ts'
-import { type DescribedTopic, describeTopics, selectorOf } from '../mirror/source-topics.ts'
-import { TargetLog } from '../mirror/target-log.ts'
-import { mirrorSettingsOf, placesOf } from '../mirror/target-topics.ts'
+import type { SavedGroups } from '../copy/index.ts'
+import {
+  batchAt,
+  type DescribedTopic,
+  describeTopics,
+  isSameBatch,
+  mirrorSettingsOf,
+  placesOf,
+  readGroups,
+  readShareGroups,
+  selectorOf,
+  TargetLog,
+} from '../copy/index.ts'
 import { outsiderCheckOf } from '../writers/index.ts'
 import { type BestReplica, bestReplicasOf } from './best-replica.ts'
-import { DecidedCommits, type FormerGroups, readFormerGroups } from './coordinator-state.ts'
+import { DecidedCommits, readFormerGroups } from './coordinator-state.ts'
 import { chooseSources, withLiveTopicId } from './cut-copies.ts'
 import { type FoundLog, locationOf } from './found-logs.ts'
 import { compareRecords } from './presence.ts'
@@ -60,7 +66,7 @@ export interface TopicPlan {
 export interface RefillPlan {
   readonly topics: readonly TopicPlan[]
   /** The offsets of groups that the cluster lacks. */
-  readonly groups: FormerGroups
+  readonly groups: SavedGroups
   readonly decided: DecidedCommits
   /** Sentences that name directories and records that no refill would use. */
   readonly leftOut: readonly string[]
@@ -151,7 +157,7 @@ function withFormerIds(
 }
 
 /** In the topics that are in use, an offset that a group has is newer than the former one. */
-async function withoutKnown(target: Cluster, former: FormerGroups, topics: ReadonlySet<string>): Promise<FormerGroups> {
+async function withoutKnown(target: Cluster, former: SavedGroups, topics: ReadonlySet<string>): Promise<SavedGroups> {
   const keyOf = (groupId: string, place: TopicPartition) => `${partitionName(place)} ${groupId}`
   const consumers = former.groups.length === 0 ? [] : await readGroups(target, topics)
   const shared = former.shareGroups.length === 0 ? [] : await readShareGroups(target, topics)

@@ -14,11 +14,16 @@ import {
   readMarker,
   readRecords,
 } from '../../protocol/index.ts'
-import { noBytes, recordsAt, wholeBatchesOf } from '../mirror/raw-fetch.ts'
-import { hasSameContent } from '../mirror/resume-point.ts'
-import { type DescribedTopic, policiesOf } from '../mirror/source-topics.ts'
-import { TargetLog } from '../mirror/target-log.ts'
-import { mirrorSettingsOf } from '../mirror/target-topics.ts'
+import {
+  type DescribedTopic,
+  hasSameContent,
+  mirrorSettingsOf,
+  noBytes,
+  policiesOf,
+  recordsAt,
+  TargetLog,
+  wholeBatchesOf,
+} from '../copy/index.ts'
 import type { OutsiderCheck } from '../writers/index.ts'
 import { BestReplica, type Loss } from './best-replica.ts'
 import type { FoundLog } from './found-logs.ts'

@@ -4,22 +4,26 @@ import { refillSourceText, schemaStoreSettings, schemasTopic } from '../../confi
 import { firstCopiedProducerId } from '../../log/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { BatchView } from '../../protocol/index.ts'
-import { PartitionWriter } from '../backup/fill.ts'
-import { checkNoWorkers, restoreGroups } from '../backup/restore-parts.ts'
-import type { CopiedGroups } from '../mirror/group-offsets.ts'
-import { openCopies } from '../mirror/promote.ts'
-import { endOffsets } from '../mirror/quiet.ts'
-import { noBytes } from '../mirror/raw-fetch.ts'
-import { type DescribedTopic, describeTopics, policiesOf } from '../mirror/source-topics.ts'
-import { markerChunk, TargetLog } from '../mirror/target-log.ts'
+import type { CopiedGroups } from '../copy/index.ts'
 import {
+  checkNoWorkers,
   checkTarget,
   checkWritable,
+  type DescribedTopic,
+  describeTopics,
+  endOffsets,
   ensureCopies,
+  markerChunk,
   mirrorKeys,
+  noBytes,
+  openCopies,
+  PartitionWriter,
   placesOf,
+  policiesOf,
+  restoreGroups,
+  TargetLog,
   weakeningsOf,
-} from '../mirror/target-topics.ts'
+} from '../copy/index.ts'
 import { type BestReplica, type Loss, maxConcurrentPartitions } from './best-replica.ts'
 import { type DecidedCommits, placesReadBy } from './coordinator-state.ts'
 import type { RefillPlan, TopicPlan } from './plan.ts'

@@ -10,7 +10,7 @@ import { describe, expect, onTestFinished, test } from 'vitest'
 import { deleteTopics, describeTopic } from '../../../src/client/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { Backup, type BackupResult, restore, verifyBackup } from '../../../src/operations/backup/index.ts'
-import { ownSettingsOf } from '../../../src/operations/mirror/group-settings.ts'
+import { ownSettingsOf } from '../../../src/operations/copy/group-settings.ts'
 import { DirectoryStore } from '../../../src/platform/directory-store.ts'
 import {
   createRealPlatform,

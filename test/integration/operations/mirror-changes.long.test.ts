@@ -11,7 +11,7 @@ import {
   TopicWriter,
 } from '../../../src/client/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
-import { ownSettingsOf } from '../../../src/operations/mirror/group-settings.ts'
+import { ownSettingsOf } from '../../../src/operations/copy/group-settings.ts'
 import { copyBack, Mirror, promote } from '../../../src/operations/mirror/index.ts'
 import { Clients } from '../../smoke/clients.ts'
 import { until } from '../../support/condition.ts'

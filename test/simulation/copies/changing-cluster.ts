@@ -12,12 +12,12 @@ import {
   recordsOf,
   TopicWriter,
 } from '../../../src/client/index.ts'
-import { readGroups } from '../../../src/operations/mirror/group-offsets.ts'
-import { ownSettingsOf, setGroupSettings } from '../../../src/operations/mirror/group-settings.ts'
-import { endOffsets } from '../../../src/operations/mirror/quiet.ts'
-import { noBytes } from '../../../src/operations/mirror/raw-fetch.ts'
-import { readShareGroups } from '../../../src/operations/mirror/share-groups.ts'
-import { ShareStates } from '../../../src/operations/mirror/share-states.ts'
+import { readGroups } from '../../../src/operations/copy/group-offsets.ts'
+import { ownSettingsOf, setGroupSettings } from '../../../src/operations/copy/group-settings.ts'
+import { endOffsets } from '../../../src/operations/copy/quiet.ts'
+import { noBytes } from '../../../src/operations/copy/raw-fetch.ts'
+import { readShareGroups } from '../../../src/operations/copy/share-groups.ts'
+import { ShareStates } from '../../../src/operations/copy/share-states.ts'
 
 /** A number that only grows. */
 type Steps = { readonly value: number; readonly atMs: number }[]

@@ -1,9 +1,9 @@
 /** The writers of the source, and a reader for any cluster. */
 import { partitionName } from '../../../src/base/index.ts'
 import { type Cluster, commitOffsets, expectNoError, fetchRaw } from '../../../src/client/index.ts'
-import { readGroups } from '../../../src/operations/mirror/group-offsets.ts'
-import { endOffsets } from '../../../src/operations/mirror/quiet.ts'
-import { noBytes, wholeBatchesOf } from '../../../src/operations/mirror/raw-fetch.ts'
+import { readGroups } from '../../../src/operations/copy/group-offsets.ts'
+import { endOffsets } from '../../../src/operations/copy/quiet.ts'
+import { noBytes, wholeBatchesOf } from '../../../src/operations/copy/raw-fetch.ts'
 import { apis, type BatchOptions, BatchView, buildBatch, ErrorCode } from '../../../src/protocol/index.ts'
 
 export const topic = 'orders'

@@ -2,8 +2,8 @@
 
 import { onTestFinished } from 'vitest'
 import { Cluster, describeTopicSettings, expectNoError } from '../../../src/client/index.ts'
+import { setTopicSettings } from '../../../src/operations/copy/target-topics.ts'
 import { Mirror, type MirrorOptions } from '../../../src/operations/mirror/index.ts'
-import { setTopicSettings } from '../../../src/operations/mirror/target-topics.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
 import { apis, resourceTypes } from '../../../src/protocol/index.ts'
 

@@ -118,6 +118,26 @@ export function faces(files: readonly SourceFile[]): Findings {
   return { checked, violations }
 }
 
+/** Mirror, backup and refill reach each other and `copy/` only through a face, and nothing there imports the mirror. */
+export function procedures(files: readonly SourceFile[]): Findings {
+  const partOf = (path: string) => /^src\/operations\/(copy|mirror|backup|refill)\//.exec(path)?.[1]
+  const allowed: Readonly<Record<string, readonly string[]>> = {
+    copy: [],
+    mirror: ['copy'],
+    refill: ['copy'],
+    // A backup asks the brokers for set-aside logs before it takes a topic for deleted.
+    backup: ['copy', 'refill'],
+  }
+  const found = files.filter(({ path }) => partOf(path) !== undefined)
+  const violations = found.flatMap(({ path, imports }) => {
+    const faces = allowed[partOf(path)!]!.map((part) => `src/operations/${part}/index.ts`)
+    return imports
+      .filter(({ target }) => ![undefined, partOf(path)].includes(partOf(target)) && !faces.includes(target))
+      .map(({ target }) => `${path}: imports ${target}; shared code belongs behind operations/copy/index.ts`)
+  })
+  return { checked: found.length, violations }
+}
+
 /** A face says what it is, in a comment at its top of three lines or more, and names what it exports. */
 export function faceHeaders(files: readonly SourceFile[]): Findings {
   const violations: string[] = []

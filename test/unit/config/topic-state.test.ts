@@ -4,7 +4,7 @@ import { describeConfigs } from '../../../src/client/index.ts'
 import { type AnyKey, isAlterable, topicKeys } from '../../../src/config/index.ts'
 import { groupKeys } from '../../../src/config/keys/group-keys.ts'
 import { startBroker } from '../../../src/index.ts'
-import { describeSource } from '../../../src/operations/mirror/source-topics.ts'
+import { describeSource } from '../../../src/operations/copy/source-topics.ts'
 import { clientOf, replaceSettings } from '../../support/storage/mirrors.ts'
 
 const facts: { topic: { name: string }[] } = JSON.parse(

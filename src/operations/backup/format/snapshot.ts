@@ -1,6 +1,6 @@
 import type { Offset } from '../../../base/index.ts'
 import { crc32c } from '../../../protocol/index.ts'
-import type { SharePosition } from '../../mirror/share-groups.ts'
+import type { SharePosition } from '../../copy/index.ts'
 import { ArchiveError, DamagedObjectError } from './errors.ts'
 
 const version = 2

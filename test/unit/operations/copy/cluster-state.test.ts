@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { schemasTopic } from '../../../../src/config/index.ts'
 import { clusterParts } from '../../../../src/operations/backup/format/index.ts'
-import { clusterState } from '../../../../src/operations/mirror/cluster-state.ts'
+import { clusterState } from '../../../../src/operations/copy/cluster-state.ts'
 
 const src = join(import.meta.dirname, '../../../../src')
 

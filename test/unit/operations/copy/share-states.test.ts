@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { Cluster } from '../../../../src/client/index.ts'
-import { ShareStates } from '../../../../src/operations/mirror/share-states.ts'
+import { ShareStates } from '../../../../src/operations/copy/share-states.ts'
 import { apis, ErrorCode } from '../../../../src/protocol/index.ts'
 
 const place = { topic: 'jobs', partition: 0 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { copySelectorOf } from '../../../../src/operations/mirror/source-topics.ts'
+import { copySelectorOf } from '../../../../src/operations/copy/source-topics.ts'
 
 const temporary = 'rookery-bench-0123456789ab'
 const names = ['orders', 'rookery-bench-results', temporary]

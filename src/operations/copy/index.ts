@@ -1,0 +1,63 @@
+/**
+ * copy: what a mirror, a backup and a refill share. Records go from a *source* to a *target*. The source is a cluster, a
+ * backup or set-aside logs. On the way back of a move the two clusters keep these names, although the records flow back.
+ *
+ *   follower.ts         fetches a source's batches for a `BatchSink`; resume-point.ts decides where it goes on
+ *   target-log.ts       the sink that appends them to a target at their offsets; partition-writer.ts feeds it from files
+ *   source-topics.ts    describes topics; target-topics.ts creates their copies, with the `mirror.*` settings
+ *   open-copies.ts      ends a copy, and lets clients write
+ *   group-offsets.ts    consumer groups; share-groups.ts and share-states.ts have the jobs; saved-groups.ts restores both
+ *   cluster-state.ts    lists all that a cluster holds
+ */
+export type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
+export {
+  clusterState,
+  readBrokerSettingKeys,
+  readIfAllowed,
+  readState,
+  type Unreadable,
+  unreadableText,
+} from './cluster-state.ts'
+export { isTransient, MirrorError } from './errors.ts'
+export { Follower } from './follower.ts'
+export { type CopiedGroups, GroupCopier, isActive, joinGroups, listAllGroups, readGroups } from './group-offsets.ts'
+export { ownSettingsOf, readGroupSettings, setGroupSettings } from './group-settings.ts'
+export { Notices } from './notices.ts'
+export { isOfTopic, type Opened, openCopies } from './open-copies.ts'
+export { PartitionWriter } from './partition-writer.ts'
+export { endOffsets, firstDifference, reachableEndOffsets, waitUntilQuiet } from './quiet.ts'
+export { batchAt, noBytes, recordsAt, wholeBatchesOf } from './raw-fetch.ts'
+export { type FollowedTopic, findResumePoints, hasSameContent, isSameBatch, type Stop } from './resume-point.ts'
+export { checkNoWorkers, restoreGroups, type SavedGroups } from './saved-groups.ts'
+export { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
+export { activeShareGroups, readShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
+export {
+  checkReadable,
+  copySelectorOf,
+  type DescribedTopic,
+  describeSource,
+  describeTopics,
+  inheritedKeys,
+  type ListedTopic,
+  policiesOf,
+  type SourceTopic,
+  selectorOf,
+  tombstoneLifeMsOf,
+} from './source-topics.ts'
+export { markerChunk, TargetLog } from './target-log.ts'
+export {
+  checkTarget,
+  checkWritable,
+  ensureCopies,
+  ensureTopics,
+  lacksFittingSettings,
+  type MirrorSettings,
+  mirrorKeys,
+  mirrorSettingsOf,
+  movedEndOf,
+  placesOf,
+  setMirrorState,
+  setTopicSettings,
+  sourceIdOf,
+  weakeningsOf,
+} from './target-topics.ts'

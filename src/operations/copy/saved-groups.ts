@@ -1,0 +1,47 @@
+/** Gives the target the groups that a backup or a former cluster's logs have. */
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
+import type { Cluster, Commit } from '../../client/index.ts'
+import { MirrorError } from './errors.ts'
+import { type CopiedGroups, GroupCopier, joinGroups } from './group-offsets.ts'
+import { activeShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
+
+export interface SavedGroups {
+  readonly groups: readonly { readonly groupId: string; readonly commits: readonly Commit[] }[]
+  readonly shareGroups: readonly { readonly groupId: string; readonly positions: readonly SharePosition[] }[]
+}
+
+/** A share group with members cannot be moved, and its members may have begun at the end, after the open jobs. */
+export async function checkNoWorkers(
+  target: Cluster,
+  { shareGroups }: Pick<SavedGroups, 'shareGroups'>,
+  topics: ReadonlySet<string>,
+): Promise<void> {
+  const needed = shareGroups.filter(({ positions }) => positions.some(({ topic }) => topics.has(topic)))
+  if (needed.length === 0) return
+  const active = await activeShareGroups(target)
+  const busy = needed.find(({ groupId }) => active.has(groupId))
+  if (busy === undefined) return
+  throw new MirrorError(
+    `Share group ${busy.groupId} has members here, so its open jobs would be lost. Stop them, and run this again`,
+  )
+}
+
+/** `ends` has the restored partitions, by `partitionName`. */
+export async function restoreGroups(
+  target: Cluster,
+  saved: SavedGroups,
+  ends: ReadonlyMap<string, Offset>,
+  onLeftOut: (text: string) => void,
+): Promise<CopiedGroups> {
+  const endOf = (place: TopicPartition) => ends.get(partitionName(place))
+  const isRestored = (place: TopicPartition) => ends.has(partitionName(place))
+  const consumers = saved.groups.filter(({ commits }) => commits.some(isRestored))
+  const shared = saved.shareGroups.filter(({ positions }) => positions.some(isRestored))
+  const shareGroups = await new ShareGroupCopier(target, onLeftOut).copy(shared, endOf)
+  // Workers may have started while the records were written.
+  const refused = shared.filter(({ groupId }) => shareGroups.leftAlone.includes(groupId))
+  const topics = new Set(refused.flatMap(({ positions }) => positions.map(({ topic }) => topic)))
+  await checkNoWorkers(target, { shareGroups: refused }, topics)
+  const groups = consumers.map((group) => ({ ...group, hasMembers: false }))
+  return joinGroups(await new GroupCopier(target, false).copy(groups, endOf), shareGroups)
+}
