@@ -82,7 +82,15 @@ export { findOverloadedLeader, overloadedLeaderAdvice, overloadedLeaderText } fr
 export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
 export { applyReset, type OffsetReset, planCopy, planReset, shiftedReset } from './admin/offset-reset.ts'
-export { type FailedJob, previewOf, scanScheduled, type TopicScan, wholeTopicScan } from './admin/queue-records.ts'
+export {
+  type FailedJob,
+  headerOf,
+  previewOf,
+  retriedHeader,
+  scanScheduled,
+  type TopicScan,
+  wholeTopicScan,
+} from './admin/queue-records.ts'
 export { type QueueDescription, QueueSurvey } from './admin/queues.ts'
 export { addVoter, removeVoter, unregisterController } from './admin/quorum-voters.ts'
 export { alterQuotas, type EntityQuotas, listQuotas, type QuotaEntity } from './admin/quotas.ts'

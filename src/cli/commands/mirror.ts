@@ -205,11 +205,11 @@ export async function back(topics: readonly string[], options: BackOptions): Pro
   const other = { flag: '--to', servers: options.to, configFile: options.toConfig, timeout: options.timeout }
   const progress = new Progress()
   const onProgress = (done: number, total: number) => progress.show(() => `${done} of ${total} offsets`, done / total)
-  const result = await withOtherCluster(other, (former) =>
-    withCluster(options, (current) =>
+  const result = await withOtherCluster(other, (source) =>
+    withCluster(options, (target) =>
       copyBack({
-        current,
-        former,
+        source,
+        target,
         topics,
         ignoredGroups: options.ignoreGroup,
         keepsLate: options.keepLate,

@@ -1,5 +1,5 @@
 /** The committed offsets of groups, with their metadata. */
-import { forEachBounded, type Offset, type TopicPartition } from '../../base/index.ts'
+import { forEachBounded } from '../../base/index.ts'
 import {
   type Cluster,
   type Commit,
@@ -12,6 +12,7 @@ import {
 } from '../../client/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
+import type { PositionMap } from './position-map.ts'
 
 export interface GroupCommits {
   readonly groupId: string
@@ -90,6 +91,14 @@ export function joinGroups(left: CopiedGroups, right: CopiedGroups): CopiedGroup
   return { copied: [...left.copied, ...right.copied].sort(), leftAlone: [...left.leftAlone, ...right.leftAlone].sort() }
 }
 
+/** Leaves out the partitions that were not copied. */
+export function translatedCommits(commits: readonly Commit[], map: PositionMap): Commit[] {
+  return commits.flatMap((commit) => {
+    const offset = map(commit)?.translate(commit.offset)
+    return offset === undefined ? [] : { ...commit, offset }
+  })
+}
+
 /** An offset expires after 7 days by default, so an unchanged one is committed again. */
 const recommitAfterMs = 24 * 3_600_000
 
@@ -105,11 +114,7 @@ export class GroupCopier {
     this.#adopts = adopts
   }
 
-  /** No offset is committed beyond `endOf`. A partition without an end is left out. */
-  async copy(
-    groups: readonly GroupCommits[],
-    endOf: (place: TopicPartition) => Offset | undefined,
-  ): Promise<CopiedGroups> {
+  async copy(groups: readonly Omit<GroupCommits, 'hasMembers'>[], map: PositionMap): Promise<CopiedGroups> {
     const target = this.#target
     if (groups.length === 0) return { copied: [], leftAlone: [] }
     const here = await target.retrying(() => listGroups(target))
@@ -121,10 +126,7 @@ export class GroupCopier {
     const leftAlone = new Set(used.map(({ groupId }) => groupId))
     const nowMs = target.platform.clock.now()
     await forEachBounded(groups, maxConcurrentGroups, async ({ groupId, commits: all }) => {
-      const commits = all.flatMap((commit) => {
-        const endOffset = endOf(commit)
-        return endOffset === undefined ? [] : [{ ...commit, offset: Math.min(commit.offset, endOffset) }]
-      })
+      const commits = translatedCommits(all, map)
       const text = JSON.stringify(commits)
       const last = this.#last.get(groupId)
       const isCurrent = last?.text === text && nowMs - last.atMs < recommitAfterMs

@@ -7,7 +7,28 @@
  *   source-topics.ts    describes topics; target-topics.ts creates their copies, with the `mirror.*` settings
  *   open-copies.ts      ends a copy, and lets clients write
  *   group-offsets.ts    consumer groups; share-groups.ts and share-states.ts have the jobs; saved-groups.ts restores both
+ *   position-map.ts     old positions to new ones; dead-letters.ts passes the letters through it
  *   cluster-state.ts    lists all that a cluster holds
+ *
+ * Keeping the records is not enough: other state refers to them. This is the one list of that state.
+ *
+ *     state            older metadata, rescue  refill                    move, restore         way back
+ *     producer ids     skip ahead              skip ahead                copies get a range    a new producer
+ *       and epochs                                                       of their own
+ *     leader epochs    skip ahead              begin above the logs'     the target's own      the source's own
+ *     commits          stay                    mapped to the new topic   mapped                mapped
+ *     jobs             stay                    mapped to the new topic   mapped                mapped
+ *     dead letters     stay                    keep their offsets        keep their offsets    mapped
+ *     schedules        stay                    paused                    paused in the source  paused in both, and a
+ *                                                                        or after a restore    delay becomes a time
+ *
+ * Counters skip in `controller/skipped-counters.ts`. "Mapped" means through a `PositionMap`: `sameOffsets` where the copy keeps
+ * the offsets, and the offsets that the source assigns on the way back. A schedule refers to no offset, only to its own log.
+ *
+ * Invariants:
+ * - A map keeps the order of positions, and points no further than the new log's end.
+ * - A record is a finished job only if it is the copy of one. In doubt a job runs again.
+ * - A command names whatever it must leave out. docs/guarantees.md has what each procedure may repeat or lose.
  */
 export type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
 export {
@@ -18,13 +39,23 @@ export {
   type Unreadable,
   unreadableText,
 } from './cluster-state.ts'
+export { isRetriedList, namesJobs, withTranslatedJobs } from './dead-letters.ts'
 export { isTransient, MirrorError } from './errors.ts'
 export { Follower } from './follower.ts'
-export { type CopiedGroups, GroupCopier, isActive, joinGroups, listAllGroups, readGroups } from './group-offsets.ts'
+export {
+  type CopiedGroups,
+  GroupCopier,
+  isActive,
+  joinGroups,
+  listAllGroups,
+  readGroups,
+  translatedCommits,
+} from './group-offsets.ts'
 export { ownSettingsOf, readGroupSettings, setGroupSettings } from './group-settings.ts'
 export { Notices } from './notices.ts'
 export { isOfTopic, type Opened, openCopies } from './open-copies.ts'
 export { PartitionWriter } from './partition-writer.ts'
+export { PartitionPositions, type PositionMap, sameOffsets } from './position-map.ts'
 export { endOffsets, firstDifference, reachableEndOffsets, waitUntilQuiet } from './quiet.ts'
 export { batchAt, noBytes, recordsAt, wholeBatchesOf } from './raw-fetch.ts'
 export { type FollowedTopic, findResumePoints, hasSameContent, isSameBatch, type Stop } from './resume-point.ts'

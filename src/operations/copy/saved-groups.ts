@@ -3,6 +3,7 @@ import { type Offset, partitionName, type TopicPartition } from '../../base/inde
 import type { Cluster, Commit } from '../../client/index.ts'
 import { MirrorError } from './errors.ts'
 import { type CopiedGroups, GroupCopier, joinGroups } from './group-offsets.ts'
+import { sameOffsets } from './position-map.ts'
 import { activeShareGroups, ShareGroupCopier, type SharePosition } from './share-groups.ts'
 
 export interface SavedGroups {
@@ -33,15 +34,14 @@ export async function restoreGroups(
   ends: ReadonlyMap<string, Offset>,
   onLeftOut: (text: string) => void,
 ): Promise<CopiedGroups> {
-  const endOf = (place: TopicPartition) => ends.get(partitionName(place))
+  const map = sameOffsets((place) => ends.get(partitionName(place)))
   const isRestored = (place: TopicPartition) => ends.has(partitionName(place))
   const consumers = saved.groups.filter(({ commits }) => commits.some(isRestored))
   const shared = saved.shareGroups.filter(({ positions }) => positions.some(isRestored))
-  const shareGroups = await new ShareGroupCopier(target, onLeftOut).copy(shared, endOf)
+  const shareGroups = await new ShareGroupCopier(target, onLeftOut).copy(shared, map)
   // Workers may have started while the records were written.
   const refused = shared.filter(({ groupId }) => shareGroups.leftAlone.includes(groupId))
   const topics = new Set(refused.flatMap(({ positions }) => positions.map(({ topic }) => topic)))
   await checkNoWorkers(target, { shareGroups: refused }, topics)
-  const groups = consumers.map((group) => ({ ...group, hasMembers: false }))
-  return joinGroups(await new GroupCopier(target, false).copy(groups, endOf), shareGroups)
+  return joinGroups(await new GroupCopier(target, false).copy(consumers, map), shareGroups)
 }

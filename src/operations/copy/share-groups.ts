@@ -9,7 +9,8 @@ import {
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { type CopiedGroups, forEachGroup, type GroupReading, isActive, listAllGroups } from './group-offsets.ts'
-import { type RecordStates, ShareStates } from './share-states.ts'
+import type { PositionMap } from './position-map.ts'
+import { acknowledged, type RecordStates, ShareStates } from './share-states.ts'
 
 export interface SharePosition extends TopicPartition {
   /** All records before it are finished. -1 if the group has not read the partition yet. */
@@ -76,11 +77,7 @@ export class ShareGroupCopier {
     this.#onLeftOut = onLeftOut
   }
 
-  /** Nothing beyond `endOf` counts as finished, since new records will get those offsets. */
-  async copy(
-    groups: readonly ShareGroup[],
-    endOf: (place: TopicPartition) => Offset | undefined,
-  ): Promise<CopiedGroups> {
+  async copy(groups: readonly ShareGroup[], map: PositionMap): Promise<CopiedGroups> {
     if (groups.length === 0) return { copied: [], leftAlone: [] }
     const ids = groups.map(({ groupId }) => groupId)
     const active = await activeShareGroups(this.#target)
@@ -90,7 +87,7 @@ export class ShareGroupCopier {
     await forEachBounded(groups, maxConcurrentGroups, async ({ groupId, positions }) => {
       const last = this.#last.get(groupId)!
       const changed = positions
-        .flatMap((position) => clipped(position, endOf(position)) ?? [])
+        .flatMap((position) => translatedJobs(position, map) ?? [])
         .filter((position) => last.get(partitionName(position)) !== JSON.stringify(position))
       if (this.#used.has(groupId) || changed.length === 0) return
       if (!(await this.#reset(groupId, changed))) return void this.#used.add(groupId)
@@ -123,10 +120,16 @@ export class ShareGroupCopier {
   }
 }
 
-function clipped(position: SharePosition, endOffset: Offset | undefined): SharePosition | undefined {
-  if (endOffset === undefined) return undefined
-  const states = position.states
-    .filter(({ firstOffset }) => firstOffset < endOffset)
-    .map((each) => ({ ...each, lastOffset: Math.min(each.lastOffset, endOffset - 1) }))
-  return { ...position, startOffset: Math.min(position.startOffset, endOffset), states }
+/** A record counts as finished only if it is the copy of a finished job. Undefined if the partition was not copied. */
+export function translatedJobs(position: SharePosition, map: PositionMap): SharePosition | undefined {
+  const positions = map(position)
+  if (positions === undefined) return undefined
+  const startOffset = Math.min(positions.translate(position.startOffset), positions.firstForeignOffset)
+  // The start offset waits at a foreign record, so the finished jobs behind that record need states of their own.
+  const before = { firstOffset: 0, lastOffset: position.startOffset - 1, deliveryState: acknowledged, deliveryCount: 1 }
+  const states = [before, ...position.states]
+    .flatMap((each) => positions.translateRange(each).map((range) => ({ ...each, ...range })))
+    .filter(({ lastOffset }) => lastOffset >= startOffset)
+    .map((each) => ({ ...each, firstOffset: Math.max(each.firstOffset, startOffset) }))
+  return { ...position, startOffset, states }
 }

@@ -18,8 +18,9 @@ interface StoredState {
   readonly states: readonly RecordStates[]
 }
 
-/** Acknowledged and archived. */
-const finishedStates: readonly number[] = [2, 4]
+export const acknowledged = 2
+const archived = 4
+const finishedStates: readonly number[] = [acknowledged, archived]
 const versionWithShareKeys = 6
 
 /**

@@ -13,6 +13,7 @@ import {
   readGroups,
   readShareGroups,
   ShareGroupCopier,
+  sameOffsets,
   setGroupSettings,
 } from '../copy/index.ts'
 import { Grants } from '../writers/index.ts'
@@ -66,8 +67,8 @@ export class MirroredGroups {
     const { ledger, notices } = this.#options
     if (isFinal) for (const copier of [this.#consumers, this.#shared]) copier.forget()
     const result = joinGroups(
-      await this.#consumers.copy(groups.consumers, endOf),
-      await this.#shared.copy(groups.shared, endOf),
+      await this.#consumers.copy(groups.consumers, sameOffsets(endOf)),
+      await this.#shared.copy(groups.shared, sameOffsets(endOf)),
     )
     for (const id of result.leftAlone) notices.once(`Group ${id} has had members in the target, so its offsets stay`)
     const copied = new Set(result.copied)

@@ -218,7 +218,7 @@ test('mirror back returns scheduled records with their times, and names the paus
   await current.waitForRecords('emails', 1, inTime)
 
   const notices: string[] = []
-  const clusters = { current: await clientOf(current), former: await clientOf(former) }
+  const clusters = { target: await clientOf(current), source: await clientOf(former) }
   const listeners = { onBusy: () => {}, onProgress: () => {}, onNotice: (text: string) => notices.push(text) }
   expect((await copyBack({ ...clusters, topics: [], ...listeners })).pausedTopics).toEqual(['later'])
   expect(notices).toContainEqual(expect.stringContaining('run here: rookery configs alter topic later --delete'))

@@ -1,0 +1,211 @@
+import { hash } from 'node:crypto'
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
+import { appendIfEndsAt, type FetchedRecord, type TopicWriter } from '../../client/index.ts'
+import { isSchemaStore, schemasTopic } from '../../config/index.ts'
+import { buildBatch } from '../../protocol/index.ts'
+import {
+  type DescribedTopic,
+  hasSameContent,
+  isRetriedList,
+  isScheduleTopic,
+  MirrorError,
+  namesJobs,
+  PartitionPositions,
+  type PositionMap,
+  policiesOf,
+  withTranslatedJobs,
+} from '../copy/index.ts'
+import { KeptRecords } from './late-records.ts'
+import { firstRecordIn, flush, flushBytes, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
+
+/** The records of a partition since the promotion, in one of the clusters. */
+interface Side extends Range {
+  readonly topic: DescribedTopic
+}
+
+/** The records that one partition of the target got since its promotion, and the offsets that they get in the source. */
+export class PartitionReturn {
+  readonly place: TopicPartition
+  readonly positions: PartitionPositions
+  /** The records that only the source has. */
+  readonly kept: KeptRecords
+  records = 0
+  differsFrom: Offset | null = null
+  readonly #promotedOffset: Offset
+  readonly #target: Side
+  readonly #source: Side
+  #nextOffset: Offset
+
+  constructor(place: TopicPartition, promotedOffset: Offset, target: Side, source: Side) {
+    this.place = place
+    this.positions = new PartitionPositions(promotedOffset)
+    this.kept = new KeptRecords(policiesOf(source.topic.effective).isCompacted)
+    this.#promotedOffset = promotedOffset
+    this.#target = target
+    this.#source = source
+    this.#nextOffset = target.from
+  }
+
+  get offsetsLeft(): number {
+    return this.#target.end - this.#nextOffset
+  }
+
+  /**
+   * Passes over the records that the source has already. Throws if it has others, unless `keepsLate`. Since an earlier
+   * call, retention or compaction may have removed records from either cluster.
+   */
+  async compare(keepsLate: boolean): Promise<void> {
+    const here = new Removals(this.place, this.#target, this.#promotedOffset)
+    const there = new Removals(this.place, this.#source, this.#promotedOffset)
+    const ours = recordsIn(this.place, this.#target)
+    const next = async () => here.onRead((await ours.next()).value)
+    let record: FetchedRecord | undefined
+    for await (const theirs of recordsIn(this.place, this.#source)) {
+      there.onRead(theirs)
+      record ??= await next()
+      const needsTime = (keepsLate || here.hasHoles || there.hasHoles) && !theirs.hasLogAppendTime
+      const isCopy = (own: FetchedRecord) => isCopyOf(own, theirs) && (!needsTime || own.timestamp === theirs.timestamp)
+      for (; record !== undefined; record = await next()) {
+        if (this.kept.covers(record)) this.#nextOffset = record.offset + 1
+        // This does not move `#nextOffset`. Unless a later record matches, `write` writes this one.
+        else if (isCopy(record) || !(await there.explains(record, theirs, here))) break
+      }
+      if (record !== undefined && isCopy(record)) {
+        this.#note(record, theirs.offset)
+        for (const side of [here, there]) side.onMatch()
+        record = undefined
+        continue
+      }
+      this.positions.addForeign(theirs.offset)
+      if (await here.explains(theirs, record, there)) continue
+      if (!keepsLate || this.place.topic === schemasTopic) throw this.#conflictAt(theirs.offset)
+      this.kept.add(theirs)
+    }
+  }
+
+  #conflictAt(offset: Offset): MirrorError {
+    const remedy =
+      this.place.topic === schemasTopic
+        ? 'Their schema ids may collide, so name only the other topics'
+        : "--keep-late puts this cluster's records after it"
+    const where = `${partitionName(this.place)} has a record at offset ${offset} in the cluster of --to`
+    return new MirrorError(`${where} that this cluster lacks. Both were written after the promotion. ${remedy}`)
+  }
+
+  /** A dead-letter topic may have any name, so its next record decides. */
+  async holdsDeadLetters(): Promise<boolean> {
+    const next = await firstRecordIn(this.place, { ...this.#target, from: this.#nextOffset })
+    return next !== undefined && namesJobs(next)
+  }
+
+  /** `jobs` has the positions for dead letters. */
+  async write(jobs: PositionMap | undefined, onProgress: () => void): Promise<void> {
+    const { cluster, topic } = this.#source
+    let producer: TopicWriter | undefined
+    let offset = this.#source.end
+    for await (const own of recordsIn(this.place, { ...this.#target, from: this.#nextOffset })) {
+      if (this.kept.covers(own)) continue
+      const record = isScheduleTopic(topic) ? withDueTime(own) : jobs ? withTranslatedJobs(own, jobs) : own
+      if (isSchemaStore(topic.own)) await this.#appendSchema(record, offset)
+      else {
+        producer ??= await writerOf(cluster, topic)
+        producer.add(record, this.place.partition)
+      }
+      this.#note(own, offset++)
+      if (producer === undefined || producer.pendingBytes < flushBytes) continue
+      await flush(producer)
+      onProgress()
+    }
+    if (producer !== undefined) await flush(producer)
+    if (producer !== undefined && producer.produced[0]!.lastOffset !== offset - 1) throw this.#otherProducer()
+    this.#nextOffset = this.#target.end
+    this.positions.endOffset = offset
+  }
+
+  /** The topic of Rookery's registry takes only appends that name its end. */
+  async #appendSchema({ timestamp, key, value, headers }: FetchedRecord, offset: Offset): Promise<void> {
+    const { cluster } = this.#source
+    const batch = buildBatch({ records: [{ timestamp, key, value, headers }] })
+    const { ok } = await cluster.retrying(() => appendIfEndsAt(cluster, this.place, offset, batch))
+    if (!ok) throw this.#otherProducer()
+  }
+
+  #otherProducer(): MirrorError {
+    return new MirrorError(`Another producer writes to ${partitionName(this.place)} in the cluster of --to`)
+  }
+
+  #note({ offset }: FetchedRecord, sourceOffset: Offset): void {
+    this.positions.add(offset, sourceOffset)
+    if (offset !== sourceOffset) this.differsFrom ??= offset
+    this.records++
+    this.#nextOffset = offset + 1
+  }
+}
+
+/** A list of retried jobs has other offsets in its copy, and a key of its own. */
+function isCopyOf(own: FetchedRecord, copy: FetchedRecord): boolean {
+  return isRetriedList(own) ? hasSameContent({ ...own, value: copy.value }, copy) : hasSameContent(own, copy)
+}
+
+/** Tells whether retention or compaction in one cluster explains that it lacks a record of the other. */
+class Removals {
+  readonly #place: TopicPartition
+  readonly #side: Side
+  #nextOffset: Offset
+  /** Offsets without a record since the last match. Each can explain one record. */
+  #holeCount = 0
+  /** True until the first match, if the log no longer begins at the promotion. */
+  #hasExpired: boolean
+  #lastOfKeys: Map<string, Pick<FetchedRecord, 'offset' | 'timestamp'>> | undefined
+
+  constructor(place: TopicPartition, side: Side, promotedOffset: Offset) {
+    this.#place = place
+    this.#side = side
+    this.#nextOffset = promotedOffset
+    this.#hasExpired = side.from > promotedOffset
+  }
+
+  get hasHoles(): boolean {
+    return this.#holeCount > 0 && (this.#hasExpired || policiesOf(this.#side.topic.effective).isCompacted)
+  }
+
+  /** Undefined is the end. */
+  onRead(record: FetchedRecord | undefined): FetchedRecord | undefined {
+    this.#holeCount += Math.max(0, (record?.offset ?? this.#side.end) - this.#nextOffset)
+    this.#nextOffset = record === undefined ? this.#side.end : record.offset + 1
+    return record
+  }
+
+  onMatch(): void {
+    this.#holeCount = 0
+    this.#hasExpired = false
+  }
+
+  /** `absent` is a record of `other`. `next` is this cluster's record where that one should be. */
+  async explains(absent: FetchedRecord, next: FetchedRecord | undefined, other: Removals): Promise<boolean> {
+    if (!this.hasHoles) return false
+    const isExplained =
+      (this.#hasExpired && (absent.hasLogAppendTime || absent.timestamp <= (next?.timestamp ?? absent.timestamp))) ||
+      (policiesOf(this.#side.topic.effective).isCompacted && (await this.#isSuperseded(absent, next, other)))
+    if (isExplained) this.#holeCount--
+    return isExplained
+  }
+
+  async #isSuperseded(absent: FetchedRecord, next: FetchedRecord | undefined, other: Removals): Promise<boolean> {
+    if (absent.value === null || (await other.#lastOf(absent))!.offset > absent.offset) return true
+    const last = await this.#lastOf(absent)
+    if (last === undefined || next === undefined || last.offset < next.offset) return false
+    return absent.hasLogAppendTime || last.timestamp >= absent.timestamp
+  }
+
+  /** The last record with that record's key. The keys are read at the first need, which only a repeated call has. */
+  async #lastOf(record: FetchedRecord) {
+    const digestOf = ({ key }: FetchedRecord) => hash('sha256', key ?? '', 'base64')
+    if (this.#lastOfKeys === undefined) {
+      this.#lastOfKeys = new Map()
+      for await (const each of recordsIn(this.#place, this.#side))
+        this.#lastOfKeys.set(digestOf(each), { offset: each.offset, timestamp: each.timestamp })
+    }
+    return this.#lastOfKeys.get(digestOf(record))
+  }
+}
