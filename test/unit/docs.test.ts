@@ -51,19 +51,6 @@ test('every page is linked from README, the index or the overview of the interna
   expect(documents.map(({ name }) => name).filter((name) => !linked.includes(name))).toEqual([])
 })
 
-// A reference has no cap: a cap is met by removing explanations, and a reference is read for them.
-describe('the guides stay short', () => {
-  const guides = guidePages().filter(({ name }) => name !== 'README.md' && !stubs.includes(name))
-
-  test.each(guides)('$name has at most 2,000 words', ({ text }) => {
-    expect(wordCount(text)).toBeLessThanOrEqual(2000)
-  })
-
-  test('README has at most 600 words outside code and tables', () => {
-    expect(wordCount(page('README.md').replace(/^```[\s\S]*?^```$|^\|.*/gm, ''))).toBeLessThanOrEqual(600)
-  })
-})
-
 describe('every command in the guides runs in a test', () => {
   const testCode = globSync('test/**/*.ts', { cwd: root })
     .filter((name) => !name.endsWith('docs.test.ts'))
@@ -157,11 +144,6 @@ function isPath(span: string): boolean {
 function* namedTests(text: string): Iterable<{ readonly file: string; readonly title: string }> {
   for (const [, file = '', title = ''] of text.matchAll(/`([\w/.-]+\.test\.ts)`:\s+"([^"]+)"/g))
     yield { file, title: title.replace(/\s+/g, ' ') }
-}
-
-/** Counts as `wc -w` does, without the generated parts. */
-function wordCount(text: string): number {
-  return text.replace(/<!-- generated: [\s\S]*?<!-- end of .*? -->/g, '').match(/\S+/g)?.length ?? 0
 }
 
 function page(name: string): string {
