@@ -114,6 +114,7 @@ export { areTimersFaked, isDateFaked, nativeTimers } from './real/native-timers.
 export { openObjectStore } from './real/open-store.ts'
 export { maxStolenShare, meterStolenTime, processorTicks } from './real/processor-ticks.ts'
 export { createRealPlatform, realResolver } from './real/real-platform.ts'
+export { releaseVersion } from './real/release-version.ts'
 export { createRealThreads } from './real/threads.ts'
 export { zlibChunks } from './real/zlib-chunks.ts'
 export { replaceFile } from './replace-file.ts'

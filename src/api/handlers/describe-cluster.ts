@@ -1,5 +1,6 @@
 import { conditionText } from '../../base/index.ts'
 import { rescueNoteOf, retentionResumesMs } from '../../metadata/index.ts'
+import { releaseVersion } from '../../platform/index.ts'
 import { apis, type DescribeClusterResponse, ErrorCode, type MessageInput } from '../../protocol/index.ts'
 import { lastRescueTerm } from '../../raft/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
@@ -42,6 +43,7 @@ export const describeCluster = defineApi({
         message: conditionText(each, context.permissions.has('describe', 'cluster')),
       })),
       rescues: rescuesOf(context),
+      ...(request.describesRelease && context.permissions.has('describe', 'cluster') && { release: releaseVersion() }),
     }
     if (request.reachesBrokerId >= 0 && context.services.reachBroker !== undefined) {
       if (!context.permissions.authorize('clusterAction', 'cluster'))

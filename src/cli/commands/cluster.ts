@@ -83,6 +83,7 @@ function nodesText(nodes: readonly NodeDescription[]): string {
       { title: 'APIS', value: (node) => (node.fault === null ? Object.keys(node.versions).length : null) },
       { title: 'METADATA VERSION', value: (node) => node.features['metadata.version'] ?? null },
       { title: 'REACHED', value: (node) => (node.fault === null ? 'yes' : 'no') },
+      { title: 'VERSION', value: (node) => node.version },
     ],
     nodes,
   )

@@ -42,6 +42,8 @@ export interface NodeDescription {
   readonly replicas: number
   /** Why it can't be reached from here; null when it answers. */
   readonly fault: string | null
+  /** The broker's release. Null for Kafka, for Rookery up to 0.9, and for a user who may not describe the cluster. */
+  readonly version: string | null
   /** Oldest and newest served version of each API, by API name or number. */
   readonly versions: Readonly<Record<string, readonly [min: number, max: number]>>
   /** `metadata.version`: 30; empty when it tells none. */
@@ -96,9 +98,15 @@ export async function describeCluster(cluster: Cluster): Promise<ClusterDescript
       try {
         const connection = await cluster.whileListed(id)
         const features = Object.fromEntries((await featuresOf(connection)).finalized)
-        return { ...place, fault: null, versions: versionsOf(connection), features }
+        return {
+          ...place,
+          fault: null,
+          version: await releaseOf(connection),
+          versions: versionsOf(connection),
+          features,
+        }
       } catch (error) {
-        return { ...place, fault: connectionFaultText(error), versions: {}, features: {} }
+        return { ...place, fault: connectionFaultText(error), version: null, versions: {}, features: {} }
       }
     }),
   )
@@ -251,6 +259,12 @@ function quorumOf({ topics: answers, nodes }: DescribeQuorumResponse): QuorumDes
   const voters = currentVoters.map(memberOf)
   const leaderTimestamp = voters.find(({ id }) => id === leaderId)?.lastCaughtUpTimestamp ?? -1
   return { leaderId, leaderEpoch, highWatermark, voters, observers: observers.map(memberOf), leaderTimestamp }
+}
+
+async function releaseOf(connection: BrokerConnection): Promise<string | null> {
+  if (!connection.serves(apis.DescribeCluster)) return null
+  const request = { includeClusterAuthorizedOperations: false, describesRelease: true }
+  return (await connection.call(apis.DescribeCluster, request)).release || null
 }
 
 function versionsOf(connection: BrokerConnection): NodeDescription['versions'] {

@@ -16,6 +16,8 @@ export const DescribeClusterRequest = request({
     describesLoad: boolean({ default: false, tag: 10_020 }),
     /** Only Rookery has it. A broker that cannot reach its own address asks another for `reach`. */
     reachesBrokerId: int32({ default: -1, tag: 10_030 }),
+    /** Only Rookery has it. Asks for `release`. */
+    describesRelease: boolean({ default: false, tag: 10_040 }),
   },
 })
 export type DescribeClusterRequest = MessageType<typeof DescribeClusterRequest>
@@ -90,6 +92,8 @@ export const DescribeClusterResponse = response({
     ),
     /** Rookery's too. 1 if the broker of `reachesBrokerId` responded at its inter-broker address, and 0 if not. */
     reach: int8({ default: -1, tag: 10_030 }),
+    /** Rookery's too: the version of the broker that responds, for a user who may describe the cluster. */
+    release: string({ default: '', tag: 10_040 }),
   },
 })
 export type DescribeClusterResponse = MessageType<typeof DescribeClusterResponse>
