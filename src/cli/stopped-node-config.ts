@@ -1,6 +1,13 @@
 import { existsSync, readdirSync } from 'node:fs'
-import { basename, dirname, join } from 'node:path'
-import { metadataLogFolder, type ParsedConfig, parseConfig, parseProperties, readSources } from '../config/index.ts'
+import { basename, dirname, isAbsolute, join } from 'node:path'
+import {
+  type ConfigInput,
+  metadataLogFolder,
+  type ParsedConfig,
+  parseConfig,
+  parseProperties,
+  readSources,
+} from '../config/index.ts'
 import { UsageError } from './exit.ts'
 import { configInputOf } from './settings-files.ts'
 import { markerName } from './start/local-cluster/layout.ts'
@@ -15,7 +22,10 @@ export function stoppedNodeConfig(fileName: string | undefined, overrides: reado
     fileName !== undefined &&
     basename(fileName) === markerName &&
     [...parseProperties(input.file!)].some(({ key }) => key === 'nodes')
-  if (!isMarker) return parseConfig(input)
+  if (!isMarker) {
+    enterNodeFolder(input)
+    return parseConfig(input)
+  }
   const rest = { ...configInputOf(undefined), overrides }
   const directory = dirname(fileName)
   const id = readSources(rest, { problems: [], warnings: [] }).get('node.id')?.text.trim() ?? onlySurvivorIn(directory)
@@ -28,6 +38,30 @@ export function stoppedNodeConfig(fileName: string | undefined, overrides: reado
     'controller.listener.names=CONTROLLER',
   ]
   return parseConfig({ ...rest, overrides: [...own, ...overrides] })
+}
+
+/**
+ * A node's relative paths start at its working directory. That is usually the folder of its settings file, so this process
+ * goes there if the node's files are there and not here.
+ */
+export function enterNodeFolder(input: ConfigInput): void {
+  if (input.fileName === undefined) return
+  const settings = readSources(input, { problems: [], warnings: [] })
+  const relativePaths = (...keys: readonly string[]) =>
+    keys
+      .flatMap((key) => settings.get(key)?.text.split(',') ?? [])
+      .flatMap((path) => (isAbsolute(path.trim()) ? [] : path.trim() || []))
+  const hasLogDirs = settings.has('log.dirs') || settings.has('log.dir')
+  const directories = [...relativePaths('log.dirs', 'log.dir', 'metadata.log.dir'), ...(hasLogDirs ? [] : ['data'])]
+  const data = directories.flatMap((path) => [join(path, 'meta.properties'), join(path, metadataLogFolder)])
+  // The data counts most, because the folder from which a node was installed has its certificates too.
+  for (const signs of [data, relativePaths('node.mark.file'), relativePaths('ssl.keystore.location')]) {
+    const isIn = (folder: string) => signs.some((path) => existsSync(join(folder, path)))
+    if (isIn('.')) return
+    if (!isIn(dirname(input.fileName))) continue
+    process.chdir(dirname(input.fileName))
+    return
+  }
 }
 
 function onlySurvivorIn(directory: string): string {

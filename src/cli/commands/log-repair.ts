@@ -3,6 +3,7 @@ import type { Uuid } from '../../base/index.ts'
 import { cutRecordsFolder, executeRepair, type PartitionRepair, planRepair, type RepairPlan } from '../../log/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
+import { keepingOwners } from '../directory-owner.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { lockHolderOf, logDirectoryOf, openLogPath } from '../log-files/folder.ts'
 import { note, type OutputOptions, show, sizeText } from '../output.ts'
@@ -37,8 +38,10 @@ export async function repair(path: string, options: RepairOptions): Promise<void
     plan.checkpoints.length + plan.held.length > 0 ||
     plan.partitions.some(({ action }) => !['none', 'leave', 'accept'].includes(action))
   const executed = hasWork && options.execute === true
-  if (executed)
-    plan = { ...plan, partitions: await executeRepair({ platform, logger: silentLogger }, directory, names, choices) }
+  if (executed) {
+    const execute = () => executeRepair({ platform, logger: silentLogger }, directory, names, choices)
+    plan = { ...plan, partitions: await keepingOwners([directory], execute) }
+  }
   await show(options, { executed, ...plan }, () => planText(plan, executed, join(directory, cutRecordsFolder)))
   if (hasWork && !executed) {
     note(

@@ -2,6 +2,7 @@ import { counted } from '../../base/index.ts'
 import { findBelongings, formAnew } from '../../control-plane/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
+import { keepingOwners } from '../directory-owner.ts'
 import { UsageError } from '../exit.ts'
 import { type OutputOptions, show } from '../output.ts'
 import { stoppedNodeConfig } from '../stopped-node-config.ts'
@@ -25,7 +26,7 @@ export async function run(options: FormAnewOptions): Promise<void> {
       `${config.logDirs.join(', ')} holds no data of a cluster: start the node, or give its settings with --config, as for rookery start`,
     )
   }
-  if (execute) await formAnew(node)
+  if (execute) await keepingOwners([config.metadataLogDir, ...config.logDirs], () => formAnew(node))
   const lines = [
     `Node ${nodeId} of cluster ${clusterId ?? 'unknown'} ${execute ? 'had' : 'has'}:`,
     `  Partitions     ${listed(partitions)}`,

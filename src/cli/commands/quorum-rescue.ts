@@ -1,8 +1,10 @@
 import { counted, listText, suggested } from '../../base/index.ts'
+import type { ParsedConfig } from '../../config/index.ts'
 import { raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type RescueResult, rejoinQuorum, rescueQuorum } from '../../node/rescue/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
+import { keepingOwners } from '../directory-owner.ts'
 import { agoText, type OutputOptions, show } from '../output.ts'
 import { stoppedNodeConfig } from '../stopped-node-config.ts'
 
@@ -24,6 +26,11 @@ const maxListed = 20
 /** Inspects or changes the metadata log of a stopped node. */
 export async function rescue(options: RescueOptions): Promise<void> {
   const config = stoppedNodeConfig(options.config, options.override)
+  // A preview writes too, because it opens the metadata log.
+  await keepingOwners([config.metadataLogDir, ...config.logDirs], () => rescueNode(config, options))
+}
+
+async function rescueNode(config: ParsedConfig, options: RescueOptions): Promise<void> {
   const environment = {
     config,
     platform: createRealPlatform(),

@@ -1,4 +1,5 @@
 import { readdir, readFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import type { Cluster } from '../../client/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { apis } from '../../protocol/index.ts'
@@ -13,7 +14,16 @@ const fewOpenFiles = 4096
 export async function configuredFolders(file: string): Promise<readonly string[]> {
   const { parseConfig } = await import('../../config/index.ts')
   const { configInputOf } = await import('../settings-files.ts')
-  return parseConfig(configInputOf(file)).logDirs
+  const { enterNodeFolder } = await import('../stopped-node-config.ts')
+  const [input, here] = [configInputOf(file), process.cwd()]
+  enterNodeFolder(input)
+  try {
+    const { logDirs } = parseConfig(input)
+    return process.cwd() === here ? logDirs : logDirs.map((path) => resolve(path))
+  } finally {
+    // The other options have paths too.
+    if (process.cwd() !== here) process.chdir(here)
+  }
 }
 
 /** Checks the processes that hold the brokers' folders, if those are on this machine. */

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs'
 import { readdir, readFile, stat } from 'node:fs/promises'
 import { basename, dirname, join, resolve } from 'node:path'
 import { metadataTopic } from '../../base/index.ts'
@@ -61,6 +62,8 @@ export async function openLogPath(given: string): Promise<LogPath> {
   }
   const isKnown = names.includes('meta.properties') || partitions.some(({ files }) => files.names.length > 0)
   if (!isKnown) {
+    // The home of an installed node, and the volume of the image.
+    if (existsSync(join(path, 'data', 'meta.properties'))) return await openLogPath(join(given, 'data'))
     throw new UsageError(
       `${given} contains no partitions: expected a directory of log.dirs, or a partition directory such as orders-0`,
     )

@@ -32,7 +32,7 @@ test('the runbook for a damaged disk cuts the only copy, shows that first, and k
   const [preview = [], execute = []] = readmeExample('runbook-damage-repair', '')
     .trim()
     .split('\n')
-    .map((line) => line.replace('/var/lib/rookery', directory).split(' ').slice(1))
+    .map((line) => line.replace('/var/lib/rookery/data', directory).split(' ').slice(2))
   {
     await using node = await BrokerProcess.start(fixture.options)
     await expect(runRunbook('damage-find', node.bootstrapServers)).rejects.toThrow('rookery doctor')

@@ -140,7 +140,13 @@ test('the runbook needs no other settings, and doctor tells what is left', { tag
   for (const id of [2, 3]) await rm(join(cluster.folder, `node-${id}`), { recursive: true })
   const file = join(cluster.folder, 'server.properties')
   await writeFile(file, settingsOf(cluster, 1).join('\n'))
-  await succeeds(...readmeExample('runbook-rescue', '').trim().replace('server.properties', file).split(' ').slice(1))
+  await succeeds(
+    ...readmeExample('runbook-rescue', '')
+      .trim()
+      .replace(/\S+node.properties/, file)
+      .split(' ')
+      .slice(2),
+  )
 
   await Promise.all([1, 2].map((id) => cluster.launch(id).whenServing()))
   const doctor = async () => (await rookeryInProcess('doctor', '-b', first)).stdout

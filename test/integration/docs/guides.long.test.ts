@@ -141,8 +141,9 @@ test('runbooks: a node keeps its topics when its metadata log moves', { timeout 
   }
   await shell.run(
     readmeExample('runbook-move-metadata', '')
+      .replace(/^.*(systemctl|controller-login).*|sudo | -o rookery/gm, '') // this node has no unit, user or logins
       .replaceAll(' /metadata', ` ${metadata}`)
-      .replaceAll('/var/lib/rookery', folder),
+      .replaceAll('/var/lib/rookery/data', folder),
   )
   for (const _ of [1, 2]) {
     await using node = await BrokerProcess.start({ folder, config: { 'metadata.log.dir': metadata } })

@@ -80,9 +80,9 @@ test('three nodes lose all their metadata, and every record comes back at its of
   for (const id of cluster.ids) {
     for (const line of readmeExample('runbook-form-anew', '').trim().split('\n')) {
       const words = line
-        .replace('--config server.properties', `--override log.dirs=${folderOf(id)}`)
+        .replace(/--config \S+/, `--override log.dirs=${folderOf(id)}`)
         .split(' ')
-        .slice(1)
+        .slice(2)
       const { code, stderr } = await rookeryInProcess(...words, '--override', `node.id=${id}`)
       expect(code, stderr).toBe(0)
     }
