@@ -13,7 +13,7 @@ PATH="$PATH:/usr/sbin:/sbin"
 packages=()
 for need in kcat chromium:'chromium fonts-liberation' prometheus protoc:protobuf-compiler zsh fish openssl ip:iproute2 \
   nft:nftables prlimit:util-linux mkfs.ext4:e2fsprogs nc:netcat-openbsd javac:default-jdk-headless mvn:maven \
-  go:golang-go cc:'gcc libc6-dev'; do
+  go:golang-go cc:'gcc libc6-dev' ssh:openssh-client debootstrap:'debootstrap debian-archive-keyring'; do
   command -v "${need%%:*}" >/dev/null || read -ra packages <<<"${packages[*]} ${need#*:}"
 done
 [ -f /usr/include/google/protobuf/empty.proto ] || packages+=(libprotobuf-dev)
@@ -34,5 +34,6 @@ scripts/kafka-tests.sh 4.4.0 >/dev/null
 [ "${1:-}" != --long ] || scripts/kafka-tests.sh 4.3.1 >/dev/null
 scripts/seaweedfs.sh
 scripts/helm.sh
+scripts/test-host.sh
 [ "${1:-}" != --long ] || scripts/windows-node.sh
 if [ "${1:-}" = --long ]; then scripts/build-apps.sh; else xargs scripts/build-apps.sh <test/apps/gate.txt; fi

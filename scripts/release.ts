@@ -1,4 +1,4 @@
-// `npm run release`: checks, sets the version, packs, does a dry run of publishing, commits and tags. It publishes and pushes nothing.
+// `npm run release`: checks, sets the version, packs, builds the archives, does a dry run of publishing, commits and tags. It publishes and pushes nothing.
 import { spawnSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
@@ -52,14 +52,18 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
     npm('run', 'check:client-package')
     npm('pack', './dist-client', '--loglevel=warn')
     npm('publish', `./${manifest.name}-client-${version}.tgz`, '--dry-run', '--loglevel=warn')
+    npm('run', 'package')
     git('commit', '--allow-empty', '--message', `release: ${version}`, '--', ...versionedFiles)
   } catch (error) {
     git('checkout', 'HEAD', '--', ...versionedFiles)
     throw error
   }
   git('tag', '--annotate', '--message', version, tag)
+  console.log('\nThe archives for `rookery deploy` are in dist-archives.')
   if ('repository' in manifest) {
-    console.log(`\n${tag} is packed and tagged. \`git push --follow-tags\` publishes both packages and the image.`)
+    console.log(
+      `\n${tag} is packed and tagged. \`git push --follow-tags\` publishes both packages, the archives and the image.`,
+    )
   } else {
     console.log(`\n${tag} is packed and tagged. Don't push it: the workflow needs "repository" in package.json.`)
     console.log(`Commit that field, run \`git tag --delete ${tag}\`, and release again.`)

@@ -22,7 +22,7 @@ jobs:
     timeout-minutes: 60
     environment: release
     permissions:
-      contents: read
+      contents: write # for the release that has the archives
       id-token: write # npm takes it in place of a token, and signs the provenance with it
     env:
       IMAGE: ${{ vars.IMAGE }}
@@ -39,7 +39,7 @@ jobs:
           [ "$(npm pkg get repository)" != '{}' ] || { echo 'Provenance needs "repository" in package.json'; exit 1; }
           [ -n "$IMAGE" ] || { echo 'The environment release has no variable IMAGE'; exit 1; }
           printf 'version=%s\nregistry=%s\n' "$version" "${IMAGE%%/*}" >>"$GITHUB_OUTPUT"
-      - run: npm pack && npm run check:client-package && npm pack ./dist-client
+      - run: npm pack && npm run check:client-package && npm pack ./dist-client && npm run package
       - uses: docker/setup-qemu-action@v3
       - uses: docker/setup-buildx-action@v3
       - uses: docker/login-action@v3
@@ -68,3 +68,9 @@ jobs:
           platforms: linux/amd64,linux/arm64
           push: true
           tags: ${{ env.IMAGE }}:${{ steps.release.outputs.version }},${{ env.IMAGE }}:latest
+      - name: Publish the archives for rookery deploy
+        run: |
+          gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 || gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See CHANGELOG.md'
+          gh release upload "$GITHUB_REF_NAME" dist-archives/*.tgz --clobber
+        env:
+          GH_TOKEN: ${{ github.token }}

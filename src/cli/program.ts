@@ -6,6 +6,7 @@ import { addBrokers, addRebalance } from './declarations/brokers.ts'
 import { addClients, addCluster, addDoctor, addFeatures } from './declarations/cluster.ts'
 import { addCompletion } from './declarations/completion.ts'
 import { addConfigs } from './declarations/configs.ts'
+import { addDeploy } from './declarations/deploy.ts'
 import { addGroups } from './declarations/groups.ts'
 import { addInit } from './declarations/init.ts'
 import { addLog } from './declarations/log.ts'
@@ -39,6 +40,7 @@ import { endWithReader, note } from './output.ts'
  *     moves.ts       shows and runs a plan that moves replicas
  *     start/         parts of `rookery start`: its settings, its log output, the local cluster of --nodes
  *     init/          the files of `rookery init`; client-files.ts has those of an application
+ *     deploy/        `rookery deploy`: from that folder to the machines
  *     kafka-tools/   kafka-topics and eight more of Kafka's tools, with Kafka's flags and output
  *     log-files/     a data folder read without a broker: batches, and whether all is as it should be
  *     schemas/       the client of a schema registry, and schema files
@@ -107,6 +109,7 @@ export function createProgram(first?: string): Command {
 
 function addOtherCommands(program: Command): void {
   addInit(program)
+  addDeploy(program)
   addHealth(program)
   addTopics(program)
   addProduce(program)

@@ -10,13 +10,18 @@ const forContributors = ['CONTRIBUTING.md', 'bench/README.md'].map((name) => ({ 
 /** Pages that only lead on, because released files name their addresses. */
 const stubs = ['docs/operating.md', 'docs/reference/client.md']
 
+/** `rookery init` writes them. */
+const initFiles = ['install.sh', 'users.txt']
+
 describe.each([...documents, ...forContributors])('$name', ({ name, text }) => {
   test('has what the code says of APIs, commands, defaults and accepted differences; `npm run docs` writes it anew', () => {
     expect(text).toBe(withGeneratedParts(name, text))
   })
 
   test('names only files and folders that exist', () => {
-    const paths = [...codeSpans(text)].filter((span) => isPath(span) && !text.includes(` file=${span}\n`))
+    const paths = [...codeSpans(text)].filter(
+      (span) => isPath(span) && !initFiles.includes(span) && !text.includes(` file=${span}\n`),
+    )
     expect(paths.filter((path) => !places.some((place) => exists(join(root, place, path))))).toEqual([])
   })
 

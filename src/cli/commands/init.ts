@@ -16,6 +16,7 @@ export interface InitOptions extends OutputOptions {
   readonly validFor: number
   readonly add?: boolean
   readonly replace?: string
+  readonly remove?: string
   readonly renew?: boolean
 }
 
@@ -27,7 +28,7 @@ interface Outcome {
 }
 
 const voterCount = 3
-const install = ['Copy each folder to its machine, and run this in it:', '  sudo sh install.sh']
+const install = ['', 'To do that by hand, copy each folder to its machine, and run this in it:', '  sudo sh install.sh']
 const start = [...install, 'Without systemd, run this instead:', `  ${startCommand}`]
 
 /** Writes the files of a secured cluster, or changes its machines. Contacts no machine. */
@@ -35,8 +36,7 @@ export async function init(texts: readonly string[], options: InitOptions): Prom
   if (options.dir === '') throw new UsageError('--dir is empty: expected a folder')
   if (options.validFor < 3_600_000)
     throw new UsageError(`--valid-for ${options.validFor}ms: expected 1h or more, such as 730d`)
-  const action = options.renew ? renew : options.add ? add : options.replace === undefined ? create : replace
-  const { folder, machines, steps } = await action(texts.map(parseHost), options)
+  const { folder, machines, steps } = await actionOf(options)(texts.map(parseHost), options)
   const rows = machines.map((each) => ({
     ...each,
     folder: folder.pathOf(each),
@@ -52,8 +52,17 @@ export async function init(texts: readonly string[], options: InitOptions): Prom
       ],
       rows,
     )
-    return `${folders}\n${steps.join('\n')}\n`
+    const deploy = options.dir === 'rookery-cluster' ? 'rookery deploy' : suggested`rookery deploy --dir ${options.dir}`
+    const lines = ['Run this to bring the machines up to date, over ssh:', `  ${deploy}`, ...steps]
+    return `${rows.length === 0 ? '' : `${folders}\n`}${lines.join('\n')}\n`
   })
+}
+
+function actionOf(options: InitOptions): (hosts: readonly string[], options: InitOptions) => Promise<Outcome> {
+  if (options.renew) return renew
+  if (options.add) return add
+  if (options.remove !== undefined) return remove
+  return options.replace === undefined ? create : replace
 }
 
 async function create(hosts: readonly string[], { dir, port, httpPort, validFor }: InitOptions): Promise<Outcome> {
@@ -91,7 +100,8 @@ async function create(hosts: readonly string[], { dir, port, httpPort, validFor 
 async function add(hosts: readonly string[], { dir, validFor }: InitOptions): Promise<Outcome> {
   if (hosts.length === 0) throw new UsageError('--add needs the hosts of the new machines')
   const folder = ClusterFolder.open(dir, validFor)
-  const firstId = Math.max(0, ...folder.plan.machines.map(({ nodeId }) => nodeId)) + 1
+  const firstId =
+    Math.max(0, ...[...folder.plan.machines, ...(folder.plan.removed ?? [])].map(({ nodeId }) => nodeId)) + 1
   const machines = hosts.map((host, index) => ({ nodeId: firstId + index, host, isVoter: false }))
   await folder.add(machines)
   return { folder, machines, steps: [...start, ...adminSteps(folder, 'rookery rebalance --execute')] }
@@ -112,18 +122,37 @@ async function replace(hosts: readonly string[], options: InitOptions): Promise<
   const endpoint = addressText({ host: machine.host, port: folder.plan.port + 1 })
   const vote = old.isVoter ? [suggested`rookery quorum add-voter ${old.nodeId} --replace --endpoint ${endpoint}`] : []
   const steps = [
-    `Make sure that the old ${old.host} cannot come back.`,
+    `Before that, make sure that the old ${old.host} cannot come back.`,
     ...start,
-    ...adminSteps(folder, ...vote, 'rookery cluster --check'),
+    ...adminSteps(folder, ...vote, 'rookery cluster --check').with(0, 'After an install by hand, run this here:'),
   ]
   if (machine.host !== old.host) {
-    const nodes = old.isVoter ? ", and in the other machines' controller.quorum.bootstrap.servers" : ''
+    const nodes = old.isVoter
+      ? ", and after an install by hand also in the other machines' controller.quorum.bootstrap.servers"
+      : ''
     steps.push(
       '',
       `Before you replace another machine, write ${machine.host} for ${old.host} in the clients' settings${nodes}.`,
     )
   }
   return { folder, machines: [machine], steps }
+}
+
+async function remove(hosts: readonly string[], options: InitOptions): Promise<Outcome> {
+  if (hosts.length > 0) throw new UsageError(`--remove takes one host, and also got ${hosts.join(', ')}`)
+  const folder = ClusterFolder.open(options.dir, options.validFor)
+  const machine = folder.machineOf(parseHost(options.remove!))
+  if (machine.isVoter)
+    throw new UsageError(
+      `${machine.host} is a voter, which the quorum needs: use --replace to give its node to another machine`,
+    )
+  await folder.remove(machine)
+  const drain = suggested`rookery brokers drain ${machine.nodeId} --execute`
+  return {
+    folder,
+    machines: [],
+    steps: ['Before that, move its replicas to the other brokers, if you have not:', `  ${drain}`],
+  }
 }
 
 async function renew(hosts: readonly string[], { dir, validFor }: InitOptions): Promise<Outcome> {

@@ -5,7 +5,10 @@ import { duration, wholeNumber } from '../options.ts'
 
 export function addInit(program: Command): void {
   const port = (flags: string, description: string, initial: number) =>
-    new Option(flags, description).argParser(wholeNumber(1, 5)).default(initial).conflicts(['add', 'replace', 'renew'])
+    new Option(flags, description)
+      .argParser(wholeNumber(1, 5))
+      .default(initial)
+      .conflicts(['add', 'replace', 'remove', 'renew'])
   program
     .command('init')
     .description('write the settings, certificates and passwords of a secured cluster')
@@ -24,6 +27,13 @@ export function addInit(program: Command): void {
         '--replace <host>',
         "give this machine's node to a new machine, with the same name or the given one",
       ).conflicts('renew'),
+    )
+    .addOption(
+      new Option('--remove <host>', 'take this drained broker out of the cluster').conflicts([
+        'add',
+        'replace',
+        'renew',
+      ]),
     )
     .option('--renew', 'issue new certificates for the hosts, or for all machines')
     .option('--json', 'print JSON instead of the next steps')

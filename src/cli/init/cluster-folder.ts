@@ -17,9 +17,10 @@ import {
   type Machine,
   operatorFolder,
   parsePlan,
+  sharedSettingsFile,
   voterAddresses,
 } from './cluster-plan.ts'
-import { machineFiles, nodeProperties } from './machine-files.ts'
+import { machineFiles, nodeProperties, sharedSettings, splitNodeProperties } from './machine-files.ts'
 
 const authorityValidMs = 20 * 365 * 86_400_000
 
@@ -35,11 +36,11 @@ export class ClusterFolder {
     checkMachines(plan.machines)
     await claimPrivateFolder(
       path,
-      'Choose another with --dir. To change the cluster in it, use --add, --replace or --renew',
+      'Choose another with --dir. To change the cluster in it, use --add, --replace, --remove or --renew',
     )
     const authority = createAuthority(`Rookery CA ${plan.clusterId}`, authorityValidMs)
     const folder = new ClusterFolder(path, plan, authority, validMs)
-    await createPrivateFiles(path, { '.gitignore': '*\n' })
+    await createPrivateFiles(path, { '.gitignore': '*\n', [sharedSettingsFile]: sharedSettings })
     await createPrivateFiles(join(path, operatorFolder), {
       'ca.key': authority.key,
       'ca.pem': authority.certificate,
@@ -101,23 +102,53 @@ export class ClusterFolder {
     if (taken !== undefined) throw new UsageError(`${taken} is in use: move it away first`)
     const pems = await Promise.all(added.map((machine) => this.#issue(machine)))
     this.plan = { ...before, machines: [...kept, ...added].sort((left, right) => left.nodeId - right.nodeId) }
-    for (const [index, machine] of added.entries()) await this.#createMachine(machine, pems[index]!)
+    for (const [index, machine] of added.entries()) {
+      const replaced = before.machines.find(({ nodeId }) => nodeId === machine.nodeId)
+      await this.#createMachine(machine, pems[index]!, replaced && this.#addedSettingsOf(replaced))
+    }
     await this.#savePlan()
     for (const machine of kept) {
       const path = this.pathOf(machine, 'node.properties')
-      const remark = 'Give the new machines the same changes'
-      const voters =
-        `${voterAddresses(before)}` === `${voterAddresses(this.plan)}`
-          ? ''
-          : `, and set controller.quorum.bootstrap.servers=${voterAddresses(this.plan)} in it`
-      await updateUnlessEdited(path, (plan) => nodeProperties(plan, machine), [before, this.plan], remark + voters)
+      await updateAddresses(
+        path,
+        'controller.quorum.bootstrap.servers',
+        voterAddresses(before),
+        voterAddresses(this.plan),
+      )
+      if (this.#isEdited(machine)) note(`${path} was edited. Give the new machines the same changes, if they need them`)
     }
-    await updateUnlessEdited(
-      this.operatorPath('admin.properties'),
-      (plan) => adminProperties(plan, this.#authority),
-      [before, this.plan],
-      `Set bootstrap.servers=${clientAddresses(this.plan)} in it`,
-    )
+    await this.#updateAdmin(before)
+  }
+
+  /** Marks a broker for removal. Its folder stays. */
+  async remove({ nodeId, host }: Machine): Promise<void> {
+    const before = this.plan
+    const machines = before.machines.filter((each) => each.nodeId !== nodeId)
+    this.plan = { ...before, machines, removed: [...(before.removed ?? []), { nodeId, host }] }
+    await this.#savePlan()
+    await this.#updateAdmin(before)
+  }
+
+  #updateAdmin(before: ClusterPlan): Promise<void> {
+    const path = this.operatorPath('admin.properties')
+    return updateAddresses(path, 'bootstrap.servers', clientAddresses(before), clientAddresses(this.plan))
+  }
+
+  #settingsOf(machine: Machine): string {
+    const path = this.pathOf(machine, 'node.properties')
+    return existsSync(path) ? readSettingsFile(path) : ''
+  }
+
+  #addedSettingsOf(machine: Machine): string {
+    return splitNodeProperties(this.#settingsOf(machine)).added
+  }
+
+  /** A file of an earlier release lacks some lines, which is no edit. */
+  #isEdited(machine: Machine): boolean {
+    const generated = new Set(nodeProperties(this.plan, machine).split('\n'))
+    return this.#settingsOf(machine)
+      .split(/\r?\n/)
+      .some((line) => !line.startsWith('#') && !generated.has(line))
   }
 
   /** Issues new certificates. A machine whose folder was moved away gets all its files again, with a new key. */
@@ -164,9 +195,14 @@ export class ClusterFolder {
     return pem
   }
 
-  #createMachine(machine: Machine, nodePem: string): Promise<void> {
+  #createMachine(machine: Machine, nodePem: string, addedSettings = ''): Promise<void> {
+    const settings = { 'node.properties': nodeProperties(this.plan, machine) + addedSettings }
     const certificates = { 'node.pem': nodePem, 'ca.pem': this.#authority.certificate }
-    return createPrivateFiles(this.pathOf(machine), { ...machineFiles(this.plan, machine), ...certificates })
+    return createPrivateFiles(this.pathOf(machine), {
+      ...machineFiles(this.plan, machine),
+      ...settings,
+      ...certificates,
+    })
   }
 
   #savePlan(): Promise<void> {
@@ -179,16 +215,18 @@ function adminProperties(plan: ClusterPlan, { certificate: ca }: KeyAndCertifica
   return javaProperties({ servers: clientAddresses(plan), tls: { ca }, ...login })
 }
 
-async function updateUnlessEdited(
+/** Changes one line of a file, unless the operator has edited that line. */
+async function updateAddresses(
   path: string,
-  textOf: (plan: ClusterPlan) => string,
-  [before, after]: readonly [ClusterPlan, ClusterPlan],
-  remedy: string,
+  key: string,
+  before: readonly string[],
+  after: readonly string[],
 ): Promise<void> {
-  if (!existsSync(path)) return
-  if (readSettingsFile(path).replaceAll('\r\n', '\n') !== textOf(before))
-    note(`${path} was edited, and stays as it is. ${remedy}`)
-  else if (textOf(after) !== textOf(before)) await writePrivateFile(path, textOf(after))
+  if (!existsSync(path) || `${before}` === `${after}`) return
+  const lines = readSettingsFile(path).split(/(?=\r?\n)|(?<=\n)/)
+  const index = lines.findLastIndex((line) => line.trimStart().startsWith(key))
+  if (lines[index] === `${key}=${before}`) await writePrivateFile(path, lines.with(index, `${key}=${after}`).join(''))
+  else note(`${path} was edited, and stays as it is. Set ${key}=${after} in it`)
 }
 
 /** `admin.properties` holds a copy of the CA, which is outdated when the operator has put in another. */

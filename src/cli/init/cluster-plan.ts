@@ -5,6 +5,7 @@ import { UsageError } from '../exit.ts'
 
 export const planFormat = 1
 export const operatorFolder = 'operator'
+export const sharedSettingsFile = 'cluster.properties'
 
 export interface ClusterPlan {
   readonly format: typeof planFormat
@@ -14,7 +15,11 @@ export interface ClusterPlan {
   readonly httpPort: number
   readonly passwords: Readonly<Record<'admin' | 'node' | 'console' | 'metrics', string>>
   readonly machines: readonly Machine[]
+  /** The brokers that `rookery deploy` may take out of the cluster. It leaves alone a node that is merely unknown. */
+  readonly removed?: readonly RemovedMachine[]
 }
+
+export type RemovedMachine = Pick<Machine, 'nodeId' | 'host'>
 
 export interface Machine {
   readonly nodeId: number
@@ -85,7 +90,7 @@ export function parsePlan(text: string, path: string): ClusterPlan {
       `${path} has format ${plan.format}, and this release reads format ${planFormat}: use a newer Rookery`,
     )
   check(plan?.format === planFormat, 'format', `${planFormat}`)
-  const { clusterId, port, httpPort, passwords, machines } = plan!
+  const { clusterId, port, httpPort, passwords, machines, removed = [] } = plan!
   check(isUuid(`${clusterId}`), 'clusterId', 'an id of 22 characters')
   for (const [key, value] of Object.entries({ port, httpPort })) check(Number.isInteger(value), key, 'a whole number')
   for (const name of ['admin', 'node', 'console', 'metrics'] as const)
@@ -94,12 +99,14 @@ export function parsePlan(text: string, path: string): ClusterPlan {
       `passwords.${name}`,
       'text without blanks, quotes or backslashes',
     )
-  check(Array.isArray(machines), 'machines', 'a list')
-  machines.forEach((machine: Machine | null, index) => {
-    check(Number.isInteger(machine?.nodeId), `machines[${index}].nodeId`, 'a whole number')
-    check(typeof machine!.host === 'string', `machines[${index}].host`, 'a host name or an IP address')
-    check(parseHost(machine!.host) === machine!.host, `machines[${index}].host`, `spelled ${parseHost(machine!.host)}`)
-  })
+  for (const [key, list] of Object.entries({ machines, removed })) {
+    check(Array.isArray(list), key, 'a list')
+    list.forEach((machine: RemovedMachine | null, index) => {
+      check(Number.isInteger(machine?.nodeId), `${key}[${index}].nodeId`, 'a whole number')
+      check(typeof machine!.host === 'string', `${key}[${index}].host`, 'a host name or an IP address')
+      check(parseHost(machine!.host) === machine!.host, `${key}[${index}].host`, `spelled ${parseHost(machine!.host)}`)
+    })
+  }
   return plan!
 }
 

@@ -1,5 +1,5 @@
 /** The files of one machine. Their paths are relative, so a node runs wherever its folder is copied. */
-import { addressText, isLoopback } from '../../base/index.ts'
+import { addressText, isLoopback, suggested } from '../../base/index.ts'
 import { type ClusterPlan, type Machine, voterAddresses } from './cluster-plan.ts'
 import { minNotifySystemd, nodeHome, startArguments, unitPath, unitText } from './unit.ts'
 
@@ -70,10 +70,21 @@ http.metrics.password=${passwords.metrics}
 `
 }
 
+export const sharedSettings = `# Settings for all nodes, such as log.retention.hours=720. After a change, run rookery deploy.
+# A line at the end of a machine's node.properties wins over these. install.sh does not read this file.
+`
+
+/** Splits a node.properties into the lines of `nodeProperties`, which may have been edited, and those added after them. */
+export function splitNodeProperties(text: string): { readonly generated: string; readonly added: string } {
+  const last = /^http\.metrics\.password=.*\r?\n/m.exec(text)
+  const end = last === null ? text.length : last.index + last[0].length
+  return { generated: text.slice(0, end), added: text.slice(end) }
+}
+
 /** npm may install any release under this unit. One without --check doesn't tell systemd that it has started. */
 const notifyingCommand = `/bin/sh -c 'help=$$(rookery start --help) || exit; echo "$$help" | grep -q -e --check || systemd-notify --ready; exec ${startCommand}'`
 
-const scriptUnit = unitText({ command: notifyingCommand, notifies: true, directories: [`${nodeHome}/data`] })
+export const scriptUnit = unitText({ command: notifyingCommand, notifies: true, directories: [`${nodeHome}/data`] })
 
 const installScript = ({ httpPort }: ClusterPlan) => `#!/bin/sh
 # Installs this node in /var/lib/rookery, and starts it with systemd. Run it as root.
@@ -99,7 +110,8 @@ add() {
 [ "$(id -u)" = 0 ] || fail 'Run this as root'
 [ -d /run/systemd/system ] || fail 'systemd is not running. Run this in the folder instead: ${startCommand}'
 env PATH=/usr/local/bin:/usr/bin:/bin rookery --version >/dev/null || fail 'Install node and the rookery command in /usr/local/bin or /usr/bin'
-env PATH=/usr/local/bin:/usr/bin:/bin:/opt/rookery/current/bin node -e '
+# A host of rookery deploy has Node only beside the command.
+env PATH="/usr/local/bin:/usr/bin:/bin:$(dirname "$(readlink -f /usr/local/bin/rookery)")" node -e '
   const { validTo } = new (require("crypto").X509Certificate)(require("fs").readFileSync("node.pem"))
   process.exit(Date.parse(validTo) > Date.now() ? 0 : 1)' ||
   fail 'The certificate in node.pem has expired, or is damaged. Run rookery init --renew, and copy this folder again'
@@ -127,7 +139,7 @@ timeout 300 systemctl start rookery || start_failed 'The node has not started'
 # With an older unit or release, systemctl returns before the node has read its settings.
 pid=$(property MainPID)
 for attempt in 1 2 3; do
-  if env PATH=/usr/local/bin:/usr/bin:/bin rookery health --http-port ${httpPort} --wait 1 >/dev/null 2>&1; then break; fi
+  if env PATH=/usr/local/bin:/usr/bin:/bin ${suggested`rookery health --http-port ${httpPort} --wait 1`} >/dev/null 2>&1; then break; fi
 done
 [ "$pid" != 0 ] && [ "$pid" = "$(property MainPID)" ] || start_failed 'The node has not started'
 echo "The node runs in $home. Its log: journalctl --unit rookery"

@@ -156,6 +156,7 @@ test('cluster.json may have a comma too many, and other mistakes in it are named
 test.each([
   ['a b c', 'is in use'],
   ['--add kafka-1', 'twice'],
+  ['--remove kafka-1', 'is a voter'],
   ['--replace other', 'not in this cluster'],
   ['--replace kafka-1 192.0.2.2', 'twice'],
 ])('init %s leaves an existing folder as it is', async (line, text) => {
@@ -187,17 +188,36 @@ test('a renewal replaces no certificate if one is from another CA', async () => 
   expect(cluster.files()).toEqual(before)
 })
 
-test('a replacement updates the addresses in unedited files, and names the edited ones', async () => {
+test("a replacement updates the addresses unless their line was edited, and keeps the machine's own settings", async () => {
   const cluster = copy('replaced')
-  appendFileSync(cluster.path('kafka-1/node.properties'), 'num.partitions=3\n')
+  appendFileSync(cluster.path('kafka-1/node.properties'), 'controller.quorum.bootstrap.servers=other:9093\n')
+  appendFileSync(cluster.path('192.0.2.2/node.properties'), 'broker.rack=b\r\n')
+  appendFileSync(cluster.path('2001_db8__3/node.properties'), 'broker.rack=c\n')
   const edited = cluster.read('kafka-1/node.properties')
   expect((await cluster.init('--replace 2001:db8::3 kafka-5')).stderr).toMatch(
     /kafka-1.node.properties was edited.*kafka-5:9093/,
   )
   expect(cluster.read('kafka-1/node.properties')).toBe(edited)
-  expect(cluster.read('192.0.2.2/node.properties')).toContain('kafka-5:9093')
+  expect(cluster.read('192.0.2.2/node.properties')).toMatch(/kafka-5:9093\n.*broker.rack=b\r\n$/s)
   expect(cluster.read('operator/admin.properties')).toContain('kafka-5:9092')
-  expect(cluster.configOf('kafka-5')).toMatchObject({ nodeId: 3, roles: { controller: true } })
+  expect(cluster.configOf('kafka-5')).toMatchObject({
+    nodeId: 3,
+    roles: { controller: true },
+    values: { brokerRack: 'c' },
+  })
+})
+
+test('a removed broker stays in the plan of format 1, and its id is not used again', async () => {
+  const cluster = copy('removed')
+  await cluster.init('--add kafka-4')
+  expect((await cluster.init('--remove kafka-4')).stdout).toContain('rookery brokers drain 4 --execute')
+  expect(cluster.read('operator/admin.properties')).toBe(first.read('operator/admin.properties'))
+  await cluster.init('--add kafka-5')
+  expect(JSON.parse(cluster.read('operator/cluster.json'))).toMatchObject({
+    format: 1,
+    machines: [1, 2, 3, 5].map((nodeId) => ({ nodeId })),
+    removed: [{ nodeId: 4, host: 'kafka-4' }],
+  })
 })
 
 test('a folder of format 1 gets another broker, and a newer format is refused by name', async () => {

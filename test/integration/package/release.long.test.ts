@@ -29,7 +29,14 @@ async function repository(scripts: Readonly<Record<string, string>> = {}) {
   await writeFiles(folder.path, {
     'package.json': JSON.stringify({
       ...manifest,
-      scripts: { check: 'true', 'test:all': 'true', 'check:client-package': 'true', prepack: buildsClient, ...scripts },
+      scripts: {
+        check: 'true',
+        'test:all': 'true',
+        'check:client-package': 'true',
+        prepack: buildsClient,
+        package: 'echo archives of $npm_package_version',
+        ...scripts,
+      },
     }),
     'package-lock.json': JSON.stringify(manifest),
     'CHANGELOG.md': '## Unreleased\n',
@@ -50,6 +57,7 @@ test('a release packs and tags the next version, and publishes nothing', async (
   expect(exitCode, output).toBe(0)
   expect(output).toContain('+ sample@0.10.0')
   expect(output).toContain('+ sample-client@0.10.0')
+  expect(output).toContain('archives of 0.10.0')
   expect(output).toContain('"repository" in package.json')
   expect(await shell('git status --porcelain; git show v0.10.0:CHANGELOG.md')).toMatch(
     /^## 0\.10\.0 \(\d{4}-\d\d-\d\d\)\n$/,
@@ -75,7 +83,7 @@ test('the release script keeps the version if package.json and the changelog alr
   expect(await shell('git status --porcelain; git tag')).toBe('v0.9.1\n')
 })
 
-test.each(['check', 'test:all', 'prepack', 'check:client-package'])(
+test.each(['check', 'test:all', 'prepack', 'check:client-package', 'package'])(
   'a release whose %s script fails changes nothing',
   async (script) => {
     const { shell, release } = await repository({ [script]: 'false' })

@@ -21,6 +21,7 @@ export type PeerName =
   | 'kafka'
   | 'kafka-compiled'
   | 'namespaces'
+  | 'hosts'
   | 'apps'
   | 'all-apps'
   | 'zookeeper'
@@ -48,6 +49,9 @@ export const kafkaJars = join(import.meta.dirname, `../../../node_modules/.cache
 /** Output of scripts/build-apps.sh: one folder for each folder of test/apps. */
 export const builtApps = join(import.meta.dirname, '../../../node_modules/.cache/apps')
 
+/** Output of scripts/test-host.sh. */
+export const hostImage = join(import.meta.dirname, '../../../node_modules/.cache/test-host/bookworm-1.tar')
+
 /** A test's JVM spends most of its life on loading classes. These flags do not suit a benchmark. */
 export const quickJvmFlags = [
   '-XX:TieredStopAtLevel=1',
@@ -60,6 +64,7 @@ export const quickJvmFlags = [
 /** Looks for a peer on this machine. */
 export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
   if (name === 'namespaces') return findNamespaces()
+  if (name === 'hosts') return findHosts()
   if (name === 'zookeeper') return findZooKeeper()
   if (name === 'apps' || name === 'all-apps') return findApps(name)
   if (name === 'prlimit') return findPrlimit()
@@ -121,6 +126,15 @@ function findNamespaces(): Peer | MissingPeer {
   const { status } = spawnSync('unshare', [...args, 'sh', '-c', 'ip link set lo up && nft list ruleset'])
   if (status === 0) return { command: 'unshare', args }
   return { missing: 'root access to network namespaces', remedy: 'apt-get install iproute2 nftables' }
+}
+
+/** Namespaces in which machines boot with systemd, and ssh to reach them. */
+function findHosts(): Peer | MissingPeer {
+  if (!existsSync(hostImage)) return { missing: "the machines' disk", remedy: 'scripts/test-host.sh' }
+  if (!starts('ssh', '-V')) return { missing: 'ssh', remedy: 'apt-get install openssh-client' }
+  if (!/ cgroup2 rw/.test(readFileSync('/proc/self/mounts', 'utf8')))
+    return { missing: 'a writable cgroup2', remedy: 'mount -t cgroup2 cgroup2 /sys/fs/cgroup' }
+  return findNamespaces()
 }
 
 /** Its tests also look into /proc. */

@@ -1,0 +1,86 @@
+/** The archives of `npm run package`, and where a command gets them from. */
+import { execFile, spawn } from 'node:child_process'
+import { createReadStream, existsSync, readFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import type { Readable } from 'node:stream'
+import { promisify } from 'node:util'
+import { createGunzip } from 'node:zlib'
+import { messageOf, UsageError } from '../../base/index.ts'
+
+export const architectures: readonly string[] = ['x64', 'arm64']
+export const releaseFile = 'release.json'
+
+/** Contents of `release.json`, the first file of an archive. */
+export interface Release {
+  readonly format: 1
+  /** The version and a digest of the code. It names the release's directory on a machine. */
+  readonly name: string
+  readonly version: string
+  readonly architecture: string
+  /** The release has `start --check`, and tells systemd when it has started. 0.9 does neither. */
+  readonly hasCheck: boolean
+}
+
+export interface Archive {
+  readonly release: Release
+  /** A tar file with one directory, compressed with gzip. */
+  open(): Readable
+}
+
+/** Undefined unless the text has a release of the known format. */
+export function parseRelease(text: string): Release | undefined {
+  try {
+    const release: Release = JSON.parse(/\{"format":.*\}/.exec(text)?.[0] ?? '')
+    return release.format === 1 && /^\d[\w.+-]*$/.test(release.name) ? release : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** Reads only the beginning of the file. Throws `UsageError`. */
+export async function readArchive(path: string): Promise<Archive> {
+  const file = createReadStream(path)
+  const unpacked = file.pipe(createGunzip())
+  file.on('error', (error) => unpacked.destroy(error))
+  try {
+    const head: Buffer | undefined = (await unpacked[Symbol.asyncIterator]().next()).value
+    const release = parseRelease(head?.toString('latin1') ?? '')
+    if (release === undefined) throw new Error(`it has no ${releaseFile} of format 1`)
+    return { release, open: () => createReadStream(path) }
+  } catch (error) {
+    throw new UsageError(`--archive ${path}: expected an archive of npm run package (${messageOf(error)})`)
+  } finally {
+    file.destroy()
+    unpacked.destroy()
+  }
+}
+
+/** The directory of this program's package.json, from the sources and from a bundle. */
+function packageRoot(): string {
+  let path = import.meta.dirname
+  while (!existsSync(join(path, 'package.json')) && path !== dirname(path)) path = dirname(path)
+  return path
+}
+
+/**
+ * The archives of this program itself: a clone builds them, and an unpacked archive packs itself again. A package from npm
+ * has none.
+ */
+export async function ownArchives(wanted: readonly string[], say: (text: string) => void): Promise<Archive[]> {
+  const root = packageRoot()
+  if (existsSync(join(root, releaseFile))) {
+    const release = parseRelease(readFileSync(join(root, releaseFile), 'utf8'))
+    const pack = ['-czf', '-', '-C', dirname(root), basename(root)]
+    const open = () => spawn('tar', pack, { stdio: ['ignore', 'pipe', 'inherit'] }).stdout
+    return release === undefined ? [] : [{ release, open }]
+  }
+  const script = join(root, 'scripts/package.ts')
+  const flags = architectures.flatMap((each) => (wanted.includes(each) ? ['--arch', each] : []))
+  if (!existsSync(script) || flags.length === 0) return []
+  say(`Building the archive from ${root}`)
+  const { stdout } = await promisify(execFile)(process.execPath, [script, ...flags]).catch((error: unknown) => {
+    throw new UsageError(`npm run package failed: ${messageOf(error).trim()}`)
+  })
+  const paths = stdout.split(/\r?\n/).filter((line) => line.endsWith('.tgz'))
+  return await Promise.all(paths.map(readArchive))
+}

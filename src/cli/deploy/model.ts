@@ -1,0 +1,141 @@
+/** The input and the output of `planDeploy`. */
+import type { Machine, RemovedMachine } from '../init/cluster-plan.ts'
+import type { Release } from './archive.ts'
+
+/** The cluster as the folder and the command line describe it. */
+export interface Wanted {
+  readonly clusterId: string
+  readonly machines: readonly WantedMachine[]
+  readonly removed: readonly RemovedMachine[]
+  /** Hosts of `machines` that this run leaves alone. */
+  readonly skipped: readonly string[]
+  /** One for each architecture. Without any, each host keeps its release. */
+  readonly releases: readonly Release[]
+  /** Files that were edited on a host may be overwritten. */
+  readonly dropsEdits: boolean
+  readonly nowMs: number
+}
+
+export interface WantedMachine extends Machine {
+  /** The node's own settings, merged with those for all nodes. */
+  readonly settings: string
+  /** Settings that `install.sh` may have installed. A line that is in none of them was edited on the host. */
+  readonly scriptSettings: readonly string[]
+  readonly users: string
+  /** Contents of ca.pem. */
+  readonly authorities: string
+  /** Contents of node.pem. */
+  readonly keyAndCertificate: string
+}
+
+/** Files of a node. A missing one is empty. */
+interface NodeFiles {
+  readonly settings: string
+  readonly unit: string
+  readonly authorities: string
+  /** node.pem without its key, which never leaves the host. */
+  readonly certificate: string
+}
+
+export type HostState = UnreachableHost | ReachedHost
+
+export interface UnreachableHost {
+  readonly host: string
+  /** The message of ssh or sudo. */
+  readonly fault: string
+}
+
+export interface ReachedHost {
+  readonly host: string
+  readonly fault?: undefined
+  /** As Node names it, or as `uname` does if Rookery has no archive for it. */
+  readonly architecture: string
+  /** Undefined if systemd is not running. */
+  readonly systemdVersion: number | undefined
+  /** The host's clock minus the operator's. */
+  readonly clockOffsetMs: number
+  /** The releases that have a directory on the host. */
+  readonly staged: readonly Release[]
+  /** The file that `rookery` on the PATH leads to, and its version. Both are empty if there is none. */
+  readonly command: { readonly path: string; readonly version: string }
+  readonly installed: NodeFiles
+  /** The files as the last deploy left them. They are empty on a host of `install.sh`. */
+  readonly deployed: NodeFiles
+  /** The text of the unit's drop-ins. */
+  readonly dropIns: string
+  readonly isEnabled: boolean
+  /** An earlier change was interrupted, so the node may run with any of its files. */
+  readonly isUnfinished: boolean
+  /** `stalled`: the process runs, but the node is not ready. */
+  readonly node: 'down' | 'stalled' | 'ready'
+  /** The names in the node's home directory. */
+  readonly homeEntries: readonly string[]
+  /** Mount points of /etc/fstab that are not mounted. */
+  readonly unmounted: readonly string[]
+  readonly listeningPorts: readonly number[]
+  /** The data directories of the installed and of the wanted settings. */
+  readonly directories: readonly DirectoryState[]
+  /** The result of `start --check` with the wanted files. Undefined if the host has no release to run. */
+  readonly check: { readonly ok: boolean; readonly output: string } | undefined
+}
+
+export interface DirectoryState {
+  readonly path: string
+  /** From meta.properties. Undefined if no node has used the directory. */
+  readonly owner: { readonly clusterId: string; readonly nodeId: number } | undefined
+  /** It has files and belongs to another user, so it is not ours to hand to the node. */
+  readonly isForeign: boolean
+}
+
+export interface ClusterView {
+  /** Null while the quorum has no leader. */
+  readonly controllerId: number | null
+  /** All brokers, up or down. */
+  readonly brokers: readonly BrokerView[]
+  /** Ids of the nodes whose vote belongs to the directory that they have now. */
+  readonly voterIds: readonly number[]
+  /** The dynamic settings for all brokers, without the secret ones. They win over the files. */
+  readonly dynamicSettings: ReadonlyMap<string, string>
+}
+
+interface BrokerView {
+  readonly id: number
+  /** `host:port`. Null unless the broker is up. */
+  readonly address: string | null
+  readonly replicas: number
+}
+
+/** The files that a step installs on one host. */
+export interface NodeChange {
+  readonly machine: WantedMachine
+  readonly release: Release
+  readonly unit: string
+  /** The data directories to create, or to hand to the node's user. */
+  readonly directories: readonly string[]
+  /** The installed settings, or the wanted ones on a new host. They name the HTTP port of the running node. */
+  readonly formerSettings: string
+  /** The differences, for the operator. */
+  readonly reasons: readonly string[]
+}
+
+export type Step =
+  /** The node reloads them while it runs. */
+  | { readonly kind: 'certificates'; readonly machine: WantedMachine }
+  | { readonly kind: 'stage'; readonly machine: WantedMachine; readonly release: Release }
+  /** Starts nodes that are down, all at once and without waiting for the cluster. */
+  | { readonly kind: 'start'; readonly changes: readonly NodeChange[] }
+  /** Restarts a node that runs but is not ready. If it turns ready meanwhile, the step is a `restart`. */
+  | { readonly kind: 'mend'; readonly change: NodeChange }
+  /** Waits until the cluster can spare the node, restarts it, and waits until it is in sync. */
+  | { readonly kind: 'restart'; readonly change: NodeChange }
+  /** Writes files whose change needs no restart. */
+  | { readonly kind: 'write'; readonly change: NodeChange }
+  | { readonly kind: 'await'; readonly state: 'ready' | 'in-sync'; readonly machines: readonly WantedMachine[] }
+  | { readonly kind: 'vote'; readonly machine: WantedMachine; readonly endpoint: string }
+  /** Unregisters a drained broker. With `stops`, it first stops the broker's unit for good. */
+  | { readonly kind: 'remove'; readonly machine: RemovedMachine; readonly stops: boolean }
+  | { readonly kind: 'verify' }
+
+export type Plan =
+  | { readonly refusals: readonly string[] }
+  | { readonly refusals?: undefined; readonly steps: readonly Step[]; readonly warnings: readonly string[] }

@@ -1,0 +1,197 @@
+/** Locks the hosts, and learns their states and the cluster's. It leaves nothing on a host but the unpacked archive. */
+import type { ClusterDescription, ConfigEntry } from '../../client/index.ts'
+import { ConfigError, parseConfig } from '../../config/index.ts'
+import type { BrokerListing } from '../../operations/rebalance/index.ts'
+import { type Archive, parseRelease } from './archive.ts'
+import { programOf } from './host-script.ts'
+import { HostError, type Hosts, type Results } from './hosts.ts'
+import type {
+  ClusterView,
+  DirectoryState,
+  HostState,
+  ReachedHost,
+  UnreachableHost,
+  Wanted,
+  WantedMachine,
+} from './model.ts'
+import { directoriesOf, healthAddressOf, settingsOf } from './node-settings.ts'
+import { releaseFor } from './plan.ts'
+
+export interface ProbeOptions {
+  readonly wanted: Pick<Wanted, 'machines' | 'removed' | 'skipped'>
+  /** The admin's client settings. Without them, the cluster is not asked. */
+  readonly admin: string | undefined
+  readonly archivesFor: (architectures: readonly string[]) => Promise<readonly Archive[]>
+}
+
+/** Throws `DeployError` if another run holds a lock. */
+export async function probe(hosts: Hosts, { wanted, admin, archivesFor }: ProbeOptions) {
+  const machines = wanted.machines.filter(({ host }) => !wanted.skipped.includes(host))
+  const inspectAll = (some: readonly { host: string }[]) => Promise.all(some.map(({ host }) => inspect(hosts, host)))
+  // One host first, so that one of two runs that start together gets all locks.
+  const inspected = [...(await inspectAll(machines.slice(0, 1))), ...(await inspectAll(machines.slice(1)))]
+  const archives = await archivesFor(inspected.flatMap((host) => (host.fault === undefined ? host.architecture : [])))
+  const states = await Promise.all(
+    inspected.map((host, index) =>
+      host.fault === undefined && host.systemdVersion !== undefined
+        ? examine(hosts, host, machines[index]!, archives).catch(unreachableHost(host.host))
+        : host,
+    ),
+  )
+  const ready = states.filter((host) => host.fault === undefined && host.node === 'ready').map(({ host }) => host)
+  const cluster = admin === undefined ? undefined : await viewCluster(hosts, ready, admin)
+  // A machine that has left the cluster is no longer ours to log in to.
+  const leaving = wanted.removed.filter(
+    ({ nodeId, host }) =>
+      (cluster?.brokers.some(({ id }) => id === nodeId) ?? true) && wanted.machines.every((each) => each.host !== host),
+  )
+  const releases = archives.map(({ release }) => release)
+  return { states: [...states, ...(await inspectAll(leaving))], cluster, releases }
+}
+
+function unreachableHost(host: string): (error: unknown) => UnreachableHost {
+  return (error) => {
+    if (!(error instanceof HostError)) throw error
+    return { host, fault: error.reason }
+  }
+}
+
+const architectureNames: Readonly<Record<string, string>> = { x86_64: 'x64', aarch64: 'arm64' }
+
+/** Learns all that needs no release on the host. `examine` fills in the rest. */
+async function inspect(hosts: Hosts, host: string): Promise<HostState> {
+  try {
+    await hosts.lock(host)
+    const beforeMs = Date.now()
+    const result = await hosts.call(host, ['inspect'])
+    // The host has read its clock at some moment of the call, so only a time outside of the call shows an offset.
+    const clockMs = Number(result('clock')) * 1000
+    const lines = (name: string) => result(name).split('\n').filter(Boolean)
+    const filesOf = (prefix: string) => ({
+      settings: result(`${prefix}settings`),
+      unit: result(`${prefix}unit`),
+      authorities: result(`${prefix}authorities`),
+      certificate: result(`${prefix}certificate`),
+    })
+    const machineName = result('architecture').trim()
+    return {
+      host,
+      architecture: architectureNames[machineName] ?? machineName,
+      systemdVersion: Number(/\d+/.exec(result('systemd'))?.[0]) || undefined,
+      clockOffsetMs: clockMs - Math.min(Math.max(clockMs, beforeMs), Date.now()),
+      staged: lines('staged').flatMap((line) => parseRelease(line) ?? []),
+      command: { path: result('commandPath').trim(), version: result('commandVersion').trim() },
+      installed: filesOf(''),
+      deployed: filesOf('deployed-'),
+      dropIns: result('dropIns'),
+      isEnabled: result('enabled').trim() === 'enabled',
+      isUnfinished: result('unfinished') !== '',
+      homeEntries: lines('homeEntries'),
+      unmounted: lines('fstab')
+        .map((point) => point.replace(/(?<=.)\/$/, ''))
+        .filter((point) => point.startsWith('/') && !lines('mounts').includes(point))
+        .map((point) => Buffer.from(unescaped(point), 'latin1').toString()),
+      node: 'down',
+      listeningPorts: [],
+      directories: [],
+      check: undefined,
+    }
+  } catch (error) {
+    return unreachableHost(host)(error)
+  }
+}
+
+/** findmnt writes a blank, and each byte outside of ASCII, as `\x20`. */
+function unescaped(text: string): string {
+  return text.replace(/\\x([\da-f]{2})/g, (_, hex) => String.fromCharCode(Number.parseInt(hex, 16)))
+}
+
+async function examine(
+  hosts: Hosts,
+  state: ReachedHost,
+  machine: WantedMachine,
+  archives: readonly Archive[],
+): Promise<ReachedHost> {
+  const { host, installed, staged } = state
+  const release = releaseFor(
+    archives.map((each) => each.release),
+    state,
+  )
+  const archive = archives.find((each) => each.release === release)
+  if (archive !== undefined && staged.every(({ name }) => name !== archive.release.name)) {
+    hosts.say(`${host}: uploading ${archive.release.name} to check it`)
+    await hosts.unpack(host, archive.open())
+    hosts.programs.set(host, `${hosts.incoming}/bin/rookery`)
+  } else if (release !== undefined) hosts.programs.set(host, programOf(release))
+  const paths = [
+    ...new Set([installed.settings || machine.settings, machine.settings].map(settingsOf).flatMap(directoriesOf)),
+  ]
+  const health = healthAddressOf(settingsOf(installed.settings || machine.settings))
+  const result = await hosts.call(host, ['examine'], {
+    ...fileVariables(machine),
+    directories: paths.join('\n'),
+    checks: release?.hasCheck === true ? 'yes' : '',
+    health_host: health.host,
+    health_port: health.port,
+  })
+  const sockets = `${result('sockets')}${result('sockets6')}`.match(/(?<=:)[\dA-F]{4}$/gm) ?? []
+  const [verdict, ...output] = result('check')
+    .replace(/^rookery: /gm, '')
+    .split('\n')
+  const check = { ok: verdict === 'ok', output: output.join('\n').trim() || 'rookery start --check could not be run' }
+  return {
+    ...state,
+    node: result('node').trim() as ReachedHost['node'],
+    listeningPorts: sockets.map((hex) => Number.parseInt(hex, 16)),
+    directories: paths.map((path) => directoryOf(path, result)),
+    check: release && (release.hasCheck ? check : checkHere(machine)),
+  }
+}
+
+export function fileVariables({ settings, users, authorities, keyAndCertificate: key }: WantedMachine) {
+  return { settings, users, authorities, key }
+}
+
+function directoryOf(path: string, result: Results): DirectoryState {
+  const name = Buffer.from(path).toString('base64')
+  const meta = settingsOf(result(`meta:${name}`))
+  const [clusterId, nodeId] = [meta.get('cluster.id'), Number(meta.get('node.id') ?? meta.get('broker.id'))]
+  return {
+    path,
+    owner: clusterId === undefined ? undefined : { clusterId, nodeId },
+    isForeign: result(`foreign:${name}`) !== '',
+  }
+}
+
+/** For a release without `start --check`, this program judges the settings. It cannot read the host's files and variables. */
+function checkHere({ settings }: WantedMachine): ReachedHost['check'] {
+  try {
+    if (!settings.includes('${')) parseConfig({ file: settings, fileName: 'node.properties' })
+    return { ok: true, output: '' }
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error
+    return { ok: false, output: error.message }
+  }
+}
+
+/** Asks on one host after the other. Undefined if no node answers. */
+export async function viewCluster(
+  hosts: Hosts,
+  names: readonly string[],
+  admin: string,
+): Promise<ClusterView | undefined> {
+  for (const host of names) {
+    const result = await hosts.call(host, ['ask_cluster'], { admin }).catch(unreachableHost(host))
+    if (typeof result !== 'function' || result('cluster') === '' || result('brokers') === '') continue
+    const { controllerId, quorum, nodesWithoutVote }: ClusterDescription = JSON.parse(result('cluster'))
+    const brokers: readonly BrokerListing[] = JSON.parse(result('brokers'))
+    const [defaults]: readonly { readonly configs: readonly ConfigEntry[] }[] = JSON.parse(result('defaults') || '[]')
+    return {
+      controllerId: quorum === null ? null : controllerId,
+      brokers: brokers,
+      dynamicSettings: new Map(defaults?.configs.flatMap(({ key, value }) => (value === null ? [] : [[key, value]]))),
+      voterIds: (quorum?.voters ?? []).map(({ id }) => id).filter((id) => !nodesWithoutVote.includes(id)),
+    }
+  }
+  return undefined
+}

@@ -1,0 +1,57 @@
+/** Reads the wanted state from the folder of `rookery init`. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { UsageError } from '../exit.ts'
+import { folderOf, type Machine, operatorFolder, parsePlan, sharedSettingsFile } from '../init/cluster-plan.ts'
+import { nodeProperties } from '../init/machine-files.ts'
+import { readSettingsFile } from '../settings-files.ts'
+import type { Wanted, WantedMachine } from './model.ts'
+import { advertisedAddressOf, mergedSettings, settingsOf } from './node-settings.ts'
+
+type FromFolder = Pick<Wanted, 'clusterId' | 'machines' | 'removed'>
+
+/** `admin` is the text of the admin's client settings. Throws `UsageError` and `ConfigError`. */
+export function readWanted(directory: string): FromFolder & { readonly admin: string } {
+  const planPath = join(directory, operatorFolder, 'cluster.json')
+  if (!existsSync(planPath))
+    throw new UsageError(`${planPath} does not exist: run rookery init first, or give the cluster's folder with --dir`)
+  const plan = parsePlan(readSettingsFile(planPath), planPath)
+  const sharedPath = join(directory, sharedSettingsFile)
+  const shared = existsSync(sharedPath) ? readSettingsFile(sharedPath) : ''
+  const machines = plan.machines.map((machine) => {
+    const folder = join(directory, folderOf(machine.host))
+    if (!existsSync(folder))
+      throw new UsageError(`${folder} is missing: put it back, or make it again with rookery init --renew`)
+    return machineIn(folder, machine, shared, [nodeProperties(plan, machine)])
+  })
+  // Release 0.9 may have given the id of a removed machine to a new one.
+  const removed = (plan.removed ?? []).filter(({ nodeId }) => machines.every((each) => each.nodeId !== nodeId))
+  const admin = readSettingsFile(join(directory, operatorFolder, 'admin.properties'))
+  return { clusterId: plan.clusterId, machines, removed, admin }
+}
+
+/** One machine's folder, as it is copied to that machine. Throws `UsageError` and `ConfigError`. */
+export function readMachineFolder(folder: string, sharedPath: string | undefined): FromFolder {
+  const path = join(folder, 'node.properties')
+  const settings = settingsOf(readSettingsFile(path))
+  const [clusterId, nodeId] = [settings.get('cluster.id'), Number(settings.get('node.id'))]
+  const host = advertisedAddressOf(settings)?.replace(/^\[?(.*?)\]?:\d+$/, '$1')
+  if (clusterId === undefined || !Number.isInteger(nodeId) || !host)
+    throw new UsageError(`${path}: expected cluster.id, node.id and advertised.listeners, as rookery init writes them`)
+  const machine = { nodeId, host, isVoter: settings.get('process.roles')?.includes('controller') === true }
+  const shared = sharedPath === undefined ? '' : readSettingsFile(sharedPath)
+  return { clusterId, machines: [machineIn(folder, machine, shared, [])], removed: [] }
+}
+
+function machineIn(folder: string, machine: Machine, shared: string, generated: readonly string[]): WantedMachine {
+  const read = (name: string) => readSettingsFile(join(folder, name))
+  const own = read('node.properties')
+  return {
+    ...machine,
+    settings: mergedSettings(own, shared),
+    scriptSettings: [own, ...generated],
+    users: read('users.txt'),
+    authorities: read('ca.pem'),
+    keyAndCertificate: read('node.pem'),
+  }
+}

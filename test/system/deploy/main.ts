@@ -1,0 +1,25 @@
+/** Runs scenarios, given as arguments. `run.ts` starts this in namespaces of its own, in which the machines end with it. */
+import { Machines } from './machines.ts'
+import { installScript, runbooks } from './one-host.ts'
+import { openOperator } from './operator.ts'
+import { full, short, takeover } from './scenarios.ts'
+
+const scenarios = { short, full, takeover, installScript, runbooks }
+export type Scenario = keyof typeof scenarios
+
+const [settings = '', ...names] = process.argv.slice(2)
+const { folder, cgroup, programs } = JSON.parse(settings)
+const operator = await openOperator(await Machines.create(folder, cgroup), programs)
+try {
+  for (const name of names) await scenarios[name as Scenario](operator)
+} catch (error) {
+  console.log(error)
+  for (const name of operator.nodes)
+    console.log(
+      name,
+      (await operator.machines.attempt(name, 'sudo journalctl --unit rookery --lines 25 --output cat')).stdout,
+    )
+  process.exitCode = 1
+}
+await operator.close()
+process.exit()
