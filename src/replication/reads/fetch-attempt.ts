@@ -141,6 +141,9 @@ export class FetchAttempt implements FetchAnswer {
       if (this.#reuseIdleRead(index)) continue
       if (++this.#visitCount % partitionsPerTurn === 0 || this.sizeBytes - this.#turnStartBytes >= bytesPerTurn)
         await this.#waitFor(this.#request.nextTurn?.() ?? nextTurn(this.#sources.platform.timers))
+      // The reads under way may leave a part of their limits.
+      while (this.#underWay.length > 0 && this.#leftBytes < this.#request.partitions[index]!.maxBytes)
+        await this.#waitFor(this.#underWay.shift()!)
       const found = this.#sources.find(this.#request.partitions[index]!)
       const partition = found instanceof Promise ? await this.#waitFor(found) : found
       if (!(partition instanceof Partition)) this.#refuse(index, partition)
@@ -246,7 +249,7 @@ export class FetchAttempt implements FetchAnswer {
     return watched
   }
 
-  /** A disk read counts with its whole limit, so that the next reads can begin meanwhile. */
+  /** A disk read counts with its whole limit until it ends, so that the next reads can begin meanwhile. */
   #read(index: number, partition: Partition, asked: FetchPartition, endOffset: Offset): void {
     const maxBytes = Math.max(0, Math.min(asked.maxBytes, this.#leftBytes))
     const minOneBatch = this.#minOneBatch
@@ -280,7 +283,7 @@ export class FetchAttempt implements FetchAnswer {
         if (result instanceof Promise) {
           this.#leftBytes -= maxBytes
           this.#minOneBatch = false // it goes to the disk because there is something to read
-          this.#underWay.push(this.#settleLater(index, partition, result))
+          this.#underWay.push(this.#settleLater(index, partition, result, maxBytes))
           return
         }
         read = readOutcome(result)
@@ -326,7 +329,12 @@ export class FetchAttempt implements FetchAnswer {
     return emptyRead
   }
 
-  async #settleLater(index: number, partition: Partition, read: Promise<ReadResult | OffsetOutOfRange>): Promise<void> {
+  async #settleLater(
+    index: number,
+    partition: Partition,
+    read: Promise<ReadResult | OffsetOutOfRange>,
+    maxBytes: number,
+  ): Promise<void> {
     const asked = this.#request.partitions[index]!
     const outcomeOf = (done: ReadResult | OffsetOutOfRange) =>
       // Local retention may have removed the segment meanwhile. The next pass finds the records.
@@ -337,6 +345,8 @@ export class FetchAttempt implements FetchAnswer {
     // The leader may have changed during the read. The records may then be the next leader's, and not continue the reader's log.
     const refused = this.#refusalOf(partition, asked)
     if (refused !== undefined && 'release' in outcome) outcome.release()
+    // If no batch fitted, the limit stays used up. Otherwise every further partition would be read in vain.
+    if ('release' in outcome && outcome.sizeBytes > 0) this.#leftBytes += maxBytes - outcome.sizeBytes
     this.#settle(index, partition, refused ?? outcome)
   }
 

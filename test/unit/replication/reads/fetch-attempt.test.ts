@@ -73,3 +73,11 @@ test('a follower gets no records from a broker that lost the leadership while th
   const { partitions } = await read(requestOf({ follower: { replica: other, brokerEpoch: -1 } }))
   expect(partitions[0]).toMatchObject({ outcome: { ok: false, reason: 'fenced-leader-epoch' }, sizeBytes: 0 })
 })
+
+test('a fetch from the disk serves as many partitions as fit, however high their own limits are', async () => {
+  const { read } = await setUp()
+  const partitions = Array.from({ length: 100 }, () => ({ ...asked, maxBytes: 4000 }))
+  const attempt = await read(requestOf({ partitions, minBytes: 5000 }))
+  const batchBytes = attempt.partitions[0]!.sizeBytes
+  expect(attempt.sizeBytes).toBe(Math.floor(5000 / batchBytes) * batchBytes)
+})
