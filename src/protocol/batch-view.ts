@@ -1,4 +1,4 @@
-import { crc32c } from './crc32c.ts'
+import { crc32cOf } from './crc32c.ts'
 import { int16At, int32At, int64At, joinInt64, setInt16, setInt32, setInt64 } from './int64.ts'
 
 /**
@@ -234,7 +234,8 @@ export class BatchView {
   }
 
   computeCrc(): number {
-    return crc32c(this.#buffer.subarray(this.#position + batchCrcFrom, this.#position + this.sizeBytes))
+    const end = Math.min(this.#position + this.sizeBytes, this.#buffer.length)
+    return crc32cOf(this.#buffer, this.#position + batchCrcFrom, end)
   }
 
   stampBaseOffset(baseOffset: number): void {
@@ -317,9 +318,7 @@ export function checkBatch(buffer: Buffer, position: number, end: number): Batch
   const shape = checkBatchShape(buffer, position, end)
   if (shape !== 'ok') return shape
   const sizeBytes = int32At(buffer, position + 8) + lengthOverhead
-  const crc = crc32c(
-    new Uint8Array(buffer.buffer, buffer.byteOffset + position + batchCrcFrom, sizeBytes - batchCrcFrom),
-  )
+  const crc = crc32cOf(buffer, position + batchCrcFrom, position + sizeBytes)
   return crc === int32At(buffer, position + crcAt) >>> 0 ? 'ok' : 'crc'
 }
 

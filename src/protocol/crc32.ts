@@ -4,7 +4,7 @@ type Crc32 = (bytes: Uint8Array) => number
 
 let implementation: Crc32 | undefined
 
-/** CRC-32 (IEEE) of `bytes`, 0 to 2^32 - 1. For Rookery's own formats: its native code is faster than that of CRC-32C. */
+/** CRC-32 (IEEE) of `bytes`, 0 to 2^32 - 1. For Rookery's own formats. */
 export function crc32(bytes: Uint8Array): number {
   implementation ??= load()
   return implementation(bytes)

@@ -16,11 +16,14 @@
  * Record batches:
  * - `BatchView`       the header of a batch, read and modified in place (layout in batch-view.ts).
  * - `checkBatch`      verifies length, format and CRC. Call it first on untrusted bytes.
+ * - `batchChecker`, `findSoundRun`  do the same for many small batches at a time.
  * - `walkRecords`     validates the record framing of a produced batch, without allocating per record.
  * - `walkCompressed`  does the same while it decompresses.
  * - `openRecordBytes`, `readRecords`  unpack, and iterate.
  * - `RecordCursor`    walks stored records without an object for any, and copies them.
  * - `buildBatch`, `buildControlBatch`  for coordinators, the command line and tests.
+ *
+ * The loops over bytes are WebAssembly with SIMD: see `kernels/kernels.ts`.
  *
  * Invariants:
  * - Nothing is allocated for what a peer merely claims. A length or count is checked against the bytes that are left,
@@ -41,6 +44,7 @@
 
 export { type Api, apiByKey, apiName, apis, ownApis } from './apis.ts'
 export { type BatchOptions, type BatchStamps, buildBatch, type RecordInput } from './batch-builder.ts'
+export { batchChecker, findSoundRun } from './batch-run.ts'
 export {
   BatchView,
   batchCrcFrom,

@@ -1,6 +1,6 @@
 import { BatchTooLargeError, CorruptBatchError } from './faults.ts'
 import { flaws, type OnFlaw } from './flaws.ts'
-import { lz4BlockDecoder } from './lz4-block.ts'
+import { Lz4BlockDecoder } from './lz4-block.ts'
 import { XxHash32 } from './xxhash32.ts'
 
 /**
@@ -23,7 +23,7 @@ export function* lz4Chunks(bytes: Buffer, maxBytes: number, onFlaw?: OnFlaw): It
   const maxBlockBytes = checkHeader(bytes, position)
   const flags = bytes[4]!
   const content = flags & contentChecksum ? new XxHash32() : undefined
-  const decoder = lz4BlockDecoder()
+  const decoder = new Lz4BlockDecoder()
   const isLinked = hasLinkedLz4Blocks(bytes)
   if (isLinked) onFlaw?.(flaws.lz4LinkedBlocks)
   let unpackedBytes = 0

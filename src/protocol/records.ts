@@ -2,6 +2,7 @@ import { BatchView } from './batch-view.ts'
 import { ChunkReader } from './chunk-reader.ts'
 import { type Codec, codecById, decompress } from './compression.ts'
 import { CorruptBatchError } from './faults.ts'
+import { RecordTally } from './record-tally.ts'
 import { addTimestamps, type FieldReader, setVarint, VarintReader, varintSize } from './varint.ts'
 
 /**
@@ -33,6 +34,7 @@ export interface RecordHeader {
 /** The least a record takes: seven fields of a byte each. */
 const minRecordBytes = 7
 const maxLengthBytes = 5
+const chunkMarginBytes = 10
 const minHeaderBytes = 2
 const noHeaders: readonly RecordHeader[] = []
 
@@ -111,27 +113,17 @@ function walk(batch: BatchView, recordBytes: Buffer, start: number): RecordWalk 
     throw new CorruptBatchError(`Batch of ${count} records has last offset delta ${batch.lastOffsetDelta}`)
   }
   const reader = new VarintReader(recordBytes, start)
-  const walked: Walked = { keyless: false, timestampDelta: 0, wrongOffset: undefined }
-  let firstKeyless = -1
-  let maxDelta = -Infinity
-  let minDelta = Infinity
-  for (let i = 0; i < count; i++) {
-    if (!walkPlainRecord(reader, i, walked)) walkRecord(reader, i, walked)
-    if (walked.keyless && firstKeyless < 0) firstKeyless = i
-    if (walked.timestampDelta > maxDelta) maxDelta = walked.timestampDelta
-    if (walked.timestampDelta < minDelta) minDelta = walked.timestampDelta
+  const tally = new RecordTally(count)
+  while (tally.index < count) {
+    tally.addMany(reader, reader.end, Number.POSITIVE_INFINITY)
+    if (tally.index < count) walkRecord(reader, tally)
   }
   if (reader.position !== recordBytes.length) throw new CorruptBatchError('Bytes are left after the last record')
-  if (walked.wrongOffset !== undefined) throw new CorruptBatchError(walked.wrongOffset)
-  return summaryOf(batch, firstKeyless, minDelta, maxDelta)
+  if (tally.wrongOffset !== undefined) throw new CorruptBatchError(tally.wrongOffset)
+  return summaryOf(batch, tally)
 }
 
-function summaryOf(
-  batch: BatchView,
-  firstKeyless: number,
-  minDelta: number,
-  maxDelta: number,
-): RecordWalk & { ok: true } {
+function summaryOf(batch: BatchView, { firstKeyless, minDelta, maxDelta }: RecordTally): RecordWalk & { ok: true } {
   const { baseTimestamp: base, recordCount: count } = batch
   return {
     ok: true,
@@ -157,35 +149,26 @@ export function walkChunks(
 ): ChunkWalk {
   const count = batch.recordCount
   const reader = new ChunkReader(chunks)
-  const walked: Walked = { keyless: false, timestampDelta: 0, wrongOffset: undefined }
-  let firstKeyless = -1
-  let maxDelta = -Infinity
-  let minDelta = Infinity
-  for (let i = 0; i < count; i++) {
-    if (!reader.hasMore()) throw new CorruptBatchError(`Batch claims ${count} records but has ${i}`)
+  const tally = new RecordTally(count)
+  const resultOf = (sizeBytes: number): ChunkWalk => {
+    return { ...summaryOf(batch, tally), sizeBytes, hasWrongOffsets: tally.wrongOffset !== undefined }
+  }
+  while (tally.index < count) {
+    // The last record of each chunk is left to the code below, which asks `isRefused`.
+    tally.addMany(reader.chunk, reader.chunk.end - chunkMarginBytes, maxRecordBytes)
+    if (tally.index === count) break
+    if (!reader.hasMore()) throw new CorruptBatchError(`Batch claims ${count} records but has ${tally.index}`)
     const { chunk } = reader
     const length = reader.peekVarint()
     const isWhole =
       length !== undefined && length <= maxRecordBytes && chunk.position + maxLengthBytes + length <= chunk.end
-    if (!isWhole) walkRecord(reader, i, walked, maxRecordBytes)
-    else if (!walkPlainRecord(chunk, i, walked)) walkRecord(chunk, i, walked)
-    if (walked.keyless && firstKeyless < 0) firstKeyless = i
-    if (walked.timestampDelta > maxDelta) maxDelta = walked.timestampDelta
-    if (walked.timestampDelta < minDelta) minDelta = walked.timestampDelta
-    if (isWhole || i === count - 1) continue
-    const soFar = {
-      ...summaryOf(batch, firstKeyless, minDelta, maxDelta),
-      sizeBytes: reader.position + (count - 1 - i) * minRecordBytes,
-      hasWrongOffsets: walked.wrongOffset !== undefined,
-    }
+    walkRecord(isWhole ? chunk : reader, tally, maxRecordBytes)
+    if (isWhole || tally.index === count) continue
+    const soFar = resultOf(reader.position + (count - tally.index) * minRecordBytes)
     if (isRefused(soFar)) return soFar
   }
   if (reader.hasMore()) throw new CorruptBatchError('Bytes are left after the last record')
-  return {
-    ...summaryOf(batch, firstKeyless, minDelta, maxDelta),
-    sizeBytes: reader.position,
-    hasWrongOffsets: walked.wrongOffset !== undefined,
-  }
+  return resultOf(reader.position)
 }
 
 /** A copy of `count` well-framed records, with the offset deltas 0, 1, 2 ... */
@@ -214,16 +197,9 @@ function copyBytes(source: Buffer, start: number, end: number, target: Buffer, a
   return at + end - start
 }
 
-/** Per-record output of the walk. One object is reused for the whole batch. */
-interface Walked {
-  keyless: boolean
-  timestampDelta: number
-  /** Describes the first record whose offset delta is not its index. */
-  wrongOffset: string | undefined
-}
-
-/** Passes over one record and throws for the first thing that is wrong with it. */
-function walkRecord(reader: FieldReader, index: number, walked: Walked, maxBytes = Infinity): void {
+/** Passes over one record and throws for the first thing that is wrong with it. It is the reference for `RecordTally.addMany`. */
+function walkRecord(reader: FieldReader, tally: RecordTally, maxBytes = Infinity): void {
+  const { index } = tally
   const end = beginRecord(reader)
   // The attributes have been read.
   const sizeBytes = end - reader.position + 1
@@ -232,48 +208,15 @@ function walkRecord(reader: FieldReader, index: number, walked: Walked, maxBytes
       `Record ${index} of ${sizeBytes} bytes exceeds the configured maximum record size of ${maxBytes} (max.decompressed.message.bytes)`,
     )
   }
-  walked.timestampDelta = reader.varlong()
+  const timestampDelta = reader.varlong()
   const offsetDelta = reader.varint()
-  if (offsetDelta !== index) walked.wrongOffset ??= `Record ${index} has offset delta ${offsetDelta}`
   const keyLength = reader.varint()
-  walked.keyless = keyLength < 0
   if (keyLength > 0) reader.skip(keyLength)
   const valueLength = reader.varint()
   if (valueLength > 0) reader.skip(valueLength)
   skipHeaders(reader, end)
   endRecord(reader, end, index)
-}
-
-/**
- * Fast path of `walkRecord`, three times as fast, for records with no headers and no varint over two bytes. For any
- * other or invalid record, returns false and leaves the reader unmoved. Out-of-bounds reads give undefined, so checking
- * the header count, which is read last, checks the bounds of all reads.
- */
-function walkPlainRecord(reader: VarintReader, index: number, walked: Walked): boolean {
-  const bytes = reader.bytes
-  let p = reader.position
-  let length = bytes[p++]!
-  if (length > 0x7f) length = (length & 0x7f) | (bytes[p++]! << 7)
-  const end = p + (length >>> 1)
-  p++ // attributes
-  let timestamp = bytes[p++]!
-  if (timestamp > 0x7f) timestamp = (timestamp & 0x7f) | (bytes[p++]! << 7)
-  let offset = bytes[p++]!
-  if (offset > 0x7f) offset = (offset & 0x7f) | (bytes[p++]! << 7)
-  let key = bytes[p++]!
-  if (key > 0x7f) key = (key & 0x7f) | (bytes[p++]! << 7)
-  if ((key & 1) === 0) p += key >>> 1
-  let value = bytes[p++]!
-  if (value > 0x7f) value = (value & 0x7f) | (bytes[p++]! << 7)
-  if ((value & 1) === 0) p += value >>> 1
-  const headerCount = bytes[p++]
-  // A third byte of a varint shows as a bit above the 14 that two bytes hold.
-  const tooLong = (length | timestamp | offset | key | value) > 0x3fff
-  if (tooLong || headerCount !== 0 || offset !== index * 2 || (length & 1) !== 0 || p !== end) return false
-  reader.position = end
-  walked.keyless = (key & 1) !== 0
-  walked.timestampDelta = (timestamp >>> 1) ^ -(timestamp & 1)
-  return true
+  tally.add(timestampDelta, offsetDelta, keyLength < 0)
 }
 
 export function codecOf(batch: BatchView): Codec {

@@ -6,13 +6,11 @@ interface BlockCodec {
   decompress(bytes: Buffer): Buffer
 }
 
-/** Algorithms that Node lacks. `lz4` and `snappy` throw `MissingCodecError`, and `crc32c` returns undefined, if they cannot run here. */
+/** Algorithms that Node lacks. Both functions throw `MissingCodecError` if they cannot run here. */
 export interface CodecLibraries {
   /** `lz4Chunks` decompresses. */
   lz4(): Pick<BlockCodec, 'compress'>
   snappy(): BlockCodec
-  /** The function may return undefined for input that it cannot handle. */
-  crc32c(): ((bytes: Uint8Array, previous: number) => number | undefined) | undefined
 }
 
 /** Each codec function returns the address of its output in the high half, and the length in the low half. */
@@ -21,7 +19,6 @@ interface Exports
   readonly memory: { readonly buffer: ArrayBuffer }
   alloc(length: number): number
   dealloc(address: number, length: number): void
-  crc32c(address: number, length: number): number
 }
 
 /** The part of the global that is needed here. Its types come only with those of the DOM. */
@@ -66,12 +63,8 @@ export function wasmCodecs(moduleBytes: () => Uint8Array): CodecLibraries {
     return { compress: run('compress'), decompress: run('decompress') }
   }
 
-  const crc32c = (bytes: Uint8Array, previous: number) =>
-    previous === 0 ? withInput(bytes, (wasm, address) => wasm.crc32c(address, bytes.length) >>> 0) : undefined
-
   return {
     lz4: () => codecOf('lz4'),
     snappy: () => codecOf('snappy'),
-    crc32c: () => (typeof WebAssembly === 'undefined' ? undefined : crc32c),
   }
 }

@@ -2,9 +2,9 @@
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   BatchView,
+  batchChecker,
   batchPrefixBytes,
   CorruptBatchError,
-  checkBatch,
   type KafkaRecord,
   maxConsumedBatchBytes,
   openRecordBytes,
@@ -65,9 +65,10 @@ export function* batchesOf(
   const ahead = (aborted ?? []).toSorted((left, right) => right.firstOffset - left.firstOffset)
   // Producers between the first offset of an aborted transaction and its marker.
   const aborting = new Set<number>()
+  const checkAt = batchChecker(bytes)
   let position = 0
   while (bytes.length - position >= batchPrefixBytes) {
-    const check = checkBatch(bytes, position, bytes.length)
+    const check = checkAt(position)
     if (check === 'truncated') break
     if (check !== 'ok') throw new CorruptBatchError(`A batch of ${partitionName(place)} is damaged (${check})`)
     const batch = new BatchView(bytes, position)

@@ -2,9 +2,9 @@ import { partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   BatchTooLargeError,
   BatchView,
+  batchChecker,
   batchPrefixBytes,
   CorruptBatchError,
-  checkBatch,
   MissingCodecError,
   maxConsumedBatchBytes,
   openRecordBytes,
@@ -54,8 +54,9 @@ export function acquiredRecordsOf(
   let index = 0
   let nextOffset = ranges[0]?.firstOffset ?? 0
   // A batch behind the acquired ones may be cut short.
+  const checkAt = batchChecker(bytes)
   for (let position = 0; bytes.length - position >= batchPrefixBytes && nextOffset < endOffset; ) {
-    const check = checkBatch(bytes, position, bytes.length)
+    const check = checkAt(position)
     if (check !== 'ok') {
       report(nextOffset, check)
       break

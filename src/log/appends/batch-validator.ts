@@ -4,6 +4,7 @@ import { type Offload, offloadFor } from '../../platform/index.ts'
 import {
   BatchTooLargeError,
   BatchView,
+  batchChecker,
   batchHeaderBytes,
   batchPrefixBytes,
   type Codec,
@@ -146,9 +147,10 @@ export function startsWithin(
 export function checkReplicated(records: Buffer, logEndOffset: Offset): number {
   const view = new BatchView(records)
   let nextOffset = logEndOffset
+  const checkAt = batchChecker(records)
   let at = 0
   while (at < records.length) {
-    const check = checkBatch(records, at, records.length)
+    const check = checkAt(at)
     if (check === 'truncated' && at > 0) break
     if (check !== 'ok') throw new CorruptBatchError(`Batch that the leader sent is corrupt (${check})`)
     view.moveTo(records, at)

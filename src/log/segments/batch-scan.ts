@@ -1,5 +1,12 @@
 import type { Offset } from '../../base/index.ts'
-import { BatchView, batchCrcFrom, batchHeaderBytes, checkBatchShape, crc32c } from '../../protocol/index.ts'
+import {
+  BatchView,
+  batchChecker,
+  batchCrcFrom,
+  batchHeaderBytes,
+  checkBatchShape,
+  crc32c,
+} from '../../protocol/index.ts'
 import type { PooledFile } from './handle-pool.ts'
 import type { ReadBuffers } from './read-buffers.ts'
 
@@ -39,6 +46,7 @@ export async function scanBatches(scan: Scan): Promise<ScanEnd> {
     let position = scan.from
     while (position < to) {
       const count = await file.read(bytes.subarray(0, Math.min(bytes.length, to - position)), position)
+      const check = batchChecker(bytes, count)
       let at = 0
       while (position + at < to) {
         const rest = to - position - at
@@ -50,7 +58,7 @@ export async function scanBatches(scan: Scan): Promise<ScanEnd> {
         const { sizeBytes } = view
         if (view.lastOffsetDelta < 0) return { endPosition: position + at, fault: 'offset delta' }
         if (at + sizeBytes <= count) {
-          if (scan.verifyCrc && view.computeCrc() !== view.crc) return { endPosition: position + at, fault: 'crc' }
+          if (scan.verifyCrc && check(at) !== 'ok') return { endPosition: position + at, fault: 'crc' }
           if (!scan.visit(view, position + at)) return { endPosition: position + at + sizeBytes }
           at += sizeBytes
           continue

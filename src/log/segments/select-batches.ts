@@ -1,5 +1,5 @@
 import type { Offset } from '../../base/index.ts'
-import { BatchView, batchHeaderBytes, checkBatchShape } from '../../protocol/index.ts'
+import { BatchView, batchHeaderBytes, checkBatchShape, findSoundRun } from '../../protocol/index.ts'
 import { DamagedSegmentError } from '../errors.ts'
 import { offsetFaultOf } from './batch-scan.ts'
 import type { BorrowedBuffer } from './read-buffers.ts'
@@ -63,6 +63,8 @@ class BatchWalk {
   #at = 0
   /** The offset after the previous batch. */
   #nextOffset: Offset
+  /** Set if one of the next batches is damaged. They are then checked one by one. */
+  #hasDamage = false
 
   constructor(segment: ReadSegment, chunk: Chunk, wanted: WantedBatches) {
     this.#segment = segment
@@ -117,6 +119,7 @@ class BatchWalk {
     const { endOffset, maxBytes } = this.#wanted
     const view = this.#view
     for (;;) {
+      this.#passSoundRun(start)
       const previousAt = this.#at
       const wasAfterGap = this.#isAfterGap
       this.#step()
@@ -130,6 +133,23 @@ class BatchWalk {
       }
       if (fault !== undefined || view.lastOffset >= endOffset || at + view.sizeBytes - start > maxBytes) return at
       if (!this.#hasBatch || view.computeCrc() !== view.crc) return at
+    }
+  }
+
+  /** Passes over sound and wanted batches after the current one. The last of them becomes the current batch. */
+  #passSoundRun(start: number): void {
+    if (this.#hasDamage) return
+    const { bytes } = this.#chunk.buffer
+    const view = this.#view
+    const end = Math.min(this.#chunk.count, this.#segmentEnd, start + this.#wanted.maxBytes)
+    const endOffset = Math.min(this.#wanted.endOffset, this.#segment.endOffset)
+    for (;;) {
+      const run = findSoundRun(bytes, this.#at + view.sizeBytes, end, view.lastOffset + 1, endOffset)
+      this.#hasDamage = run === 'damaged'
+      if (run === 'damaged' || run === undefined) return
+      this.#at = run.lastAt
+      this.#nextOffset = run.offsetBeforeLast
+      view.moveTo(bytes, run.lastAt)
     }
   }
 
@@ -170,7 +190,7 @@ class BatchWalk {
 
   #found(start: number, end: number, followsGap: boolean): Selection {
     const { buffer, position } = this.#chunk
-    const read = { bytes: buffer.bytes.subarray(start, end), position: position + start, release: buffer.release }
+    const read = { ...buffer.keep(start, end), position: position + start }
     return { kind: 'found', read, followsGap }
   }
 

@@ -1,7 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { tableCrc32c } from '../../../src/protocol/crc32c.ts'
 import { crc32c } from '../../../src/protocol/index.ts'
+import { withoutKernels } from '../../../src/protocol/kernels/kernels.ts'
+
+const tableCrc32c = (bytes: Uint8Array, previous?: number) => withoutKernels(() => crc32c(bytes, previous))
 
 // RFC 3720, appendix B.4.
 const known: [string, Buffer, number][] = [
@@ -17,7 +19,7 @@ test.each(known)('the CRC of %s is the published one', (_, bytes, crc) => {
   expect(tableCrc32c(bytes)).toBe(crc)
 })
 
-test('the CRC of chunks is that of the whole, in native code and in tables', () => {
+test('the CRC of chunks is that of the whole, in the kernel and in its reference', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(), (bytes, cut) => {
       const at = bytes.length === 0 ? 0 : cut % bytes.length

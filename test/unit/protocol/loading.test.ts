@@ -10,8 +10,8 @@ function isLoaded(name: string): boolean {
 
 test('native libraries are loaded at their first use, each by itself', () => {
   expect(['@node-rs/crc32', 'lz4-napi', 'snappy'].filter(isLoaded)).toEqual([])
-  buildBatch({ records: [{ timestamp: 1, value: Buffer.alloc(1024) }] }) // a small batch needs no library
-  expect(['@node-rs/crc32', 'lz4-napi', 'snappy'].filter(isLoaded)).toEqual(['@node-rs/crc32'])
+  buildBatch({ records: [{ timestamp: 1, value: Buffer.alloc(1024) }] }) // an uncompressed batch needs no library
+  expect(['@node-rs/crc32', 'lz4-napi', 'snappy'].filter(isLoaded)).toEqual([])
   buildBatch({ records: [{ timestamp: 1 }], codec: 'lz4' })
   expect(['lz4-napi', 'snappy'].filter(isLoaded)).toEqual(['lz4-napi'])
   buildBatch({ records: [{ timestamp: 1 }], codec: 'snappy' })

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import lz4 from 'lz4-napi'
 import { expect, test } from 'vitest'
-import { lz4BlockDecoder } from '../../../src/protocol/lz4-block.ts'
+import { Lz4BlockDecoder } from '../../../src/protocol/lz4-block.ts'
 
 const maxBytes = 64 * 1024
-const decoder = lz4BlockDecoder()
+const decoder = new Lz4BlockDecoder()
 const repetition = fc.tuple(fc.oneof(fc.uint8Array({ minLength: 1 }), fc.uint8Array({ minLength: 300 })), fc.nat(900))
 const content = fc
   .array(repetition, { minLength: 1 })
@@ -18,7 +18,7 @@ function unlessRefused(decode: () => Buffer | undefined): Buffer | undefined {
   }
 }
 
-test('lz4BlockDecoder decodes the blocks of the library, also one that refers to the block before', () => {
+test('Lz4BlockDecoder decodes the blocks of the library, also one that refers to the block before', () => {
   fc.assert(
     fc.property(content, content, (earlier, fresh) => {
       const bytes = Buffer.concat([fresh, earlier])
@@ -30,7 +30,7 @@ test('lz4BlockDecoder decodes the blocks of the library, also one that refers to
   )
 })
 
-test('lz4BlockDecoder refuses a damaged block, or makes the same bytes of it as the library', () => {
+test('Lz4BlockDecoder refuses a damaged block, or makes the same bytes of it as the library', () => {
   fc.assert(
     fc.property(content, fc.nat(), fc.nat(255), (bytes, position, byte) => {
       const sized = lz4.compressSync(bytes)

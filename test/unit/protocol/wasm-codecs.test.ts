@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { codecLibraries as native } from '../../../src/protocol/codec-libraries.ts'
 import { decompress } from '../../../src/protocol/compression.ts'
-import { tableCrc32c } from '../../../src/protocol/crc32c.ts'
 import { wasmCodecs } from '../../../src/protocol/wasm-codecs.ts'
 
 const folder = dirname(createRequire(import.meta.url).resolve('@platformatic/wasm-utils'))
@@ -32,12 +31,5 @@ describe.each(['lz4', 'snappy'] as const)('%s in WebAssembly', (name) => {
     vi.stubGlobal('WebAssembly', undefined)
     onTestFinished(() => void vi.unstubAllGlobals())
     expect(() => wasm[name]()).toThrow(`The codec ${name} is not available: this runtime has no WebAssembly`)
-    expect(wasm.crc32c()).toBeUndefined()
   })
-})
-
-test('CRC-32C in WebAssembly agrees with the table, and leaves a continued checksum to it', () => {
-  const crc32c = wasm.crc32c()!
-  for (const sample of samples) expect(crc32c(sample, 0)).toBe(tableCrc32c(sample))
-  expect(crc32c(samples[1]!, 7)).toBeUndefined()
 })
