@@ -29,7 +29,7 @@ export async function run(options: Context): Promise<void> {
     batchRows.map(({ name }) => name),
     options.rows,
   )
-  const common = { directory, profileDirectory, hasTls: false, kafkaJars: () => '' }
+  const common = { directory, profileDirectory, tlsNodeCounts: [], kafkaJars: () => '' }
   const before = against === undefined ? undefined : oldBuildOf({ against, directory })
   for (const { name: row, hasFloor, measure } of batchRows.filter(({ name }) => names.includes(name))) {
     await using own = new Brokers(common)
@@ -106,7 +106,7 @@ async function measureAppends(side: Side, partitions: number, produce: ProduceLo
 
 async function measureReads(side: Side, seconds: number) {
   const { pid } = side.broker.nodes[0]!
-  const { target, endOffsets } = await side.backlog(4, 1e9, oldBatchBytes)
+  const { target, endOffsets } = await side.backlog(4, 1e9, { batchBytes: oldBatchBytes })
   const meter = meterThreads(pid)
   const fetch = { ...consumerLimits, mode: 'loop', endOffsets } as const
   const { measured } = await new Load({ ...target, fetch, warmUpMs: 0, measureMs: seconds * 1000 }).run()

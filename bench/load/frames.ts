@@ -19,6 +19,8 @@ export interface BatchShape {
   readonly isKeyed?: boolean
   /** Each value is another JSON event, of 250 B at least. Otherwise all values are the same letters. */
   readonly isJson?: boolean
+  /** Each record has the headers of a traced service. */
+  readonly isTraced?: boolean
   readonly codec?: Codec
 }
 
@@ -33,6 +35,7 @@ export function encodeBatch({
   batchBytes,
   isKeyed = false,
   isJson = false,
+  isTraced = false,
   codec = 'none',
 }: BatchShape): EncodedBatch {
   const timestamp = Date.now()
@@ -40,10 +43,23 @@ export function encodeBatch({
   for (let i = 0; i < recordBytes; i++) value[i] = 97 + ((i * 7) % 26)
   const key = isKeyed ? Buffer.from('customer-1234567') : null
   const recordsOf = (length: number) =>
-    Array.from({ length }, (_, i) => ({ timestamp, key, value: isJson ? jsonEvent(i, recordBytes) : value }))
+    Array.from({ length }, (_, i) => ({
+      timestamp,
+      key,
+      value: isJson ? jsonEvent(i, recordBytes) : value,
+      headers: isTraced ? traceHeaders(i) : [],
+    }))
   const perRecord = (buildBatch({ records: recordsOf(200) }).length - batchHeaderBytes) / 200
   const records = Math.max(1, Math.floor((batchBytes - batchHeaderBytes) / perRecord))
   return { bytes: buildBatch({ records: recordsOf(records), codec }), records }
+}
+
+function traceHeaders(index: number): { key: string; value: Buffer }[] {
+  const ids = hash('sha256', `trace ${index}`, 'hex')
+  return [
+    { key: 'traceparent', value: Buffer.from(`00-${ids.slice(0, 32)}-${ids.slice(32, 48)}-01`) },
+    { key: 'content-type', value: Buffer.from('application/json') },
+  ]
 }
 
 /** Field names repeat and ids don't, so the events compress about as well as an application's. */
@@ -161,10 +177,11 @@ export function readFetchAnswer(answer: Buffer, positions: readonly FetchPositio
     const sizeBytes = answer.readInt32BE(at)
     at += 4
     const end = at + Math.max(0, sizeBytes)
-    fetched.bytes += end - at
     while (at + batchHeaderBytes <= end) {
       const lengthBytes = 12 + answer.readInt32BE(at + 8)
+      // Kafka ends a partition's bytes with a part of a batch, which is of no use to the reader.
       if (at + lengthBytes > end) break
+      fetched.bytes += lengthBytes
       const baseOffset = answer.readInt32BE(at) * 2 ** 32 + answer.readUInt32BE(at + 4)
       const count = answer.readInt32BE(at + 57)
       if (baseOffset + count > position.offset) {

@@ -17,8 +17,8 @@ export interface BrokersOptions {
   readonly profileDirectory?: string | undefined
   /** Gives the folder of Kafka's jars. Called only when they are needed. */
   readonly kafkaJars: () => string
-  /** Single nodes get a TLS listener. Needs openssl. */
-  readonly hasTls: boolean
+  /** In clusters of these sizes, each node gets a TLS listener, over which it also replicates. Needs openssl. */
+  readonly tlsNodeCounts: readonly number[]
   /** Rookery's `data.threads`; its default when left out. */
   readonly dataThreads?: number | undefined
   /** Further settings of Rookery. */
@@ -39,8 +39,8 @@ const ciphers = 'TLS_AES_256_GCM_SHA384'
 export class Brokers implements AsyncDisposable {
   readonly #options: BrokersOptions
   readonly #running = new Map<string, MeteredCluster>()
-  /** The port and the client's options for the TLS listener of each single node. */
-  readonly secure = new Map<BrokerName, Pick<LoadJob, 'port' | 'tls'>>()
+  /** The port and the client's options for each node's TLS listener, by its plain port. */
+  readonly #secure = new Map<number, { readonly port: number; readonly tls: NonNullable<LoadJob['tls']> }>()
 
   constructor(options: BrokersOptions) {
     this.#options = options
@@ -54,6 +54,12 @@ export class Brokers implements AsyncDisposable {
     const key = `${name} ${nodeCount}`
     if (!this.#running.has(key)) this.#running.set(key, await this.#start(name, nodeCount))
     return this.#running.get(key)!
+  }
+
+  /** The TLS listeners of the nodes with these plain ports. */
+  overTls(ports: readonly number[]): Pick<LoadJob, 'port' | 'tls'> {
+    const listeners = ports.map((port) => this.#secure.get(port)!)
+    return { port: listeners.map(({ port }) => port), tls: listeners[0]!.tls }
   }
 
   /** Stops the brokers whose node count is not in `nodeCounts`. */
@@ -70,27 +76,35 @@ export class Brokers implements AsyncDisposable {
   }
 
   async #start(name: BrokerName, nodeCount: number): Promise<MeteredCluster> {
-    const { checkout, profileDirectory, kafkaJars, dataThreads, hasTls } = this.#options
+    const { checkout, profileDirectory, kafkaJars, dataThreads, tlsNodeCounts } = this.#options
     if (name === 'Floor') return await MeteredCluster.floor()
     const options = {
       nodeCount,
       config: sharedSettings,
-      ...(hasTls && nodeCount === 1 && (await this.#tlsListener(name))),
+      ...(tlsNodeCounts.includes(nodeCount) && (await this.#tlsListeners(nodeCount))),
     }
     if (name === 'Kafka') return await MeteredCluster.kafka(kafkaJars(), options)
     const config = { ...sharedSettings, ...threadSettings(dataThreads), ...this.#options.settings }
     return await MeteredCluster.rookery({ ...options, checkout, config }, profileDirectory)
   }
 
-  async #tlsListener(name: BrokerName): Promise<ClusterOptions> {
-    const port = (await freePorts(1))[0]!
+  async #tlsListeners(nodeCount: number): Promise<ClusterOptions> {
+    const ports = await freePorts(nodeCount)
     const authority = createAuthority(await mkdtemp(join(this.#options.directory, 'tls-')), 'ca')
-    const keyStore = { 'ssl.keystore.type': 'PEM', 'ssl.keystore.location': authority.issue('broker').keyStoreFile }
-    this.secure.set(name, { port, tls: { ca: readFileSync(authority.file, 'utf8'), ciphers } })
+    const tls = { ca: readFileSync(authority.file, 'utf8'), ciphers }
+    const stores = {
+      'ssl.keystore.type': 'PEM',
+      'ssl.keystore.location': authority.issue('broker').keyStoreFile,
+      'ssl.truststore.type': 'PEM',
+      'ssl.truststore.location': authority.file,
+      ...(nodeCount > 1 && { 'inter.broker.listener.name': 'SSL' }),
+    }
     return {
-      forNode: (id, cluster) => ({
-        config: { ...keyStore, listeners: `${cluster.listeners(id)},SSL://127.0.0.1:${port}` },
-      }),
+      forNode: (id, cluster) => {
+        const port = ports[id - 1]!
+        this.#secure.set(cluster.ports[id - 1]!.client, { port, tls })
+        return { config: { ...stores, listeners: `${cluster.listeners(id)},SSL://127.0.0.1:${port}` } }
+      },
     }
   }
 }

@@ -29,6 +29,8 @@ export interface Case {
   readonly cost: string
   readonly alsoShown?: readonly string[]
   readonly needs?: 'tls'
+  /** Each cluster has the machine to itself, and a long warm-up. So three JVMs can be measured on two cores. */
+  readonly runsAlone?: boolean
   /** The load, if the floor can serve it. */
   readonly floor?: { readonly partitions: number; readonly produce: ProduceLoad }
 }
@@ -42,6 +44,8 @@ const single = { acks: -1, connections: 1, inFlight: 1, recordBytes: 100, batchB
 const awaiting = (connections: number) => ({ ...single, recordBytes: 200, connections })
 const json = { ...pipelined, recordBytes: 300, batchBytes: 64 * 1024, isJson: true }
 const largeJson = { ...json, batchBytes: 500_000 }
+/** The backlog that awaiting producers leave: a batch for each record. */
+const singleRecords = { recordBytes: 200, batchBytes: 1, partitionsPerRequest: 12 }
 /** A client that never batches, and hardly waits for responses. */
 const careless = { ...single, clientId: 'careless', connections: 4, inFlight: 500 }
 
@@ -49,6 +53,8 @@ const other = { isMain: false, nodeCount: 1, runSeconds: 6, shown: 'records/s', 
 /** In a shorter run, a broker that does not sync would only fill the page cache. */
 const main = { ...other, isMain: true, isCompared: true, runSeconds: 60 }
 const compared = { ...other, isCompared: true }
+
+const read = { ...compared, isRead: true, shown: 'MB/s', cost: 'CPU s/GB' }
 
 function withFloor(partitions: number, produce: ProduceLoad) {
   return { workload: producing(partitions, produce), floor: { partitions, produce } }
@@ -74,10 +80,21 @@ export const cases: readonly Case[] = [
     alsoShown: ['ms p99', 'careless records/s'],
     workload: producingBeside(12, awaiting(4), careless),
   },
-  { ...compared, name: 'fetch from files', isRead: true, shown: 'MB/s', cost: 'CPU s/GB', workload: fetching },
+  { ...read, name: 'fetch from files', workload: fetching(8, 250e6) },
+  { ...read, name: 'fetch of single records', workload: fetching(12, 60e6, { shape: singleRecords }) },
+  { ...read, name: 'fetch over TLS', needs: 'tls', workload: fetching(8, 250e6, { overTls: true }) },
   { ...compared, name: '3 replicas, large batches', nodeCount: 3, workload: producing(12, large) },
   { ...other, name: 'JSON in 500 kB batches, lz4', workload: producing(12, { ...largeJson, codec: 'lz4' }) },
   { ...other, name: 'JSON in 500 kB batches, zstd', workload: producing(12, { ...largeJson, codec: 'zstd' }) },
+  { ...other, name: 'JSON with headers, lz4', workload: producing(12, { ...json, isTraced: true, codec: 'lz4' }) },
+  {
+    ...other,
+    name: '3 replicas over TLS, 96 producers, a group reading',
+    nodeCount: 3,
+    needs: 'tls',
+    runsAlone: true,
+    workload: producingWithGroup(12, awaiting(32), { overTls: true }),
+  },
   { ...other, name: '3 replicas, 96 awaiting producers', nodeCount: 3, workload: producing(12, awaiting(32)) },
   { ...other, name: 'keyed, 1,000 partitions', ...withFloor(1000, keyed) },
   {

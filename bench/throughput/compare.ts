@@ -29,7 +29,10 @@ export async function run(context: Context): Promise<void> {
   const choices = planComparison(context.rows, stored, cores)
   fetchKafka([newestKafka])
   await measureDisk(context)
-  await measureAll(choices, (row) => brokersOf(row, cores), { seconds: 2, warmUp: 90, ...context, peer: 'kafka' })
+  const namesOf = (row: Case) => brokersOf(row, cores)
+  const [inTurns, alone] = [choices.filter(({ row }) => !row.runsAlone), choices.filter(({ row }) => row.runsAlone)]
+  await measureAll(inTurns, namesOf, { seconds: 2, warmUp: 90, ...context, peer: 'kafka' })
+  await measureAll(alone, namesOf, { ...context, peer: 'kafka' })
   const earlier = stored.filter((row) => !results.rows.some((each) => each.case === row.case))
   const report = reportOf([...earlier, ...results.rows], [...set, ...(threads ? [`data.threads=${threads}`] : [])])
   const path = resultsPath('throughput.html')
@@ -44,13 +47,13 @@ export function planComparison(wantedRows: string | undefined, stored: readonly 
     !stored.some((each) => each.case === row.name && each.system === system)
   return chooseCells(wantedRows, [...levels.keys()].join('|'))
     .filter(({ row }) => wantedRows !== undefined || row.isCompared)
-    .map(({ row, columns }): Choice => ({ row, columns: row.isRead ? ['defaults'] : columns }))
+    .map(({ row, columns }): Choice => ({ row, columns: row.isRead || row.runsAlone ? ['defaults'] : columns }))
     .filter(({ row, columns }) => columns.flatMap(systemsOf).some((system) => isMissing(row, system)))
 }
 
 /** Several JVMs take many minutes to warm up, unless each has a core and the load generator has another. */
-function brokersOf({ nodeCount }: Case, cores: number): BrokerName[] {
-  return nodeCount > 1 && cores <= nodeCount ? ['Rookery'] : ['Rookery', 'Kafka']
+function brokersOf({ nodeCount, runsAlone }: Case, cores: number): BrokerName[] {
+  return nodeCount > 1 && cores <= nodeCount && !runsAlone ? ['Rookery'] : ['Rookery', 'Kafka']
 }
 
 async function measureDisk({ directory, runs, results }: Context): Promise<void> {

@@ -42,17 +42,28 @@ export async function measureAll(
 ): Promise<void> {
   const { directory, results } = options
   const version = options.peer && findKafka(options.kafkaJars).version
-  await using brokers = brokersFor(choices, directory, options)
+  await using brokers = brokersFor(
+    choices.filter(({ row }) => !row.runsAlone),
+    directory,
+    options,
+  )
   for (const [i, choice] of choices.entries()) {
     const { row } = choice
     console.log(`${row.name} (case ${i + 1} of ${choices.length}, after ${Math.round(process.uptime())} s)`)
-    await brokers.keepOnly(choices.slice(i).map((each) => each.row.nodeCount))
-    const sides = await sidesOf(choice, namesOf(row), brokers)
-    for (const [{ name, mode }, runs] of await measureCase(row, sides, options)) {
-      results.addRow({ case: row.name, system: systemOf(name, mode), ...(name === 'Kafka' && { version }), ...runs })
+    const measure = async (names: readonly BrokerName[], among: Brokers) => {
+      const sides = await sidesOf(choice, names, among)
+      for (const [{ name, mode }, runs] of await measureCase(row, sides, options)) {
+        results.addRow({ case: row.name, system: systemOf(name, mode), ...(name === 'Kafka' && { version }), ...runs })
+      }
+      for (const side of sides) await side.deleteTopics()
+    }
+    await brokers.keepOnly(row.runsAlone ? [] : choices.slice(i).map((each) => each.row.nodeCount))
+    if (!row.runsAlone) await measure(namesOf(row), brokers)
+    for (const name of row.runsAlone ? namesOf(row) : []) {
+      await using own = brokersFor([choice], directory, options)
+      await measure([name], own)
     }
     console.log()
-    for (const side of sides) await side.deleteTopics()
   }
 }
 
@@ -116,7 +127,7 @@ function brokersFor(choices: readonly Choice[], directory: string, options: Benc
     ...(checkout !== undefined && { checkout }),
     profileDirectory: options.profile,
     kafkaJars: () => findKafka(options.kafkaJars).jars,
-    hasTls: choices.some(({ row }) => row.needs === 'tls'),
+    tlsNodeCounts: choices.flatMap(({ row }) => (row.needs === 'tls' ? row.nodeCount : [])),
     dataThreads: options.threads,
     settings: settingsOf(options.set ?? []),
   })

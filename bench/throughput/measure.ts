@@ -21,6 +21,7 @@ interface MeasureOptions {
 }
 
 const defaultWarmUpSeconds = 120
+const longWarmUpSeconds = 900
 const maxWindowSeconds = 2
 
 /** Measures one case. A case that is to be stored needs a quiet machine: without one, this sets the exit code and returns no runs. */
@@ -30,7 +31,7 @@ export async function measureCase(
   { runs, seconds, warmUp: warmUpSeconds, save }: BenchOptions,
 ): Promise<Map<Side, Runs>> {
   const runSeconds = seconds ?? row.runSeconds
-  const maxWarmUpSeconds = warmUpSeconds ?? defaultWarmUpSeconds
+  const maxWarmUpSeconds = warmUpSeconds ?? (row.runsAlone ? longWarmUpSeconds : defaultWarmUpSeconds)
   try {
     return await runSides(row, sides, { runs, runSeconds, maxWarmUpSeconds, needsQuiet: save !== undefined })
   } catch (error) {

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { apis } from '../../src/protocol/index.ts'
 import { accepted, connect } from '../../test/support/clients/requests.ts'
-import { Load, type LoadJob } from '../load/load.ts'
+import { Load, type LoadJob, type ProduceLoad } from '../load/load.ts'
 import { createTopic } from '../rig/create-topic.ts'
 import type { BrokerName, MeteredCluster } from '../rig/metered-cluster.ts'
 import { flushMessages, type SyncMode } from '../rig/side-by-side.ts'
@@ -61,16 +61,17 @@ export class Side {
   }
 
   /** A second topic with `sizeBytes` of records, to fetch from. */
-  async backlog(partitions: number, sizeBytes: number, batchBytes = 2 ** 17): Promise<Topic> {
+  async backlog(partitions: number, sizeBytes: number, shape: Partial<ProduceLoad> = {}): Promise<Topic> {
     if (this.#backlog !== undefined) return this.#backlog
     const topic = await this.#create(partitions)
     const produce = {
       recordBytes: 100,
-      batchBytes,
+      batchBytes: 2 ** 17,
       acks: -1,
       connections: 4,
       inFlight: 5,
       maxBytes: sizeBytes,
+      ...shape,
     }
     topic.endOffsets = (await new Load({ ...topic.target, produce, warmUpMs: 0 }).run()).acknowledged
     this.#backlog = topic

@@ -19,7 +19,7 @@ export const consumerLimits = { connections: 1, maxBytes: 50 * 2 ** 20, partitio
 export function producing(partitions: number, produce: ProduceLoad, { overTls = false } = {}): Workload {
   return async (side, seconds) => {
     const topic = await side.topic(partitions)
-    const load = new Load({ ...jobOf(topic, seconds), ...(overTls && side.brokers.secure.get(side.name)), produce })
+    const load = new Load({ ...jobOf(topic, seconds), ...wayTo(side, topic, overTls), produce })
     const { measured, usage } = await runAndConfirm(side, topic, load, produce)
     return figuresOf(measured, measured.produced, usage)
   }
@@ -55,11 +55,11 @@ export function producingBeside(partitions: number, produce: ProduceLoad, carele
 }
 
 /** A record counts when it is both acknowledged and read. */
-export function producingWithGroup(partitions: number, produce: ProduceLoad): Workload {
+export function producingWithGroup(partitions: number, produce: ProduceLoad, { overTls = false } = {}): Workload {
   return async (side, seconds) => {
     const topic = await side.topic(partitions)
     const fetch = { ...consumerLimits, mode: 'follow', startOffsets: topic.endOffsets, endOffsets: [] } as const
-    const load = new Load({ ...jobOf(topic, seconds), produce, fetch })
+    const load = new Load({ ...jobOf(topic, seconds), ...wayTo(side, topic, overTls), produce, fetch })
     const { measured, usage } = await asGroupMember(side, topic, load.positions, () =>
       runAndConfirm(side, topic, load, produce),
     )
@@ -88,13 +88,18 @@ export function producingWithCatchUp(partitions: number, produce: ProduceLoad): 
 }
 
 /** Reads the same records again and again. They are in the page cache, and more than a broker keeps in its own memory. */
-export const fetching: Workload = async (side, seconds) => {
-  const backlog = await side.backlog(8, 250e6)
-  const fetch: FetchLoad = { ...consumerLimits, mode: 'loop', endOffsets: backlog.endOffsets }
-  const { measured, usage } = await side.broker.under((clock) =>
-    new Load({ ...jobOf(backlog, seconds), fetch }).run(clock),
-  )
-  return figuresOf(measured, measured.fetched, usage)
+export function fetching(
+  partitions: number,
+  sizeBytes: number,
+  { overTls = false, shape = {} as Partial<ProduceLoad> } = {},
+): Workload {
+  return async (side, seconds) => {
+    const backlog = await side.backlog(partitions, sizeBytes, shape)
+    const fetch: FetchLoad = { ...consumerLimits, mode: 'loop', endOffsets: backlog.endOffsets }
+    const load = new Load({ ...jobOf(backlog, seconds), ...wayTo(side, backlog, overTls), fetch })
+    const { measured, usage } = await side.broker.under((clock) => load.run(clock))
+    return figuresOf(measured, measured.fetched, usage)
+  }
 }
 
 export function committing(groupCount: number, partitions: number): Workload {
@@ -117,6 +122,10 @@ export function committing(groupCount: number, partitions: number): Workload {
 
 function jobOf({ target }: Topic, seconds: number): LoadJob {
   return { ...target, warmUpMs: leadInSeconds * 1000, measureMs: seconds * 1000 }
+}
+
+function wayTo({ brokers }: Side, { target }: Topic, overTls: boolean): Pick<LoadJob, 'port' | 'tls'> {
+  return overTls ? brokers.overTls(target.port) : { port: target.port }
 }
 
 async function runAndConfirm(side: Side, topic: Topic, load: Load, { recordBytes }: ProduceLoad) {

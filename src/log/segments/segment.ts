@@ -282,7 +282,8 @@ export class Segment {
       const isMisled = position === entry?.position && !beginsWithBatch(buffer.bytes.subarray(0, count), entry.offset)
       const selected = isMisled ? undefined : selectBatches(this, { buffer, count, position }, wanted)
       if (selected?.kind === 'found' && !(selected.followsGap && selected.read.position > start)) return selected.read
-      buffer.release()
+      if (selected?.kind === 'found') selected.read.release()
+      else buffer.release()
       if (selected?.kind !== 'more') return null
       position = selected.position
       wantedBytes = selected.wantedBytes
