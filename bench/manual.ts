@@ -9,7 +9,7 @@ import { markdownTable, reportText } from './report/print.ts'
 import { type Row, readRows, resultsPath } from './report/rows.ts'
 import { ofOneMachine, publishedTable } from './report/table.ts'
 import { durabilityChart } from './throughput/durability-chart.ts'
-import { brokerRows, isHeadline, publishedRates } from './throughput/tables.ts'
+import { brokerRows, headlineTable, isHeadline, publishedRates } from './throughput/tables.ts'
 
 const stored = (name: string): Row[] => readRows(resultsPath(`${name}.jsonl`))
 const only = (name: string, cases: readonly string[]): Row[] => stored(name).filter((row) => cases.includes(row.case))
@@ -23,6 +23,7 @@ export const benchParts = {
   // The manual shows no earlier version.
   ...applicationTables(stored('applications').filter(({ system }) => system !== 'before')),
   failover: failoverSentence(),
+  headline: headlineTable(rates),
   rates: publishedRates(rates, isHeadline),
   'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
   cloud: cloudTable(
@@ -47,8 +48,14 @@ export const benchFiles = {
 }
 
 function failoverSentence(): string {
-  const [own, kafka] = ['rookery-raft', 'kafka-kraft'].map((id) =>
-    seconds(kills.cells.find(({ system, scenario }) => system === id && scenario === 'kill-leader')!.waitMs.median),
+  const waitOf = (id: string, name: string) =>
+    seconds(kills.cells.find(({ system, scenario }) => system === id && scenario === name)!.waitMs.median)
+  const [own, kafka] = [waitOf('rookery-raft', 'kill-leader'), waitOf('kafka-kraft', 'kill-leader')]
+  const [ownEqual, kafkaEqual] = [waitOf('rookery-sessions', 'equal-leader'), waitOf('kafka-kraft', 'equal-leader')]
+  return (
+    `When one of three brokers, not the controller, is killed, **writes resume after ${own} s**. With Kafka they take ${kafka} s. ` +
+    'Both had their default timeouts, one machine, and a producer that polls for the new leader.\n' +
+    'Rookery is faster because it notices a dead process at once, while Kafka waits until its session has timed out. ' +
+    `If both wait for a session of 3 s, they are about equally fast: ${ownEqual} s and ${kafkaEqual} s.`
   )
-  return `When one of three brokers, not the controller, is killed, **writes resume after ${own} s**. With Kafka they take ${kafka} s. Both had their default timeouts, one machine, and a producer that polls for the new leader.`
 }

@@ -21,7 +21,7 @@ export function generatedFiles(): Record<string, string> {
 }
 
 const parts: Readonly<Record<string, Record<string, () => string>>> = {
-  'README.md': measured('failover'),
+  'README.md': measured('headline', 'failover'),
   'bench/README.md': measured('more-rates', 'all-cloud', 'clients', 'all-start'),
   'docs/internals/protocol-differences.md': { differences },
   'docs/reference/api.md': {

@@ -48,6 +48,27 @@ export function publishedRates(stored: readonly Row[], isChosen: (row: Case) => 
   return [markdownTable(ratioTable(rows)), markdownTable(rateTable(rows)), notes.join('\n')].join('\n\n')
 }
 
+/** The loads in README, each with its title there. */
+const headlines = new Map([
+  ['keyed, 100 partitions', 'Writing single records to 100 partitions'],
+  ['96 producers that each await a record', '96 producers that each await a record'],
+  ['one 100 B record at a time', 'One producer that awaits each record'],
+  ['1 KiB in 128 KiB batches', 'Writing large batches'],
+  ['JSON with lz4', 'Writing JSON, compressed with lz4'],
+  ['fetch from files', 'Reading a backlog of large batches'],
+  ['fetch of single records', 'Reading a backlog of single records'],
+])
+
+/** Markdown for README. */
+export function headlineTable(stored: readonly Row[]): string {
+  const body = [...headlines].flatMap(([name, title]) => {
+    const rows = publishable(brokerRows(stored, (row) => row.name === name))
+    const [defaults, synced] = (['defaults', 'both sync'] as const).map((level) => rows[0] && comparisonOf(rows, level))
+    return defaults ? [[title, defaults.text, (synced?.ratio === undefined ? defaults : synced).text]] : []
+  })
+  return markdownTable({ head: ['Load', 'With their defaults', 'If both wait for the disk'], body })
+}
+
 /** `changes` are Rookery's settings that differ from its defaults. */
 export function reportOf(all: readonly Row[], changes: readonly string[]): Report {
   const rows = brokerRows(all)
