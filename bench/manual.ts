@@ -53,9 +53,9 @@ function failoverSentence(): string {
   const [own, kafka] = [waitOf('rookery-raft', 'kill-leader'), waitOf('kafka-kraft', 'kill-leader')]
   const [ownEqual, kafkaEqual] = [waitOf('rookery-sessions', 'equal-leader'), waitOf('kafka-kraft', 'equal-leader')]
   return (
-    `When one of three brokers, not the controller, is killed, **writes resume after ${own} s**. With Kafka they take ${kafka} s. ` +
+    `When one of three nodes is killed, and it is not the controller, **writes resume after ${own} s**. With Kafka they take ${kafka} s. ` +
     'Both had their default timeouts, one machine, and a producer that polls for the new leader.\n' +
-    'Rookery is faster because it notices a dead process at once, while Kafka waits until its session has timed out. ' +
-    `If both wait for a session of 3 s, they are about equally fast: ${ownEqual} s and ${kafkaEqual} s.`
+    'Rookery is faster because it notices a dead process at once, while Kafka waits for a timeout, the session timeout. ' +
+    `If both wait for a timeout of 3 s, they are about equally fast: ${ownEqual} s and ${kafkaEqual} s.`
   )
 }

@@ -54,7 +54,7 @@ const headlines = new Map([
   ['96 producers that each await a record', '96 producers that each await a record'],
   ['one 100 B record at a time', 'One producer that awaits each record'],
   ['1 KiB in 128 KiB batches', 'Writing large batches'],
-  ['JSON with lz4', 'Writing JSON, compressed with lz4'],
+  ['JSON with lz4', 'Writing compressed JSON'],
   ['fetch from files', 'Reading a backlog of large batches'],
   ['fetch of single records', 'Reading a backlog of single records'],
 ])
