@@ -16,7 +16,6 @@ import { askForIsrs } from './isr-answers.ts'
 import type { ListenerCertificates } from './listener-certificates.ts'
 import { interBrokerSecurity } from './listener-certificates.ts'
 import { brokerLoadOf } from './load/load-watch.ts'
-import { LookupWatch } from './lookup-watch.ts'
 import type { NodeClock } from './node-clock.ts'
 import type { NodeThreads } from './node-threads.ts'
 import type { OutboundWatch } from './outbound-watch.ts'
@@ -47,8 +46,6 @@ interface DataPlaneOptions
   readonly nodeClock: NodeClock
   readonly tiering: ThreadTiering | undefined
   readonly voterReach: ControlPlane['voterReach']
-  /** Whether this run began without the data of an earlier one. Known before the broker registers. */
-  readonly hasEmptyDisk: () => boolean
   /** Whether the node has had a fatal error. */
   readonly hasFailed: () => boolean
   /** Called as soon as a part exists, so that a failed start stops it too. The stops run in reverse order. */
@@ -144,12 +141,11 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   const failover = new ClientFailover({ ...options, steering, publish: (order) => threads.steerClients(order) })
   addStop(async () => failover.stop())
   const currentConfig = () => dynamicConfig.at(coordination.image.configs)
-  const disk = { directoryIds: () => threads.logs.directoryIds, isEmpty: options.hasEmptyDisk }
   const retention = new RetentionNotes({
     config,
     currentConfig,
     coordination,
-    disk,
+    logs: threads.logs,
     timers: waitPlatform.timers,
     logger,
   })
@@ -158,15 +154,13 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   const pauseWatch = new RetentionPauseWatch({ coordination, platform: waitPlatform, logDirs: config.logDirs, logger })
   addStop(async () => pauseWatch.stop())
   coordination.onMetadata(() => pauseWatch.onMetadata())
-  const lookups = new LookupWatch({ platform: waitPlatform, config, image: () => coordination.image })
-  addStop(async () => lookups.stop())
   const conditions = () => [
     ...failover.conditions(),
     ...(tiering?.conditions() ?? []),
     ...retention.conditions(),
     ...options.heapWatch.conditions(),
     ...logs.conditions(),
-    ...lookups.conditions(),
+    ...parts.lookups.conditions(),
     ...certificates.startProblems(),
     ...heldRetention(coordination.image, config.values.logRetentionShareExtensionMs),
   ]

@@ -3,6 +3,7 @@ import type { ParsedConfig } from '../config/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
 import type { LookUp, Platform, Timer } from '../platform/index.ts'
 
+const firstDelayMs = 1000
 const intervalMs = 5000
 const slowMs = 1000
 
@@ -14,7 +15,7 @@ interface LookupWatchOptions {
 
 /**
  * Looks up the other brokers' names now and then. Open connections hide a bad name server until a node restarts, so the operator
- * has to be told before. It also keeps the resolver's addresses fresh for the time when no name server answers.
+ * has to be told before. It also gives this thread's resolver every broker's address, for a failover while no name server answers.
  */
 export class LookupWatch {
   readonly #options: LookupWatchOptions
@@ -25,7 +26,7 @@ export class LookupWatch {
 
   constructor(options: LookupWatchOptions) {
     this.#options = options
-    if (options.platform.network.resolver !== undefined && !options.config.isAlone) this.#schedule()
+    if (options.platform.network.resolver !== undefined && !options.config.isAlone) this.#schedule(firstDelayMs)
   }
 
   conditions(): BrokerCondition[] {
@@ -37,12 +38,12 @@ export class LookupWatch {
     this.#timer?.cancel()
   }
 
-  #schedule(): void {
-    if (!this.#isStopped) this.#timer = this.#options.platform.timers.set(intervalMs, () => void this.#look())
+  #schedule(delayMs = intervalMs): void {
+    if (!this.#isStopped) this.#timer = this.#options.platform.timers.set(delayMs, () => void this.#look())
   }
 
   async #look(): Promise<void> {
-    const bad = await this.#firstBadLookUp()
+    const bad = await this.#findBadLookUp()
     // One slow look-up may come from a pause of this process.
     this.#condition = bad !== undefined && this.#wasBad ? conditionOf(bad) : undefined
     this.#wasBad = bad !== undefined
@@ -50,17 +51,18 @@ export class LookupWatch {
   }
 
   /** One name at a time, since each look-up holds a thread of the pool. */
-  async #firstBadLookUp(): Promise<(LookUp & { readonly host: string }) | undefined> {
+  async #findBadLookUp(): Promise<(LookUp & { readonly host: string }) | undefined> {
     const { platform, config, image } = this.#options
     const hosts = [...image().cluster.brokers()]
       .filter(({ brokerId, fenced }) => brokerId !== config.nodeId && !fenced)
       .flatMap(({ endpoints }) => endpoints.find(({ name }) => name === config.interBrokerListenerName)?.host ?? [])
+    let bad: (LookUp & { readonly host: string }) | undefined
     for (const host of new Set(hosts)) {
       if (ipAddressOf(host) !== undefined || isLoopback(host) || isEveryAddress(host) || this.#isStopped) continue
       const found = await platform.network.resolver!.lookUp(host)
-      if (found.durationMs > slowMs || found.addresses.length === 0) return { ...found, host }
+      if (found.durationMs > slowMs || found.addresses.length === 0) bad ??= { ...found, host }
     }
-    return undefined
+    return bad
   }
 }
 

@@ -60,7 +60,8 @@ interface RetentionNotesOptions {
   /** With the dynamic ones. */
   readonly currentConfig: () => ParsedConfig
   readonly coordination: Pick<Coordination, 'image' | 'admin' | 'brokerEpoch'>
-  readonly disk: { directoryIds(): readonly string[]; isEmpty(): boolean }
+  /** `isEmpty`: the broker has started without a partition. */
+  readonly logs: { readonly directoryIds: readonly string[]; readonly isEmpty: boolean }
   readonly timers: Timers
   readonly logger: Logger
 }
@@ -90,19 +91,18 @@ export class RetentionNotes {
   }
 
   onMetadata(): void {
-    const { config, coordination, disk, logger } = this.#options
+    const { config, coordination, logs, logger } = this.#options
     const { image, brokerEpoch } = coordination
     const { nodeId: brokerId, topicDefaultTexts: file } = config
     const notes = notesOf(image)
     // Before this run's registration, the image may be an old one.
     if (brokerEpoch === undefined || image.cluster.broker(brokerId)?.brokerEpoch !== brokerEpoch) return
+    this.#isArriving ??= logs.isEmpty && [...image.topics.all()].length > 0
     const hasDefaults = [...builtInRetention].every(([key, text]) => text === file.get(key))
-    // If there are no notes for it to outvote, a broker with the defaults is like those that were there.
-    this.#isArriving ??= disk.isEmpty() && !(hasDefaults && notes.size === 0) && [...image.topics.all()].length > 0
-    if (hasDefaults && notes.size === 0) return
+    // The first broker of a cluster that will grow notes its values too, since it may be down when others arrive.
+    if (notes.size === 0 && (hasDefaults || config.isAlone)) return
     const brokerIds = brokerIdsOf(image)
-    if (notes.size === 0 && brokerIds.length < 2) return
-    const voter = { brokerId, file, directoryIds: disk.directoryIds(), isArriving: this.#isArriving }
+    const voter = { brokerId, file, directoryIds: logs.directoryIds, isArriving: this.#isArriving }
     const changes = noteChanges(notes, voter, brokerIds)
     if (changes.size > 0 && !this.#isBusy && !this.#isStopped) void this.#note(changes)
     const warning = changes.size === 0 ? this.conditions()[0]?.message : this.#warning

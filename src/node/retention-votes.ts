@@ -3,7 +3,7 @@
  *
  * A broker votes with the value of its settings file, and the majority's value counts. A broker that arrives with an empty disk
  * is an exception: its file may be a forgotten default. If that file would remove more records than the cluster does, the broker
- * votes with the cluster's value. That lasts until an operator changes this setting on some broker.
+ * votes with the cluster's value. That lasts until an operator changes this setting in its file, or shortens it on a broker that counts.
  */
 export type Notes = ReadonlyMap<string, string>
 
@@ -75,8 +75,10 @@ export function noteChanges(notes: Notes, voter: Voter, brokerIds: readonly numb
       vote(brokerId, key, removesMore(key, own, agreed) ? agreed : own, own)
     } else if (own !== (overruledValue(notes, key, brokerId) ?? notes.get(`${brokerId}.${key}`))) {
       vote(brokerId, key, own, own)
-      if (!notes.has(`${brokerId}.${key}`)) continue
-      // The operator has edited this broker's file, and may have nothing to edit in the file of a broker that is overruled.
+      const before = notes.get(`${brokerId}.${key}`)
+      const hasCounted = before !== undefined && overruledValue(notes, key, brokerId) === undefined
+      if (!hasCounted || !removesMore(key, own, before)) continue
+      // The operator has shortened this broker's value, and may have nothing to edit in the file of a broker that is overruled.
       for (const id of brokerIds) {
         const theirs = id === brokerId ? undefined : overruledValue(notes, key, id)
         if (theirs === undefined || !removesMore(key, own, notes.get(`${id}.${key}`) ?? theirs)) continue

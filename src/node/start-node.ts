@@ -27,6 +27,7 @@ import {
 } from '../log/index.ts'
 import { type MetadataImage, tieredStorageVersion } from '../metadata/index.ts'
 import { createHeapTable, HeapBudget, lowerMemoryLimits, type Platform, type Timer } from '../platform/index.ts'
+import { kernelFault } from '../protocol/index.ts'
 import { FollowerWatch } from '../replication/index.ts'
 import { AuditLog, type LogFields, Metrics } from '../telemetry/index.ts'
 import { askPeersToReach, unreachableBrokers } from './advertised-addresses.ts'
@@ -373,7 +374,6 @@ class Node implements RunningNode {
 
   async #startBroker({ ownLogs, logs, control, coordination, incarnationId }: Parts): Promise<void> {
     const { logger, topics = [] } = this.#options
-    let hasEmptyDisk = false
     const dataPlane = await openDataPlane({
       ...this.#options,
       metrics: this.metrics,
@@ -391,7 +391,6 @@ class Node implements RunningNode {
       nodeClock: this.#base.clock,
       tiering: this.#tiering,
       voterReach: () => control.voterReach(),
-      hasEmptyDisk: () => hasEmptyDisk,
       hasFailed: () => this.#fault !== undefined,
       addStop: (stop) => this.#stops.push(stop),
     })
@@ -400,7 +399,6 @@ class Node implements RunningNode {
     const { files } = this.#machine
     const online = () => logs.directoryStates().flatMap(({ path, error }) => (error === undefined ? path : []))
     const earlierRuns = this.#config.isAlone ? undefined : await noteRun(files, online(), incarnationId)
-    hasEmptyDisk = earlierRuns === undefined && logs.isEmpty
     const seenMetadata = await readSeenMetadata(files, online())
     const seenCounters = await readSeenCounters(files, online())
     const isDeferred = this.#config.isAlone && seenMetadata === undefined
@@ -443,6 +441,8 @@ class Node implements RunningNode {
     this.#serving = parts
     this.#stops.push(() => this.#maybeHandOver(coordination)) // first of all: everything else still serves
     listeners.resume()
+    const reason = kernelFault()
+    if (reason !== undefined) logger.warn({ reason }, 'WebAssembly is not available, so checks of batches are slower')
     logger.info({ brokerId: this.brokerId, clusterId: this.#clusterId, endpoints }, 'node started')
   }
 

@@ -12,6 +12,7 @@ import { LoopScheduler, type WorkKind } from '../network/index.ts'
 import { type Platform, readUrl } from '../platform/index.ts'
 import { openAuthenticators, ScramSessions } from '../security/index.ts'
 import { Listeners, type ListenersOptions } from './listeners.ts'
+import { LookupWatch } from './lookup-watch.ts'
 import { MetadataAccount } from './metadata-account.ts'
 import { type NodeTime, waitPlatformOf } from './node-time.ts'
 import { createReplicas, type ReplicaPorts, type Replicas, type ReplicasOptions } from './replicas.ts'
@@ -39,6 +40,7 @@ export interface ThreadParts {
   readonly replicas: Replicas
   readonly scheduler: LoopScheduler
   readonly schedules: ScheduleHost
+  readonly lookups: LookupWatch
   /** Undefined with `client.steering.enable=false`. */
   readonly steering: ClientSteering | undefined
   /** The platform for long polls and other waits of clients. */
@@ -69,6 +71,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
   options.logs.setRetentionHolds(retentionHoldsOf({ ...options, clock: (time?.rules ?? platform).clock, extensionMs }))
   options.logs.setRetentionPause(retentionPauseOf(image, (time?.rules ?? platform).clock))
   const account = new MetadataAccount(options.heap, config.nodeId, options.threadCount)
+  const lookups = new LookupWatch({ platform, config, image })
   const keyRefreshes = new AbortController()
   const sessions = config.values.connectionsCloseDeletedUsers ? new ScramSessions(image) : undefined
   const logins = {
@@ -84,6 +87,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     replicas,
     scheduler,
     schedules,
+    lookups,
     steering,
     waitPlatform,
     serve(own, listening) {
@@ -106,6 +110,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     },
     stop() {
       keyRefreshes.abort()
+      lookups.stop()
       schedules.stop()
       replicas.stop()
     },

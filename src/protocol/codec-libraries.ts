@@ -19,6 +19,13 @@ export const codecLibraries: CodecLibraries = {
     snappy ??= loadCodec<typeof import('snappy')>('snappy', 'snappy')
     return { compress: snappy.compressSync, decompress: (block) => snappy!.uncompressSync(block) as Buffer }
   },
+  crc32c() {
+    try {
+      return (load('@node-rs/crc32') as typeof import('@node-rs/crc32')).crc32c
+    } catch {
+      return undefined // no build for this machine
+    }
+  },
 }
 
 function loadCodec<Library>(codec: string, name: string): Library {

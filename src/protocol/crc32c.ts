@@ -1,8 +1,11 @@
-import { copyInput, kernels } from './kernels/kernels.ts'
+import { codecLibraries } from './codec-libraries.ts'
+import { copyInput, kernelFault, kernels } from './kernels/kernels.ts'
 
 const polynomial = 0x82f63b78
 /** Below this size, the copy into the kernel's memory takes longer than the table. */
 const minKernelBytes = 16
+const minNativeBytes = 128
+let native: ((bytes: Uint8Array, previous: number) => number) | null | undefined
 let table: Int32Array | undefined
 
 /** CRC-32C (Castagnoli) of `bytes`, 0 to 2^32 - 1. `previous`: the result for the bytes before, when they come in chunks. */
@@ -21,6 +24,10 @@ export function crc32cOf(bytes: Uint8Array, start: number, end: number, previous
     start += length
   }
   if (start >= end) return crc >>> 0
+  if (end - start >= minNativeBytes && kernelFault() !== undefined) {
+    if (native === undefined) native = codecLibraries.crc32c?.() ?? null
+    if (native !== null) return native(bytes.subarray(start, end), crc >>> 0)
+  }
   table ??= makeTable()
   crc = ~crc
   for (let i = start; i < end; i++) crc = table[(crc ^ bytes[i]!) & 0xff]! ^ (crc >>> 8)

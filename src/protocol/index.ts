@@ -55,6 +55,7 @@ export {
   endOffsetOf,
   isTransactionalBatch,
 } from './batch-view.ts'
+export { kernelFault } from './kernels/kernels.ts'
 export { type CompressedWalk, checkedMaxTimestamp, walkCompressed } from './compressed-walk.ts'
 export { type Codec, type CompressionCodec, codecById, codecId, compress } from './compression.ts'
 export {

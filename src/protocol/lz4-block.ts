@@ -66,6 +66,12 @@ function referenceEngine(): Engine {
   const memory = Buffer.allocUnsafeSlow(windowBytes + 2 * (maxBlockBytes + spareBytes))
   const results = new DataView(new ArrayBuffer(8))
 
+  /** A match may overlap its own output, and then repeats it. */
+  function copy(from: number, to: number, length: number): void {
+    if (length > 16 && Math.abs(to - from) >= length) memory.copyWithin(to, from, from + length)
+    else for (let i = 0; i < length; i++) memory[to + i] = memory[from + i]!
+  }
+
   /**
    * Decodes the input from `from` to `end`, and writes from `to` up to `limit`. No match may begin before `windowStart`. Returns
    * the end of the output, `invalid` or `tooLarge`. The results are the position of the last match, and the count of last literals.
@@ -82,7 +88,9 @@ function referenceEngine(): Engine {
       const literals = lengthOf(token >> 4)
       if (from + literals > end) return invalid
       if (to + literals > limit) return tooLarge
-      for (let i = 0; i < literals; i++) memory[to++] = memory[from++]!
+      copy(from, to, literals)
+      from += literals
+      to += literals
       if (from === end) {
         results.setInt32(0, lastMatchAt, true)
         results.setInt32(4, literals, true)
@@ -93,8 +101,8 @@ function referenceEngine(): Engine {
       const length = lengthOf(token & 15) + 4
       if (distance === 0 || to - distance < windowStart) return invalid
       if (to + length > limit) return tooLarge
-      // A match may overlap its own output, and then repeats it.
-      for (let i = 0; i < length; i++, to++) memory[to] = memory[to - distance]!
+      copy(to - distance, to, length)
+      to += length
     }
     return invalid
   }

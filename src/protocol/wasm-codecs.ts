@@ -1,6 +1,6 @@
 import { MissingCodecError } from './faults.ts'
 
-/** Frames for lz4, and raw blocks for snappy. Both functions throw for bytes that they cannot handle. */
+/** Frames for lz4, and raw blocks for snappy. `lz4` and `snappy` throw for bytes that they cannot handle. */
 interface BlockCodec {
   compress(bytes: Buffer): Buffer
   decompress(bytes: Buffer): Buffer
@@ -11,6 +11,8 @@ export interface CodecLibraries {
   /** `lz4Chunks` decompresses. */
   lz4(): Pick<BlockCodec, 'compress'>
   snappy(): BlockCodec
+  /** Native code, for a runtime in which the kernels cannot run. */
+  crc32c?(): ((bytes: Uint8Array, previous: number) => number) | undefined
 }
 
 /** Each codec function returns the address of its output in the high half, and the length in the low half. */

@@ -207,6 +207,28 @@ describe('brokers that arrive with an empty disk', () => {
     expect(retentionsOf(cluster)).toEqual([60_000, 60_000, 60_000])
   })
 
+  test("keep it if the operator lengthens one new broker's value, but not far enough", async () => {
+    const cluster = await startWith(`log.retention.ms=${year}`)
+    for (const id of [3, 2]) await restart(cluster, id, [], { isReplaced: true })
+    await restart(cluster, 2, [`log.retention.ms=${3 * week}`])
+    expect(retentionsOf(cluster)).toEqual([year, year, year])
+  })
+
+  test('keep the retention of a single broker that is down when they arrive', async () => {
+    const first = [`log.retention.ms=${year}`]
+    const cluster = await HandRunCluster.start({ brokerIds: [1], voterIds: [9], settings: first })
+    await cluster.createTopic('orders')
+    await cluster.stop([1])
+    for (const id of [2, 3]) {
+      const roles = ['process.roles=broker', `listeners=PLAINTEXT://n${id}:9092`]
+      await cluster.serve([id], [...roles, `log.retention.ms=${week}`])
+    }
+    for (const id of [2, 3]) {
+      const conditions = cluster.node(id)!.instruments.conditions!()
+      expect(conditions).toMatchObject([{ message: expect.stringContaining(`uses ${year}`) }])
+    }
+  })
+
   test('delete nothing in a cluster that only compacts', async () => {
     const cluster = await startWith('log.cleanup.policy=compact')
     for (const id of [3, 2]) await restart(cluster, id, [], { isReplaced: true })

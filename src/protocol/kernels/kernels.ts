@@ -45,11 +45,17 @@ declare const WebAssembly: {
 
 /** Null if the module cannot run here. */
 let loaded: Kernels | null | undefined
+let fault: string | undefined
 
 /** Compiles the module at the first call. Undefined if it cannot run here. */
 export function kernels(): Kernels | undefined {
   if (loaded === undefined) loaded = instantiate()
   return loaded ?? undefined
+}
+
+/** The reason why the module could not be loaded, if that was tried. */
+export function kernelFault(): string | undefined {
+  return fault
 }
 
 /** Runs `work`, which must be synchronous, with the references. For tests and benchmarks. */
@@ -75,7 +81,8 @@ function instantiate(): Kernels | null {
   let exports: Exports
   try {
     exports = new WebAssembly.Instance(new WebAssembly.Module(Buffer.from(moduleBase64, 'base64'))).exports
-  } catch {
+  } catch (error) {
+    fault = String(error)
     return null // --jitless, a processor without SIMD, a limit on address space, or a runtime that compiles no bytes
   }
   const { crc32c, checkBatches, decodeLz4, walkRecords, memory, inputAt, inputBytes, lz4At, resultAt } = exports
