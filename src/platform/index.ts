@@ -131,6 +131,7 @@ export {
   type TlsIdentity,
   type TlsVersion,
   type TrustStoreConfig,
+  withoutExpiredEnd,
 } from './tls.ts'
 export { tlsText } from './tls-failures.ts'
 export { clockToleranceMs, trustedNow } from './trusted-time.ts'

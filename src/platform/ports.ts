@@ -179,7 +179,7 @@ export interface DirectoryLock {
    * Throws `FileError` if the path no longer leads to the locked directory, as after a mount. So does every call that would
    * open, create, rename or remove something below that path. Absent where a directory cannot be replaced.
    */
-  check?(): void
+  readonly check?: () => Promise<void>
   release(): Promise<void>
 }
 

@@ -80,3 +80,23 @@ export function authorityOf(chain: readonly X509Certificate[], trusted: readonly
   const issuers = trusted.filter(({ subject }) => subject === last.issuer)
   return issuers.sort((a, b) => b.validToDate.getTime() - a.validToDate.getTime()).slice(0, 1)
 }
+
+/**
+ * CAs hand out chains that end in a cross-signature, and it may expire before the certificate does. Peers that trust the
+ * newer root don't need it. The direct issuer is left out only if the trust store has a valid copy.
+ */
+export function withoutExpiredEnd(
+  chain: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+  nowMs: number,
+): X509Certificate[] {
+  const hasExpired = ({ validToDate }: X509Certificate) => validToDate.getTime() <= nowMs
+  const certificates = [...chain]
+  while (certificates.length > 1) {
+    const [issued, last] = certificates.slice(-2) as [X509Certificate, X509Certificate]
+    const isNeeded = certificates.length === 2 && !trusted.some((each) => !hasExpired(each) && issued.checkIssued(each))
+    if (!hasExpired(last) || !issued.checkIssued(last) || isNeeded) break
+    certificates.pop()
+  }
+  return certificates
+}

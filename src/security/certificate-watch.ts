@@ -11,6 +11,7 @@ import {
   type Timer,
   type TlsConfig,
   type TlsIdentity,
+  withoutExpiredEnd,
 } from '../platform/index.ts'
 import { loadTls } from '../rpc/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
@@ -97,7 +98,8 @@ export class CertificateWatch {
         detail: this.#failed.reason,
       }
     }
-    const { chain, trusted } = this.#identity
+    const { trusted } = this.#identity
+    const chain = withoutExpiredEnd(this.#identity.chain, trusted, time.clock.now())
     const expired = [...chain, ...authorityOf(chain, trusted)].find(
       (each) => each.validToDate.getTime() <= time.clock.now(),
     )

@@ -1,7 +1,7 @@
 import { dirname, join, resolve } from 'node:path'
 import type { Uuid } from '../../base/index.ts'
 import { metadataLogFolder, type ParsedConfig } from '../../config/index.ts'
-import { type DirectoryLock, FileError, type Files, type Platform, type Timer } from '../../platform/index.ts'
+import { type DirectoryLock, FileError, type Files, type Platform, pauseUnlessAborted } from '../../platform/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import { ClusterIdMismatchError, ForeignFormatError, isDamage, StorageError, storageErrorOf } from '../errors.ts'
 import { PartitionFiles } from '../segments/partition-files.ts'
@@ -127,21 +127,19 @@ export class DirectoryClaims {
    * go on, and be hidden under a new mount. Returns the function that ends the watch.
    */
   watch(onReplaced: (path: string, error: StorageError) => void): () => void {
-    const watched = new Map([...this.#locks].filter(([, lock]) => lock.check !== undefined))
-    let timer: Timer | undefined
-    const look = (): void => {
-      if (watched.size > 0) timer = this.#options.platform.timers.set(watchIntervalMs, look)
-      for (const [path, lock] of watched) {
-        try {
-          lock.check!()
-        } catch (error) {
-          watched.delete(path)
-          onReplaced(path, storageErrorOf(error, path))
-        }
+    const { timers } = this.#options.platform
+    const ended = new AbortController()
+    const watchOne = async (check: () => Promise<void>) => {
+      while (!ended.signal.aborted) {
+        await check()
+        await pauseUnlessAborted(timers, watchIntervalMs, ended.signal)
       }
     }
-    look()
-    return () => timer?.cancel()
+    for (const [path, { check }] of this.#locks) {
+      if (check === undefined) continue
+      watchOne(check).catch((error: unknown) => ended.signal.aborted || onReplaced(path, storageErrorOf(error, path)))
+    }
+    return () => ended.abort()
   }
 
   async #inspect(path: string): Promise<void> {

@@ -13,7 +13,7 @@ import { DirectoryLockedError, FileError, systemCodeOf } from '../errors.ts'
 import type { DirectoryLock } from '../ports.ts'
 import { patiently } from './busy-files.ts'
 import { fileErrorOfLevel, loadLevel } from './level.ts'
-import { checkLockedPath, guardPaths } from './locked-paths.ts'
+import { guardPaths, watchLockedPath } from './locked-paths.ts'
 import { fillWithRandomBytes } from './random-bytes.ts'
 
 interface Holder {
@@ -66,17 +66,13 @@ export async function lockDirectory(path: string): Promise<DirectoryLock> {
     throw error
   }
   let released: Promise<void> | undefined
-  const check = () => checkLockedPath('use', path)
-  const isInPlace = () => {
-    try {
-      check()
-      return true
-    } catch {
-      return false
-    }
-  }
+  const check = () => watchLockedPath(path)
   const removeHolder = async () => {
-    if (isNamed && isInPlace()) await patiently(() => rm(join(folder, lockName), { force: true }))
+    const isInPlace = await check().then(
+      () => true,
+      () => false,
+    )
+    if (isNamed && isInPlace) await patiently(() => rm(join(folder, lockName), { force: true }))
   }
   return { check, release: () => (released ??= attempt(path, () => removeHolder().finally(unlock))) }
 }

@@ -4,6 +4,7 @@
  * A file that is replaced there can destroy a node's real data.
  */
 import { closeSync, fstatSync, openSync, type Stats, statSync } from 'node:fs'
+import { stat } from 'node:fs/promises'
 import { resolve, sep } from 'node:path'
 import { FileError } from '../errors.ts'
 
@@ -49,6 +50,12 @@ export function checkLockedPath(operation: string, path: string): void {
       throw new FileError(operation, path, 'ESTALE', { reason })
     }
   }
+}
+
+/** As `checkLockedPath`. It asks on the thread pool first, since a network mount that hangs must not stop the event loop. */
+export async function watchLockedPath(path: string): Promise<void> {
+  await stat(path).catch(() => undefined)
+  checkLockedPath('use', path)
 }
 
 function isReplaced(path: LockedPath): boolean {

@@ -1,7 +1,7 @@
 import { constants, type X509Certificate } from 'node:crypto'
 import { createSecureContext, getCACertificates, type SecureContextOptions } from 'node:tls'
 import type { Files } from '../ports.ts'
-import { subjectOf, type TlsConfig, type TlsIdentity } from '../tls.ts'
+import { subjectOf, type TlsConfig, type TlsIdentity, withoutExpiredEnd } from '../tls.ts'
 import { type KeyStore, readKeyStore, readTrustStore, type Store, storeFault } from './tls-stores.ts'
 
 /** Extended key usages (RFC 5280, 4.2.1.12), by their names in openssl. */
@@ -30,7 +30,10 @@ export async function readTls(
   if (trusted !== undefined) checkTrusted(trusted, nowMs)
   const stored = config.keyStore && (await readKeyStore(config.keyStore, files))
   const pruned = config.trustsKeyStore && stored?.others ? withValidIssuers(stored, nowMs) : stored
-  const own = pruned && withoutExpiredEnd(pruned, trusted?.certificates ?? [], nowMs)
+  const own = pruned && {
+    ...pruned,
+    certificates: withoutExpiredEnd(pruned.certificates, trusted?.certificates ?? [], nowMs),
+  }
   const expired = pruned?.certificates.slice(own?.certificates.length) ?? []
   const alsoTrusted = config.trustsKeyStore && trusted ? rootedAuthorities(own?.others ?? [], trusted.certificates) : []
   if (own !== undefined) {
@@ -59,22 +62,6 @@ export async function readTls(
     checkKeySizes(own)
     throw storeFault(own.origin, 'OpenSSL rejects it', error)
   }
-}
-
-/**
- * CAs hand out chains that end in a cross-signature, and it may expire before the certificate does. Peers that trust the
- * newer root don't need it. The direct issuer is left out only if the trust store has a valid copy.
- */
-function withoutExpiredEnd(store: KeyStore, trusted: readonly X509Certificate[], nowMs: number): KeyStore {
-  const hasExpired = ({ validToDate }: X509Certificate) => validToDate.getTime() <= nowMs
-  const certificates = [...store.certificates]
-  while (certificates.length > 1) {
-    const [issued, last] = certificates.slice(-2) as [X509Certificate, X509Certificate]
-    const isNeeded = certificates.length === 2 && !trusted.some((each) => !hasExpired(each) && issued.checkIssued(each))
-    if (!hasExpired(last) || !issued.checkIssued(last) || isNeeded) break
-    certificates.pop()
-  }
-  return { ...store, certificates }
 }
 
 /** Call it after OpenSSL has refused the store: Node 22 still accepts 1024 bits. */
