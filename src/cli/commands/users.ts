@@ -84,7 +84,9 @@ async function isPasswordOf(user: ScramUser, password: string, target: Target, o
 async function mayReplacePassword(name: string, options: AddOptions): Promise<boolean> {
   const problem = `${printable(name)} cannot log in with this password now`
   if (options.password !== undefined) {
-    note(`Warning: ${problem}, so --password replaces the present one. Clients that still use that one are locked out`)
+    note(
+      `Warning: ${problem}, so --password replaces the present one. Its clients are locked out until they get the settings in ${options.clientSettings}`,
+    )
     return true
   }
   if (canAsk()) return await confirmed(`${problem}. Replace the present one, and lock out the clients that use it?`)
