@@ -64,6 +64,7 @@ async function write(checkout: string, target: string): Promise<void> {
     await writeNewGroups(client)
     await (await registryOf(broker)).register('orders-value', avroRecord('order'))
   }
+  if (existsSync(join(checkout, 'src/config/topic-state.ts'))) await writeMovedTopics(client)
   const configs = [{ name: 'message.max.bytes', configOperation: 0, value: '2000000' }]
   const resources = [{ resourceType: brokerResource, resourceName: '', configs }]
   await client.request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
@@ -134,6 +135,16 @@ async function maybeWriteTransactions(client: KafkaClient): Promise<void> {
     const ended = await client.request(apis.EndTxn, 5, { transactionalId, producerId, producerEpoch, committed })
     assert.equal(ended.errorCode, ErrorCode.NONE)
   }
+}
+
+/** The state that a finished move leaves, and a schedule topic that a move has paused. */
+async function writeMovedTopics(client: KafkaClient): Promise<void> {
+  const source = 'MkU3OEVBNTcwNTJENDM2Qg/Yxl6I1EPSiCTyrRY02kNmw'
+  const promoted = { 'mirror.source': source, 'mirror.state': 'promoted', 'mirror.promoted.offsets': 0 }
+  await createTopic(client, 'moved', 1, { ...promoted, 'mirror.finished.offsets': 0, 'retention.ms': -1 })
+  await produceBatch(client, 'moved', 0, fixtureBatch('moved=1'))
+  const paused = { 'schedule.target': 'moved', 'schedule.paused': true, 'mirror.paused.schedule': true }
+  await createTopic(client, 'moved.scheduled', 1, { ...promoted, ...paused })
 }
 
 /** One user, one ACL and one quota. */

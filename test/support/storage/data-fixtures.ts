@@ -5,6 +5,7 @@
 import { readdirSync } from 'node:fs'
 import { cp, readFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
+import { topicStateKeys } from '../../../src/config/index.ts'
 import type { KafkaClient } from '../../../src/network/index.ts'
 import { apis, type BatchOptions, ErrorCode } from '../../../src/protocol/index.ts'
 import { readPartition } from '../clients/kafka-connection.ts'
@@ -114,7 +115,10 @@ export async function partitionOf(client: KafkaClient, topic: string, partition:
   const logStartOffset = listed.topics[0]!.partitions[0]!.offset
   const { results } = await client.request(apis.DescribeLogDirs, 2, { topics: [{ topic, partitions: [partition] }] })
   const homes = results.filter(({ topics }) => topics.some(({ partitions }) => partitions.length > 0))
-  const batches = await readPartition(client, topic, partition, logStartOffset)
+  // The leader of a schedule topic stores a new epoch of its transactional id at every start.
+  const batches = (await readPartition(client, topic, partition, logStartOffset)).filter(
+    ({ records }) => !records.some(({ key }) => `${key}`.includes('__schedule-')),
+  )
   const topics = [{ topic, partitions: [{ partition, fetchOffset: logStartOffset, partitionMaxBytes: 1 << 20 }] }]
   const fetched = await client.request(apis.Fetch, 11, { maxWaitMs: 0, minBytes: 0, isolationLevel: 1, topics })
   const aborted = fetched.responses[0]?.partitions[0]?.abortedTransactions ?? []
@@ -130,9 +134,14 @@ export async function partitionOf(client: KafkaClient, topic: string, partition:
 }
 
 async function settingsOf(client: KafkaClient, resourceType: number, resourceName: string) {
-  const resources = [{ resourceType, resourceName, configurationKeys: null }]
-  const { results } = await client.request(apis.DescribeConfigs, 4, { resources })
-  const set = results[0]!.configs.filter(({ configSource }) => dynamicSources.includes(configSource))
+  const describe = async (configurationKeys: readonly string[] | null) => {
+    const resources = [{ resourceType, resourceName, configurationKeys }]
+    return (await client.request(apis.DescribeConfigs, 4, { resources })).results[0]!.configs
+  }
+  // After a finished move, a topic shows its state only to a request that names the keys.
+  const set = [...(await describe(null)), ...(await describe(topicStateKeys))].filter(({ configSource }) =>
+    dynamicSources.includes(configSource),
+  )
   return Object.fromEntries(set.map(({ name, value }) => [name, value]))
 }
 
