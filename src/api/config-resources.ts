@@ -7,7 +7,7 @@ import { alterWithCertificates } from './certificate-changes.ts'
 import { errorCodeOf, errorMessageOf } from './errors.ts'
 import { targetDenial } from './indirect-writes.ts'
 import { lockOutFault } from './lock-outs.ts'
-import { mirrorLedgerDenial } from './mirror-access.ts'
+import { admitMirrorChanges, mirrorLedgerDenial } from './mirror-access.ts'
 
 /** The requested changes to one resource. */
 export interface AskedResource {
@@ -84,14 +84,22 @@ function requestOf<Resource extends AskedResource>(
   changesOf: (resource: Resource) => Changes,
   validateOnly: boolean,
   context: RequestContext,
-): AlterConfigRequest | AlterConfigResult {
+): AlterConfigRequest | AlterConfigResult | Denied {
   const { resourceType, resourceName, configs } = resource
   if (new Set(configs.map(({ name }) => name)).size !== configs.length)
     return invalid('Duplicate config key in the request')
   const changed = changesOf(resource)
   if (!changed.ok) return invalid(changed.message)
   const { changes, replaces } = changed
-  if (resourceType === resourceTypes.topic) return { resourceType: 'topic', resourceName, changes, replaces }
+  if (resourceType === resourceTypes.topic) {
+    const admitted = admitMirrorChanges(
+      context.services.coordination.image.configs.of('topic', resourceName),
+      changes,
+      context,
+    )
+    if ('denial' in admitted) return { ok: false, reason: 'denied', message: admitted.denial }
+    return { resourceType: 'topic', resourceName, changes: admitted.changes, replaces }
+  }
   if (resourceType === resourceTypes.group) {
     if (resourceName === '') return invalid('Group configs need a group id')
     // A controller of an earlier release could not read the request.

@@ -1,4 +1,5 @@
-import { copiedLetters, mirrorTopicKeys } from '../config/index.ts'
+import { copiedLetters, isMirrorKey, mirrorTopicKeys, protectedChangeFault } from '../config/index.ts'
+import type { ConfigChange } from '../control-plane/index.ts'
 import type { ConfigsImage, MetadataImage } from '../metadata/index.ts'
 import type { RequestContext } from './api.ts'
 
@@ -24,6 +25,23 @@ export function mirrorLedgerDenial(
     }
   }
   return undefined
+}
+
+/**
+ * Applies `mirror.settings.protected` to changes of a topic whose settings are `own`. The result has the changes to pass on,
+ * or the reason to refuse them.
+ */
+export function admitMirrorChanges(
+  own: ReadonlyMap<string, string>,
+  changes: ReadonlyMap<string, ConfigChange>,
+  { permissions, services }: RequestContext,
+): { readonly changes: ReadonlyMap<string, ConfigChange> } | { readonly denial: string } {
+  if (!services.config.values.mirrorSettingsProtected || permissions.has('alter', 'cluster')) return { changes }
+  const denial = protectedChangeFault(own, changes)
+  // `authorize` logs the refusal.
+  if (denial !== undefined && !permissions.authorize('alter', 'cluster')) return { denial }
+  // This broker's metadata may be behind, so a value that looks unchanged could undo a newer one at the controller.
+  return { changes: new Map([...changes].filter(([name]) => !isMirrorKey(name))) }
 }
 
 const stored = new WeakMap<ConfigsImage, ReadonlySet<string>>()

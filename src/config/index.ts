@@ -137,5 +137,12 @@ export {
   type TopicConfig,
   validateTopicOverrides,
 } from './topic-config.ts'
-export { isAlterable, topicStateKeys, topicStateOf, withoutEndedState } from './topic-state.ts'
+export {
+  isAlterable,
+  isMirrorKey,
+  protectedChangeFault,
+  topicStateKeys,
+  topicStateOf,
+  withoutEndedState,
+} from './topic-state.ts'
 export { parseZooKeeperConnect, type ZooKeeperConfig } from './zookeeper.ts'

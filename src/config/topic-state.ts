@@ -1,4 +1,5 @@
 /** The rules that follow from the roles of a topic's keys. `KeyRole` has the table. */
+import { accessKeys } from './keys/access-keys.ts'
 import type { AnyKey } from './keys/keys.ts'
 import { topicKeys } from './keys/topic-keys.ts'
 import type { TopicOverrides } from './topic-config.ts'
@@ -28,6 +29,29 @@ export function topicStateOf(own: TopicOverrides): TopicOverrides {
 /** The mark of a mirror's pause ends with the pause. */
 export function withoutEndedState(own: TopicOverrides): TopicOverrides {
   return isPaused(own) ? own : new Map([...own].filter(([key]) => key !== mirrorPausedSchedule.name))
+}
+
+export function isMirrorKey(key: string): boolean {
+  return key.startsWith('mirror.')
+}
+
+/**
+ * The reason to refuse `changes` to a caller who lacks Alter on the cluster, under `mirror.settings.protected`. Undefined if they
+ * leave the topic's `mirror.*` settings as they are. A change is a value, null to delete the key, or an edit of a list.
+ * A request that replaces all settings keeps the state that it omits, so only the keys that it names count.
+ */
+export function protectedChangeFault(
+  own: TopicOverrides,
+  changes: Iterable<readonly [key: string, change: string | null | object]>,
+): string | undefined {
+  const needs = `needs the permission Alter on the cluster, because ${accessKeys.mirrorSettingsProtected.name}=true`
+  for (const [key, change] of changes) {
+    if (isMirrorKey(key) && change !== (own.get(key) ?? null)) return `A change of ${key} ${needs}`
+    if (key !== schedulePaused.name || !own.has(mirrorPausedSchedule.name)) continue
+    if (typeof change !== 'string' || !isPaused(new Map([[key, change]])))
+      return `A move or a restore has set ${key}, as ${mirrorPausedSchedule.name} shows. Ending that pause ${needs}`
+  }
+  return undefined
 }
 
 function isPaused(own: TopicOverrides): boolean {

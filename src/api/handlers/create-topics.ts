@@ -12,7 +12,7 @@ import { defineApi, type RequestContext } from '../api.ts'
 import { audienceOf } from '../audience.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
 import { targetDenial } from '../indirect-writes.ts'
-import { mirrorLedgerDenial } from '../mirror-access.ts'
+import { admitMirrorChanges, mirrorLedgerDenial } from '../mirror-access.ts'
 import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
 
 /**
@@ -49,8 +49,7 @@ export const createTopics = defineApi({
       }
       const message = faultOf(topic)
       if (message !== undefined) refused.set(topic.name, { errorCode: ErrorCode.INVALID_REQUEST, message })
-      const denial =
-        targetDenial('topic', topic.name, topic.configs, context) ?? mirrorLedgerDenial(topic.configs, context)
+      const denial = denialOf(topic, context)
       if (denial !== undefined) {
         refused.set(topic.name, { errorCode: ErrorCode.TOPIC_AUTHORIZATION_FAILED, message: denial })
       }
@@ -83,6 +82,12 @@ function faultOf({ name, assignments, numPartitions, replicationFactor }: AskedT
     return 'The partition count and replication factor must be -1 when a replica assignment is given'
   }
   return undefined
+}
+
+function denialOf({ name, configs }: AskedTopic, context: RequestContext): string | undefined {
+  const admitted = admitMirrorChanges(new Map(), new Map(configs.map((each) => [each.name, each.value])), context)
+  if ('denial' in admitted) return admitted.denial
+  return targetDenial('topic', name, configs, context) ?? mirrorLedgerDenial(configs, context)
 }
 
 function isAssignedTwice({ assignments }: AskedTopic): boolean {

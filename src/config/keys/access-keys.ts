@@ -19,6 +19,10 @@ export const accessKeys = {
     default: false,
     doc: 'Closes the connections of a SCRAM user when the user is deleted. A new password closes none. Only Rookery has this key',
   }),
+  mirrorSettingsProtected: boolean('mirror.settings.protected', {
+    default: false,
+    doc: "Creating, changing or deleting a topic's mirror.* settings needs Alter on the cluster. So do moves, restores and refills. Only Rookery has this key",
+  }),
   quotaWindowNum: int('quota.window.num', {
     default: 11,
     min: 1,

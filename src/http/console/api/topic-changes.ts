@@ -8,10 +8,12 @@ import {
   deleteTopics,
   settingsWarnings,
 } from '../../../client/index.ts'
-import { isInternalTopic, schemasTopic } from '../../../config/index.ts'
+import { isInternalTopic, isMirrorKey, protectedChangeFault, schemasTopic } from '../../../config/index.ts'
 import type { CallContext } from './call.ts'
+import { imageOf } from './image.ts'
 import type { Input } from './input.ts'
 import { readableRanges, sizeOf } from './ranges.ts'
+import { CallRefusedError } from './visitor.ts'
 
 export async function createTopic(
   input: Input,
@@ -71,9 +73,17 @@ export async function addPartitions(input: Input, { withClient, audit }: CallCon
 }
 
 /** Sets one setting of a topic. A `value` of null removes it, so that the broker's applies. */
-export async function alterTopic(input: Input, { withClient, audit }: CallContext): Promise<object> {
+export async function alterTopic(input: Input, { node, withClient, audit }: CallContext): Promise<object> {
   const topic = changeableTopic(input)
   const change = changeOf(input)
+  // The console acts as the node's own user, whom the broker would not refuse.
+  const { mirrorSettingsProtected, authorizerClassName } = node.config.values
+  if (mirrorSettingsProtected && authorizerClassName !== '') {
+    const fault = protectedChangeFault(imageOf(node).configs.of('topic', topic), [[change.key, change.value]])
+    if (fault !== undefined) throw new CallRefusedError(403, `${fault}. Use \`rookery configs alter\``)
+    // The value is unchanged. It is not sent, because it could undo a newer one that this node has not seen yet.
+    if (isMirrorKey(change.key)) return {}
+  }
   const refusal = await withClient((cluster) => alterConfigs(cluster, { kind: 'topic', name: topic }, [change], false))
   if (refusal !== undefined) throw refusal
   audit('topic setting was changed from the console', {

@@ -87,6 +87,7 @@ describe('the declared keys', () => {
         'http.password',
         'http.metrics.password',
         'connections.close.deleted.users',
+        'mirror.settings.protected',
         'http.port',
         'log.journal.mode',
         'log.scrub.interval.ms',
