@@ -91,8 +91,8 @@ export function retry(groupId: string, names: readonly string[], options: RetryO
     const otherGroups = (await listGroupLags(cluster))
       .filter((group) => group.groupId !== groupId && group.topics.some((topic) => topics.has(topic)))
       .map((group) => group.groupId)
-    const { check, warning } = await retryRiskOf(cluster, jobs)
-    if (warning !== undefined) note(`Warning: ${warning}`)
+    const { check, warning, unchecked } = await retryRiskOf(cluster, jobs)
+    for (const text of [warning, unchecked]) if (text !== undefined) note(`Warning: ${text}`)
     const isExecuted =
       options.execute === true && (warning === undefined || options.yes === true || (await agreed('Retry the jobs?')))
     const result = isExecuted

@@ -134,7 +134,15 @@ export async function refill(topics: readonly string[], options: RefillOptions):
       throw new MirrorError(`${unseen[0]}. It may have the newest records. ${way}`)
     }
     for (const text of unseen) note(text)
-    const plan = await planRefill({ target, logs, topics, topicId: options.topicId, into: options.into, store })
+    const plan = await planRefill({
+      target,
+      logs,
+      topics,
+      topicId: options.topicId,
+      into: options.into,
+      store,
+      onWarning,
+    })
     const refusals = plan.topics.flatMap(({ reason }) => reason ?? [])
     const planned = planRowsOf(plan)
     if (refusals.length > 0) process.exitCode = exitCodes.fault
@@ -295,7 +303,7 @@ export async function discard(topics: readonly string[], options: DiscardOptions
   const { topicId, acceptLoss: acceptsLoss = false, execute: executed = false } = options
   await withClusterIfAsked(options, async (target) => {
     const { logs, seesAll, unseen, places } = await findLogs(options, target)
-    const plan = await planDiscard({ target, logs, seesAll, topics, topicId, acceptsLoss })
+    const plan = await planDiscard({ target, logs, seesAll, topics, topicId, acceptsLoss, onWarning })
     const lost = plan.flatMap(({ log, state, isChosen }) => (isChosen && state !== 'present' ? log : []))
     if (executed && lost.length > 0 && topics.length === 0 && topicId === undefined && options.yes !== true) {
       const names = someOf([...new Set(lost.map(({ topic }) => topic))])
@@ -340,4 +348,8 @@ export async function discard(topics: readonly string[], options: DiscardOptions
     for (const text of unseen) note(text)
     if (unseen.length > 0 || (executed && keptCount > 0)) process.exitCode = exitCodes.fault
   })
+}
+
+function onWarning(text: string): void {
+  note(`Warning: ${text}`)
 }

@@ -81,7 +81,9 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   const namesakes = await readableStateFindings(clusters, all, 'promoted')
   refuseProblems(namesakes)
   for (const pair of all) checkPair(pair)
-  refuseProblems(await unprovenCopyFindings(clusters, pairs, topics, 'write'))
+  const unproven = await unprovenCopyFindings(clusters, pairs, topics, 'write')
+  refuseProblems(unproven)
+  for (const finding of unproven) onNotice(`Warning: ${findingText(finding)}`)
   if (pairs.length === 0)
     throw new MirrorError(
       ['None of these topics was promoted from the cluster of --to', ...namesakes.map(findingText)].join('\n'),

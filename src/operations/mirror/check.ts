@@ -1,8 +1,8 @@
 /** The check before a move. It sends only requests that read. */
 
-import { forEachBounded, listText, nameText } from '../../base/index.ts'
-import { type Cluster, listFeatures } from '../../client/index.ts'
-import { type AnyKey, groupKeys } from '../../config/index.ts'
+import { forEachBounded, isTrue, listText, nameText } from '../../base/index.ts'
+import { type Cluster, listFeatures, readBrokerSettings } from '../../client/index.ts'
+import { type AnyKey, brokerKeys, groupKeys } from '../../config/index.ts'
 import { type Acl, aclCodes, metadataVersion } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import {
@@ -68,6 +68,7 @@ export async function checkMove(clusters: Clusters, patterns: readonly string[])
     ...(await topicPermissionFindings(clusters, 'source', schedules, ['alterConfigs'])),
     ...(await topicPermissionFindings(clusters, 'target', topics, targetOperations)),
     ...(await unlessDenied('groups', () => groupFindings(clusters, new Set(topics)))),
+    ...(await protectionFindings(target)),
     ...(await survey(clusters, { ...found, pairs }, patterns)),
   ]
   if (lacking(await clusterOperationsOf(source), ['describe']).length > 0) {
@@ -113,6 +114,22 @@ async function versionProblem(target: Cluster): Promise<Finding | undefined> {
     `The target has ${feature} ${level}, and a copy needs ${needed}`,
     'Upgrade its nodes, then run `rookery features upgrade`',
   )
+}
+
+/** The settings that steer a mirror are safe from a topic's owner only with `mirror.settings.protected`. */
+async function protectionFindings(target: Cluster): Promise<Finding[]> {
+  const key = brokerKeys.mirrorSettingsProtected.name
+  const settings = await readBrokerSettings(target)
+  // A broker of 0.9 lacks the key.
+  if (!settings?.has(key) || !settings.get(brokerKeys.authorizerClassName.name)) return []
+  if (!isTrue(settings.get(key))) {
+    const effect =
+      'The owner of a topic in the target can change its mirror.* settings, and so steer a mirror that has more permissions'
+    return [warning('setting', key, effect, `If teams share the target, set ${key}=true on its brokers`)]
+  }
+  if (lacking(await clusterOperationsOf(target), ['alter']).length === 0) return []
+  const effect = `This user lacks Alter on the target cluster, which has ${key}=true, so a mirror would fail`
+  return [problem('permission', 'target', effect, 'Grant the permission with `rookery acls add`')]
 }
 
 /** A broker also tells the permissions on a topic that does not exist yet. */

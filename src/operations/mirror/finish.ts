@@ -112,7 +112,8 @@ export async function finishMove(
     else if (!appendsLate)
       findings.push(problem('producer', name, effect, 'Move their producer, and run this again with --append-late'))
   }
-  refuseProblems([...findings, ...(await unprovenCopyFindings(clusters, [...lateByPair.keys()], patterns, 'read'))])
+  findings.push(...(await unprovenCopyFindings(clusters, [...lateByPair.keys()], patterns, 'read')))
+  refuseProblems(findings)
   const ends = new Map<string, readonly Offset[]>([
     ...pairs.map((pair) => [pair.name, placesOf([pair.source]).map((place) => theirs(place).end)] as const),
     ...storedEndsOf(orphans.filter(({ name }) => !skipped.has(name))),

@@ -26,6 +26,7 @@ interface DiscardOptions {
   readonly topicId?: string | undefined
   /** Chooses the logs whose records the cluster lacks too. */
   readonly acceptsLoss: boolean
+  readonly onWarning?: (text: string) => void
 }
 
 /** The set-aside logs of the selected topics, and which of them would go. Each log is judged alone. */
@@ -46,7 +47,7 @@ export async function planDiscard(options: DiscardOptions): Promise<Discard[]> {
     const compared = [...new Set([...selected, ...(judgesInternal ? strays : [])])].filter(
       (log) => !isCoordinatorLog(log),
     )
-    const hasOutsiders = outsiderCheckOf(target)
+    const hasOutsiders = outsiderCheckOf(target, options.onWarning)
     await forEachBounded(compared, maxConcurrentPartitions, async (log) => {
       states.set(log, await presenceOf(target, identified.get(log) ?? log, described, hasOutsiders))
     })

@@ -44,6 +44,7 @@ export interface PlanOptions {
   readonly into?: string | undefined
   /** The former cluster's tiered storage. */
   readonly store?: ObjectStore | undefined
+  readonly onWarning?: (text: string) => void
 }
 
 /** A former topic, and what the cluster has of it. */
@@ -192,7 +193,7 @@ export function withTopicIds(
 }
 
 async function planTopic(
-  { target, into, store }: PlanOptions,
+  { target, into, store, onWarning }: PlanOptions,
   logs: readonly FoundLog[],
   described: readonly DescribedTopic[],
 ): Promise<TopicPlan> {
@@ -215,7 +216,7 @@ async function planTopic(
   const verdict = await target.retrying(() => compare(target, existing, replicas, isRelated))
   // A topic's owner can set mirror.source, so only the operator can send records to another name.
   const isChosen = name === (into ?? formerName)
-  if (!isChosen && (verdict !== 'present' || (await outsiderCheckOf(target)(name, formerName)))) {
+  if (!isChosen && (verdict !== 'present' || (await outsiderCheckOf(target, onWarning)(name, formerName)))) {
     const way = (to: string) => suggested`rookery strays refill ${formerName} --topic-id=${topicId} --into ${to}`
     const reason = `The mirror.source of ${name} says that it is a refill of ${formerName}. To refill ${formerName} itself, run \`${way(formerName)}\`. Only if you began that other refill, run \`${way(name)}\``
     return { ...plan, state: 'refused', reason }

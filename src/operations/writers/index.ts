@@ -11,17 +11,28 @@ import { everyone, Grants } from './grants.ts'
 
 export { Grants }
 
-/** True if the ACLs let somebody write to `topic`, but not to `target`. False for a user who may not list ACLs. */
+/** The warning of a command that goes on without the ACLs. `question` begins with "whether". */
+export function uncheckedText(question: string, cluster = 'the cluster'): string {
+  return `It could not be checked ${question}, because this user cannot list the ACLs of ${cluster}`
+}
+
+/** True if the ACLs let somebody write to `topic`, but not to `target`. False, with a warning, for a user who may not list ACLs. */
 export type OutsiderCheck = (topic: string, target: string) => Promise<boolean>
 
 /** The check reads the ACLs once, when it first compares two different topics. */
-export function outsiderCheckOf(cluster: Cluster): OutsiderCheck {
+export function outsiderCheckOf(cluster: Cluster, onWarning?: (text: string) => void): OutsiderCheck {
   let readingGrants: Promise<Grants | undefined> | undefined
   let readingSchedules: Promise<ReadonlyMap<string, string>> | undefined
+  const warnings = new Set<string>()
   return async (topic, target) => {
     if (topic === target) return false
     readingGrants ??= Grants.read(cluster)
     const grants = await readingGrants
+    if (grants === undefined) {
+      const text = uncheckedText(`whether somebody can write to ${topic} but not to ${target}`)
+      if (!warnings.has(text)) onWarning?.(text)
+      warnings.add(text)
+    }
     if (!grants?.settings.isEnabled) return false
     readingSchedules ??= scheduleTargets(cluster)
     return outsidersOf(grants, await readingSchedules, topic, target).length > 0
@@ -77,16 +88,27 @@ interface RetryRisk {
   readonly check: LetterCheck
   /** Set if somebody could choose records for a topic without having Write on it. The operator must then agree. */
   readonly warning: string | undefined
+  /** Set if the ACLs could not be read. The retry goes on without a question. */
+  readonly unchecked?: string
 }
 
 export async function retryRiskOf(cluster: Cluster, jobs: readonly FailedJob[]): Promise<RetryRisk> {
   const grants = await Grants.read(cluster)
-  if (grants === undefined) return { check: 'if-present', warning: undefined }
+  const targets = [...new Set(jobs.map(({ topic }) => topic).filter(isLegalTopicName))]
+  if (grants === undefined) {
+    const risk = { check: 'if-present', warning: undefined } as const
+    if (targets.length === 0) return risk
+    const question = `whether somebody can write to ${jobs[0]!.letter.topic} but not to ${someOf(targets)}`
+    return {
+      ...risk,
+      unchecked: `${uncheckedText(question)}. A dead letter whose original is deleted is taken on trust`,
+    }
+  }
   if (!grants.settings.isEnabled) return { check: 'none', warning: undefined }
   const schedules = await scheduleTargets(cluster)
   const warnings: string[] = []
   let check: LetterCheck = 'if-present'
-  for (const target of new Set(jobs.map(({ topic }) => topic).filter(isLegalTopicName))) {
+  for (const target of targets) {
     const { topic } = jobs[0]!.letter
     const outsiders = outsidersOf(grants, schedules, topic, target)
     if (outsiders.length > 0 || mayBeRevoked(grants, topic, target)) check = 'always'

@@ -13,11 +13,11 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 const inTime = { timeoutMs: 60_000 }
 
 /** `owners` names the team of each topic. */
-async function start(owners: Record<string, string>, topics: string[] = []) {
+async function start(owners: Record<string, string>, topics: string[] = [], config = {}) {
   const folder = await temporaryFolder()
   const users = { admin: { password: 'pw', superUser: true }, red: 'pw', blue: 'pw' }
   const allow = Object.entries(owners).map(([topic, user]) => ({ user, topic, operations: ['all'] }) as const)
-  const broker = await startBroker({ topics, security: { users, allow } })
+  const broker = await startBroker({ topics, config, security: { users, allow } })
   onTestFinished(async () => {
     await broker.stop()
     await folder[Symbol.asyncDispose]()
@@ -135,4 +135,31 @@ test('mirror check reports each missing permission as a finding', async () => {
   ]) {
     expect(output).toMatch(finding)
   }
+})
+
+test('mirror back needs no Read in the former cluster, and names the checks that it could not make', async () => {
+  const source = await start({}, ['orders'])
+  const { broker, admin } = await start({})
+  await source.admin('acls add --user red --topic orders --allow write,describe-configs')
+  await source.broker.produce('orders', { value: 'old' }, inTime)
+  await admin(`mirror copy --from-config ${source.fileOf('admin')}`)
+  await broker.produce('orders', { value: 'new' }, inTime)
+  expect(await admin(`mirror back --to-config ${source.fileOf('red')}`)).toMatch(
+    /whether both clusters have the same records of orders.*owners of orders .* cannot list the ACLs of that cluster/s,
+  )
+  expect(await source.broker.records('orders', inTime)).toMatchObject([{ valueText: 'old' }, { valueText: 'new' }])
+})
+
+test('mirror check recommends mirror.settings.protected, under which a move needs Alter on the cluster', async () => {
+  const source = await start({}, ['red'])
+  const from = `--from-config ${source.fileOf('admin')}`
+  expect(await (await start({})).admin(`mirror check ${from}`)).toContain('set mirror.settings.protected=true')
+  const { admin, red } = await start({ red: 'red' }, [], { 'mirror.settings.protected': true })
+  await admin('acls add --user red --cluster --allow describe-configs')
+  expect(await red(`mirror check ${from}`, 1)).toContain('lacks Alter on the target cluster, which has')
+  expect(await red(`mirror copy ${from}`, 1)).toContain('needs the permission Alter on the cluster')
+  await admin('acls add --user red --cluster --allow alter')
+  expect(await red(`mirror check ${from}`)).not.toContain('mirror.settings.protected')
+  await red(`mirror copy ${from}`)
+  await red(`mirror finish ${from}`)
 })

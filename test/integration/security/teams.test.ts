@@ -120,7 +120,10 @@ describe('a retry', () => {
       await teams.admin.run('topics delete-records blue-pay --before 1 --execute')
       await teams.writeLetter(0, 'first')
       await teams.writeLetter(1, 'second')
-      await teams[user].run('queues retry blue-jobs --execute')
+      const output = await teams[user].run('queues retry blue-jobs --execute')
+      // Only the administrator can list the ACLs.
+      const warning = 'could not be checked whether somebody can write to dlq.blue-jobs but not to blue-pay'
+      expect(output.includes(warning), output).toBe(user === 'blue')
       expect(await teams.values('blue-pay')).toEqual(['second', 'first', 'second'])
     },
   )
@@ -171,10 +174,14 @@ test("another team's copy does not let a set-aside log be discarded", async () =
   const storage = join(folder.path, 'new')
   await (await startTeams({ storage, topics: [] })).broker.stop()
   await rename(join(folder.path, 'former/blue-pay-0'), join(storage, 'blue-pay-0'))
-  const { broker, admin } = await startTeams({ storage, topics: [] })
+  const { broker, admin, blue } = await startTeams({ storage, topics: [] })
   await expect.poll(() => admin.run('strays list')).toContain('blue-pay-0')
   await admin.run('strays refill blue-pay --into red-copy --execute')
   expect(await admin.attempt('strays discard blue-pay --execute')).toEqual(fails('kept'))
+  await admin.run('acls add --user blue --topic red-copy --allow read,describe-configs')
+  expect(await blue.run(`strays refill blue-pay --dir ${storage}`)).toContain(
+    'could not be checked whether somebody can write to red-copy but not to blue-pay',
+  )
   await admin.run('strays refill blue-pay --into blue-copy --execute')
   expect(await admin.run('strays discard blue-pay --execute')).toContain('deleted')
   await broker.stop()
