@@ -1,25 +1,34 @@
 import { globSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { apis } from '../../../src/protocol/index.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
+import { queueBrokerConfig } from '../../support/groups/queues.ts'
+import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { ClusterProcesses } from '../../support/processes/cluster-processes.ts'
 import { type Release, releasedCheckout } from '../../support/processes/released.ts'
 import { expectTieredUpgrade } from '../../support/storage/tiered-upgrade.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
 import { ClusterWorkload } from '../../support/workloads/cluster-workload.ts'
+import { startJobLoad } from '../../support/workloads/job-load.ts'
+import { TransactionalLoad } from '../../support/workloads/transactional-load.ts'
 
 const topic = 'orders'
 const partitionCount = 3
 
 const patient = { timeout: 60_000 }
 
-async function startReleased(release: Release): Promise<ClusterProcesses> {
+async function startReleased(release: Release, config = {}, args: string[] = []): Promise<ClusterProcesses> {
   return await ClusterProcesses.start({
     checkout: await releasedCheckout(release),
+    args,
     config: {
       'min.insync.replicas': 2,
       'offsets.topic.num.partitions': 1,
       'group.initial.rebalance.delay.ms': 0,
       'log.segment.delete.delay.ms': 0,
+      ...config,
     },
   })
 }
@@ -41,13 +50,75 @@ async function putUnderLoad(cluster: ClusterProcesses) {
   return { workload, upgrade }
 }
 
-for (const [release, tags] of [
-  ['207053eb', []],
-  ['9f8846fd', ['long']],
-  ['38307d28', ['long']],
-] as const) {
+test('a cluster of fb1dee3a is upgraded, taken back and upgraded again, under transactions, groups and jobs', {
+  timeout: 600_000,
+}, async () => {
+  await using folder = await temporaryFolder()
+  const settingsFile = join(folder.path, 'node.properties')
+  await writeFile(settingsFile, '')
+  const config = {
+    ...queueBrokerConfig,
+    'default.replication.factor': 3,
+    'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'super.users': 'User:ANONYMOUS',
+  }
+  await using cluster = await startReleased('fb1dee3a', config, ['--config', settingsFile])
+  const { workload } = await putUnderLoad(cluster)
+  const topics = ['payments', 'jobs'].map((name) => ({
+    name,
+    numPartitions: 2,
+    replicationFactor: 3,
+    assignments: [],
+    configs: [],
+  }))
+  await cluster.with(1, (client) => client.request(apis.CreateTopics, 7, { topics, timeoutMs: 30_000 }))
+  await cluster.untilInSync(['payments', 'jobs'])
+  await using transactions = await TransactionalLoad.start(cluster.bootstrapServers, 'payments')
+  await using jobs = await startJobLoad(cluster.bootstrapServers, 'jobs')
+  const internal = ['__consumer_offsets', '__transaction_state', '__share_group_state']
+  const untilHealthy = async () => {
+    await cluster.untilInSync([topic, 'payments', 'jobs', 'jobs.scheduled', ...internal])
+    await Promise.all([transactions.untilProgress(), jobs.untilProgress()])
+    await workload.untilAllProgress()
+  }
+  // A settings file keeps the keys of this release when its node goes back.
+  await writeFile(settingsFile, 'mirror.settings.protected=true\n')
+
+  for (const [round, direction] of (['upgrade', 'downgrade', 'upgrade'] as const).entries()) {
+    for (const id of cluster.ids) {
+      await untilHealthy()
+      // So each release replays a journal that the other has written.
+      const isKilled = id === 2 && round < 2
+      if (isKilled) await cluster.node(id).kill()
+      await cluster[direction](id)
+      if (isKilled)
+        expect(cluster.node(id).logLines()).toContainEqual(expect.objectContaining({ msg: 'journal replayed' }))
+      const isUnknown = cluster
+        .node(id)
+        .logLines()
+        .some(({ msg, keys }) => msg === 'these Kafka settings have no effect' && `${keys}`.includes('mirror.settings'))
+      expect(isUnknown, `node ${id} ignores the new key only with the earlier release`).toBe(direction === 'downgrade')
+    }
+  }
+  await untilHealthy()
+  await Promise.all([workload.stop(), transactions.stop(), jobs.drain()])
+  await workload.verify()
+  const numbersIn = async (name: string) => {
+    const args = ['consume', name, '--exit', '--isolation', 'read_committed', '-b', cluster.bootstrapServers]
+    const numbers = (await rookeryInProcess(...args)).stdout.trim().split('\n').map(Number)
+    return numbers.sort((left, right) => left - right)
+  }
+  // The last markers are written after the response to EndTxn.
+  await expect
+    .poll(() => numbersIn('payments'), patient)
+    .toEqual(transactions.committed.flatMap((each) => [each, each]))
+  expect(await numbersIn('jobs'), 'each job was stored or delivered once').toEqual(jobs.added)
+  expect(globSync('*/*-stray', { cwd: cluster.folder })).toEqual([])
+})
+
+for (const release of ['207053eb', '9f8846fd', '38307d28'] as const) {
   test(`a cluster of ${release} is upgraded node by node under load, and a killed node replays its old journal`, {
-    tags: [...tags],
+    tags: 'long',
     timeout: 300_000,
   }, async () => {
     await using cluster = await startReleased(release)

@@ -166,9 +166,18 @@ export class ClusterProcesses implements AsyncDisposable {
   }
 
   /** Stops a node and starts it from this checkout. Resolves when it serves again. */
-  async upgrade(id: number, config: Settings = {}): Promise<void> {
+  upgrade(id: number, config: Settings = {}): Promise<void> {
+    return this.#restartFrom(undefined, id, config)
+  }
+
+  /** Like `upgrade`, but starts the node from the `checkout` of the options again. */
+  downgrade(id: number, config: Settings = {}): Promise<void> {
+    return this.#restartFrom(this.#options.checkout, id, config)
+  }
+
+  async #restartFrom(checkout: string | undefined, id: number, config: Settings): Promise<void> {
     await this.node(id).stop()
-    this.#checkouts.delete(id)
+    this.#checkouts.set(id, checkout)
     await this.launch(id, config).whenServing()
   }
 
