@@ -229,7 +229,7 @@ function refillText(plan: RefillPlan, result: Refill, refusals: readonly string[
   ]
   const groupLines = [
     ...listed('Groups with their offsets', groups.copied),
-    ...listed('Groups that had members here, and keep their own offsets', groups.leftAlone),
+    ...listed('Groups that have members, and got no offsets. Stop them, and run this again', groups.leftAlone),
   ]
   if (topics.length === 0) {
     const results = [...groupLines, ...problems]

@@ -27,12 +27,13 @@ export async function checkNoWorkers(
   )
 }
 
-/** `ends` has the restored partitions, by `partitionName`. */
+/** `ends` has the restored partitions, by `partitionName`. With `adopts`, a consumer group may have had members in the target. */
 export async function restoreGroups(
   target: Cluster,
   saved: SavedGroups,
   ends: ReadonlyMap<string, Offset>,
   onLeftOut: (text: string) => void,
+  { adopts = false } = {},
 ): Promise<CopiedGroups> {
   const map = sameOffsets((place) => ends.get(partitionName(place)))
   const isRestored = (place: TopicPartition) => ends.has(partitionName(place))
@@ -43,5 +44,5 @@ export async function restoreGroups(
   const refused = shared.filter(({ groupId }) => shareGroups.leftAlone.includes(groupId))
   const topics = new Set(refused.flatMap(({ positions }) => positions.map(({ topic }) => topic)))
   await checkNoWorkers(target, { shareGroups: refused }, topics)
-  return joinGroups(await new GroupCopier(target, false).copy(consumers, map), shareGroups)
+  return joinGroups(await new GroupCopier(target, adopts).copy(consumers, map), shareGroups)
 }

@@ -1,10 +1,15 @@
-/** Reads what the former cluster's coordinators knew, from the directories of its internal topics. */
+/**
+ * Reads what the coordinators knew of the former topics. That is in the set-aside directories of the internal topics, or still in
+ * the cluster's own: after older metadata they live on, with the id of a topic that the metadata has lost.
+ */
 import { partitionName, type TopicPartition, type Uuid, zeroUuid } from '../../base/index.ts'
+import { type Cluster, earliest, expectNoError, isPermissionFault, listOffsets } from '../../client/index.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../config/index.ts'
 import {
   BatchView,
   decodeRecordKey,
   decodeVersioned,
+  ErrorCode,
   type KafkaRecord,
   maxConsumedBatchBytes,
   OffsetCommitKey,
@@ -19,13 +24,15 @@ import {
   TransactionLogValue,
 } from '../../protocol/index.ts'
 import type { SavedGroups } from '../copy/index.ts'
-import { bestReplicasOf } from './best-replica.ts'
+import { endOffsets, listAllGroups, placesOf, recordsAt, wholeBatchesOf } from '../copy/index.ts'
+import { bestReplicasOf, type Loss } from './best-replica.ts'
 import type { FoundLog } from './found-logs.ts'
 
 type OnLeftOut = (text: string) => void
 
 /** Kafka's number of the state in which a commit is decided, and its markers are being written. */
 const prepareCommit = 2
+const fetchBytes = 1024 * 1024
 
 /** The partitions that the groups have offsets in. */
 export function placesReadBy({ groups, shareGroups }: SavedGroups): TopicPartition[] {
@@ -43,7 +50,12 @@ export class DecidedCommits {
 
   static async read(logs: readonly FoundLog[], onLeftOut: OnLeftOut): Promise<DecidedCommits> {
     const decided = new DecidedCommits()
-    const values = await lastValues(logs, transactionsTopic, [TransactionLogKey.recordType], onLeftOut, () => false)
+    const values = await lastValues(
+      await setAsideLogs(logs, transactionsTopic),
+      [TransactionLogKey.recordType],
+      onLeftOut,
+      () => false,
+    )
     for (const { value } of values) {
       const transaction = decodeVersioned(TransactionLogValue, value)
       if (transaction.transactionStatus !== prepareCommit) continue
@@ -60,9 +72,9 @@ export class DecidedCommits {
   }
 }
 
-/** The groups that have read one of `topics`, with the topics' new names. */
+/** The groups that have read one of `topics`, with the topics' new names. `lostIds` are looked for in the target too. */
 export async function readFormerGroups(
-  logs: readonly FoundLog[],
+  { target, logs, lostIds }: { target: Cluster; logs: readonly FoundLog[]; lostIds: ReadonlySet<string> },
   topics: readonly { readonly topicId: string; readonly formerName: string; readonly name: string }[],
   decided: DecidedCommits,
   onLeftOut: OnLeftOut,
@@ -73,14 +85,38 @@ export async function readFormerGroups(
     (topicId === zeroUuid ? byName.get(formerName) : byId.get(topicId))?.name
   const isCommitted = decided.has.bind(decided)
 
-  const offsets = await lastValues(logs, offsetsTopic, [0, OffsetCommitKey.recordType], onLeftOut, isCommitted)
+  /** The target's own come last, and so replace the others. */
+  const read = async (topic: string, types: readonly number[], topicIdOf: (entry: KeyAndValue) => Uuid) => {
+    const setAside = await lastValues(await setAsideLogs(logs, topic), types, onLeftOut, isCommitted)
+    if (lostIds.size === 0) return setAside
+    try {
+      const live = await lastValues(await liveLogs(target, topic), types, onLeftOut, () => false)
+      const all = [...setAside, ...live.filter((entry) => lostIds.has(topicIdOf(entry)))]
+      return [...new Map(all.map((entry) => [nameOfKey(entry.key), entry])).values()]
+    } catch (error) {
+      if (!isPermissionFault(error)) throw error
+      onLeftOut(`This user lacks Read on ${topic}, so groups that this cluster still has begin anew in refilled topics`)
+      return setAside
+    }
+  }
+
+  const offsets = await read(
+    offsetsTopic,
+    [0, OffsetCommitKey.recordType],
+    ({ value }) => decodeVersioned(OffsetCommitValue, value).topicId,
+  )
   const commits = offsets.flatMap(({ key, value }) => {
     const { group: groupId, topic: formerName, partition } = decodeRecordKey(OffsetCommitKey, key)
     const { offset, metadata, topicId } = decodeVersioned(OffsetCommitValue, value)
     const topic = nameOf(topicId, formerName)
     return topic === undefined ? [] : { groupId, commit: { topic, partition, offset, metadata } }
   })
-  const snapshots = await lastValues(logs, shareStateTopic, [ShareSnapshotKey.recordType], onLeftOut, isCommitted)
+  // The state for a lost topic outlives the deletion of its group.
+  const liveGroups = new Set((lostIds.size === 0 ? [] : await listAllGroups(target)).map(({ groupId }) => groupId))
+  const snapshots = await read(shareStateTopic, [ShareSnapshotKey.recordType], ({ key }) => {
+    const { groupId, topicId } = decodeRecordKey(ShareSnapshotKey, key)
+    return liveGroups.has(groupId) ? topicId : zeroUuid
+  })
   const positions = snapshots.flatMap(({ key, value }) => {
     const { groupId, topicId, partition } = decodeRecordKey(ShareSnapshotKey, key)
     const { startOffset, stateBatches } = decodeVersioned(ShareSnapshotValue, value)
@@ -102,55 +138,97 @@ export async function readFormerGroups(
 
 type Entry = Pick<KafkaRecord, 'timestamp'> & { readonly key: Buffer; readonly value: Buffer | null }
 
+interface KeyAndValue {
+  readonly key: Buffer
+  readonly value: Buffer
+}
+
+/** One partition of an internal topic. */
+interface InternalLog extends TopicPartition {
+  batches(): AsyncIterable<{ readonly bytes: Buffer } | Loss>
+}
+
+async function setAsideLogs(logs: readonly FoundLog[], topic: string): Promise<InternalLog[]> {
+  const found: InternalLog[] = []
+  const ofTopic = logs.filter((log) => log.topic === topic)
+  for (const own of Map.groupBy(ofTopic, ({ topicId }) => topicId).values()) {
+    for (const [partition, replica] of await bestReplicasOf(own))
+      found.push({ topic, partition, batches: () => replica.read(0) })
+  }
+  return found
+}
+
+async function liveLogs(target: Cluster, topic: string): Promise<InternalLog[]> {
+  const { errorCode, partitions } = (await target.retrying(() => target.refresh([topic]))).topics[0]!
+  if (errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION) return []
+  expectNoError(`Topic ${topic}`, errorCode)
+  const places = placesOf([{ name: topic, partitionCount: partitions.length }])
+  const [starts, ends] = [await listOffsets(target, places, earliest), await endOffsets(target, places)]
+  return places.map((place) => ({
+    ...place,
+    async *batches() {
+      for (let fetchOffset = starts.get(partitionName(place))!; fetchOffset < ends.get(partitionName(place))!; ) {
+        const records = await target.retrying(() => recordsAt(target, { ...place, fetchOffset }, fetchBytes))
+        const { bytes, endOffset } = wholeBatchesOf(records, fetchOffset)
+        if (bytes.length === 0) return
+        const view = new BatchView(bytes)
+        for (let at = 0; at < bytes.length; at += view.sizeBytes) yield { bytes: view.moveTo(bytes, at).bytes }
+        fetchOffset = endOffset
+      }
+    },
+  }))
+}
+
+/** Without the record type, of which offsets have two. */
+function nameOfKey(key: Buffer): string {
+  return key.toString('latin1', 2)
+}
+
 /** The last value of each key of these record types. Among several former clusters, the newest record wins. */
 async function lastValues(
-  logs: readonly FoundLog[],
-  topic: string,
+  logs: readonly InternalLog[],
   recordTypes: readonly number[],
   onLeftOut: OnLeftOut,
   isCommitted: (producerId: number, place: TopicPartition) => boolean,
-): Promise<{ key: Buffer; value: Buffer }[]> {
+): Promise<KeyAndValue[]> {
   const newest = new Map<string, Entry>()
-  const ofTopic = logs.filter((log) => log.topic === topic)
-  for (const own of Map.groupBy(ofTopic, ({ topicId }) => topicId).values()) {
-    for (const [partition, replica] of await bestReplicasOf(own)) {
-      const last = new Map<string, Entry & { readonly offset: number }>()
-      const open = new Map<number, (Entry & { readonly offset: number })[]>()
-      const apply = (entries: readonly (Entry & { readonly offset: number })[] = []) => {
-        for (const entry of entries) {
-          // A commit in a transaction does not replace a later one that was made outside of it.
-          const name = entry.key.toString('latin1', 2)
-          if (entry.offset > (last.get(name)?.offset ?? -1)) last.set(name, entry)
-        }
+  for (const { topic, partition, batches } of logs) {
+    const last = new Map<string, Entry & { readonly offset: number }>()
+    const open = new Map<number, (Entry & { readonly offset: number })[]>()
+    const apply = (entries: readonly (Entry & { readonly offset: number })[] = []) => {
+      for (const entry of entries) {
+        // A commit in a transaction does not replace a later one that was made outside of it.
+        const name = nameOfKey(entry.key)
+        if (entry.offset > (last.get(name)?.offset ?? -1)) last.set(name, entry)
       }
-      for await (const batch of replica.read(0)) {
-        if (!('bytes' in batch)) {
-          const offsets = `offsets ${batch.firstOffset} to ${batch.endOffset - 1}`
-          onLeftOut(
-            `No copy of ${topic}-${partition} has the ${offsets}, so what it says of groups or transactions may be old`,
-          )
-          continue
-        }
-        const view = new BatchView(batch.bytes)
-        const { producerId } = view
-        if (view.isControl) {
-          if (readMarker(view)?.result === 'commit') apply(open.get(producerId))
-          open.delete(producerId)
-          continue
-        }
-        const entries = [...readRecords(view, openRecordBytes(view, maxConsumedBatchBytes))].flatMap(
-          ({ key, value, offset, timestamp }) =>
-            key !== null && recordTypes.includes(readRecordType(key))
-              ? { key: Buffer.from(key), value: value && Buffer.from(value), offset, timestamp }
-              : [],
-        )
-        if (view.isTransactional) open.set(producerId, [...(open.get(producerId) ?? []), ...entries])
-        else apply(entries)
-      }
-      for (const [producerId, entries] of open) if (isCommitted(producerId, { topic, partition })) apply(entries)
-      for (const [name, entry] of last)
-        if (entry.timestamp >= (newest.get(name)?.timestamp ?? -1)) newest.set(name, entry)
     }
+    for await (const batch of batches()) {
+      if (!('bytes' in batch)) {
+        const offsets = `offsets ${batch.firstOffset} to ${batch.endOffset - 1}`
+        onLeftOut(
+          `No copy of ${topic}-${partition} has the ${offsets}, so what it says of groups or transactions may be old`,
+        )
+        continue
+      }
+      const view = new BatchView(batch.bytes)
+      const { producerId } = view
+      if (view.isControl) {
+        if (readMarker(view)?.result === 'commit') apply(open.get(producerId))
+        open.delete(producerId)
+        continue
+      }
+      const entries = [...readRecords(view, openRecordBytes(view, maxConsumedBatchBytes))].flatMap(
+        ({ key, value, offset, timestamp }) =>
+          key !== null && recordTypes.includes(readRecordType(key))
+            ? { key: Buffer.from(key), value: value && Buffer.from(value), offset, timestamp }
+            : [],
+      )
+      if (view.isTransactional) open.set(producerId, [...(open.get(producerId) ?? []), ...entries])
+      else apply(entries)
+    }
+    for (const [producerId, entries] of open) if (isCommitted(producerId, { topic, partition })) apply(entries)
+    for (const [name, entry] of last)
+      if (entry.timestamp >= (newest.get(name)?.timestamp ?? -1)) newest.set(name, entry)
   }
   return [...newest.values()].flatMap(({ key, value }) => (value === null ? [] : { key, value }))
 }

@@ -127,7 +127,10 @@ export async function planRefill(options: PlanOptions): Promise<RefillPlan> {
       )
     : []
   const refilled = planned.filter(({ state }) => state !== 'refused')
-  const former = await readFormerGroups(logs, [...live, ...refilled], decided, onLeftOut)
+  const read = [...live, ...refilled]
+  const liveIds = new Set<string>(described.map(({ topicId }) => topicId))
+  const lostIds = new Set(read.map(({ topicId }) => topicId).filter((topicId) => !liveIds.has(topicId)))
+  const former = await readFormerGroups({ target, logs, lostIds }, read, decided, onLeftOut)
   const fresh = refilled.filter(({ state, existing, topicId }) => state === 'missing' && existing?.topicId !== topicId)
   const inUse = new Set(described.map(({ name }) => name).filter((name) => !fresh.some((each) => each.name === name)))
   return { topics: planned, groups: await withoutKnown(target, former, inUse), decided, leftOut }
