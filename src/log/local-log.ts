@@ -490,8 +490,10 @@ export class LocalLog implements PartitionLog {
   }
 
   retentionHold(): ReturnType<RetentionHolds> {
-    const { cleanupPolicy, retentionMs } = this.#config
+    const { cleanupPolicy, retentionMs, mirror } = this.#config
     if (!this.isOnline || !cleanupPolicy.delete || !Number.isFinite(retentionMs)) return undefined
+    // A copy gets its share groups after its records, and until then any record may be an open job.
+    if (mirror !== undefined) return Promise.resolve({ offset: 0, extensionMs: Number.POSITIVE_INFINITY })
     return this.#environment.retentionHolds?.(this.topicId, this.partition)
   }
 

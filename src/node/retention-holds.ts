@@ -13,15 +13,22 @@ interface HoldOptions {
   readonly extensionMs: number
 }
 
+interface Answer {
+  readonly offsets: Promise<Map<string, Offset> | undefined>
+  /** The settings at the time of the question. An answer from before a copy's promotion may lack that copy's groups. */
+  readonly configs: MetadataImage['configs']
+  validUntilMs: number
+}
+
 /** The logs of one pass share an answer. */
 const maxAgeMs = 1000
 
 /** Holds the records that a share group has not finished. While a coordinator does not answer, it holds all records. */
 export function retentionHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOptions): RetentionHolds {
-  let known: { readonly offsets: Promise<Map<string, Offset> | undefined>; validUntilMs: number } | undefined
-  const read = async () => {
+  let known: Answer | undefined
+  const read = async (onAnswered: () => void) => {
     const starts = await shareStarts().catch(() => undefined)
-    known!.validUntilMs = clock.monotonic() + maxAgeMs
+    onAnswered()
     const offsets = new Map<string, Offset>()
     for (const { topicId, partition, startOffset } of starts ?? []) {
       const name = partitionName(topicId, partition)
@@ -31,8 +38,13 @@ export function retentionHoldsOf({ image, clock, shareStarts, extensionMs }: Hol
   }
   return (topicId, partition) => {
     if (extensionMs === 0 || image().topics.byName(shareStateTopic) === undefined) return undefined
-    if (known === undefined || clock.monotonic() > known.validUntilMs) {
-      known = { offsets: read(), validUntilMs: Number.POSITIVE_INFINITY }
+    const { configs } = image()
+    if (known?.configs !== configs || clock.monotonic() > known.validUntilMs) {
+      const offsets = read(() => {
+        answer.validUntilMs = clock.monotonic() + maxAgeMs
+      })
+      const answer: Answer = { offsets, configs, validUntilMs: Number.POSITIVE_INFINITY }
+      known = answer
     }
     return known.offsets.then((offsets) => {
       const offset = offsets === undefined ? 0 : offsets.get(partitionName(topicId, partition))
