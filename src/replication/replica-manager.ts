@@ -634,8 +634,9 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   async deleteRecords(request: DeleteRecordsRequest): Promise<DeleteRecordsOutcome> {
     const partition = await this.#find(request)
     if (!(partition instanceof Partition)) return partition
-    const cleanupPolicy = this.#hosted.get(partitionName(request.topic, request.partition))?.config.cleanupPolicy
-    if (cleanupPolicy?.compact === true && !cleanupPolicy.delete) {
+    const { cleanupPolicy, mirror } = this.#hosted.get(partitionName(request.topic, request.partition))?.config ?? {}
+    // A copy follows its source, which may have deleted the records under another policy.
+    if (cleanupPolicy?.compact === true && !cleanupPolicy.delete && mirror === undefined) {
       return { ok: false, reason: 'policy-violation', message: 'Records cannot be deleted from a compacted topic' }
     }
     const { timers } = this.#options.platform

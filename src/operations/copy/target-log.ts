@@ -21,7 +21,7 @@ import { batchAt, noBytes } from './raw-fetch.ts'
 export interface WritableTopic {
   /** The `mirrorSource` of its appends. */
   readonly writer: string
-  /** False if `cleanup.policy` is only compact. Its log start then stays where it is. */
+  /** False if `cleanup.policy` is only compact. A broker up to release 0.9 then keeps its log start. */
   readonly canDeleteRecords: boolean
 }
 
@@ -93,8 +93,13 @@ export class TargetLog implements BatchSink {
   }
 
   async deleteBefore(cuts: readonly (TopicPartition & { readonly beforeOffset: Offset })[]): Promise<void> {
-    const allowed = cuts.filter(({ topic }) => this.#topicOf(topic)?.canDeleteRecords === true)
-    if (allowed.length > 0) await deleteRecords(this.#cluster, allowed)
+    for (const [canDelete, own] of Map.groupBy(cuts, ({ topic }) => this.#topicOf(topic)?.canDeleteRecords)) {
+      if (canDelete === undefined) continue
+      await deleteRecords(this.#cluster, own).catch((error: unknown) => {
+        const isRefused = error instanceof RequestRefusedError && error.errorCode === ErrorCode.POLICY_VIOLATION
+        if (canDelete || !isRefused) throw error
+      })
+    }
   }
 
   /** The chunk's batches, and those that its gap needs. */
