@@ -86,6 +86,8 @@ export interface TopicConfig {
 interface ScheduleRule {
   readonly target: string
   readonly isPaused: boolean
+  /** A move or a restore has paused it. */
+  readonly isPausedByCopy: boolean
   /** For each partition. */
   readonly maxPending: number
 }
@@ -288,7 +290,8 @@ export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<
 
 function scheduleRuleOf(values: TopicValues): ScheduleRule | undefined {
   const { scheduleTarget: target, schedulePaused: isPaused, scheduleMaxPending: maxPending } = values
-  return target === '' ? undefined : Object.freeze({ target, isPaused, maxPending })
+  const isPausedByCopy = isPaused && values.mirrorPausedSchedule
+  return target === '' ? undefined : Object.freeze({ target, isPaused, isPausedByCopy, maxPending })
 }
 
 function mirrorRuleOf({ mirrorSource: source, mirrorState: state }: TopicValues): MirrorRule | undefined {

@@ -82,7 +82,7 @@ function successorOf({ key, value, headers }: RecordContent, nextMs: number | un
   return { timestamp: nowMs, key, value, headers: [...kept, dueAt] }
 }
 
-function fits(record: RecordInput, { maxMessageBytes }: TopicConfig): boolean {
+export function fits(record: RecordInput, { maxMessageBytes }: TopicConfig): boolean {
   if (batchHeaderBytes + sizeOf(record) <= maxMessageBytes) return true
   return buildBatch({ records: [record] }).length <= maxMessageBytes
 }

@@ -7,6 +7,7 @@
  *   schedule-log.ts       reads and writes that partition
  *   pending-records.ts    id, due time and offset of each pending record; `id-table.ts` finds an id
  *   due-time.ts           the headers of a record as a due time; `repeats.ts` has the cron expressions
+ *   declarations.ts       writes the time of a declared job into the log
  *   schedule-survey.ts    counts and lists the pending records, for the console and the commands
  *   record-check.ts       refuses bad records, and new ids above the limit, at produce
  *   delivery-round.ts     one transaction
@@ -19,6 +20,7 @@
  * - The tombstones are appended in the scheduler's own leader epoch, and are replicated before any delivery is sent.
  *   So a deposed leader delivers nothing.
  * - A tombstone is appended only in a turn in which the log, up to its end, has no later record of that id.
+ * - The last record of an id has its due time, so compaction and copies change no time.
  * - Only the log says whether a transaction with an unknown outcome has committed.
  *
  * docs/internals/schedules.md follows a record from its append to its delivery.

@@ -123,6 +123,15 @@ export class ScheduleLog {
     if (outcome !== 'reached') throw new DeliveryError('The tombstones were not replicated', { reason: outcome })
   }
 
+  /** Appends batches outside of a transaction, in this turn. */
+  appendPlain(batches: readonly (readonly RecordInput[])[]): void {
+    this.#requireLed()
+    for (const records of batches) {
+      const result = this.#replica.appendNow(buildBatch({ records }))
+      if (!result.ok) throw new DeliveryError('The schedule topic refuses the times of declared jobs', result)
+    }
+  }
+
   async #scan(endOffset: Offset, isPaced: boolean): Promise<void> {
     while (this.#scannedOffset < endOffset) {
       const range = { fetchOffset: this.#scannedOffset, endOffset, maxBytes: readBytes }

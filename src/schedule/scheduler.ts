@@ -5,6 +5,7 @@ import type { JobSurvey, KafkaRecord } from '../protocol/index.ts'
 import type { Partition } from '../replication/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import { sizeOf } from './batches.ts'
+import { Declarations } from './declarations.ts'
 import { DeliveryProducer } from './delivery-producer.ts'
 import { DeliveryRound } from './delivery-round.ts'
 import { correctedDueMs, dueTimeOf, isDeclaredJob } from './due-time.ts'
@@ -47,6 +48,7 @@ export class Scheduler {
   readonly #warnings: RepeatedLines
   #log: ScheduleLog
   #pending = new PendingRecords()
+  #declarations = new Declarations()
   readonly #account: HeapAccount
   readonly #producer: DeliveryProducer
   readonly #watcher = { onChanged: () => this.#wake() }
@@ -171,6 +173,9 @@ export class Scheduler {
     this.#reloadIfClockWasSet()
     if (!(await this.#catchUp())) return false
     await this.#takeover
+    const nowMs = this.#options.ruleTime.clock.now()
+    if (this.replica.hasEnoughInSync)
+      await this.#declarations.writeTimes(this.#log, this.#pending, this.#settings.own, nowMs)
     const target = this.#findTarget()
     if (typeof target === 'string') this.#block(target)
     // Also when nothing can be delivered: an earlier transaction may be open.
@@ -192,6 +197,7 @@ export class Scheduler {
     this.#logger.info({ stepMs: Math.round(stepMs) }, 'the clock was set: computing due times again')
     this.#log = new ScheduleLog(this.replica, platform.offload, pace)
     this.#pending = new PendingRecords()
+    this.#declarations = new Declarations()
     this.#hasCorrected = false
     this.#isLoaded = false
   }
@@ -213,6 +219,7 @@ export class Scheduler {
   #apply(key: Buffer, record: KafkaRecord, nowMs: number): void {
     if (record.value === null) {
       this.#pending.delete(key)
+      this.#declarations.onRecord(key, undefined)
       return
     }
     const { repeats } = this.#options
@@ -220,9 +227,18 @@ export class Scheduler {
     const correctedMs = due.ok ? correctedDueMs(record, due.ms, nowMs, repeats) : undefined
     this.#hasCorrected ||= correctedMs !== undefined
     // A service that declares its job again must not drop an occurrence that is due, and not delivered yet.
-    const earlierMs = isDeclaredJob(record) ? this.#pending.dueMsOf(key) : undefined
+    const isDeclared = isDeclaredJob(record)
+    const earlierMs = isDeclared ? this.#pending.dueMsOf(key) : undefined
     const overdueMs = earlierMs !== undefined && earlierMs <= record.timestamp ? earlierMs : undefined
     this.#pending.set(key, record.offset, due.ok ? (correctedMs ?? overdueMs ?? due.ms) : undefined, sizeOf(record))
+    // A correction for a wrong clock stays in memory.
+    const isDated = isDeclared && due.ok && correctedMs === undefined
+    const declaration = isDated && {
+      offset: record.offset,
+      dueMs: overdueMs ?? due.ms,
+      isOverdue: overdueMs !== undefined,
+    }
+    this.#declarations.onRecord(key, declaration || undefined)
     if (!due.ok) this.#reportRecord(record.offset, due.error)
   }
 

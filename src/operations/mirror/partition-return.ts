@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto'
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
-import { appendIfEndsAt, type FetchedRecord, type TopicWriter } from '../../client/index.ts'
+import { type Offset, partitionName, scheduleHeaders, type TopicPartition } from '../../base/index.ts'
+import { appendIfEndsAt, type FetchedRecord, headerOf, type TopicWriter } from '../../client/index.ts'
 import { isSchemaStore, schemasTopic } from '../../config/index.ts'
 import { buildBatch } from '../../protocol/index.ts'
 import {
@@ -34,6 +34,7 @@ export class PartitionReturn {
   readonly #promotedOffset: Offset
   readonly #target: Side
   readonly #source: Side
+  readonly #removedHere: Removals
   #nextOffset: Offset
 
   constructor(place: TopicPartition, promotedOffset: Offset, target: Side, source: Side) {
@@ -43,6 +44,7 @@ export class PartitionReturn {
     this.#promotedOffset = promotedOffset
     this.#target = target
     this.#source = source
+    this.#removedHere = new Removals(place, target, promotedOffset)
     this.#nextOffset = target.from
   }
 
@@ -55,9 +57,9 @@ export class PartitionReturn {
    * call, retention or compaction may have removed records from either cluster.
    */
   async compare(keepsLate: boolean): Promise<void> {
-    const here = new Removals(this.place, this.#target, this.#promotedOffset)
+    const here = this.#removedHere
     const there = new Removals(this.place, this.#source, this.#promotedOffset)
-    const ours = recordsIn(this.place, this.#target)
+    const ours = this.#recordsFrom(this.#target.from)
     const next = async () => here.onRead((await ours.next()).value)
     let record: FetchedRecord | undefined
     for await (const theirs of recordsIn(this.place, this.#source)) {
@@ -83,6 +85,17 @@ export class PartitionReturn {
     }
   }
 
+  /** Leaves out a declared job that has a later record. The source would work out a time of its own, and append it. */
+  async *#recordsFrom(from: Offset): AsyncGenerator<FetchedRecord, undefined> {
+    const isSchedule = isScheduleTopic(this.#target.topic)
+    for await (const record of recordsIn(this.place, { ...this.#target, from })) {
+      const has = (name: string) => headerOf(record, name) !== undefined
+      const lacksTime =
+        isSchedule && has(scheduleHeaders.repeat) && !has(scheduleHeaders.at) && !has(scheduleHeaders.after)
+      if (!lacksTime || (await this.#removedHere.lastOf(record))?.offset === record.offset) yield record
+    }
+  }
+
   #conflictAt(offset: Offset): MirrorError {
     const remedy =
       this.place.topic === schemasTopic
@@ -103,7 +116,7 @@ export class PartitionReturn {
     const { cluster, topic } = this.#source
     let producer: TopicWriter | undefined
     let offset = this.#source.end
-    for await (const own of recordsIn(this.place, { ...this.#target, from: this.#nextOffset })) {
+    for await (const own of this.#recordsFrom(this.#nextOffset)) {
       if (this.kept.covers(own)) continue
       const record = isScheduleTopic(topic) ? withDueTime(own) : jobs ? withTranslatedJobs(own, jobs) : own
       if (isSchemaStore(topic.own)) await this.#appendSchema(record, offset)
@@ -192,14 +205,14 @@ class Removals {
   }
 
   async #isSuperseded(absent: FetchedRecord, next: FetchedRecord | undefined, other: Removals): Promise<boolean> {
-    if (absent.value === null || (await other.#lastOf(absent))!.offset > absent.offset) return true
-    const last = await this.#lastOf(absent)
+    if (absent.value === null || (await other.lastOf(absent))!.offset > absent.offset) return true
+    const last = await this.lastOf(absent)
     if (last === undefined || next === undefined || last.offset < next.offset) return false
     return absent.hasLogAppendTime || last.timestamp >= absent.timestamp
   }
 
-  /** The last record with that record's key. The keys are read at the first need, which only a repeated call has. */
-  async #lastOf(record: FetchedRecord) {
+  /** The last record with that record's key. The keys are read at the first need. */
+  async lastOf(record: FetchedRecord) {
     const digestOf = ({ key }: FetchedRecord) => hash('sha256', key ?? '', 'base64')
     if (this.#lastOfKeys === undefined) {
       this.#lastOfKeys = new Map()
