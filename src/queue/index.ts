@@ -13,7 +13,7 @@
  *   scheduled, waiting -> cancelled   by a user, by a job with the same id, or by a later occurrence
  *
  * Invariant: every job that was added ends as done, failed or cancelled, and each end can be seen. The two exceptions are
- * reported: a new group that starts at the end says how many records it skips, and the broker counts and logs those
+ * reported: a group that starts at the end of a topic says that it skips records, and the broker counts and logs those
  * that are deleted unfinished. A dead letter is written before its job ends, so a crash repeats the letter and loses nothing.
  *
  *   types.ts               the public types

@@ -1,5 +1,5 @@
 import { inspect } from 'node:util'
-import { type ConsumerStatus, Deque, messageOf } from '../base/index.ts'
+import { type ConsumerStatus, Deque, messageOf, suggested } from '../base/index.ts'
 import type { Cluster } from '../client/index.ts'
 import { checkNodeVersion, defaultTimeoutMs, handlerChannel, inPresentContext, statusOf } from '../client/index.ts'
 import { type Delivery, LockLostError, ShareConsumer } from '../client/share/index.ts'
@@ -85,6 +85,7 @@ class JobRunner {
       maxOutageMs: Number.POSITIVE_INFINITY,
       onProblem: (error) => this.#report(queueErrorOf(error), undefined),
       onNewGroup: () => this.#setUpNewGroup(),
+      onNewTopic: (topic) => this.#onNewTopic(topic),
       onDeliveries: (deliveries) => {
         for (const delivery of deliveries) this.#ready.pushBack(delivery)
         void this.#startJobs()
@@ -146,6 +147,14 @@ class JobRunner {
     await this.#setUpGroup()
     if (from !== undefined || this.#settings.startsAtEarliest) return
     const message = `Group ${group} was deleted or lost, so it starts at the end again, and skips the jobs that were added meanwhile. Pass from: 'earliest' so that a new group runs them`
+    this.#report(new QueueError('JOBS_SKIPPED', message), undefined)
+  }
+
+  #onNewTopic(topic: string): void {
+    const { group, from } = this.#options
+    if (from === undefined ? this.#settings.startsAtEarliest : from === 'earliest') return
+    const command = suggested`rookery groups reset-offsets ${group} --topic ${topic} --to beginning --execute`
+    const message = `Topic ${topic} was deleted and created again, so group ${group} starts at its end, and skips the jobs that were added meanwhile. To run them, stop its workers and run \`${command}\`. Pass from: 'earliest' so that the group always runs them`
     this.#report(new QueueError('JOBS_SKIPPED', message), undefined)
   }
 

@@ -1,6 +1,6 @@
 import { type BrokerId, type LeaderEpoch, RepeatedLines, type Uuid } from '../base/index.ts'
 import { shareStateTopic } from '../config/index.ts'
-import { noLeader } from '../metadata/index.ts'
+import { type MetadataImage, noLeader } from '../metadata/index.ts'
 import { apis, type JobSurvey } from '../protocol/index.ts'
 import type { SurveyBudget } from './job-survey.ts'
 import type { ShareOptions } from './options.ts'
@@ -107,7 +107,11 @@ export class ShareService implements ShareObserver {
     const missing = partitions.length - new Set(shards.map(({ shard }) => shard)).size
     const nowMs = platform.clock.monotonic()
     this.#missingSinceMs = missing === 0 ? undefined : (this.#missingSinceMs ?? nowMs)
-    if (this.#missingSinceMs === undefined) return shards.flatMap(({ starts }) => starts)
+    if (this.#missingSinceMs === undefined)
+      return withAddedPartitions(
+        shards.flatMap(({ starts }) => starts),
+        brokers.image(),
+      )
     const level = nowMs - this.#missingSinceMs < usualMissingMs ? 'info' : 'warn'
     if (this.#notes.admits(level)) logger[level]({ missing }, 'retention by time waits for share coordinators')
     return undefined
@@ -192,4 +196,13 @@ export class ShareService implements ShareObserver {
     }
     return this.#isStopped ? stopped : await use(this.#parts)
   }
+}
+
+/** A partition that was added to a group's topic gets its state only when a member joins, and then starts at 0. */
+function withAddedPartitions(starts: readonly PartitionStart[], { topics }: MetadataImage): PartitionStart[] {
+  return [...Map.groupBy(starts, ({ groupId, topicId }) => `${topicId} ${groupId}`).values()].flatMap((own) => {
+    const known = new Set(own.map(({ partition }) => partition))
+    const added = topics.byId(own[0]!.topicId)?.partitions.filter(({ partition }) => !known.has(partition)) ?? []
+    return [...own, ...added.map(({ partition }) => ({ ...own[0]!, partition, startOffset: 0 }))]
+  })
 }

@@ -1,4 +1,4 @@
-import { deferred, type RookeryError } from '../../base/index.ts'
+import { deferred, type RookeryError, type Uuid } from '../../base/index.ts'
 import { pause } from '../../platform/index.ts'
 import { apis, ErrorCode, type MetadataResponse } from '../../protocol/index.ts'
 import { alterConfigs } from '../admin/configs.ts'
@@ -21,6 +21,8 @@ export interface ShareConsumerOptions extends Omit<OutageOptions, 'platform' | '
   readonly from?: 'earliest' | 'latest' | undefined
   /** Runs before the consumer joins again, if its group has been deleted or lost. `from` has been set again by then. */
   readonly onNewGroup?: (() => Promise<void>) | undefined
+  /** A topic was deleted and created again. The group begins in it as a new group does. */
+  readonly onNewTopic?: ((topic: string) => void) | undefined
   /** The most records that are held at a time. */
   readonly capacity: number
   /** The most records that are acquired in total. */
@@ -53,6 +55,7 @@ export class ShareConsumer {
   readonly #stopRequested = deferred<void>()
   readonly #aborted = deferred<void>()
   readonly #outages = new Set<Outage>()
+  readonly #topicIds = new Map<string, Uuid>()
   #assignment: Assignment = new Map()
   /** The assigned partitions, with or without a leader. */
   #partitions: readonly SharePartition[] = []
@@ -229,6 +232,7 @@ export class ShareConsumer {
     for (const { name, topicId, errorCode, partitions } of topics) {
       const topic = name ?? topicId
       if (errorCode !== ErrorCode.NONE) problem = new RequestRefusedError(`Topic ${topic}`, errorCode)
+      else this.#noteTopicId(topic, topicId)
       const leaders = new Map(partitions.map(({ partitionIndex, leaderId }) => [partitionIndex, leaderId]))
       // An empty assignment means that the group has no state for the partitions yet.
       const readsAll = this.#readsAll && this.#assignment.size > 0
@@ -247,6 +251,12 @@ export class ShareConsumer {
     }
     this.#slots.sessionCount = [...byLeader.values()].filter((led) => led.length > 0).length
     if (problem !== undefined) throw problem
+  }
+
+  #noteTopicId(topic: string, topicId: Uuid): void {
+    const knownId = this.#topicIds.get(topic)
+    this.#topicIds.set(topic, topicId)
+    if (knownId !== undefined && knownId !== topicId) this.#options.onNewTopic?.(topic)
   }
 
   #open(brokerId: number): void {

@@ -20,6 +20,7 @@ import {
   selectorOf,
   TargetLog,
   weakeningsOf,
+  withAddedPartitions,
 } from '../copy/index.ts'
 import { isoTime } from './archive.ts'
 import { fill, filledEndOffset, type RestoredPartition } from './fill.ts'
@@ -123,7 +124,10 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   ]
   const onLeftOut = (text: string) => void leftOut.push(text)
   const ends = new Map(partitions.map((each) => [partitionName(each), each.endOffset]))
-  const groups = await restoreGroups(target, snapshot, ends, onLeftOut)
+  // Releases up to 0.9 saved only the partitions that had state.
+  const counts = new Map(topics.map(({ name, partitions }) => [name, partitions.length]))
+  const shareGroups = snapshot.shareGroups.map((group) => withAddedPartitions(group, counts))
+  const groups = await restoreGroups(target, { ...snapshot, shareGroups }, ends, onLeftOut)
   const hasClusterParts = isWhole && (topics.length > 0 || backup.topics.length === 0)
   await restoreGroupSettings(
     target,

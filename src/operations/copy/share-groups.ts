@@ -47,9 +47,28 @@ export async function readShareGroups(
       if (exact === null) reading?.onLeftOut?.(inexactText(groupId, 'source'))
       positions.push({ topic, partition, startOffset: startOffset ?? -1, states: [], ...exact })
     }
-    if (positions.length > 0) groups.push({ groupId, hasMembers, positions })
+    if (positions.length === 0) return
+    const names = reading === undefined ? [] : [...new Set(positions.map(({ topic }) => topic))]
+    const described = names.length === 0 ? [] : (await cluster.retrying(() => cluster.refresh(names))).topics
+    const counts = new Map(described.map(({ name, partitions }) => [name!, partitions.length]))
+    groups.push({ hasMembers, ...withAddedPartitions({ groupId, positions }, counts) })
   })
   return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))
+}
+
+/**
+ * A partition that was added to a group's topic has no state until a worker joins, and then starts at 0. The copy of the group
+ * must say so: in the target the topic is new to the group, and such a partition would start at its end. `counts` are by topic.
+ */
+export function withAddedPartitions(
+  { groupId, positions }: ShareGroup,
+  counts: ReadonlyMap<string, number>,
+): ShareGroup {
+  const known = new Set(positions.map((each) => partitionName(each)))
+  const added = [...new Set(positions.map(({ topic }) => topic))]
+    .flatMap((topic) => Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })))
+    .filter((place) => !known.has(partitionName(place)))
+  return { groupId, positions: [...positions, ...added.map((place) => ({ ...place, startOffset: 0, states: [] }))] }
 }
 
 function inexactText(groupId: string, cluster: string): string {

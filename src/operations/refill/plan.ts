@@ -24,6 +24,7 @@ import {
   readShareGroups,
   selectorOf,
   TargetLog,
+  withAddedPartitions,
 } from '../copy/index.ts'
 import { outsiderCheckOf } from '../writers/index.ts'
 import { type BestReplica, bestReplicasOf } from './best-replica.ts'
@@ -131,9 +132,11 @@ export async function planRefill(options: PlanOptions): Promise<RefillPlan> {
   const liveIds = new Set<string>(described.map(({ topicId }) => topicId))
   const lostIds = new Set(read.map(({ topicId }) => topicId).filter((topicId) => !liveIds.has(topicId)))
   const former = await readFormerGroups({ target, logs, lostIds }, read, decided, onLeftOut)
+  const counts = new Map(refilled.map(({ name, replicas }) => [name, Math.max(...replicas.keys()) + 1]))
+  const shareGroups = former.shareGroups.map((group) => withAddedPartitions(group, counts))
   const fresh = refilled.filter(({ state, existing, topicId }) => state === 'missing' && existing?.topicId !== topicId)
   const inUse = new Set(described.map(({ name }) => name).filter((name) => !fresh.some((each) => each.name === name)))
-  return { topics: planned, groups: await withoutKnown(target, former, inUse), decided, leftOut }
+  return { topics: planned, groups: await withoutKnown(target, { ...former, shareGroups }, inUse), decided, leftOut }
 }
 
 /** A topic's claim to be a refill counts unless a log has that id under another name, or another topic claims it too. */

@@ -18,7 +18,10 @@ function serviceOf(body: object, clock = new ManualTime(), logger: object = sile
   const brokers = {
     localId: 1,
     image: () => ({
-      topics: { byName: () => ({ partitions: [2, 3].map((leader, partition) => ({ leader, partition })) }) },
+      topics: {
+        byId: () => ({ partitions: [{ partition: 0 }, { partition: 1 }] }),
+        byName: () => ({ partitions: [2, 3].map((leader, partition) => ({ leader, partition })) }),
+      },
     }),
     ask: async (id: number) => decodeVersioned(response, encodeVersioned(response, 1, bodies.get(id) as never)),
   }
@@ -35,7 +38,7 @@ test('retention waits for a share coordinator that is loading, or that refuses t
 })
 
 test('retention does not wait for a share coordinator of release 0.4', async () => {
-  expect(await allStarts({ results: [] })).toEqual([start])
+  expect(await allStarts({ results: [] })).toContainEqual(start)
 })
 
 test('a wait of retention that lasts a minute is logged as a warning', async () => {
@@ -46,4 +49,8 @@ test('a wait of retention that lasts a minute is logged as a warning', async () 
   clock.advance(60_000)
   await service.allStarts()
   expect(logger.warn).toHaveBeenCalledOnce()
+})
+
+test("retention holds all of a partition that was added to a group's topic", async () => {
+  expect(await allStarts({ results: [] })).toEqual([start, { ...start, partition: 1, startOffset: 0 }])
 })
