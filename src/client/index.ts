@@ -56,6 +56,7 @@ export {
   quorumAdvice,
   takesWrites,
 } from './admin/diagnosis.ts'
+export { type FailedJob, retriedHeader } from './admin/failed-jobs.ts'
 export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/features.ts'
 export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
 export type { GroupListing } from './admin/groups.ts'
@@ -83,10 +84,8 @@ export { describeLogDirs, type LogDir } from './admin/log-dirs.ts'
 export { planImport } from './admin/offset-import.ts'
 export { applyReset, type OffsetReset, planCopy, planReset, shiftedReset } from './admin/offset-reset.ts'
 export {
-  type FailedJob,
   headerOf,
   previewOf,
-  retriedHeader,
   scanScheduled,
   type TopicScan,
   wholeTopicScan,

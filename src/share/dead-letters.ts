@@ -21,6 +21,7 @@ import type { DeadLetterRange, Offsets } from './share-partition.ts'
 /** The share partition that dead letters come from. */
 interface Source {
   readonly groupId: string
+  readonly topicId: string
   readonly replica: LedReplica
   /** `errors.deadletterqueue.copy.record.enable`. */
   readonly copies: boolean
@@ -30,8 +31,8 @@ interface Source {
 const causes = { rejected: 'Offset rejected by client.', exhausted: 'Offset delivery count exceeded the threshold.' }
 const maxLettersPerBatch = 500
 const readBytes = 1024 * 1024
-/** An upper bound for the lengths and deltas of one record with six headers. */
-const framingBytes = 100
+/** An upper bound for the lengths and deltas of one record with eight headers. */
+const framingBytes = 110
 
 /** Writes dead letters (KIP-1191) to the leader of their topic, on this broker or another. */
 export class DeadLetters {
@@ -158,7 +159,11 @@ function firstRecordsOf(ranges: readonly DeadLetterRange[]): Map<Offset, DeadLet
   return records
 }
 
-function headersOf({ groupId, replica }: Source, offset: Offset, { deliveryCount, isRejected }: DeadLetterRange) {
+function headersOf(
+  { groupId, topicId, replica }: Source,
+  offset: Offset,
+  { deliveryCount, isRejected }: DeadLetterRange,
+) {
   const fields = {
     topic: replica.topic,
     partition: replica.partition,
@@ -166,6 +171,8 @@ function headersOf({ groupId, replica }: Source, offset: Offset, { deliveryCount
     group: groupId,
     'delivery.count': deliveryCount,
     message: isRejected ? causes.rejected : causes.exhausted,
+    // Kafka has no such header. It tells the jobs of two topics with one name apart.
+    'topic.id': topicId,
   }
   return Object.entries(fields).map(([name, value]) => ({
     key: `__dlq.errors.${name}`,

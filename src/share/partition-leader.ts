@@ -419,7 +419,7 @@ export class PartitionLeader {
       const ranges = this.#state.deadLetters(shareDeliveryCountLimit)
       if (ranges.length === 0) break
       const topic = this.#deadLetterTopic
-      const source = { groupId: this.key.groupId, replica: this.#replica, copies }
+      const source = { ...this.key, replica: this.#replica, copies }
       const done = topic === undefined ? ranges : await deadLetters.write(topic, source, ranges)
       for (const offsets of done) {
         this.#state.archive(offsets, topic !== undefined)

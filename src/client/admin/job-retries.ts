@@ -16,8 +16,9 @@ import { latest, listOffsets } from '../offsets.ts'
 import { Producer } from '../producer/producer.ts'
 import { wrappedPartition } from '../producer/topic-queue.ts'
 import { deadLetterPrefix } from '../queue-topics.ts'
+import { type FailedJob, retriedListOf } from './failed-jobs.ts'
 import { fetchCommitted } from './groups.ts'
-import { type FailedJob, headerOf, readRanges, retriedHeader } from './queue-records.ts'
+import { headerOf, readRanges } from './queue-records.ts'
 import { fetchShareOffsets } from './share-offsets.ts'
 
 export interface RetryResult {
@@ -62,7 +63,7 @@ export async function retryJobs(
           const reason = isQueue ? 'does not read' : 'has no committed offset in'
           throw new UsageError(`Group ${groupId} ${reason} ${job.topic}`)
         }
-        await send(job.topic, job.partition, withOwnHeaders(contentOf(job, originals.get(job.name), check)))
+        await send(job.topic, job.partition, withOwnHeaders(contentOf(job, originals.get(job), check)))
         added.push(job)
       } catch (error) {
         failures.push({ name: job.name, error: messageOf(error) })
@@ -100,8 +101,7 @@ async function unlist(
   for (const own of Map.groupBy(jobs, ({ letter }) => letter.partition).values()) {
     await send(own[0]!.letter.topic, own[0]!.letter.partition, {
       key: Buffer.from(`retried-${cluster.platform.random.uuid()}`),
-      value: Buffer.from(own.map(({ name }) => name).join('\n')),
-      headers: [{ key: retriedHeader, value: Buffer.from(groupId) }],
+      ...retriedListOf(groupId, own),
     })
   }
 }
@@ -133,10 +133,14 @@ function contentOf(job: FailedJob, original: Original | undefined, check: Letter
 }
 
 /** In a topic that was made again, the offset belongs to another record. */
-function isRecordOf(job: FailedJob, { value, timestamp }: FetchedRecord): boolean {
+function isRecordOf(job: FailedJob, original: FetchedRecord): boolean {
   const { letter } = job
-  if (letter.value !== null) return value?.equals(letter.value) === true
-  return isWhole(job) ? value === null : timestamp <= letter.timestamp
+  const isEqual = (a: Buffer | null, b: Buffer | null) => (a === null || b === null ? a === b : a.equals(b))
+  // A later job has failed at this position, so a letter without a copy cannot mean the record that is there.
+  if (letter.value === null && !isWhole(job)) return original.timestamp <= letter.timestamp && !job.name.includes('~')
+  const hasOtherId = job.id !== null && job.id !== headerOf(original, jobHeaders.id)
+  const hasOtherKey = letter.key !== null && !isEqual(letter.key, original.key)
+  return isEqual(letter.value, original.value) && !hasOtherId && !hasOtherKey
 }
 
 /** Without the time of the next occurrence, since a worker would skip the job for that one. */
@@ -148,27 +152,27 @@ function withOwnHeaders({ key, value, headers }: FetchedRecord): Omit<RecordInpu
 /** Jobs within this many offsets are read together. */
 const offsetsPerRead = 500
 
-/** By the names of the jobs. A deleted record has no entry. */
-async function originalsOf(cluster: Cluster, jobs: readonly FailedJob[]): Promise<Map<string, Original>> {
-  const originals = new Map<string, Original>()
+/** A deleted record has no entry. */
+async function originalsOf(cluster: Cluster, jobs: readonly FailedJob[]): Promise<Map<FailedJob, Original>> {
+  const originals = new Map<FailedJob, Original>()
   const reads = Map.groupBy(jobs, (job) => `${partitionName(job)} ${Math.floor(job.offset / offsetsPerRead)}`)
   await forEachBounded(reads.values(), 8, async (own) => {
     const place = { topic: own[0]!.topic, partition: own[0]!.partition }
     try {
       const logEnd = (await listOffsets(cluster, [place], latest)).get(partitionName(place)) ?? 0
-      const names = new Map<number, string>()
-      for (const { name, offset } of own) {
-        if (offset < logEnd) names.set(offset, name)
-        else originals.set(name, 'unwritten')
-      }
-      if (names.size === 0) return
-      const range = { ...place, nextOffset: Math.min(...names.keys()), endOffset: Math.max(...names.keys()) + 1 }
+      for (const job of own.filter(({ offset }) => offset >= logEnd)) originals.set(job, 'unwritten')
+      const byOffset = Map.groupBy(
+        own.filter(({ offset }) => offset < logEnd),
+        ({ offset }) => offset,
+      )
+      if (byOffset.size === 0) return
+      const range = { ...place, nextOffset: Math.min(...byOffset.keys()), endOffset: Math.max(...byOffset.keys()) + 1 }
       await readRanges(cluster, [range], (record) => {
-        if (names.has(record.offset)) originals.set(names.get(record.offset)!, record)
+        for (const job of byOffset.get(record.offset) ?? []) originals.set(job, record)
       })
     } catch (error) {
       if (!(error instanceof RookeryError)) throw error
-      for (const { name } of own) originals.set(name, error)
+      for (const job of own) originals.set(job, error)
     }
   })
   return originals

@@ -1,9 +1,8 @@
-import { jobHeaders, partitionName, scheduleHeaders, statedDueTime } from '../../base/index.ts'
+import { partitionName, scheduleHeaders, statedDueTime } from '../../base/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { FetchedRecord } from '../consumer/batches.ts'
 import { Fetcher } from '../fetcher.ts'
 import { earliest, latest, listOffsets } from '../offsets.ts'
-import { deadLetterPrefix } from '../queue-topics.ts'
 
 /**
  * Passes a topic's committed records to `take`, in the order of each partition. Resolves with false if it has left out
@@ -30,23 +29,6 @@ export interface OpenJob {
   readonly runningMs?: number
 }
 
-export interface FailedJob {
-  /** The position of the job's record: `emails-0@17`. */
-  readonly name: string
-  readonly groupId: string
-  readonly topic: string
-  readonly partition: number
-  readonly offset: number
-  readonly id: string | null
-  readonly deliveryCount: number
-  readonly error: string
-  /** Null unless a worker wrote the letter, for an `Error`. */
-  readonly stack: string | null
-  readonly letter: FetchedRecord
-}
-
-/** The header of a record in a dead-letter topic that lists retried or discarded jobs. Its value is their group. */
-export const retriedHeader = '__dlq.retried'
 const previewBytes = 200
 
 /** Reads whole topics. `cluster` must be `read_committed`. */
@@ -106,22 +88,6 @@ export async function scanScheduled(scan: TopicScan, topic: string) {
   return { jobs, isComplete }
 }
 
-/** The jobs of all groups that have a dead letter and were not retried or discarded since, the oldest first. */
-export async function scanFailed(scan: TopicScan, topic: string) {
-  // A crash can repeat a letter. The letters of a job and the record of its retry are all in one partition.
-  const failed = new Map<string, FailedJob>()
-  const isComplete = await scan(topic, (record) => {
-    const retriedGroup = headerOf(record, retriedHeader)
-    const job = failedJobOf(record)
-    if (job !== undefined) failed.set(`${job.name} ${job.groupId}`, job)
-    else if (retriedGroup !== undefined) {
-      for (const name of `${record.value}`.split('\n')) failed.delete(`${name} ${retriedGroup}`)
-    }
-  })
-  const jobs = [...failed.values()].sort((left, right) => left.letter.timestamp - right.letter.timestamp)
-  return { jobs, isComplete }
-}
-
 export function previewOf({ value }: Pick<FetchedRecord, 'value'>): string {
   const text = value?.toString('utf8', 0, previewBytes) ?? ''
   // The cut may fall inside a character.
@@ -130,25 +96,4 @@ export function previewOf({ value }: Pick<FetchedRecord, 'value'>): string {
 
 export function headerOf({ headers }: FetchedRecord, name: string): string | undefined {
   return headers.findLast(({ key }) => key === name)?.value?.toString()
-}
-
-/** Undefined for a record that is no dead letter. */
-function failedJobOf(letter: FetchedRecord): FailedJob | undefined {
-  const field = (name: string) => headerOf(letter, deadLetterPrefix + name)
-  const [groupId, topic] = [field('group'), field('topic')]
-  const [partition, offset] = [Number(field('partition')), Number(field('offset'))]
-  const isPosition = [partition, offset].every((each) => Number.isSafeInteger(each) && each >= 0)
-  if (groupId === undefined || topic === undefined || !isPosition) return undefined
-  return {
-    name: `${topic}-${partition}@${offset}`,
-    groupId,
-    topic,
-    partition,
-    offset,
-    id: headerOf(letter, jobHeaders.id) ?? null,
-    deliveryCount: Number(field('delivery.count')) || 0,
-    error: field('message') ?? '',
-    stack: field('stack') ?? null,
-    letter,
-  }
 }

@@ -6,8 +6,9 @@ import { describeMembership } from '../membership.ts'
 import { earliest, latest, listOffsets } from '../offsets.ts'
 import { deadLetterTopicKey, groupSettingsOf } from '../queue-topics.ts'
 import { describeConfigs } from './configs.ts'
+import { type FailedJob, scanFailed } from './failed-jobs.ts'
 import { askLeaders, type JobProgress, listedJobs, progressOf } from './job-surveys.ts'
-import { type FailedJob, type OpenJob, scanFailed, scanScheduled, type TopicScan } from './queue-records.ts'
+import { type OpenJob, scanScheduled, type TopicScan } from './queue-records.ts'
 import { fetchShareOffsets, type ShareOffset } from './share-offsets.ts'
 
 /** The jobs of one share group in one topic. A count that cannot be had is null. */

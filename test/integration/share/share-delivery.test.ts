@@ -476,6 +476,7 @@ describe('dead letters', () => {
     const letter = (offset: number, count: number, message: string) => ({
       record: copies ? [`k${offset}`, `v${offset}`] : [undefined, undefined],
       ...{ topic: 'jobs', partition: '0', offset: `${offset}`, group: groupId, 'delivery.count': `${count}`, message },
+      'topic.id': expect.stringMatching(/^[\w-]{22}$/),
     })
     expect(await lettersAt(admin)).toEqual([
       letter(1, 1, 'Offset rejected by client.'),
