@@ -1,11 +1,10 @@
 /** Writes the slices of a backup to the partitions of the target. */
 import { forEachBounded, freeBuffer, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { BatchView, checkedMaxTimestamp } from '../../protocol/index.ts'
 import type { TargetLog } from '../copy/index.ts'
 import { endOffsets, MirrorError, noBytes, PartitionWriter } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
-import type { Slice } from './format/index.ts'
+import { isSurelyBefore, prefixUntil } from './slice-prefix.ts'
 import { bytesOf, concurrencyFor, type StoredPartition } from './stored-backup.ts'
 
 export interface RestoredPartition extends TopicPartition {
@@ -94,23 +93,4 @@ export async function filledEndOffset(
     endOffset = slice.endOffset
   }
   return endOffset
-}
-
-/** A slice's name has its timestamp from the headers of the batches, which may be older than their records. */
-function isSurelyBefore({ maxTimestamp, modifiedMs }: Slice, untilMs: number): boolean {
-  return Math.max(maxTimestamp, modifiedMs) <= untilMs
-}
-
-/** The batches of a slice before the first one with a record after `untilMs`. */
-async function prefixUntil(slice: Slice, batches: Buffer, untilMs: number) {
-  const view = new BatchView(batches)
-  const prefix = { sizeBytes: 0, endOffset: 0, lastTimeMs: -1, isWhole: false }
-  while (prefix.sizeBytes < batches.length) {
-    const timestamp = await checkedMaxTimestamp(view.moveTo(batches, prefix.sizeBytes))
-    if (timestamp > untilMs) return prefix
-    prefix.sizeBytes += view.sizeBytes
-    prefix.endOffset = view.lastOffset + 1
-    prefix.lastTimeMs = Math.max(prefix.lastTimeMs, timestamp)
-  }
-  return { ...prefix, endOffset: slice.endOffset, isWhole: true }
 }

@@ -2,9 +2,10 @@
  * backup: copies a running cluster into a directory or a bucket, and restores it with the same offsets.
  *
  *   backup.ts         takes snapshots; history.ts, lost-topics.ts and cluster-parts.ts gather their contents
- *   record-copier.ts  the mirror's `Follower` with a `SliceSink`; scrubber.ts reads the slices back
+ *   record-copier.ts  a `Follower` with a `SliceSink`; scrubber.ts reads the slices back
  *   expire.ts         the only file that deletes
- *   restore.ts        the mirror's `TargetLog`, fed from slices; verify.ts reads the same without a cluster
+ *   restore.ts        a `TargetLog`, fed from slices; verify.ts reads the same without a cluster
+ *   point-in-time.ts  plans a restore to a time between two snapshots
  *   archive.ts        reads and writes the objects, whose format is in `format/`
  *
  * Invariants:

@@ -118,6 +118,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   )
   const leftOut = [
     ...backup.damagedSnapshots.map((reason) => `${reason}. An earlier snapshot was used`),
+    ...backup.doubts,
     ...stored.flatMap(lostOffsetsOf),
     ...leftOutOf(isWhole ? snapshot : { ...snapshot, topics, unsavedTopics: [] }),
     ...topics.flatMap((topic, index) => lostSettingsOf(topic, copies[index]!)),
@@ -162,7 +163,8 @@ async function checkSelection({ topics: patterns, onNotice }: RestoreOptions, ba
     const earlier = await lastSnapshotWith(backup, ({ name }) => isWanted(name))
     const way =
       earlier === undefined ? '' : `. For a deleted topic, give an earlier --until: ${isoTime(earlier.timeMs)} has it`
-    throw new UsageError(`The backup of ${isoTime(snapshot.timeMs)} has no topic ${unknown}${way}`)
+    const doubts = backup.doubts.map((text) => `. ${text}`).join('')
+    throw new UsageError(`The backup of ${isoTime(snapshot.timeMs)} has no topic ${unknown}${way}${doubts}`)
   }
   const earlier = topics.length === 0 ? await lastSnapshotWith(backup, () => true) : undefined
   if (earlier !== undefined) throw new ArchiveError(`${noTopicsText(snapshot, earlier)}. Nothing was changed`)

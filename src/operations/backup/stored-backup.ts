@@ -16,6 +16,7 @@ import {
   type SnapshotTopic,
 } from './format/index.ts'
 import { type PatientStore, patientStore } from './patient-store.ts'
+import { snapshotUntil } from './point-in-time.ts'
 
 export interface BackupSelection {
   readonly store: ObjectStore
@@ -23,7 +24,7 @@ export interface BackupSelection {
   readonly clusterId?: string | undefined
   /** Names or patterns; all topics if empty. */
   readonly topics: readonly string[]
-  /** The newest snapshot up to this time is used. */
+  /** The backup as it was at this time. See `point-in-time.ts`. */
   readonly untilMs?: number | undefined
 }
 
@@ -35,6 +36,8 @@ export interface StoredBackup {
   readonly topics: readonly SnapshotTopic[]
   /** The reasons why newer snapshots were passed over. */
   readonly damagedSnapshots: readonly string[]
+  /** Sentences that name what the backup does not know of the time `untilMs`. */
+  readonly doubts: readonly string[]
 }
 
 /** The offsets of one generation of a partition that a restore needs. */
@@ -64,9 +67,13 @@ export async function findBackup(selection: BackupSelection, timers: Pick<Timers
     if (damaged.size === 0) throw noBackupError(store)
     throw new ArchiveError(`${damagedSnapshots[0]}. The backup has no other snapshot that can be read`)
   }
-  const isSelected = selectorOf(selection.topics)
-  const topics = snapshot.topics.filter(({ name }) => selection.topics.length === 0 || isSelected(name))
-  return { archive, inventory, snapshot, topics, damagedSnapshots }
+  const matches = selectorOf(selection.topics)
+  const isSelected = (name: string) => selection.topics.length === 0 || matches(name)
+  const planned = Number.isFinite(untilMs)
+    ? await snapshotUntil(snapshot, { archive, inventory, untilMs, isSelected })
+    : { snapshot, doubts: [] }
+  const topics = planned.snapshot.topics.filter(({ name }) => isSelected(name))
+  return { archive, inventory, ...planned, topics, damagedSnapshots }
 }
 
 async function clusterIdIn(store: PatientStore, clusterId: string | undefined): Promise<string> {
