@@ -3,7 +3,15 @@ import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText } from '../../client/index.ts'
 import { type ObjectStore, ObjectStoreError, pause } from '../../platform/index.ts'
 import type { Follower } from '../copy/index.ts'
-import { checkReadable, copySelectorOf, describeSource, type ListedTopic, MirrorError, Notices } from '../copy/index.ts'
+import {
+  checkReadable,
+  copySelectorOf,
+  describeSource,
+  type ListedTopic,
+  MirrorError,
+  Notices,
+  readUnselectedQueueParts,
+} from '../copy/index.ts'
 import { Archive, isoTime, type View } from './archive.ts'
 import { readClusterParts } from './cluster-parts.ts'
 import { expire } from './expire.ts'
@@ -87,6 +95,9 @@ export class Backup {
     const { snapshot } = await archive.viewAt(await archive.listSnapshots())
     const selected = new Set<string>(topics.map(({ topicId }) => topicId))
     const times = snapshot?.topics.filter(({ topicId }) => selected.has(topicId)).map(({ timeMs }) => timeMs) ?? []
+    const parts =
+      patterns.length === 0 ? [] : (await readUnselectedQueueParts(source, copySelectorOf(patterns))).values()
+    for (const text of parts) options.onNotice(text)
     return new Backup(options, archive, times.length === 0 ? undefined : Math.min(...times))
   }
 

@@ -19,6 +19,7 @@ import {
   restoreGroups,
   selectorOf,
   TargetLog,
+  unselectedQueueParts,
   weakeningsOf,
   withAddedPartitions,
 } from '../copy/index.ts'
@@ -119,6 +120,7 @@ export async function restore(options: RestoreOptions): Promise<Restoration> {
   const leftOut = [
     ...backup.damagedSnapshots.map((reason) => `${reason}. An earlier snapshot was used`),
     ...backup.doubts,
+    ...(isWhole ? [] : unselectedPartsOf(backup)),
     ...stored.flatMap(lostOffsetsOf),
     ...leftOutOf(isWhole ? snapshot : { ...snapshot, topics, unsavedTopics: [] }),
     ...topics.flatMap((topic, index) => lostSettingsOf(topic, copies[index]!)),
@@ -198,6 +200,13 @@ async function planSlices(
 }
 
 const settingsOf = ({ settings }: SnapshotTopic) => new Map(Object.entries(settings))
+
+function unselectedPartsOf({ snapshot, topics: selected }: StoredBackup): Iterable<string> {
+  const topics = snapshot.topics.map((topic) => ({ name: topic.name, own: settingsOf(topic) }))
+  const source = { topics, shareGroups: snapshot.shareGroups, groupSettings: snapshot.groupSettings ?? [] }
+  const names = new Set(selected.map(({ name }) => name))
+  return unselectedQueueParts(source, (name) => names.has(name)).values()
+}
 
 function lostOffsetsOf(partition: StoredPartition): string[] {
   const lacks = `${partitionName(partition)} lacks the damaged or missing offsets`

@@ -8,6 +8,7 @@
  *   open-copies.ts      ends a copy, and lets clients write
  *   group-offsets.ts    consumer groups; share-groups.ts and share-states.ts have the jobs; saved-groups.ts restores both
  *   position-map.ts     old positions to new ones; dead-letters.ts passes the letters through it
+ *   queue-parts.ts      names the topics of a queue that a selection misses
  *   cluster-state.ts    lists all that a cluster holds
  *
  * Keeping the records is not enough: other state refers to them. This is the one list of that state.
@@ -56,6 +57,7 @@ export { Notices } from './notices.ts'
 export { type Opened, isOfTopic, openCopies } from './open-copies.ts'
 export { PartitionWriter } from './partition-writer.ts'
 export { PartitionPositions, type PositionMap, sameOffsets } from './position-map.ts'
+export { readUnselectedQueueParts, unselectedQueueParts } from './queue-parts.ts'
 export { endOffsets, firstDifference, reachableEndOffsets, waitUntilQuiet } from './quiet.ts'
 export { batchAt, noBytes, recordsAt, wholeBatchesOf } from './raw-fetch.ts'
 export { type FollowedTopic, type Stop, findResumePoints, hasSameContent, isSameBatch } from './resume-point.ts'

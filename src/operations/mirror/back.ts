@@ -24,6 +24,7 @@ import {
   policiesOf,
   readGroups,
   readShareGroups,
+  readUnselectedQueueParts,
   resumeCommand,
   ShareGroupCopier,
   selectorOf,
@@ -109,6 +110,8 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
     ...namesakes.map(findingText),
   ])
   const onLeftOut = (text: string) => void leftOut.add(text)
+  for (const text of topics.length === 0 ? [] : (await readUnselectedQueueParts(target, isSelected)).values())
+    onLeftOut(text)
   const groups = await readGroups(target, names, true)
   const shared = await readShareGroups(target, names, { onLeftOut })
   const reading = await new LiveGroups(source, names, ignoredGroups).reason()

@@ -32,7 +32,7 @@ import { LateRecords } from './late-records.ts'
 import { lostStateFindings, missingKeysOf } from './lost-state.ts'
 import { type Clusters, pairTopics, type TopicPair } from './plan.ts'
 import { fromOffset, maxConcurrentPartitions, type Range, rangesIn } from './record-ranges.ts'
-import { scheduleFindings } from './survey.ts'
+import { queuePartFindings, scheduleFindings } from './survey.ts'
 import { unprovenCopyFindings } from './topic-owners.ts'
 import { toolFindings } from './writers.ts'
 
@@ -130,7 +130,11 @@ export async function finishMove(
   return {
     topics: [...ends.keys()],
     appendedRecords: countOf(late),
-    findings: [...findings, ...(await defaultFindings(clusters, pairs))],
+    findings: [
+      ...findings,
+      ...(patterns.length === 0 ? [] : await queuePartFindings(clusters, pairs)),
+      ...(await defaultFindings(clusters, pairs)),
+    ],
   }
 }
 

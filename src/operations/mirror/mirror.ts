@@ -112,6 +112,10 @@ export class Mirror {
     return [...this.#pairs.values()]
   }
 
+  get selectsAll(): boolean {
+    return this.#options.topics.length === 0
+  }
+
   get isPromoted(): boolean {
     return this.#pairs.size > 0 && this.pairs.every(({ relation }) => relation === 'promoted')
   }

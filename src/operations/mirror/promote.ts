@@ -29,7 +29,7 @@ import { LiveGroups } from './live-groups.ts'
 import type { Mirror } from './mirror.ts'
 import { clusterFindings } from './permissions.ts'
 import { type Clusters, isFollowing } from './plan.ts'
-import { expiredCopyFindings } from './survey.ts'
+import { expiredCopyFindings, queuePartFindings } from './survey.ts'
 import { producerFindings } from './writers.ts'
 
 export interface Promotion extends Opened {
@@ -185,6 +185,7 @@ async function leftOutOf(mirror: Mirror, clusters: Clusters): Promise<Finding[]>
           ),
         ]
       : []),
+    ...(mirror.selectsAll ? [] : await queuePartFindings(clusters, mirror.pairs)),
     ...(await clusterFindings(clusters)),
   ]
 }

@@ -3,7 +3,17 @@ import { isTrue, partitionName, sizeText, suggested, zeroUuid } from '../../base
 import { type Cluster, describeLogDirs, probeOffsets, readBrokerSettings } from '../../client/index.ts'
 import { isTieredTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
-import { isScheduleTopic, pausedKey, placesOf, policiesOf, readIfAllowed, weakeningsOf } from '../copy/index.ts'
+import {
+  describeTopics,
+  isScheduleTopic,
+  mirrorSettingsOf,
+  pausedKey,
+  placesOf,
+  policiesOf,
+  readIfAllowed,
+  readUnselectedQueueParts,
+  weakeningsOf,
+} from '../copy/index.ts'
 import { defaultFindings } from './defaults.ts'
 import { type Finding, namesText, problem, unlessDenied, warning } from './finding.ts'
 import { clusterFindings } from './permissions.ts'
@@ -23,6 +33,7 @@ export async function survey(
     ...pairs.flatMap(settingFindings),
     ...pairs.flatMap(scheduleFindings),
     ...unselectedFindings(unselected, patterns),
+    ...(patterns.length === 0 ? [] : await queuePartFindings(clusters, pairs)),
     ...oldSourceFindings(open),
     ...(await clusterFindings(clusters)),
     ...(await toolFindings(clusters.source, open)),
@@ -42,6 +53,21 @@ export function unselectedFindings(unselected: readonly string[], patterns: read
       'Name those that you need',
     ),
   ]
+}
+
+/** Names the schedule topics and dead-letter topics of the selected queues, unless the target has a copy of them. */
+export function queuePartFindings(
+  { source, target }: Clusters,
+  pairs: readonly TopicPair[],
+): Promise<readonly Finding[]> {
+  return unlessDenied('other topics of queues', async () => {
+    const selected = new Set(pairs.map(({ name }) => name))
+    const texts = await readUnselectedQueueParts(source, (name) => selected.has(name))
+    if (texts.size === 0) return []
+    const { topics } = await describeTopics(target, (name) => texts.has(name), 'skip-denied')
+    for (const topic of topics) if (mirrorSettingsOf(topic) !== undefined) texts.delete(topic.name)
+    return [...texts].map(([name, text]) => warning('topic', name, text, 'Name it too, or those stay in the source'))
+  })
 }
 
 function oldSourceFindings(pairs: readonly TopicPair[]): Finding[] {
