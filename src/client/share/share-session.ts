@@ -55,10 +55,12 @@ export class ShareSession {
   readonly #alarm: Alarm
   readonly #fetchOutage: Outage
   readonly #acknowledgeOutage: Outage
-  /** The partitions to fetch. This map and the next two are keyed by `keyOf`. */
+  /** The partitions to fetch. This map and the next three are keyed by `keyOf`. */
   #assigned: ReadonlyMap<string, SharePartition> = new Map()
   /** The partitions in the broker's copy of the session. */
   #registered: ReadonlyMap<string, SharePartition> = new Map()
+  /** Those of the last fetch without an error. */
+  #fetched: ReadonlyMap<string, SharePartition> = new Map()
   readonly #locks = new Map<string, PartitionLocks>()
   readonly #stopping = new AbortController()
   /** Each is reported once. */
@@ -149,7 +151,10 @@ export class ShareSession {
     if (!wantsRecords) slots.leave(this)
     const mayFetch = wantsRecords && this.#nowMs >= this.#fetchAtMs
     if (mayFetch && this.#connection === undefined) return await this.#connect()
-    const grant = mayFetch ? slots.reserve(this, this.#locks.size > 0) : undefined
+    // A start waits for a fetch of every partition, also of one that was assigned after the first job had come.
+    const mayRest =
+      this.#locks.size > 0 && !(slots.isStarting && [...this.#assigned.keys()].some((key) => !this.#fetched.has(key)))
+    const grant = mayFetch ? slots.reserve(this, mayRest) : undefined
     if (grant !== undefined) await this.#fetch(grant)
     else if (!wantsRecords && this.#locks.size === 0 && this.#connection !== undefined) await this.#close()
     else if (due.size === 0) await this.#alarm.sleep(this.#sleepMs())
@@ -217,14 +222,17 @@ export class ShareSession {
       this.disconnect(error)
     }
     slots.fetched(this, grant, deliveries.length)
-    if (failure === undefined) this.#options.onFetched(this.#registered.values())
+    if (failure === undefined) {
+      this.#fetched = this.#registered
+      this.#options.onFetched(this.#registered.values())
+    }
     if (deliveries.length > 0) onDeliveries(deliveries)
     if (this.#state !== 'running') return
     if (failure === undefined) this.#fetchOutage.clear()
     else onStaleMetadata()
     const delayMs = failure === undefined ? grant.restMs : this.#fetchOutage.failed(failure)
     // One bad partition must not slow down the others.
-    this.#fetchAtMs = deliveries.length > 0 ? 0 : this.#nowMs + delayMs
+    this.#fetchAtMs = deliveries.length > 0 && !(slots.isStarting && failure !== undefined) ? 0 : this.#nowMs + delayMs
   }
 
   async #requestRecords({ maxRecords, maxWaitMs }: FetchGrant, due: Due): Promise<ShareFetchResponse> {
