@@ -73,6 +73,8 @@ function findingOf(pair: TopicPair, histories: readonly SharedHistory[], assumed
 interface SharedHistory {
   /** Some offset has the same record in both clusters. */
   readonly isShared: boolean
+  /** Some offset has different records. */
+  readonly differs: boolean
   /** The clusters agree below it. */
   readonly endOffset: Offset
   /** The target goes on after `endOffset`. */
@@ -89,9 +91,16 @@ export async function sharedHistories(
   const places = placesOf(
     pairs.map((pair) => (pair.source.partitionCount < pair.target!.partitionCount ? pair.source : pair.target!)),
   )
+  const promotedOffsets = new Map(pairs.map(({ name, settings }) => [name, settings?.promotedOffsets]))
   const [theirs, ours] = [await rangesIn(source, places), await rangesIn(target, places)]
   await forEachBounded(places, maxConcurrentPartitions, async (place) => {
-    histories.get(place.topic)![place.partition] = await sharedHistoryOf(place, theirs(place), ours(place))
+    const history = await sharedHistoryOf(place, theirs(place), ours(place))
+    const promoted = promotedOffsets.get(place.topic)?.[place.partition] ?? 0
+    // Compaction may have left no common record, and after the way back the later ones have different offsets.
+    const mayAgree = history.endOffset < promoted && promoted <= Math.min(theirs(place).end, ours(place).end)
+    const below = (range: Range) => ({ ...range, end: promoted })
+    const agrees = mayAgree && !(await sharedHistoryOf(place, below(theirs(place)), below(ours(place)))).differs
+    histories.get(place.topic)![place.partition] = agrees ? { ...history, endOffset: promoted } : history
   })
   return histories
 }
@@ -111,7 +120,7 @@ async function sharedHistoryOf(place: TopicPartition, theirs: Range, ours: Range
   }
   // Markers and compacted records may follow the last common record.
   const endOffset = differs ? low : ((await firstRecordIn(place, { ...ours, from: low, end }))?.offset ?? end)
-  return { isShared, endOffset, hasOwnRecords: ours.end > endOffset }
+  return { isShared, differs, endOffset, hasOwnRecords: ours.end > endOffset }
 }
 
 /** Compares the records at the first offset that has one in both ranges. */
