@@ -1,8 +1,7 @@
 // One seed of each feature's simulation. This file belongs to the simulation tier.
 import { expect, test } from 'vitest'
 import { runCluster } from './cluster/run.ts'
-import { runBackups } from './copies/backup-run.ts'
-import { runCopies } from './copies/run.ts'
+
 import { runSchedules } from './schedules/run.ts'
 import { runQueue } from './share/run.ts'
 
@@ -28,12 +27,4 @@ test('a simulated share group delivers every record under faults', async () => {
 
 test('a simulated schedule topic delivers each due record once under faults', async () => {
   expect((await runSchedules(short)).deliveries).toBeGreaterThan(0)
-})
-
-test('a simulated mirror and every restore are a prefix of the source under faults', async () => {
-  expect((await runCopies(1)).batches).toBeGreaterThan(0)
-})
-
-test('a simulated restore gives back what a backup job reported', async () => {
-  expect((await runBackups(1)).restoredTopics).toBeGreaterThan(0)
 })

@@ -12,6 +12,7 @@ import {
   simulations,
   variants,
 } from './presets.ts'
+import { pairCoverage } from './procedures/plan.ts'
 import { addUp, progressLine, resumed, save, summary } from './progress.ts'
 import { names } from './swarm/draw.ts'
 
@@ -130,4 +131,5 @@ async function runSeries(): Promise<void> {
   if (progress.next < first + count)
     console.log(`Not all was run: go on with --from ${progress.next}, or with the same --state`)
   console.log(summary(progress))
+  if (flags.includes('procedures')) console.log(pairCoverage(progress.totals))
 }

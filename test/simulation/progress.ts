@@ -48,7 +48,10 @@ export function progressLine({ from, seeds, next, failed, spentMs }: Progress): 
 
 export function summary({ passed, failed, spentMs, slowestMs, totals }: Progress): string {
   const seconds = spentMs / 1000
-  const rounded = Object.entries(totals).map(([name, value]) => `${name} ${Math.round(value)}`)
+  // The pairs of procedures have a table of their own.
+  const rounded = Object.entries(totals)
+    .filter(([name]) => !name.includes(' > '))
+    .map(([name, value]) => `${name} ${Math.round(value)}`)
   const failures = failed.length === 0 ? '' : ` (${failed.join(', ')})`
   return [
     `${passed} seeds passed, ${failed.length} failed${failures}, in ${seconds.toFixed(1)} s:`,

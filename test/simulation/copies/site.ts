@@ -15,7 +15,7 @@ import type { Simulation } from '../platform/index.ts'
 
 interface SiteOptions {
   readonly zookeeper?: SimulatedZooKeeper | undefined
-  readonly loggerOf?: ((name: string) => Logger) | undefined
+  readonly loggerOf?: ((name: string) => Logger | undefined) | undefined
 }
 
 /** One of several clusters in a simulation. Its hosts are named by a letter and the node id. */
@@ -67,6 +67,10 @@ export class Site {
     // The nemesis needs no more than this, and no operator, as long as it changes no voter.
     const world = { simulation, history, scenario, servers, watch, random, timers, story: [], pace: new Pace() }
     this.#world = world as unknown as ClusterWorld
+  }
+
+  get address(): string {
+    return this.servers.map(({ host }) => `${host.name}:${serverPort}`).join()
   }
 
   /** Starts the nodes, and makes the faults of the seed. Returns their number. */

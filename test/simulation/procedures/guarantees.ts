@@ -1,0 +1,60 @@
+/** What each procedure may cost. The judge allows exactly this, and a test compares it with the table in docs/guarantees.md. */
+
+export type State = 'records' | 'groups' | 'jobs' | 'schedules'
+
+/** Each text completes a sentence that begins with "May lose" or "May repeat". An empty allowance keeps everything. */
+interface Allowance {
+  readonly mayLose?: string
+  readonly mayRepeat?: string
+}
+
+type Row = { readonly title: string } & Readonly<Record<State, Allowance>>
+
+const keepsAll = { records: {}, groups: {}, jobs: {}, schedules: {} }
+
+export const guarantees = {
+  'older-metadata': {
+    title: '[Older metadata](runbooks/lost-metadata.md), and a refill of what it lacks',
+    ...keepsAll,
+  },
+  rescue: { title: '[A rescue](runbooks/lost-majority.md) from a node that was in sync', ...keepsAll },
+  refill: { title: 'A new cluster that is [refilled](runbooks/set-aside-logs.md)', ...keepsAll },
+  restore: {
+    title: '[A restore](backup-and-move.md#restore-after-a-loss)',
+    records: { mayLose: 'those since the last snapshot' },
+    groups: { mayRepeat: 'their work since that snapshot' },
+    jobs: { mayLose: 'those added since that snapshot', mayRepeat: 'those finished since' },
+    schedules: { mayLose: 'those added or due since that snapshot', mayRepeat: 'those delivered since' },
+  },
+  'restore-until': {
+    title: '[A restore to a time](backup-and-move.md#undo-a-mistake)',
+    records: { mayLose: 'those after that time, and in the topics that it names those since the snapshot before' },
+    groups: { mayRepeat: 'their work since that snapshot, and all of it in a topic that was created again since' },
+    jobs: { mayLose: 'the same as records', mayRepeat: 'the same as groups' },
+    schedules: { mayLose: 'the same as records, also if they were due then', mayRepeat: 'the same as groups' },
+  },
+  move: { title: '[A planned move](backup-and-move.md#a-planned-move)', ...keepsAll },
+  'way-back': { title: '[The way back](backup-and-move.md#the-way-back)', ...keepsAll },
+  'more-partitions': { title: 'More partitions', ...keepsAll },
+  'recreated-topic': {
+    title: "A queue's topic is deleted and created again",
+    ...keepsAll,
+    jobs: { mayLose: 'the open ones of that topic, and those for which a worker reports `JOBS_SKIPPED`' },
+    schedules: { mayLose: 'those that had become such jobs' },
+  },
+} as const satisfies Record<string, Row>
+
+export type Procedure = keyof typeof guarantees
+
+export function allowanceOf(procedure: Procedure, state: State): Allowance {
+  return guarantees[procedure][state]
+}
+
+export function guaranteesTable(): string {
+  const states = ['records', 'groups', 'jobs', 'schedules'] as const
+  const cellOf = ({ mayLose, mayRepeat }: Allowance) =>
+    [mayLose && `May lose ${mayLose}`, mayRepeat && `May repeat ${mayRepeat}`].filter(Boolean).join('. ') || 'Keeps'
+  const rows = Object.values<Row>(guarantees).map((row) => [row.title, ...states.map((state) => cellOf(row[state]))])
+  const head = ['Procedure', 'Records', 'Consumer groups', 'Jobs and dead letters', 'Scheduled jobs']
+  return [head, head.map(() => '---'), ...rows].map((cells) => `| ${cells.join(' | ')} |`).join('\n')
+}
