@@ -181,6 +181,13 @@ export class ClusterProcesses implements AsyncDisposable {
     await this.launch(id, config).whenServing()
   }
 
+  /** Stops a node and starts it from the release in `checkout`. */
+  async downgrade(id: number, checkout: string): Promise<void> {
+    await this.node(id).stop()
+    this.#checkouts.set(id, checkout)
+    await this.launch(id).whenServing()
+  }
+
   /** A second process with the settings of a node, but for its folder and the ports on which it listens. The caller ends it. */
   launchBeside(id: number, { client, controller }: NodePorts): BrokerProcess {
     return new BrokerProcess({

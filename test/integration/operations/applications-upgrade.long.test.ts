@@ -1,0 +1,75 @@
+/** Backups, dead letters, schedules and an unfinished move that release 0.9 has made, and the way back to that release. */
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { openQueue, work } from '../../../src/queue.ts'
+import { until } from '../../support/condition.ts'
+import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { ClusterProcesses } from '../../support/processes/cluster-processes.ts'
+import { startProgram } from '../../support/processes/programs.ts'
+import { releasedCheckout } from '../../support/processes/released.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
+
+test('a queue of 0.9 goes on after its unfinished move, the way back, and a restore', {
+  timeout: 400_000,
+}, async () => {
+  const checkout = await releasedCheckout('fb1dee3a')
+  await using folder = await temporaryFolder()
+  await using source = await ClusterProcesses.start({ checkout, nodeCount: 1 })
+  await using target = await ClusterProcesses.start({ checkout, nodeCount: 1 })
+  await using restored = await ClusterProcesses.start({ nodeCount: 1 })
+  type Site = typeof source
+  const argumentsOf = (site: Site, line: string) => [...line.split(' '), '-b', site.bootstrapServers]
+  const released = (site: Site, line: string) => {
+    const program = startProgram(process.execPath, [join(checkout, 'src/cli/main.js'), ...argumentsOf(site, line)])
+    onTestFinished(() => program.kill('SIGKILL'))
+    return program
+  }
+  const current = async (site: Site, line: string) => {
+    const { code, stdout, stderr } = await rookeryInProcess(...argumentsOf(site, line))
+    expect(code, stdout + stderr).toBe(0)
+    return stdout
+  }
+  const names = (json: string) => JSON.parse(json).map(({ name }: { name: string }) => name)
+  /** Fails the jobs `bad…`, and stops when `wanted` have run. */
+  const run = async ({ bootstrapServers }: Site, wanted: string[], start: typeof work = work) => {
+    const ran: string[] = []
+    const options = { bootstrapServers, topic: 'jobs', group: 'workers', from: 'earliest', deadLetters: true } as const
+    const worker = await start(options, (job) => {
+      if (job.json().startsWith('bad')) job.reject('No')
+      ran.push(job.json())
+    })
+    await until(() => wanted.every((value) => ran.includes(value)), `${wanted} have run`, 60_000)
+    await worker.stop()
+    expect(ran.sort()).toEqual(wanted)
+  }
+
+  const old: { openQueue: typeof openQueue; work: typeof work } = await import(join(checkout, 'src/queue.js'))
+  const queue = await old.openQueue({ bootstrapServers: source.bootstrapServers, topic: 'jobs' })
+  await queue.addMany([{ value: 'bad1' }, { value: 'bad2' }, { value: 'cron', id: 'cron', repeat: '0 0 1 1 *' }])
+  await run(source, ['bad1', 'bad2'], old.work)
+  await released(source, 'queues discard workers jobs-0@1 --execute').ended()
+  await queue.add('open')
+  await released(source, `backup --to ${folder.path}`).ended()
+  await queue.close()
+  const mirror = released(target, `mirror run --from ${source.bootstrapServers}`)
+  await mirror.until(({ stderr }) => stderr.includes('Following'), 'the mirror runs')
+  await target.upgrade(1)
+  await current(target, `mirror promote --from ${source.bootstrapServers}`)
+  await source.upgrade(1)
+  await current(restored, `restore --from ${folder.path}`)
+
+  for (const site of [target, restored]) {
+    expect(names(await current(site, 'queues failed workers --json'))).toEqual(['jobs-0@0'])
+    await current(site, 'queues retry workers jobs-0@0 --execute')
+    await run(site, ['bad1', 'open'])
+    await using again = await openQueue({ bootstrapServers: site.bootstrapServers, topic: 'jobs' })
+    expect(await again.counts('workers')).toMatchObject({ waiting: 0, scheduled: 1, failed: 1 })
+  }
+  await current(target, `mirror back --to ${source.bootstrapServers}`)
+  await source.downgrade(1, checkout)
+  expect(names((await released(source, 'queues failed workers --json').ended()).stdout)).toEqual(['jobs-0@3'])
+  await using last = await old.openQueue({ bootstrapServers: source.bootstrapServers, topic: 'jobs' })
+  await last.add('last')
+  await run(source, ['last'], old.work)
+  expect(await last.counts('workers')).toMatchObject({ scheduled: 1 })
+})

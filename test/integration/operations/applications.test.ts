@@ -1,0 +1,143 @@
+/** What the commands say and do about state that refers to records. `simulation/procedures.test.ts` has the sequences. */
+import { expect, onTestFinished, test } from 'vitest'
+import { alterShareOffsets } from '../../../src/client/index.ts'
+import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
+import { ShareStates } from '../../../src/operations/copy/share-states.ts'
+import { openQueue } from '../../../src/queue.ts'
+import { until } from '../../support/condition.ts'
+import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { avroRecord, RegistryClient } from '../../support/schemas/registry.ts'
+import { clientOf, startMirror } from '../../support/storage/mirrors.ts'
+import { temporaryFolder } from '../../support/temporary-folder.ts'
+
+const inTime = { timeoutMs: 60_000 }
+const compacted = (name: string) => ({
+  name,
+  configs: {
+    'cleanup.policy': 'compact',
+    'segment.ms': 1,
+    'min.compaction.lag.ms': 3_600_000,
+    'min.cleanable.dirty.ratio': 0,
+  },
+})
+
+async function started(options: BrokerOptions = {}) {
+  const broker = await startBroker({ ...options, config: { 'log.cleaner.backoff.ms': 50 } })
+  onTestFinished(() => broker.stop())
+  return broker
+}
+
+async function on(broker: Broker, line: string, expectedCode = 0): Promise<string> {
+  const { code, stdout, stderr } = await rookeryInProcess(...line.split(' '), '-b', broker.bootstrapServers)
+  expect(code, `${line}: ${stdout}${stderr}`).toBe(expectedCode)
+  return stdout + stderr
+}
+
+/** Each is `key=value`, in a batch of its own. */
+async function write(broker: Broker, topic: string, ...pairs: string[]): Promise<void> {
+  for (const pair of pairs) await broker.produce(topic, { key: pair.split('=')[0], value: pair }, inTime)
+}
+
+const values = async (broker: Broker, topic: string) =>
+  (await broker.records(topic, inTime)).map((each) => each.valueText)
+
+/** The newest segment is never compacted, so a later record must follow the one that replaces `gone`. */
+async function untilCompacted(broker: Broker, topic: string, gone: string): Promise<void> {
+  await on(broker, `topics alter ${topic} --config min.compaction.lag.ms=0`)
+  await until(async () => !(await values(broker, topic)).includes(gone), `${gone} is compacted`, 20_000, 50)
+}
+
+test('the way back takes new schemas along, names expired records, and can be repeated after compaction', async () => {
+  const topics = ['orders', compacted('here'), compacted('there')]
+  const [source, target] = [await started({ topics, schemaRegistry: true }), await started({ schemaRegistry: true })]
+  const register = (broker: Broker, name: string) =>
+    new RegistryClient(broker.schemaRegistryUrl).register(name, avroRecord(name))
+  await register(source, 'first')
+  await on(target, `mirror copy --from ${source.bootstrapServers}`)
+  const id = await register(target, 'second')
+  const writeAndGoBack = async (...pairs: string[]) => {
+    for (const topic of ['orders', 'here', 'there']) await write(target, topic, ...pairs)
+    return await on(target, `mirror back --to ${source.bootstrapServers}`)
+  }
+  await writeAndGoBack('a=1', 'a=2')
+  await writeAndGoBack('b=1')
+
+  await untilCompacted(target, 'here', 'a=1')
+  await untilCompacted(source, 'there', 'a=1')
+  await on(target, 'topics delete-records orders --before 2 --execute')
+  expect(await writeAndGoBack('c=1')).toContain('deleted the offsets 0 to 1 of orders-0')
+  for (const topic of ['orders', 'here']) expect(await values(source, topic)).toEqual(['a=1', 'a=2', 'b=1', 'c=1'])
+  expect(await values(source, 'there')).toEqual(['a=2', 'b=1', 'c=1'])
+  expect(await register(source, 'third')).toBeGreaterThan(id)
+})
+
+test('a standby and a restore lack the records that were deleted from a compacted topic', async () => {
+  await using folder = await temporaryFolder()
+  const [source, standby, restored] = [
+    await started({ topics: [compacted('users')] }),
+    await started(),
+    await started(),
+  ]
+  await source.produce(
+    'users',
+    [
+      { key: 'a', value: 'gone' },
+      { key: 'b', value: 'kept' },
+    ],
+    inTime,
+  )
+  await on(source, `backup --to ${folder.path}`)
+  await startMirror(source, standby)
+  await standby.waitForRecords('users', 2, inTime)
+  await on(source, 'topics alter users --config cleanup.policy=delete')
+  await on(source, 'topics delete-records users --before 1 --execute')
+  await on(source, 'topics alter users --config cleanup.policy=compact')
+  await on(source, `backup --to ${folder.path}`)
+  await on(restored, `restore --from ${folder.path}`)
+  expect(await values(restored, 'users')).toEqual(['kept'])
+  await until(async () => (await values(standby, 'users')).length === 1, 'the standby has deleted the record')
+})
+
+test("a move, a backup and a restore of a queue's topic name its schedule topic", async () => {
+  await using folder = await temporaryFolder()
+  const [source, target, restored] = [await started({ topics: ['jobs'] }), await started(), await started()]
+  await using queue = await openQueue({ bootstrapServers: source.bootstrapServers, topic: 'jobs' })
+  await queue.add('later', { delay: '1h' })
+  const text = 'Topic jobs.scheduled is not selected, and has the delayed jobs of jobs'
+  for (const command of ['check', 'copy', 'finish'])
+    expect(await on(target, `mirror ${command} --from ${source.bootstrapServers} jobs`)).toContain(text)
+  expect(await on(source, `backup --to ${folder.path} jobs`)).toContain(text)
+  await on(source, `backup --to ${folder.path}`)
+  expect(await on(restored, `restore --from ${folder.path} jobs`)).toContain(text)
+})
+
+test('a restore between two snapshots has a newer topic, and names a compacted one with the exact times', async () => {
+  await using folder = await temporaryFolder()
+  const [source, target] = [await started({ topics: [compacted('prices')] }), await started()]
+  const backUp = async () => new Date(JSON.parse(await on(source, `backup --to ${folder.path} --json`)).timeMs)
+  const first = await backUp()
+  await write(source, 'prices', 'a=good')
+  await write(source, 'newer', 'b=good')
+  const untilMs = Date.now()
+  await until(() => Date.now() > untilMs, 'the time has passed')
+  for (const topic of ['prices', 'newer']) await write(source, topic, 'a=mistake')
+  await source.produce('prices', { key: 'z', value: 'rolls the segment', timestamp: Date.now() + 10 }, inTime)
+  await untilCompacted(source, 'prices', 'a=good')
+  const second = await backUp()
+  expect(await on(target, `restore --from ${folder.path} --until ${new Date(untilMs).toISOString()}`)).toMatch(
+    new RegExp(`Topic prices was compacted .* --until ${first.toISOString()} or ${second.toISOString()}`),
+  )
+  expect(await values(target, 'newer')).toEqual(['b=good'])
+})
+
+test('the doctor finds a queue whose state is ahead of its partition', async () => {
+  const broker = await started({ topics: ['jobs'] })
+  const client = await clientOf(broker)
+  const place = { topic: 'jobs', partition: 0 }
+  await alterShareOffsets(client, 'workers', [{ ...place, newOffset: 0 }])
+  await new ShareStates(client).write('workers', { ...place, startOffset: 7, states: [] })
+  const report = await on(broker, 'doctor', 1)
+  expect(report).toContain('Group workers skips the next jobs in jobs-0')
+  await on(broker, /rookery (groups reset-offsets .*? --execute)/.exec(report.replaceAll(/\s+/g, ' '))![1]!)
+  expect(await on(broker, 'doctor')).not.toContain('jobs-0')
+})
