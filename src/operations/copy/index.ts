@@ -31,17 +31,17 @@
  * - A record is a finished job only if it is the copy of one. In doubt a job runs again.
  * - A command names whatever it must leave out. docs/guarantees.md has what each procedure may repeat or lose.
  */
-export { type BatchSink, type Chunk, type ChunkResult, type SinkPosition } from './batch-sink.ts'
+export type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
 export {
-  type Unreadable,
   clusterState,
   readBrokerSettingKeys,
   readIfAllowed,
   readState,
+  type Unreadable,
   unreadableText,
 } from './cluster-state.ts'
 export { isRetriedList, namesJobs, withTranslatedJobs } from './dead-letters.ts'
-export { MirrorError, isTransient } from './errors.ts'
+export { isTransient, MirrorError } from './errors.ts'
 export { Follower } from './follower.ts'
 export {
   type CopiedGroups,
@@ -54,43 +54,43 @@ export {
 } from './group-offsets.ts'
 export { ownSettingsOf, readGroupSettings, setGroupSettings } from './group-settings.ts'
 export { Notices } from './notices.ts'
-export { type Opened, isOfTopic, openCopies } from './open-copies.ts'
+export { isOfTopic, type Opened, openCopies } from './open-copies.ts'
 export { PartitionWriter } from './partition-writer.ts'
 export { PartitionPositions, type PositionMap, sameOffsets } from './position-map.ts'
 export { readUnselectedQueueParts, unselectedQueueParts } from './queue-parts.ts'
 export { endOffsets, firstDifference, reachableEndOffsets, waitUntilQuiet } from './quiet.ts'
 export { batchAt, noBytes, recordsAt, wholeBatchesOf } from './raw-fetch.ts'
-export { type FollowedTopic, type Stop, findResumePoints, hasSameContent, isSameBatch } from './resume-point.ts'
-export { type SavedGroups, checkNoWorkers, restoreGroups } from './saved-groups.ts'
-export { isScheduleTopic, pauseSchedules, pausedKey, resumeCommand } from './schedules.ts'
+export { type FollowedTopic, findResumePoints, hasSameContent, isSameBatch, type Stop } from './resume-point.ts'
+export { checkNoWorkers, restoreGroups, type SavedGroups } from './saved-groups.ts'
+export { isScheduleTopic, pausedKey, pauseSchedules, resumeCommand } from './schedules.ts'
 export {
-  ShareGroupCopier,
-  type SharePosition,
   activeShareGroups,
   readShareGroups,
+  ShareGroupCopier,
+  type SharePosition,
   withAddedPartitions,
 } from './share-groups.ts'
 export {
-  type DescribedTopic,
-  type ListedTopic,
-  type SourceTopic,
   checkReadable,
   copySelectorOf,
+  type DescribedTopic,
   describeSource,
   describeTopics,
   inheritedKeys,
+  type ListedTopic,
   policiesOf,
+  type SourceTopic,
   selectorOf,
   tombstoneLifeMsOf,
 } from './source-topics.ts'
-export { TargetLog, markerChunk } from './target-log.ts'
+export { markerChunk, TargetLog } from './target-log.ts'
 export {
-  type MirrorSettings,
   checkTarget,
   checkWritable,
   ensureCopies,
   ensureTopics,
   lacksFittingSettings,
+  type MirrorSettings,
   mirrorKeys,
   mirrorSettingsOf,
   movedEndOf,
