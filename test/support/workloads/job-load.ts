@@ -2,17 +2,19 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { openQueue, work } from '../../../src/queue.ts'
 import { until } from '../condition.ts'
 
-/** Adds numbered jobs to a topic, and runs them. Every second job is delayed, and every fifth fails at its first attempt. */
+/** Adds numbered jobs to a topic, and runs them. Every second job is delayed, and every fifth is postponed once. */
 export async function startJobLoad(bootstrapServers: string, topic: string) {
   const options = { bootstrapServers, topic, timeoutMs: 60_000 }
   const added: number[] = []
-  const done = new Set<number>()
+  const [done, postponed] = [new Set<number>(), new Set<number>()]
   const queue = await openQueue(options)
   const worker = await work<number>(
     { ...options, group: topic, from: 'earliest', concurrency: 8, onError() {} },
     (job) => {
-      if (job.json() % 5 === 0 && job.attempt === 1) job.retryAfter(200)
-      else done.add(job.json())
+      if (job.json() % 5 === 0 && !postponed.has(job.json())) {
+        postponed.add(job.json())
+        job.retryAfter(200)
+      } else done.add(job.json())
     },
   )
   let isStopping = false
@@ -40,7 +42,13 @@ export async function startJobLoad(bootstrapServers: string, topic: string) {
     async drain() {
       isStopping = true
       await adding
-      await untilDone(() => added.every((number) => done.has(number)), 'every job has run')
+      const missing = () => added.filter((number) => !done.has(number))
+      await untilDone(() => missing().length === 0, 'every job has run').catch(async (cause: unknown) => {
+        const counts = JSON.stringify(await queue.counts(topic))
+        throw new Error(`Of ${added.length} jobs, these have not succeeded: ${missing()}. The queue has ${counts}`, {
+          cause,
+        })
+      })
     },
     async [Symbol.asyncDispose]() {
       isStopping = true
