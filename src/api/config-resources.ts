@@ -1,7 +1,9 @@
+import { ownSettingKeys } from '../config/index.ts'
 import type { AlterConfigRequest, AlterConfigResult, ConfigChange } from '../control-plane/index.ts'
 import { groupSettingsFault } from '../metadata/index.ts'
 import { ErrorCode, resourceTypes } from '../protocol/index.ts'
 import type { RequestContext } from './api.ts'
+import { audienceOf } from './audience.ts'
 import { alterLoggers } from './broker-loggers.ts'
 import { alterWithCertificates } from './certificate-changes.ts'
 import { errorCodeOf, errorMessageOf } from './errors.ts'
@@ -98,7 +100,12 @@ function requestOf<Resource extends AskedResource>(
       context,
     )
     if ('denial' in admitted) return { ok: false, reason: 'denied', message: admitted.denial }
-    return { resourceType: 'topic', resourceName, changes: admitted.changes, replaces }
+    return {
+      resourceType: 'topic',
+      resourceName,
+      changes: replaces ? withReadOnlySettings(resourceName, admitted.changes, context) : admitted.changes,
+      replaces,
+    }
   }
   if (resourceType === resourceTypes.group) {
     if (resourceName === '') return invalid('Group configs need a group id')
@@ -118,6 +125,19 @@ function requestOf<Resource extends AskedResource>(
   if (message !== undefined) return invalid(message)
   if (isLogger) return alterLoggers(context, changes, validateOnly)
   return { resourceType: 'broker', resourceName: String(context.services.brokerId), changes, replaces }
+}
+
+/** A client that is told that a setting is read-only leaves it out of a write-back, and doesn't mean to remove it. */
+function withReadOnlySettings(
+  topic: string,
+  changes: ReadonlyMap<string, ConfigChange>,
+  { session, clientId, services }: RequestContext,
+): ReadonlyMap<string, ConfigChange> {
+  if (audienceOf(session.handshake, clientId) !== 'mirror-maker') return changes
+  const kept = [...services.coordination.image.configs.of('topic', topic)].filter(([key]) =>
+    ownSettingKeys.includes(key),
+  )
+  return new Map<string, ConfigChange>([...kept, ...changes])
 }
 
 function nameOf({ resourceType, resourceName }: AskedResource): string {

@@ -209,7 +209,7 @@ export class Dispatcher implements RequestHandler {
       session.connection.loop.replicationApi = isFollower ? name : undefined
     } else if (apiKey === apis.ApiVersions.key) {
       const { clientSoftwareName, clientSoftwareVersion } = request as MessageType<typeof apis.ApiVersions.request>
-      session.handshake = handshakeAfter(session.handshake, apiVersion, clientSoftwareName)
+      session.handshake = handshakeAfter(session.handshake, apiVersion, clientSoftwareName, clientSoftwareVersion)
       this.#software.identify(session, clientSoftwareName, clientSoftwareVersion)
     }
   }

@@ -1,4 +1,5 @@
 import { once } from 'node:events'
+import { fstatSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { buffer } from 'node:stream/consumers'
 import { decodeTextFile } from '../base/index.ts'
@@ -29,7 +30,7 @@ export async function readPassword(prompt: string): Promise<string> {
 }
 
 /**
- * The password on the standard input of a command that needs none. Undefined at a terminal, and for empty input. The wait is
+ * The password on the standard input of a command that may get none. Undefined at a terminal, and for empty input. The wait is
  * limited, because `ssh` and many programs leave the input open without ever writing to it.
  */
 export async function readPipedPassword(): Promise<string | undefined> {
@@ -43,6 +44,12 @@ export async function readPipedPassword(): Promise<string | undefined> {
   stdin.destroy()
   note(`Standard input is open, but no password came within ${maxSilenceMs / 1000} seconds`)
   return undefined
+}
+
+/** True if the standard input is a shell's pipe or a file. */
+export function hasRedirectedInput(): boolean {
+  const stat = fstatSync(0)
+  return stat.isFIFO() || stat.isFile()
 }
 
 function passwordIn(input: Buffer): string {

@@ -1,4 +1,5 @@
 import { readdir, stat } from 'node:fs/promises'
+import { homedir } from 'node:os'
 import { dirname, isAbsolute } from 'node:path'
 import { createRealPlatform, type ObjectStore, openObjectStore } from '../platform/index.ts'
 
@@ -47,10 +48,13 @@ export function withPrivateStore<T>(
   })
 }
 
-/** The directory gives its group more than others, or it passes its group on. A missing one inherits the latter. */
-async function isPreparedForGroup(path: string, isAncestor = false): Promise<boolean> {
+/**
+ * True if the directory, or else its nearest existing ancestor, passes its group on, or is open to its group but not to others.
+ * A home directory often has the latter mode by default.
+ */
+async function isPreparedForGroup(path: string): Promise<boolean> {
   const mode = (await stat(path).catch(() => undefined))?.mode
-  if (mode === undefined) return dirname(path) !== path && (await isPreparedForGroup(dirname(path), true))
+  if (mode === undefined) return dirname(path) !== path && (await isPreparedForGroup(dirname(path)))
   const setGroupId = 0o2000
-  return (mode & setGroupId) !== 0 || (!isAncestor && ((mode >> 3) & ~mode & 0o7) !== 0)
+  return (mode & setGroupId) !== 0 || ((mode & 0o044) === 0o040 && path !== homedir())
 }

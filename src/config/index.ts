@@ -140,6 +140,7 @@ export {
 export {
   isAlterable,
   isMirrorKey,
+  ownSettingKeys,
   protectedChangeFault,
   topicStateKeys,
   topicStateOf,

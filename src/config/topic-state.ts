@@ -9,7 +9,8 @@ const namesOf = (role: AnyKey['role']): readonly string[] =>
 
 /** The keys in which Rookery keeps its own state. */
 export const topicStateKeys: readonly string[] = namesOf('state')
-const ownSettingKeys = namesOf('setting')
+/** The keys that Kafka lacks, and that a user sets. */
+export const ownSettingKeys: readonly string[] = namesOf('setting')
 const { schedulePaused, mirrorPausedSchedule } = topicKeys
 
 /** A broker of 0.9 describes Rookery's own topic settings as read-only, although a user may change them. */

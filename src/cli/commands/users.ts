@@ -5,7 +5,7 @@ import type { Target } from '../client-settings.ts'
 import { type ClusterCommandOptions, withCluster } from '../connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { canAsk, confirmed, note, show, table } from '../output.ts'
-import { readPassword, readPipedPassword } from '../password-input.ts'
+import { hasRedirectedInput, readPassword, readPipedPassword } from '../password-input.ts'
 import { randomPassword } from '../private-files.ts'
 import { noteSchedulesOfUsers } from '../schedule-grants.ts'
 import { printable } from '../table.ts'
@@ -36,12 +36,12 @@ export async function add(name: string, options: AddOptions): Promise<void> {
   }
   const { clientSettings: folder, iterations } = options
   const prompt = `Password of ${printable(name)}`
-  const given = options.password ?? (await (folder === undefined ? readPassword(prompt) : readPipedPassword()))
+  const given = options.password ?? (folder === undefined ? await readPassword(prompt) : undefined)
   if (given === '') throw new UsageError('The password is empty: pass it with --password or on standard input')
   const mechanisms: ScramName[] = options.mechanism ? [options.mechanism] : ['SCRAM-SHA-256', 'SCRAM-SHA-512']
   await withCluster(options, async (cluster, target) => {
     const [before] = await listUsers(cluster, [name])
-    const password = given ?? (before === undefined ? randomPassword() : await askPresentPassword(name))
+    const password = given ?? (before === undefined ? newRandomPassword() : await readPresentPassword(name))
     const writeSettings =
       folder === undefined
         ? undefined
@@ -65,8 +65,18 @@ export async function add(name: string, options: AddOptions): Promise<void> {
   })
 }
 
-function askPresentPassword(name: string): Promise<string> {
-  if (canAsk()) return readPassword(`Present password of ${printable(name)}`)
+/** The standard input stays unread, because it may be the rest of a shell loop's list or of a script. */
+function newRandomPassword(): string {
+  if (hasRedirectedInput())
+    note(
+      'Note: standard input is not read for a new user, whose password is random. To choose one, use --password, or add the user first',
+    )
+  return randomPassword()
+}
+
+async function readPresentPassword(name: string): Promise<string> {
+  const password = await (canAsk() ? readPassword(`Present password of ${printable(name)}`) : readPipedPassword())
+  if (password) return password
   throw new UsageError(
     `User ${name} exists, and a random password would lock its clients out. Choose another name, or give its present password on standard input`,
   )

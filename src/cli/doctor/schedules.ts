@@ -29,7 +29,7 @@ export async function checkSchedules(cluster: Cluster): Promise<readonly DoctorF
   const findings: DoctorFinding[] = []
   for (const settings of await describeTopicSettings(cluster, names, keys)) {
     const target = scheduleTargetOf(settings.own)
-    if (target === undefined) findings.push(...lostTargetFindings(settings, names))
+    if (target === undefined) findings.push(...(await lostTargetFindings(cluster, settings, names)))
     // A mirror's copy is not meant to deliver.
     if (target === undefined || isUnpromotedCopy(settings.own)) continue
     const [targetSettings] = await describeTopicSettings(cluster, [target], keys)
@@ -38,14 +38,28 @@ export async function checkSchedules(cluster: Cluster): Promise<readonly DoctorF
   return findings
 }
 
-/** A tool that replaces all settings can remove `schedule.target`. The topic's name and compaction then remain. */
-function lostTargetFindings({ topic, own }: TopicSettings, names: readonly string[]): DoctorFinding[] {
-  if (!topic.endsWith(scheduleSuffix) || own.get('cleanup.policy') !== 'compact' || isUnpromotedCopy(own)) return []
+/** A tool that replaces all settings can remove `schedule.target`. The topic's compaction or its records then give it away. */
+async function lostTargetFindings(
+  cluster: Cluster,
+  { topic, own }: TopicSettings,
+  names: readonly string[],
+): Promise<DoctorFinding[]> {
   const target = topic.slice(0, -scheduleSuffix.length)
-  if (!names.includes(target)) return []
-  const command = suggested`rookery configs alter topic ${topic} --set schedule.target=${target}`
+  if (!topic.endsWith(scheduleSuffix) || !names.includes(target) || isUnpromotedCopy(own)) return []
+  if (own.get('cleanup.policy') !== 'compact' && !(await hasScheduledRecords(cluster, topic))) return []
+  const command = suggested`rookery configs alter topic ${topic} --set schedule.target=${target} --set cleanup.policy=compact`
   const advice = `If it holds delayed jobs for ${target}, run \`${command}\``
   return [warn(check, `${topic} has no schedule.target, so it delivers nothing`, advice)]
+}
+
+async function hasScheduledRecords(cluster: Cluster, topic: string): Promise<boolean> {
+  try {
+    const { jobs } = await scanScheduled(limited(wholeTopicScan(cluster)), topic)
+    return jobs.some(({ dueTimestamp, repeat }) => dueTimestamp !== null || repeat !== null)
+  } catch (error) {
+    if (error instanceof RookeryError) return false
+    throw error
+  }
 }
 
 function settingsFinding({ topic, own }: TopicSettings, target: TopicSettings): DoctorFinding | undefined {

@@ -1,7 +1,7 @@
 /** The check before a move. It sends only requests that read. */
 
 import { forEachBounded, isTrue, listText, nameText } from '../../base/index.ts'
-import { type Cluster, listFeatures, readBrokerSettings } from '../../client/index.ts'
+import { type Cluster, describeConfigs, listFeatures } from '../../client/index.ts'
 import { type AnyKey, brokerKeys, groupKeys } from '../../config/index.ts'
 import { type Acl, aclCodes, metadataVersion } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
@@ -68,7 +68,7 @@ export async function checkMove(clusters: Clusters, patterns: readonly string[])
     ...(await topicPermissionFindings(clusters, 'source', schedules, ['alterConfigs'])),
     ...(await topicPermissionFindings(clusters, 'target', topics, targetOperations)),
     ...(await unlessDenied('groups', () => groupFindings(clusters, new Set(topics)))),
-    ...(await protectionFindings(target)),
+    ...(await unlessDenied(`target's ${brokerKeys.mirrorSettingsProtected.name}`, () => protectionFindings(target))),
     ...(await survey(clusters, { ...found, pairs }, patterns)),
   ]
   if (lacking(await clusterOperationsOf(source), ['describe']).length > 0) {
@@ -119,17 +119,32 @@ async function versionProblem(target: Cluster): Promise<Finding | undefined> {
 /** The settings that steer a mirror are safe from a topic's owner only with `mirror.settings.protected`. */
 async function protectionFindings(target: Cluster): Promise<Finding[]> {
   const key = brokerKeys.mirrorSettingsProtected.name
-  const settings = await readBrokerSettings(target)
-  // A broker of 0.9 lacks the key.
-  if (!settings?.has(key) || !settings.get(brokerKeys.authorizerClassName.name)) return []
-  if (!isTrue(settings.get(key))) {
-    const effect =
-      'The owner of a topic in the target can change its mirror.* settings, and so steer a mirror that has more permissions'
-    return [warning('setting', key, effect, `If teams share the target, set ${key}=true on its brokers`)]
+  // Each broker enforces its own setting. One of 0.9 lacks the key.
+  const open: number[] = []
+  const { brokers } = await target.retrying(() => target.refresh([]))
+  for (const { nodeId } of brokers) {
+    const entries = await target.retrying(() => describeConfigs(target, { kind: 'broker', name: `${nodeId}` }))
+    const settingOf = (name: string) => entries.find((entry) => entry.key === name)?.value ?? ''
+    if (settingOf(brokerKeys.authorizerClassName.name) === '') return []
+    if (!isTrue(settingOf(key))) open.push(nodeId)
   }
-  if (lacking(await clusterOperationsOf(target), ['alter']).length === 0) return []
-  const effect = `This user lacks Alter on the target cluster, which has ${key}=true, so a mirror would fail`
-  return [problem('permission', 'target', effect, 'Grant the permission with `rookery acls add`')]
+  const findings: Finding[] = []
+  if (open.length > 0) {
+    const effect = `Through broker ${open.sort((a, b) => a - b).join(', ')} of the target, a topic's owner can change its mirror.* settings, and so steer a mirror that has more permissions`
+    findings.push(
+      warning(
+        'setting',
+        key,
+        effect,
+        `If teams share the target, set ${key}=true on every broker. That needs Rookery 0.10`,
+      ),
+    )
+  }
+  if (open.length < brokers.length && lacking(await clusterOperationsOf(target), ['alter']).length > 0) {
+    const effect = `This user lacks Alter on the target cluster, which has ${key}=true, so a mirror would fail`
+    findings.push(problem('permission', 'target', effect, 'Grant the permission with `rookery acls add`'))
+  }
+  return findings
 }
 
 /** A broker also tells the permissions on a topic that does not exist yet. */

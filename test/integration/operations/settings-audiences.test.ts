@@ -19,15 +19,15 @@ beforeAll(async () => {
 })
 afterAll(() => broker.stop())
 
-type Handshakes = readonly (readonly [version: number, softwareName?: string])[]
+type Handshakes = readonly (readonly [version: number, softwareName?: string, softwareVersion?: string])[]
 
 async function connect(handshakes: Handshakes, clientId = 'tool') {
   const [host = '', port] = broker.bootstrapServers.split(':')
   const platform = createRealPlatform()
   const client = await KafkaClient.connect({ platform, host, port: Number(port), clientId, timeoutMs: 60_000 })
   onTestFinished(() => client.close())
-  for (const [version, clientSoftwareName = ''] of handshakes)
-    await client.request(apis.ApiVersions, version, { clientSoftwareName, clientSoftwareVersion: '1' })
+  for (const [version, clientSoftwareName = '', clientSoftwareVersion = '1'] of handshakes)
+    await client.request(apis.ApiVersions, version, { clientSoftwareName, clientSoftwareVersion })
   const describe = async (resourceName: string, configurationKeys: string[] | null = null) => {
     const resources = [{ resourceType: 2, resourceName, configurationKeys }]
     return (await client.request(apis.DescribeConfigs, 4, { resources, includeSynonyms: true })).results[0]!.configs
@@ -43,6 +43,8 @@ test.for<[string, Handshakes, string, boolean, number]>([
   ['a tool with the client id of our commands', [[3, 'sarama']], 'rookery-cli', false, byDefault],
   ['a tool that names itself in a second request', [[0], [3, 'kafka-python']], 'tool', false, byDefault],
   ['MirrorMaker', [[4, 'apache-kafka-java']], mirrorMaker, true, own],
+  ['MirrorMaker 3.4', [[3, 'apache-kafka-java', '3.4.1']], 'adminclient-2', true, own],
+  ['a tool on Java 3.5', [[3, 'apache-kafka-java', '3.5.0']], 'adminclient-2', false, byDefault],
   ['a command with the client id of MirrorMaker', [[3, 'rookery-client']], mirrorMaker, false, own],
   ['a command of 0.8', [[0]], 'tool', false, own],
   ['a command of 0.8 that has read the features', [[0], [3, 'rookery-cli']], 'tool', false, own],
@@ -60,12 +62,14 @@ test.for<[string, Handshakes, string, boolean, number]>([
 })
 
 type Entry = { readOnly: boolean; configSource: number }
-test.for<[string, (entry: Entry) => boolean]>([
-  ["the topic's writable keys", (entry) => !entry.readOnly && entry.configSource === own],
-  ["the topic's keys", (entry) => entry.configSource === own],
-])('a tool that writes back %s removes neither a setting nor the state', async ([, isKept]) => {
+const isWritable = (entry: Entry) => !entry.readOnly && entry.configSource === own
+test.for<[string, (entry: Entry) => boolean, Handshakes]>([
+  ["the topic's writable keys", isWritable, [[2]]],
+  ['those, and passes for an old MirrorMaker,', isWritable, [[3, 'apache-kafka-java', '2.8.2']]],
+  ["the topic's keys", (entry) => entry.configSource === own, [[2]]],
+])('a tool that writes back %s removes neither a setting nor the state', async ([, isKept, handshakes]) => {
   const before = await listedSettings(await clientOf(broker), 'promoted')
-  const { client, describe } = await connect([[2]])
+  const { client, describe } = await connect(handshakes, 'adminclient-1')
   const resources = [
     { resourceType: 2, resourceName: 'promoted', configs: (await describe('promoted')).filter(isKept) },
   ]

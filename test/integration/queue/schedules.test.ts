@@ -213,8 +213,10 @@ describe('a schedule topic', () => {
   })
 
   test('that has lost its target is named by doctor, with the repair', async () => {
-    const lost = { name: 'jobs.scheduled', configs: { 'cleanup.policy': 'compact' } }
-    await using node = await startLoggedBroker({ topics: ['jobs', lost], storage: 'memory' })
+    await using node = await startLoggedBroker({ topics: ['jobs', 'jobs.scheduled'], storage: 'memory' })
+    await node.broker.produce('jobs.scheduled', { key: 'a', value: 'a' })
+    expect(await rookery(node, 'doctor')).not.toContain('schedule.target')
+    await node.broker.produce('jobs.scheduled', job('a', '3600000'))
     const output = await rookery(node, 'doctor')
     expect(output).toMatch(/WARN +schedules +jobs.scheduled has no schedule.target/)
     await rookery(node, /run `rookery (configs alter topic [^`]+)`/.exec(output)![1]!)

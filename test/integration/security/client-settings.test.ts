@@ -26,11 +26,10 @@ test('client settings hold any password, and replace no file', async () => {
   for (const name of ['java', 'librdkafka']) expect(await logsIn(`shop/${name}.properties`), name).toBe(true)
 })
 
-test("a new user's password is the one on standard input, or else random", async () => {
-  const { add, addWithInput } = await start()
-  expect((await addWithInput('one', 'one', '')).stdout).toContain('with a random password')
-  expect((await addWithInput('two', 'two', 'piped\n')).stdout).toContain('User two added')
-  expect((await add('two', 'again', 'piped')).stdout).toContain('Password of two stays')
+test("a new user's password is random, since standard input may be a loop's list, and an existing user's is read", async () => {
+  const { addWithInput } = await start()
+  expect((await addWithInput('alice', 'alice', 'bob\ncarol\n')).stdout).toContain('with a random password')
+  expect((await addWithInput('red', 'red', 'secret\n')).stdout).toContain('Password of red stays')
 })
 
 test("only --password replaces an existing user's password, and the command says so", async () => {

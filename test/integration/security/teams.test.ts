@@ -302,7 +302,8 @@ test.for([
   ['750', '', 'its group'],
   ['2775', '', 'its group'],
   ['2750', 'today', 'its group'],
-  ['750', 'today', 'nobody'],
+  ['750', 'today', 'its group'],
+  ['775', '', 'nobody'],
 ] as const)(
   'a backup in a folder of mode %s and its subfolder %j is readable by %s besides its owner',
   async ([mode, name, readers]) => {
