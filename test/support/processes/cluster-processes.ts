@@ -170,22 +170,15 @@ export class ClusterProcesses implements AsyncDisposable {
     return this.#restartFrom(undefined, id, config)
   }
 
-  /** Like `upgrade`, but starts the node from the `checkout` of the options again. */
-  downgrade(id: number, config: Settings = {}): Promise<void> {
-    return this.#restartFrom(this.#options.checkout, id, config)
+  /** Like `upgrade`, but starts the node from a release, by default that of the options. */
+  downgrade(id: number, checkout = this.#options.checkout): Promise<void> {
+    return this.#restartFrom(checkout, id, {})
   }
 
   async #restartFrom(checkout: string | undefined, id: number, config: Settings): Promise<void> {
     await this.node(id).stop()
     this.#checkouts.set(id, checkout)
     await this.launch(id, config).whenServing()
-  }
-
-  /** Stops a node and starts it from the release in `checkout`. */
-  async downgrade(id: number, checkout: string): Promise<void> {
-    await this.node(id).stop()
-    this.#checkouts.set(id, checkout)
-    await this.launch(id).whenServing()
   }
 
   /** A second process with the settings of a node, but for its folder and the ports on which it listens. The caller ends it. */
