@@ -63,6 +63,8 @@ export class Application {
         },
       ),
     ])
+    // Stopping the copier rejects with the same error.
+    copier.done.catch(onError)
     const declare = () => queue.add('cron', { id: 'cron', repeat: `*/${cronPeriodMs / 1000} * * * * *`, missed: 'run' })
     await declare()
     const write = (steps: number) => this.#write(client, queue, steps)

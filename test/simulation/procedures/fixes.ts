@@ -12,7 +12,7 @@ export const fixes: Readonly<Record<string, Fix>> = {
     file: 'src/controller/restored-metadata.ts',
     text: 'if (!lacksPosition &&',
     without: 'if (true ||',
-    property: /(records|groups|jobs|schedules) are kept/,
+    property: /(records|groups|jobs|schedules) are kept|the application goes on/,
   },
   'jobs-on-the-way-back': {
     file: 'src/operations/copy/share-groups.ts',
@@ -24,7 +24,7 @@ export const fixes: Readonly<Record<string, Fix>> = {
     file: 'src/operations/refill/plan.ts',
     text: '(topicId) => !liveIds.has(topicId)',
     without: '() => false',
-    property: /(groups|jobs|schedules) are kept/,
+    property: /(groups|jobs|schedules) are kept|the application goes on/,
   },
   'retention-in-a-copy': {
     file: 'src/log/local-log.ts',

@@ -1,6 +1,6 @@
 /** A sequence of procedures, with a whole application before and after each. Retention and compaction run all the time. */
 import { scanFailed } from '../../../src/client/admin/failed-jobs.ts'
-import { type Cluster, type FetchedRecord, wholeTopicScan } from '../../../src/client/index.ts'
+import { ClientError, type Cluster, type FetchedRecord, wholeTopicScan } from '../../../src/client/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import type { SeedOptions } from '../presets.ts'
 import type { Procedure } from './guarantees.ts'
@@ -18,7 +18,8 @@ export async function runProcedures(options: SeedOptions, given?: readonly Proce
   const operator = new Operator(stage)
   try {
     await stage.simulation.run(play(stage, operator, plan), { maxVirtualMs: 600_000 })
-  } catch (error) {
+  } catch (cause) {
+    const error = cause instanceof ClientError ? new PropertyViolation('the application goes on', cause.message) : cause
     ;(error as Error).message += `\nThe plan: ${plan.join(', ')}\n${stage.story.join('\n')}`
     throw error
   }
