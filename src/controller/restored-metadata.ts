@@ -6,6 +6,7 @@ import {
   leaderMayLag,
   type MetadataImage,
   type MetadataRecord,
+  mayHaveGoneBack,
   type PartitionImage,
   readsEpochJumps,
   restoreNoteRecords,
@@ -47,7 +48,7 @@ export function restoreShownBy(
   }
 }
 
-/** Empty unless the broker has seen changes that the metadata lacks. That includes a rescue and a new cluster. */
+/** Empty unless the broker may have seen changes that the metadata lacks, as after a rescue too. A needless skip does no harm. */
 export function skipsShownBy(
   image: MetadataImage,
   registration: BrokerRegistration,
@@ -55,7 +56,7 @@ export function skipsShownBy(
   voterIds: readonly number[],
 ): MetadataRecord[] {
   const { seenMetadata, seenCounters = noCounters } = registration
-  const lacksPosition = seenMetadata !== undefined && hasGoneBack(image, seenMetadata.position)
+  const lacksPosition = seenMetadata !== undefined && mayHaveGoneBack(image, seenMetadata.position)
   if (!lacksPosition && seenCounters.nextProducerId <= image.nextProducerId) return []
   return skipsAfterRestore(image, seenCounters, random, readsEpochJumps(image, voterIds, registration))
 }

@@ -105,6 +105,11 @@ export function hasGoneBack(image: History, position: HistoryPosition): boolean 
   return !(hasReached(image, position) ?? listOf(image, 'activations').length >= maxRemembered)
 }
 
+/** Unlike `hasGoneBack`, also true for an activation that the metadata may only have forgotten. */
+export function mayHaveGoneBack(image: History, position: HistoryPosition): boolean {
+  return hasReached(image, position) !== true
+}
+
 /** Undefined if the metadata does not remember the position's activation. */
 function hasReached(image: History, position: HistoryPosition): boolean | undefined {
   const activation = activationOf(position)

@@ -49,6 +49,7 @@ export {
   historyRecords,
   isContinuation,
   isHistoryResource,
+  mayHaveGoneBack,
   positionOf,
   wasDeleted,
 } from './history.ts'
