@@ -138,8 +138,10 @@ function isRecordOf(job: FailedJob, original: FetchedRecord): boolean {
   const isEqual = (a: Buffer | null, b: Buffer | null) => (a === null || b === null ? a === b : a.equals(b))
   // A later job has failed at this position, so a letter without a copy cannot mean the record that is there.
   if (letter.value === null && !isWhole(job)) return original.timestamp <= letter.timestamp && !job.name.includes('~')
+  const timestamp = headerOf(letter, `${deadLetterPrefix}timestamp`)
+  if (original.timestamp > letter.timestamp && isWhole(job) && Number(timestamp) !== original.timestamp) return false
   const hasOtherId = job.id !== null && job.id !== headerOf(original, jobHeaders.id)
-  const hasOtherKey = letter.key !== null && !isEqual(letter.key, original.key)
+  const hasOtherKey = (letter.key !== null || isWhole(job)) && !isEqual(letter.key, original.key)
   return isEqual(letter.value, original.value) && !hasOtherId && !hasOtherKey
 }
 
