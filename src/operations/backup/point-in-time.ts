@@ -46,10 +46,17 @@ export async function snapshotUntil(
   const planner = new TopicPlanner(options, base)
   const topics = new Map(base.topics.map((topic) => [topic.name, topic]))
   const names = [...new Set([...topics.keys(), ...next.keys()])].filter(isSelected)
-  await forEachBounded(names, maxConcurrentTopics, async (name) => {
-    const planned = await planner.plan(topics.get(name), next.get(name))
-    if (planned !== undefined) topics.set(name, planned)
-  })
+  const targetOf = (topic: SnapshotTopic | undefined) => topic?.settings['schedule.target']
+  const targets = new Set([...next.values()].map(targetOf))
+  // A schedule shows that its target was there, so the targets come last.
+  for (const areTargets of [false, true]) {
+    const needed = new Set([...topics.values()].map(targetOf))
+    const own = names.filter((name) => targets.has(name) === areTargets)
+    await forEachBounded(own, maxConcurrentTopics, async (name) => {
+      const planned = await planner.plan(topics.get(name), next.get(name), needed.has(name))
+      if (planned !== undefined) topics.set(name, planned)
+    })
+  }
   const deleted = later.flatMap(({ deletedTopics }) => deletedTopics)
   for (const { name, topicId, timeMs } of base.topics.filter(({ name }) => isSelected(name) && !next.has(name))) {
     const goneMs = deleted.find((each) => each.topicId === topicId)?.timeMs
@@ -66,6 +73,7 @@ export async function snapshotUntil(
   const snapshot = {
     ...base,
     ...groups,
+    groupSettings: groupSettingsOf(base, later, groups),
     topics: [...topics.values()].sort((left, right) => (left.name < right.name ? -1 : 1)),
     unsavedTopics: base.unsavedTopics.filter((name) => !topics.has(name)),
   }
@@ -106,7 +114,11 @@ class TopicPlanner {
   }
 
   /** Both have the same name, and one may be missing. Undefined if no such topic is known to have existed. */
-  async plan(before: SnapshotTopic | undefined, after: SnapshotTopic | undefined): Promise<SnapshotTopic | undefined> {
+  async plan(
+    before: SnapshotTopic | undefined,
+    after: SnapshotTopic | undefined,
+    isNeeded: boolean,
+  ): Promise<SnapshotTopic | undefined> {
     if ((before ?? this.#base).timeMs === this.#options.untilMs) return before
     const { name } = (before ?? after)!
     const sinceMs = before?.timeMs ?? this.#base.timeMs
@@ -114,16 +126,21 @@ class TopicPlanner {
     if (after !== undefined && after.topicId === before?.topicId) topic = await this.#continued(before, after)
     else if (after !== undefined) {
       // A copy of the earlier topic has its old timestamps, so only a newer record shows that the topic was there.
-      const existed = (await this.#lastTimeMsOf(after, 0)) > (before === undefined ? -1 : sinceMs)
+      const existed =
+        (isNeeded && before === undefined) ||
+        (await this.#lastTimeMsOf(after, 0)) > (before === undefined ? -1 : sinceMs)
       if (existed) [topic, known] = [after, undefined]
       const between = betweenText(sinceMs, after.timeMs)
+      if (existed || before === undefined) this.#checkStarts(name, after.partitions, between)
       if (before !== undefined) {
         const choice = existed
           ? 'The new topic has a record by that time, so it is restored, and its groups begin at its first record'
           : 'The earlier one is restored'
         this.doubts.push(`Topic ${name} was created again ${between}. ${choice}`)
       } else if (!existed)
-        this.doubts.push(`Topic ${name} is not restored: it was created ${between}, and has no record by that time`)
+        this.doubts.push(
+          `Topic ${name} is not restored: it was created ${between}, and the backup has no record of it by that time`,
+        )
     }
     if (topic !== undefined) await this.#checkCompaction(topic, known, after)
     return topic
@@ -136,6 +153,7 @@ class TopicPlanner {
     for (const index of known.keys()) partitions.push(await this.#rangeOf(before, after, index))
     const added = after.partitions.slice(known.length)
     if (added.length === 0) return { ...before, partitions }
+    this.#checkStarts(name, added, between)
     const count = after.partitions.length
     if ((await this.#lastTimeMsOf(after, known.length)) >= 0) {
       if ((await this.#lastTimeMsOf(after, count - 1)) < 0)
@@ -144,6 +162,12 @@ class TopicPlanner {
     }
     this.doubts.push(`Topic ${name} lacks the partitions that were added ${between}: none has a record by that time`)
     return { ...before, partitions }
+  }
+
+  /** Of partitions that only the next snapshot has. */
+  #checkStarts(name: string, partitions: readonly PartitionRange[], between: string): void {
+    if (partitions.some(({ startOffset }) => startOffset > 0))
+      this.doubts.push(`Topic ${name} may lack records: the first ones of a new partition were deleted ${between}`)
   }
 
   /** One generation, because two may have different records at one offset. */
@@ -244,7 +268,25 @@ function isCompacted({ settings }: SnapshotTopic): boolean {
   return policiesOf(new Map(Object.entries(settings))).isCompacted
 }
 
-/** The groups of `base`. In a partition that `base` lacks, those of the next snapshot begin at the first record. */
+/** A group that only the next snapshot has takes its settings from there. */
+function groupSettingsOf(
+  base: Snapshot,
+  later: readonly Snapshot[],
+  planned: Pick<Snapshot, 'groups' | 'shareGroups'>,
+) {
+  const lacking = new Set([...planned.groups, ...planned.shareGroups].map(({ groupId }) => groupId))
+  for (const { groupId } of [...base.groups, ...base.shareGroups, ...(base.groupSettings ?? [])])
+    lacking.delete(groupId)
+  const added = later
+    .flatMap(({ groupSettings }) => groupSettings ?? [])
+    .filter(({ groupId }) => lacking.delete(groupId))
+  return added.length === 0 ? base.groupSettings : [...(base.groupSettings ?? []), ...added]
+}
+
+/**
+ * The groups of `base`. In a partition that `base` lacks, those of the next snapshot begin at the first record. So does a share
+ * group that `base` lacks: as a new one it would skip its open jobs.
+ */
 function groupsOf(
   base: Snapshot,
   later: readonly Snapshot[],
@@ -255,8 +297,9 @@ function groupsOf(
   const known = new Map(base.topics.map((topic) => [topic.name, topic]))
   const isKnown = ({ topic, partition }: TopicPartition) =>
     known.get(topic)?.topicId === topics.get(topic)?.topicId && partition < (known.get(topic)?.partitions.length ?? 0)
-  const newer = new Set<string>()
+  const newer = { groups: new Set<string>(), shareGroups: new Set<string>() }
   const merge = <Entry extends TopicPartition>(
+    kind: keyof typeof newer,
     read: (from: Snapshot) => (readonly [groupId: string, entries: readonly Entry[]])[],
     atStart: (entry: Entry, startOffset: Offset) => Entry,
   ) => {
@@ -274,23 +317,28 @@ function groupsOf(
           if (!merged.has(groupId)) merged.set(groupId, new Map())
           const own = merged.get(groupId)!
           const readsTopic = [...own.values()].some((each) => each.topic === entry.topic)
-          if (readsTopic || !isKnown(entry)) own.set(partitionName(entry), atStart(entry, range.startOffset))
-          else if (isSelected(entry.topic)) newer.add(`${groupId} in ${entry.topic}`)
+          const isNewer = !readsTopic && isKnown(entry)
+          if (!isNewer || kind === 'shareGroups') own.set(partitionName(entry), atStart(entry, range.startOffset))
+          if (isNewer && isSelected(entry.topic)) newer[kind].add(`${groupId} in ${entry.topic}`)
         }
       }
     }
     return [...merged].flatMap(([groupId, own]) => (own.size === 0 ? [] : { groupId, entries: [...own.values()] }))
   }
   const groups = merge(
+    'groups',
     (from) => from.groups.map(({ groupId, commits }) => [groupId, commits]),
     (commit, offset) => ({ ...commit, offset, metadata: null }),
   )
   const shareGroups = merge(
+    'shareGroups',
     (from) => from.shareGroups.map(({ groupId, positions }) => [groupId, positions]),
     (position, startOffset) => ({ ...position, startOffset, states: [] }),
   )
-  if (newer.size > 0)
-    onDoubt(`Groups that began after ${isoTime(base.timeMs)}, and start as new ones: ${someOf([...newer].sort())}`)
+  const began = `that began after ${isoTime(base.timeMs)}`
+  if (newer.groups.size > 0) onDoubt(`Groups ${began}, and start as new ones: ${someOf([...newer.groups].sort())}`)
+  if (newer.shareGroups.size > 0)
+    onDoubt(`Share groups ${began}, and start at the first record: ${someOf([...newer.shareGroups].sort())}`)
   return {
     groups: groups.map(({ groupId, entries }) => ({ groupId, commits: entries })),
     shareGroups: shareGroups.map(({ groupId, entries }) => ({ groupId, positions: entries })),

@@ -1,9 +1,9 @@
 /** What the commands say and do about state that refers to records. `simulation/procedures.test.ts` has the sequences. */
 import { expect, onTestFinished, test } from 'vitest'
-import { alterShareOffsets } from '../../../src/client/index.ts'
+import { alterShareOffsets, deleteTopics } from '../../../src/client/index.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { ShareStates } from '../../../src/operations/copy/share-states.ts'
-import { openQueue } from '../../../src/queue.ts'
+import { openQueue, work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { avroRecord, RegistryClient } from '../../support/schemas/registry.ts'
@@ -128,6 +128,52 @@ test('a restore between two snapshots has a newer topic, and names a compacted o
     new RegExp(`Topic prices was compacted .* --until ${first.toISOString()} or ${second.toISOString()}`),
   )
   expect(await values(target, 'newer')).toEqual(['b=good'])
+})
+
+test('a restore between two snapshots has newer queues whole, and names the deleted records of a newer topic', async () => {
+  await using folder = await temporaryFolder()
+  const [source, target] = [await started({ topics: ['mails'] }), await started()]
+  await on(source, `backup --to ${folder.path}`)
+  await using queue = await openQueue({ bootstrapServers: source.bootstrapServers, topic: 'jobs' })
+  await queue.add('later', { delay: '1h' })
+  const mailers = ({ bootstrapServers }: Broker, ran: unknown[]) =>
+    work({ bootstrapServers, topic: 'mails', group: 'mailers' }, (job) => void ran.push(job.valueText))
+  await (await mailers(source, [])).stop()
+  await write(source, 'mails', 'a=open')
+  await write(source, 'trimmed', 'a=1', 'b=2')
+  const untilMs = Date.now()
+  await until(() => Date.now() > untilMs, 'the time has passed')
+  await on(source, 'topics delete-records trimmed --before 1 --execute')
+  await on(source, `backup --to ${folder.path}`)
+
+  const report = await on(target, `restore --from ${folder.path} --until ${new Date(untilMs).toISOString()}`)
+  expect(report).toContain('Topic trimmed may lack records')
+  expect(report).toContain('start at the first record: mailers in mails')
+  expect(await on(target, 'topics list')).toMatch(/^jobs\s/m)
+  const ran: unknown[] = []
+  await using _worker = await mailers(target, ran)
+  await until(() => ran.includes('a=open'), 'the open job has run')
+})
+
+test('a retry does not take a later job with the same value for the failed one', async () => {
+  const broker = await started({ topics: ['jobs'] })
+  const options = {
+    bootstrapServers: broker.bootstrapServers,
+    topic: 'jobs',
+    group: 'workers',
+    from: 'earliest',
+  } as const
+  await broker.produce('jobs', { value: 'sync', headers: { tenant: 'a' } }, inTime)
+  const worker = await work({ ...options, deadLetters: true }, (job) => job.reject('No'))
+  await broker.waitForRecords('dlq.workers', 1, inTime)
+  await worker.stop()
+  const client = await clientOf(broker)
+  await deleteTopics(client, ['jobs'])
+  await on(broker, 'topics create jobs')
+  await broker.produce('jobs', { value: 'sync', headers: { tenant: 'b' } }, inTime)
+  await alterShareOffsets(client, 'workers', [{ topic: 'jobs', partition: 0, newOffset: 0 }])
+  await on(broker, 'queues retry workers --execute --trust-letters')
+  expect((await broker.records('jobs', inTime)).map((each) => each.header('tenant'))).toEqual(['b', 'a'])
 })
 
 test('the doctor finds a queue whose state is ahead of its partition', async () => {
