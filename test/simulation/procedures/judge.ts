@@ -42,6 +42,9 @@ interface TableWrite {
 /** A transaction of the scheduler ends within this time after its records were due. */
 const deliveryMs = 1000
 
+/** A write is acknowledged within this time after its timestamp. */
+const writeMs = 2000
+
 export class Judge {
   readonly #now: () => number
   readonly #items = new Map<string, Item>()
@@ -115,10 +118,13 @@ export class Judge {
 
   /** `found` has the committed values of a topic that keeps its records. */
   checkRecords(topic: string, found: readonly string[]): void {
-    const counts = countsOf(found)
+    const [counts, cut] = [countsOf(found), this.#cuts.at(-1)]
     for (const [value, count] of counts) {
       if (!this.#items.has(value)) fail('records', `${topic} has ${value}, which was never acknowledged`)
       if (count > 1) fail('records', `${topic} has ${value} ${count} times`)
+      const { ackMs } = this.#items.get(value)!
+      if (cut?.untilMs !== undefined && ackMs > cut.untilMs + writeMs && ackMs < cut.atMs)
+        fail('records', `${topic} has ${value}, which was written after the time of the restore`)
     }
     for (const [value, item] of this.#items) {
       if (item.topic === topic && !counts.has(value) && !this.#mayBeLost(item))
@@ -141,7 +147,8 @@ export class Judge {
       const value = found.get(key) ?? null
       // Compaction leaves a key that was written again without its earlier value.
       const isNamed = cut?.untilMs !== undefined && lostFromMs < cut.untilMs
-      const mayBeOlder = isNamed && (value === null || writes.some((each) => each.value === value))
+      const mayBeOlder =
+        isNamed && (value === null || writes.some((each) => each.value === value && each.sentMs <= cut.untilMs!))
       if (!allowed.includes(value) && !mayBeOlder) fail('records', `The table has ${key}=${value}, and not ${allowed}`)
       this.onTableWrite(key, value, this.#now())
     }
@@ -156,7 +163,9 @@ export class Judge {
       if (item.state === 'records' || this.#runs.has(value) || this.#mayBeLost(item)) continue
       return violation(item.state, `Job ${value} has not run`)
     }
-    return undefined
+    const runs = [...this.#nextOccurrences.keys()].flatMap((value) => this.#runs.get(value)!)
+    const goesOn = runs.some(({ atMs }) => atMs > this.#cuts.at(-1)!.atMs)
+    return goesOn ? undefined : violation('schedules', 'The repeated job has not run since the last procedure')
   }
 
   /** `failed` has the listed jobs, each with the value of the record at its position, if there is one. */
