@@ -66,7 +66,7 @@ test('a queue of 0.9 goes on after its unfinished move, the way back, and a rest
     expect(await again.counts('workers')).toMatchObject({ waiting: 0, scheduled: 1, failed: 1 })
   }
   await current(target, `mirror back --to ${source.bootstrapServers}`)
-  await source.downgrade(1, checkout)
+  await source.downgrade(1)
   expect(names((await released(source, 'queues failed workers --json').ended()).stdout)).toEqual(['jobs-0@3'])
   await using last = await old.openQueue({ bootstrapServers: source.bootstrapServers, topic: 'jobs' })
   await last.add('last')
