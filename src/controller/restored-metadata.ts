@@ -57,6 +57,16 @@ export function skipsShownBy(
 ): MetadataRecord[] {
   const { seenMetadata, seenCounters = noCounters } = registration
   const lacksPosition = seenMetadata !== undefined && mayHaveGoneBack(image, seenMetadata.position)
-  if (!lacksPosition && seenCounters.nextProducerId <= image.nextProducerId) return []
+  if (!lacksPosition && seenCounters.nextProducerId <= image.nextProducerId) {
+    return lacksNote(image, registration) ? skipsAfterRestore(image, seenCounters, random, false) : []
+  }
   return skipsAfterRestore(image, seenCounters, random, readsEpochJumps(image, voterIds, registration))
+}
+
+/** Up to 0.9, a single node kept no position for the sake of producer ids. So its metadata may be an older copy. */
+function lacksNote({ cluster, nextProducerId }: MetadataImage, registration: BrokerRegistration): boolean {
+  const { brokerId, incarnationId, seenMetadata, earlierRuns } = registration
+  if (seenMetadata !== undefined || earlierRuns !== undefined || nextProducerId === 0) return false
+  const [only, other] = cluster.brokers()
+  return other === undefined && only?.brokerId === brokerId && only.incarnationId !== incarnationId
 }

@@ -1,9 +1,13 @@
 /** Backups, dead letters, schedules and an unfinished move that release 0.9 has made, and the way back to that release. */
+import { cp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { connect } from '../../../src/client.ts'
+import { metadataLogFolder } from '../../../src/config/index.ts'
 import { openQueue, work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { BrokerProcess } from '../../support/processes/broker-process.ts'
 import { ClusterProcesses } from '../../support/processes/cluster-processes.ts'
 import { startProgram } from '../../support/processes/programs.ts'
 import { releasedCheckout } from '../../support/processes/released.ts'
@@ -72,4 +76,29 @@ test('a queue of 0.9 goes on after its unfinished move, the way back, and a rest
   await last.add('last')
   await run(source, ['last'], old.work)
   expect(await last.counts('workers')).toMatchObject({ scheduled: 1 })
+})
+
+test('a single node of 0.9 loses no record if this release is the first to start on its older metadata', {
+  timeout: 200_000,
+}, async () => {
+  const released = await releasedCheckout('fb1dee3a')
+  await using folder = await temporaryFolder()
+  await using copy = await temporaryFolder()
+  const metadata = join(folder.path, metadataLogFolder)
+  const send = async (value: string, checkout?: string) => {
+    await using node = await BrokerProcess.start({ folder: folder.path, checkout })
+    const client = await connect({ bootstrapServers: node.bootstrapServers })
+    await client.send('orders', { value })
+    const values: unknown[] = []
+    for await (const record of client.read('orders', { until: 'end' })) values.push(record.json())
+    await client.close()
+    await node.stop()
+    return values
+  }
+  await send('a', released)
+  await cp(metadata, copy.path, { recursive: true })
+  await send('b', released)
+  await rm(metadata, { recursive: true })
+  await cp(copy.path, metadata, { recursive: true })
+  expect(await send('c')).toEqual(['a', 'b', 'c'])
 })
