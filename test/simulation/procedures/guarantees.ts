@@ -21,17 +21,32 @@ export const guarantees = {
   refill: { title: 'A new cluster that is [refilled](runbooks/set-aside-logs.md)', ...keepsAll },
   restore: {
     title: '[A restore](backup-and-move.md#restore-after-a-loss)',
-    records: { mayLose: 'those since the last snapshot' },
+    records: { mayLose: 'records written since the last snapshot' },
     groups: { mayRepeat: 'their work since that snapshot' },
-    jobs: { mayLose: 'those added since that snapshot', mayRepeat: 'those finished since' },
-    schedules: { mayLose: 'those added or due since that snapshot', mayRepeat: 'those delivered since' },
+    jobs: { mayLose: 'jobs added since that snapshot', mayRepeat: 'jobs finished since that snapshot' },
+    schedules: {
+      mayLose: 'jobs that were added or became due since that snapshot',
+      mayRepeat: 'jobs delivered since that snapshot',
+    },
   },
   'restore-until': {
     title: '[A restore to a time](backup-and-move.md#undo-a-mistake)',
-    records: { mayLose: 'those after that time, and in the topics that it names those since the snapshot before' },
-    groups: { mayRepeat: 'their work since that snapshot, and all of it in a topic that was created again since' },
-    jobs: { mayLose: 'the same as records', mayRepeat: 'the same as groups' },
-    schedules: { mayLose: 'the same as records, also if they were due then', mayRepeat: 'the same as groups' },
+    records: {
+      mayLose:
+        'records written after that time. In the topics that the restore names, it may lose all records since the last snapshot before that time',
+    },
+    groups: {
+      mayRepeat:
+        'their work since that snapshot, and all their work in a topic that was created again after that snapshot',
+    },
+    jobs: {
+      mayLose: 'jobs in the same cases as records',
+      mayRepeat: 'jobs in the same cases in which groups repeat work',
+    },
+    schedules: {
+      mayLose: 'jobs that were added or became due in the period in which records may be lost',
+      mayRepeat: 'jobs in the same cases in which groups repeat work',
+    },
   },
   move: { title: '[A planned move](backup-and-move.md#a-planned-move)', ...keepsAll },
   'way-back': { title: '[The way back](backup-and-move.md#the-way-back)', ...keepsAll },
@@ -39,8 +54,10 @@ export const guarantees = {
   'recreated-topic': {
     title: "A queue's topic is deleted and created again",
     ...keepsAll,
-    jobs: { mayLose: 'the open ones of that topic, and those for which a worker reports `JOBS_SKIPPED`' },
-    schedules: { mayLose: 'those that had become such jobs' },
+    jobs: { mayLose: 'the unfinished jobs of the deleted topic, and jobs for which a worker reports `JOBS_SKIPPED`' },
+    schedules: {
+      mayLose: "scheduled jobs that had been delivered to the queue's topic, in the same cases as other jobs",
+    },
   },
 } as const satisfies Record<string, Row>
 
