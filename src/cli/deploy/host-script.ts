@@ -221,17 +221,18 @@ has_ended() {
 }
 tell_problems() { [ "$(problems)" = "$told" ] || say "waiting: $(problems)"; told=$(problems); }
 # usage: await GOAL SECONDS    Sets fault if it fails. A recovery of logs may take any time.
-#   started   the node is ready, or waits for its peers
+#   started   the node is ready, or has waited for its peers for a while: they may be the next to be mended
 #   in-sync   the rolling check passes, or fails only because other nodes are behind
 await() {
-  deadline=$(($(seconds) + $2)) told=
+  deadline=$(($(seconds) + $2)) told= rounds=0
   while :; do
     case $1 in
       in-sync) health --rolling --wait 2 && return 0 ;;
       *) health --wait 2 && return 0 ;;
     esac
     if has_ended; then fault='The node has ended'; return 1; fi
-    if [ "$1" = started ] && [ "$(property ActiveState)" = active ] && { reports '"state":"joining"' || reports '"state":"running"'; }; then return 0; fi
+    if reports '"state":"joining"' || reports '"state":"running"'; then rounds=$((rounds + 1)); fi
+    if [ "$1" = started ] && [ $rounds -ge 3 ]; then return 0; fi
     if [ "$1" = in-sync ] && [ -n "$(problems)" ] && ! problems | tr ';' '\n' | grep -qv '^ *Without this node'; then return 0; fi
     if reports '"state":"recovering"'; then deadline=$(($(seconds) + $2)); fi
     if [ "$(seconds)" -ge $deadline ]; then fault="The node is not $(echo "$1" | tr - ' ') after $2 s: $(problems)"; return 1; fi

@@ -18,6 +18,10 @@ import { hostRefusals, isInstalledNode, unitLines, unmountedAbove } from './refu
 /** A node whose clock is further from the others hands over its leaderships. */
 const maxClockSkewMs = 60_000
 
+/** No refusal, because the deploy may bring the certificate or the setting that lets the admin in again. */
+const silentClusterWarning =
+  'Nodes run, but the cluster does not answer with the settings in operator/admin.properties. The last step needs that login'
+
 /** A host that has passed its checks. */
 interface Target {
   readonly machine: WantedMachine
@@ -51,6 +55,7 @@ export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster:
       ...checkWarnings(targets),
       ...overriddenSettings(targets, cluster).map(({ text }) => text),
       ...strangerWarnings(wanted, cluster),
+      ...(cluster === undefined && notReady.length < targets.length ? [silentClusterWarning] : []),
     ],
   }
 }

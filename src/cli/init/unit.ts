@@ -56,8 +56,8 @@ WantedBy=multi-user.target
 
 const notifyLines = `Type=notify
 NotifyAccess=all
-# The recovery of large logs may take any time.
-TimeoutStartSec=infinity
+# The node extends this time while it recovers its logs.
+TimeoutStartSec=60
 `
 
 function pathWord(path: string): string {

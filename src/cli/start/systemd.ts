@@ -1,4 +1,12 @@
-/** Tells systemd when a node of a unit with `Type=notify` has started, so that `systemctl restart` returns only then. */
+/**
+ * Tells systemd when a node of a unit with `Type=notify` has started, so that `systemctl restart` returns only then.
+ *
+ *   ready                                              started
+ *   no controller, and a controller's port is closed   started: a stopped cluster may be started node by node
+ *   no controller, although all those ports are open   not started: the peers reject it, and systemd's timeout ends it
+ *   anything else, such as a recovery of logs          not started, and the timeout is extended
+ */
+import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf } from '../../base/index.ts'
 import type { HealthReport, NodeView } from '../../node/index.ts'
@@ -7,31 +15,64 @@ import type { Logger } from '../../telemetry/index.ts'
 const pollMs = 50
 /** A member of a running cluster finds the controller sooner, also if its own restart causes an election. */
 const peerWaitMs = 5000
+const connectTimeoutMs = 2000
+const firstExtensionMs = 1000
+const extensionIntervalMs = 15_000
+const extensionMs = 60_000
 
 /** Never rejects. Does nothing outside such a unit. */
 export async function reportStartToSystemd(node: NodeView, logger: Logger): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return
   try {
-    if (!(await hasStarted(node))) return
-    // The message is a datagram on a Unix socket, which Node cannot send.
-    const [{ execFile }, { promisify }] = await Promise.all([import('node:child_process'), import('node:util')])
-    await promisify(execFile)('systemd-notify', ['--ready'])
+    if (await hasStarted(node)) await notify('READY=1')
   } catch (error) {
     logger.warn({ reason: messageOf(error) }, 'systemd was not told that the node has started')
   }
 }
 
-/** Waits until the node is ready, or has only been waiting for others for a while. False if it stops first. */
+/** False if the node stops first. */
 async function hasStarted(node: NodeView): Promise<boolean> {
-  for (let busyAtMs = performance.now(); ; await sleep(pollMs, undefined, { ref: false })) {
+  let waitEndMs = performance.now() + peerWaitMs
+  let extendAtMs = performance.now() + firstExtensionMs
+  for (let isRejected = false; ; await sleep(pollMs, undefined, { ref: false })) {
     const report = await node.health('ready')
     if (report.ok || report.state === 'stopping') return report.ok
-    if (!waitsForOthers(report)) busyAtMs = performance.now()
-    else if (performance.now() - busyAtMs >= peerWaitMs) return true
+    if (!waitsForOthers(report)) {
+      isRejected = false
+      waitEndMs = performance.now() + peerWaitMs
+    } else if (performance.now() >= waitEndMs) {
+      if (report.state === 'running' || !(await areControllersUp(node))) return true
+      isRejected = true
+      waitEndMs = performance.now() + peerWaitMs
+    }
+    if (isRejected || performance.now() < extendAtMs) continue
+    extendAtMs = performance.now() + extensionIntervalMs
+    await notify(`EXTEND_TIMEOUT_USEC=${extensionMs * 1000}`)
   }
 }
 
-/** The nodes of a stopped cluster may be started one after the other, so such a node must not hold up `systemctl`. */
+/** A node that runs but is not ready has finished its start: it is fenced, or has lost the controller again. */
 function waitsForOthers({ state, problems }: HealthReport): boolean {
   return state === 'running' || (state === 'joining' && problems.some((each) => /controller|ZooKeeper/.test(each)))
+}
+
+async function areControllersUp({ config }: NodeView): Promise<boolean> {
+  const addresses = config.quorumVoters.length > 0 ? config.quorumVoters : config.quorumBootstrapServers
+  const results = await Promise.all(addresses.map(({ host, port }) => isOpen(host, port)))
+  return results.length > 0 && !results.includes(false)
+}
+
+function isOpen(host: string, port: number): Promise<boolean> {
+  const socket = connect({ host, port }).unref()
+  return new Promise<boolean>((resolve) => {
+    // The limit begins after the look-up, because a slow name server says nothing about the peer.
+    socket.once('connectionAttempt', () => setTimeout(() => resolve(false), connectTimeoutMs).unref())
+    socket.once('connect', () => resolve(true)).on('error', () => resolve(false))
+  }).finally(() => socket.destroy())
+}
+
+/** The message is a datagram on a Unix socket, which Node cannot send. */
+async function notify(message: string): Promise<void> {
+  const [{ execFile }, { promisify }] = await Promise.all([import('node:child_process'), import('node:util')])
+  await promisify(execFile)('systemd-notify', [message])
 }

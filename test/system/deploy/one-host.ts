@@ -1,5 +1,5 @@
 /** Procedures on one machine: install.sh, `rookery install`, and the runbooks that need sudo. */
-import { deepEqual, equal, match, notEqual } from 'node:assert/strict'
+import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
 import { readmeExample } from '../../support/manual/readme.ts'
 import { type Operator, three } from './operator.ts'
 
@@ -72,6 +72,19 @@ export async function runbooks(operator: Operator): Promise<void> {
   deepEqual((await load.during(installAll)).down, three)
   equal((await installAll()).match(/Nothing to change/g)?.length, 3)
   match(await operator.run('rookery deploy'), /Nothing to change/)
+
+  // systemctl waits for as long as the node asks it to, but not for a node that its peers reject.
+  await load.during(async () => {
+    const dropIn = '/etc/systemd/system/rookery.service.d'
+    const restart = `sudo mkdir ${dropIn}; printf '[Service]\\nTimeoutStartSec=10\\n' | sudo tee ${dropIn}/short.conf
+      sudo sed -i '/controller.scram/,+1s/password="/&x/' ${home}/node.properties
+      sudo systemctl daemon-reload; sudo systemctl restart rookery`
+    const startMs = performance.now()
+    match((await machines.attempt('kafka-3', restart)).stderr, /timeout was exceeded/)
+    ok(performance.now() - startMs > 30_000, 'the node has extended the timeout once')
+    await machines.run('kafka-3', `sudo rm -r ${dropIn}; sudo systemctl daemon-reload`)
+    await operator.run('rookery deploy --drop-edits')
+  })
 
   const foreign = async (name: string) => equal(await machines.run(name, `sudo find ${home} ! -user rookery`), '')
   await load.during(async () => {

@@ -103,7 +103,7 @@ async function setting(operator: Operator, load: Load): Promise<void> {
   const { down, pauseMs } = await load.during(() => operator.run(readmeExample('deploy-setting', '')))
   console.log(`Figure: a rolling change paused writes for ${pauseMs} ms`)
   deepEqual(down, three)
-  match(await operator.run('rookery configs describe broker 3'), /log.retention.hours +720/)
+  match(await operator.run('rookery configs describe broker 3 | grep -e ^num -e ^log'), /log.retention.hours +720/)
   const before = await operator.fingerprint()
   match(await operator.run('rookery deploy'), /Nothing to change.*A record was written/s)
   deepEqual(await operator.fingerprint(), before)
@@ -201,7 +201,7 @@ async function interruption(operator: Operator, load: Load): Promise<void> {
       const deploy = operator.startDeploy()
       await deploy.until(({ stderr }) => /: (re)?start the node/.test(stderr), 'a restart begins', 300_000)
       const host = /(kafka-\d): (re)?start the node/.exec(deploy.stderr)![1]!
-      const step = 'sudo grep -l "^sh.-s.$" /proc/[0-9]*/cmdline | cut -d / -f 3'
+      const step = 'sudo grep -sal "^sh.-s.$" /proc/[0-9]*/cmdline | cut -d / -f 3'
       await machines.run(
         host,
         `until [ "$(systemctl is-active rookery)" != active ]; do sleep 0.02; done${killsStep ? `; sudo kill -9 $(${step}) || true` : ''}`,
@@ -211,7 +211,8 @@ async function interruption(operator: Operator, load: Load): Promise<void> {
     }
     match(await operator.run('rookery deploy'), /an earlier change was interrupted.*A record was written/s)
   })
-  for (const id of [1, 2, 3]) match(await operator.run(`rookery configs describe broker ${id}`), /num.partitions +2/)
+  for (const id of [1, 2, 3])
+    match(await operator.run(`rookery configs describe broker ${id} | grep -e ^num -e ^log`), /num.partitions +2/)
 }
 
 async function twoRuns(operator: Operator, load: Load): Promise<void> {
@@ -249,7 +250,7 @@ async function replacement(operator: Operator, load: Load): Promise<void> {
     await operator.run('rookery deploy\nrookery cluster --check')
   })
   deepEqual(down, ['kafka-4'])
-  match(await operator.run('rookery configs describe broker 3'), /log.retention.hours +720/)
+  match(await operator.run('rookery configs describe broker 3 | grep -e ^num -e ^log'), /log.retention.hours +720/)
   await load.during(() => machines.run('kafka-1', 'sudo systemctl stop rookery'))
   match(await operator.run('rookery deploy'), /kafka-1: start the node/)
 }
