@@ -88,7 +88,12 @@ export async function install(path: string, options: InstallOptions): Promise<vo
     const wanted = { ...folder, releases, dropsEdits: options.dropEdits === true, nowMs: Date.now() }
     const { steps } = await shown(planInstall(wanted, states))
     if (options.dryRun !== true)
-      await runSteps(steps, { hosts, members: [], admin: '', waitSeconds: Math.ceil(options.wait) })
+      await runSteps(steps, {
+        hosts,
+        members: [],
+        admin: { admin: '', truststore: '', keystore: '' },
+        waitSeconds: Math.ceil(options.wait),
+      })
   } finally {
     await hosts.release()
   }

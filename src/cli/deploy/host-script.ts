@@ -26,6 +26,8 @@ trap '' HUP PIPE
 umask 077
 export LC_ALL=C PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 cd /
+# A login script may have left its line unfinished.
+echo
 home=${nodeHome} unit_path=${unitPath} root=${root} link=/usr/local/bin/rookery
 run_lock=/run/rookery-deploy.lock step_lock=/run/rookery-deploy-step.lock
 
@@ -54,7 +56,7 @@ hold() {
   flock -n 8 || { say 'waiting for the step of an interrupted run'; flock 8; }
   exec 8>&-
   rm -rf /opt/.rookery-incoming-* /run/rookery-check-*
-  trap 'rm -rf "$incoming" "/run/rookery-check-$token"' EXIT
+  trap 'rm -rf "$incoming" "/run/rookery-check-$token"*' EXIT
   trap exit INT TERM
   result locked true
   while timeout --foreground 60 sh -c 'read -r heartbeat' 9>&-; do :; done
@@ -83,6 +85,9 @@ inspect() {
   result dropIns drop_ins
   result enabled systemctl is-enabled rookery
   result unfinished ls -d $root/previous
+  for name in node.properties rookery.service; do
+    result "previous-$name" cat "$root/previous/$name"; result "attempted-$name" cat "$root/previous/attempted-$name"
+  done
   result homeEntries ls -A $home
   result fstab findmnt --fstab --raw --noheadings --output TARGET
   result mounts findmnt --raw --noheadings --output TARGET
@@ -92,8 +97,16 @@ is_empty() { ! ls -A "$1" 2>/dev/null | grep -qvx 'lost+found'; }
 is_ours() { [ "$(stat -L -c %U "$1")" = rookery ]; }
 each_directory() { printf '%s\n' "$directories" | while IFS= read -r directory; do "$1" "$directory"; done; }
 describe_directory() {
-  result "meta:$(printf %s "$1" | base64 | tr -d '\n')" cat "$1/meta.properties"
-  is_empty "$1" || is_ours "$1" || result "foreign:$(printf %s "$1" | base64 | tr -d '\n')" echo yes
+  name=$(printf %s "$1" | base64 | tr -d '\n')
+  result "meta:$name" cat "$1/meta.properties"
+  result "real:$name" readlink -m "$1"
+  is_empty "$1" || is_ours "$1" || result "foreign:$name" echo yes
+  if ls "$1" 2>/dev/null | grep -vx __cluster_metadata-0 | grep -q -e '-[0-9][0-9]*$'; then result "partitions:$name" echo yes; fi
+}
+# Needs peers. getent exits with 2 if it finds no address.
+unknown_peers() {
+  for peer in $peers; do { getent ahosts "$peer" >/dev/null || [ $? != 2 ] || echo "$peer"; } & done
+  wait
 }
 # The variables of the unit and its drop-ins may set or fill in settings.
 use_environment() {
@@ -117,14 +130,16 @@ check_start() (
   # The lines of the merged file are not those of the operator's files.
   printf %s "$output" | sed -e "s|$1|$home|g" -e 's/ (node.properties line [0-9]*)//'
 )
-# Needs directories, checks, the files of check_start, and the variables of health.
+# Needs directories, peers, checks, the files of check_start, and the variables of health.
 examine() {
   each_directory describe_directory
   if [ "$(property MainPID)" = 0 ]; then node=down
   elif [ -n "$program" ] && health --wait 3; then node=ready
   elif [ "$(property MainPID)" = 0 ]; then node=down
+  elif [ -n "$program" ] && ! reports '"state"'; then node=silent
   else node=stalled
   fi
+  result unknownPeers unknown_peers
   result node echo $node
   result sockets awk '$4 == "0A" { print $2 }' /proc/net/tcp
   result sockets6 awk '$4 == "0A" { print $2 }' /proc/net/tcp6
@@ -138,8 +153,16 @@ finish_unpacking() {
   output=$("$incoming/bin/rookery" --version 2>&1) || fail "The archive does not run here: $output"
 }
 
-# Runs a command of the CLI as the cluster's admin. Needs program and admin.
-as_admin() { printf %s "$admin" | "$program" "$@" --command-config /dev/stdin; }
+# Runs a command of the CLI as the cluster's admin. Needs program, admin, and admin's stores in base64: truststore and keystore.
+as_admin() (
+  stores=$(mktemp -d "/run/rookery-check-$token-XXXXXX") || exit
+  trap 'rm -rf "$stores"' EXIT
+  add_store() { [ -z "$2" ] || { printf %s "$2" | base64 -d >"$stores/$1"; echo "ssl.$1.location=$stores/$1"; }; }
+  { printf '%s\n\n' "$admin"; add_store truststore "$truststore"; add_store keystore "$keystore"; } |
+    "$program" "$@" --command-config /dev/stdin
+)
+# usage: ask_node ID    Only that node can answer, and only to a user with the admin's rights.
+ask_node() { as_admin configs describe broker "$1" --timeout 10 >/dev/null; }
 ask_cluster() {
   result cluster as_admin cluster --json --timeout 5
   result brokers as_admin brokers list --json --timeout 5
@@ -150,7 +173,7 @@ check_service() { result findings as_admin doctor --write --json --timeout 10; }
 
 const steps = String.raw`
 prepare_home() {
-  id rookery >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin rookery
+  id rookery >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin $(getent group rookery >/dev/null && echo --gid rookery) rookery
   (umask 022; mkdir -p $root/versions "$(dirname $link)")
   mkdir -p $root/deployed
   prepare_directory $home
@@ -198,11 +221,15 @@ record_files() {
   printf %s "$settings" | put $root/deployed/settings root 600
   printf %s "$unit" | put $root/deployed/unit root 600
 }
+# It also notes the new files, so that a later run can tell them from an edit.
 save_previous() {
-  [ ! -e $root/previous ] || return 0
-  rm -rf $root/draft; mkdir $root/draft
-  if [ -e $unit_path ] && [ -e $home/node.properties ]; then cp $unit_path $home/node.properties $root/draft; fi
-  sync -f $root/draft; mv $root/draft $root/previous; sync $root
+  if [ ! -e $root/previous ]; then
+    rm -rf $root/draft; mkdir $root/draft
+    if [ -e $unit_path ] && [ -e $home/node.properties ]; then cp $unit_path $home/node.properties $root/draft; fi
+    sync -f $root/draft; mv $root/draft $root/previous; sync $root
+  fi
+  printf %s "$settings" | put $root/previous/attempted-node.properties root 600
+  printf %s "$unit" | put $root/previous/attempted-rookery.service root 600
 }
 forget_previous() { rm -rf $root/draft; mv $root/previous $root/draft; sync $root; rm -rf $root/draft; }
 # Keeps the versions of the present and of the previous unit.
@@ -268,17 +295,26 @@ roll_back() {
   fail "$first_fault. It has its earlier version, unit and settings again, $outcome. The log of the failed start:" "$log"
 }
 
-# usage: change_node start|mend|restart
-# Needs the variables of write_files, record_files and await_spare, former_host, former_port, new_host and new_port.
+# usage: change_node start|mend|restart started|ready
+# Needs the variables of write_files, record_files, await_spare and as_admin, node_id, former_host, former_port, new_host and new_port.
 change_node() {
   begin_step; prepare_home
-  mode=$1 health_host=$former_host health_port=$former_port
+  mode=$1 start_goal=$2 had_login= health_host=$former_host health_port=$former_port
   # The node may have come up since the plan was made.
   if [ $mode = start ] && [ "$(property MainPID)" != 0 ] && health; then
     fail 'The node has started meanwhile. Run the command again'
   fi
-  if [ $mode = mend ] && health --wait 10; then mode=restart; fi
-  if [ $mode = restart ]; then start_goal=ready; await_spare; else start_goal=started; fi
+  while [ $mode = mend ]; do
+    if health --wait 10; then mode=restart start_goal=ready
+    elif reports '"state":"recovering"'; then check_lock; say "waiting: $(problems)"
+    else break
+    fi
+  done
+  if [ $mode = restart ]; then
+    # A node that only follows gets in sync although it lets nobody in. Behind a NAT, this login may never work.
+    if [ -n "$admin" ] && ask_node "$node_id" 2>/dev/null; then had_login=yes; fi
+    await_spare
+  fi
   start_wait=$((wait < 120 ? wait : 120))
   check_lock
   save_previous
@@ -289,6 +325,9 @@ change_node() {
   [ $status = 0 ] || { fault='The new files could not be installed'; roll_back; }
   await $start_goal $start_wait || roll_back
   [ $mode != restart ] || await in-sync "$wait" || roll_back
+  if [ -n "$had_login" ] && ! output=$(ask_node "$node_id" 2>&1); then
+    fault="The node no longer serves the admin: $output"; roll_back
+  fi
   record_files
   remove_old_versions
   forget_previous

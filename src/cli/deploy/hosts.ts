@@ -13,10 +13,13 @@ export class DeployError extends RookeryError {
 /** A call has failed on its host. */
 export class HostError extends DeployError {
   readonly reason: string
+  /** ssh or sudo has failed, and not the command behind them. */
+  readonly isLoginFault: boolean
 
-  constructor(host: string, reason: string) {
+  constructor(host: string, reason: string, isLoginFault = false) {
     super(`${host}: ${reason}`)
     this.reason = reason
+    this.isLoginFault = isLoginFault
   }
 }
 
@@ -128,5 +131,6 @@ function resultsOf({ stdout }: Outcome): Results {
 }
 
 function faultOf(host: string, { exitCode, stderr }: Outcome): HostError {
-  return new HostError(host, stderr.replaceAll('\r', '').trim() || `The command ended with ${exitCode}`)
+  const reason = stderr.replaceAll('\r', '').trim() || `The command ended with ${exitCode}`
+  return new HostError(host, reason, exitCode === 255 || /\bsudo\b/.test(reason))
 }

@@ -19,7 +19,7 @@
  *   which goes with the lock.
  * - A node that serves is stopped only while the cluster can spare it, and while this run holds the lock of a majority of
  *   the voters' hosts. So two runs never stop two nodes. A lock ends with its connection, and a later run waits for a step
- *   that is still under way.
+ *   that is still under way. `rookery install` locks only its own host, so its caller must take one host at a time.
  * - Every step can be repeated. Files are replaced by a rename. From before the first rename until the node has started, a
  *   host keeps its earlier unit and settings in `previous/`, which tells a later run that the change is unfinished.
  * - A node that doesn't start or get in sync gets those files back. The unit names the version. The host does that by

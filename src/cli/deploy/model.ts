@@ -28,6 +28,9 @@ export interface WantedMachine extends Machine {
   readonly keyAndCertificate: string
 }
 
+/** The admin's client settings, and the contents of the stores that they name, in base64. They work on any host. */
+export type Admin = Readonly<Record<'admin' | 'truststore' | 'keystore', string>>
+
 /** Files of a node. A missing one is empty. */
 interface NodeFiles {
   readonly settings: string
@@ -41,8 +44,9 @@ export type HostState = UnreachableHost | ReachedHost
 
 export interface UnreachableHost {
   readonly host: string
-  /** The message of ssh or sudo. */
   readonly fault: string
+  /** The message is that of ssh or sudo. Otherwise the host has failed to run a check. */
+  readonly isLoginFault: boolean
 }
 
 export interface ReachedHost {
@@ -66,8 +70,12 @@ export interface ReachedHost {
   readonly isEnabled: boolean
   /** An earlier change was interrupted, so the node may run with any of its files. */
   readonly isUnfinished: boolean
-  /** `stalled`: the process runs, but the node is not ready. */
-  readonly node: 'down' | 'stalled' | 'ready'
+  /** The settings and units from before and after that change. */
+  readonly unfinishedFiles: readonly Pick<NodeFiles, 'settings' | 'unit'>[]
+  /** `stalled`: the node says that it is not ready. `silent`: its process runs, but answers no health check. */
+  readonly node: 'down' | 'silent' | 'stalled' | 'ready'
+  /** The other machines whose names the host cannot resolve. */
+  readonly unknownPeers: readonly string[]
   /** The names in the node's home directory. */
   readonly homeEntries: readonly string[]
   /** Mount points of /etc/fstab that are not mounted. */
@@ -81,6 +89,9 @@ export interface ReachedHost {
 
 export interface DirectoryState {
   readonly path: string
+  /** The path without links. */
+  readonly realPath: string
+  readonly hasPartitions: boolean
   /** From meta.properties. Undefined if no node has used the directory. */
   readonly owner: { readonly clusterId: string; readonly nodeId: number } | undefined
   /** It has files and belongs to another user, so it is not ours to hand to the node. */
@@ -114,6 +125,8 @@ export interface NodeChange {
   readonly directories: readonly string[]
   /** The installed settings, or the wanted ones on a new host. They name the HTTP port of the running node. */
   readonly formerSettings: string
+  /** The cluster has a controller, so the node has started only when it is ready. */
+  readonly mustJoin: boolean
   /** The differences, for the operator. */
   readonly reasons: readonly string[]
 }
@@ -134,7 +147,8 @@ export type Step =
   | { readonly kind: 'vote'; readonly machine: WantedMachine; readonly endpoint: string }
   /** Unregisters a drained broker. With `stops`, it first stops the broker's unit for good. */
   | { readonly kind: 'remove'; readonly machine: RemovedMachine; readonly stops: boolean }
-  | { readonly kind: 'verify' }
+  /** Logs in to each node from another host, and writes and reads a record. */
+  | { readonly kind: 'verify'; readonly machines: readonly WantedMachine[] }
 
 export type Plan =
   | { readonly refusals: readonly string[] }

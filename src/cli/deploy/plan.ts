@@ -32,7 +32,7 @@ interface Target {
 
 /** `hosts` has the machines that are not skipped, and may have removed ones. `cluster` is undefined if no node answers. */
 export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster: ClusterView | undefined): Plan {
-  const { targets, refusals } = checkHosts(wanted, hosts)
+  const { targets, refusals } = checkHosts(wanted, hosts, cluster)
   refusals.push(...clockRefusals(targets), ...clusterRefusals(wanted, targets, cluster))
   if (refusals.length > 0) return { refusals }
   // The controller goes last, so that the quorum elects a leader only once.
@@ -49,7 +49,7 @@ export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster:
       ...removalSteps(wanted, hosts, cluster),
       ...steps.filter(({ kind }) => kind === 'restart'),
       { kind: 'await', state: 'in-sync', machines },
-      { kind: 'verify' },
+      { kind: 'verify', machines },
     ],
     warnings: [
       ...checkWarnings(targets),
@@ -62,7 +62,7 @@ export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster:
 
 /** The steps on one host. The other nodes may not be installed yet, so it waits for no cluster. */
 export function planInstall(wanted: Wanted, hosts: readonly HostState[]): Plan {
-  const { targets, refusals } = checkHosts(wanted, hosts)
+  const { targets, refusals } = checkHosts(wanted, hosts, undefined)
   return refusals.length > 0 ? { refusals } : { steps: nodeSteps(targets), warnings: checkWarnings(targets) }
 }
 
@@ -75,18 +75,26 @@ export function releaseFor(
   return staged.find((release) => deployed.unit.includes(programOf(release)))
 }
 
-function checkHosts(wanted: Wanted, hosts: readonly HostState[]): { targets: Target[]; refusals: string[] } {
+function checkHosts(
+  wanted: Wanted,
+  hosts: readonly HostState[],
+  cluster: ClusterView | undefined,
+): { targets: Target[]; refusals: string[] } {
   const targets: Target[] = []
   const hostsByRefusal = new Map<string, string[]>()
   for (const machine of wanted.machines.filter(({ host }) => !wanted.skipped.includes(host))) {
     const refuse = (text: string) => hostsByRefusal.set(text, [...(hostsByRefusal.get(text) ?? []), machine.host])
-    const host = hosts.find((each) => each.host === machine.host) ?? { host: machine.host, fault: 'It was not asked' }
+    const host = hosts.find((each) => each.host === machine.host) ?? {
+      host: machine.host,
+      fault: 'It was not asked',
+      isLoginFault: false,
+    }
     if (host.fault !== undefined) {
-      refuse(`${host.fault}\n${unreachableAdvice(machine.host, host.fault)}`)
+      refuse(host.isLoginFault ? `${host.fault}\n${unreachableAdvice(machine.host, host.fault)}` : host.fault)
       continue
     }
     const release = releaseFor(wanted.releases, host)
-    const target = release && targetOf(machine, host, release)
+    const target = release && targetOf(machine, host, release, (cluster?.controllerId ?? null) !== null)
     const found = hostRefusals(wanted, machine, host, target?.change)
     for (const text of found) refuse(text)
     if (found.length === 0 && target !== undefined) targets.push(target)
@@ -104,7 +112,7 @@ function unreachableAdvice(host: string, fault: string): string {
   return `${advice}. If the machine is lost, run \`${replace}\`. To go on without it, add ${skip}`
 }
 
-function targetOf(machine: WantedMachine, host: ReachedHost, release: Release): Target {
+function targetOf(machine: WantedMachine, host: ReachedHost, release: Release, hasController: boolean): Target {
   const { installed, deployed } = host
   const settings = settingsOf(machine.settings)
   const directories = directoriesOf(settings)
@@ -120,7 +128,10 @@ function targetOf(machine: WantedMachine, host: ReachedHost, release: Release): 
     const needsRestart = hasOtherUnit || keys.some((key) => key !== bootstrapKey)
     return { lines: differenceLines(keys, before, settings), hasOtherUnit, needsRestart }
   })
+  // A node that answers neither a health check nor the controller hangs. `clusterRefusals` has the other case.
+  const hangs = host.node === 'silent' && hasController
   const reasons = [
+    ...(hangs ? ['it does not answer'] : []),
     ...(host.isUnfinished ? ['an earlier change was interrupted'] : []),
     ...(differences.some(({ hasOtherUnit }) => hasOtherUnit) ? [unitReason(host, release)] : []),
     ...(installed.settings === '' ? [] : new Set(differences.flatMap(({ lines }) => lines))),
@@ -132,9 +143,15 @@ function targetOf(machine: WantedMachine, host: ReachedHost, release: Release): 
     // A directory that is created below a missing volume would fill the root disk.
     directories: directories.filter((path) => unmountedAbove(path, host) === undefined),
     formerSettings: installed.settings || machine.settings,
+    mustJoin: hasController,
     reasons,
   }
-  return { machine, host, change, needsRestart: host.isUnfinished || differences.some((each) => each.needsRestart) }
+  return {
+    machine,
+    host,
+    change,
+    needsRestart: hangs || host.isUnfinished || differences.some((each) => each.needsRestart),
+  }
 }
 
 function unitReason({ installed, staged, command }: ReachedHost, release: Release): string {
@@ -229,7 +246,11 @@ function clusterRefusals(wanted: Wanted, targets: readonly Target[], cluster: Cl
     refusals.push(`--skip ${wanted.skipped.join()}: expected fewer than half of the ${counted(voters.length, 'voter')}`)
   const empty = targets.filter((target) => !hasMetadata(target) && target.host.node === 'down')
   const emptyVoters = empty.filter(({ machine }) => machine.isVoter).map(({ machine }) => machine.host)
-  const isStuck = targets.some((each) => hasMetadata(each) && each.machine.isVoter && each.host.node === 'stalled')
+  // The first node of a cluster that has never formed waits too, but has no partitions.
+  const isStuck = targets.some(
+    ({ machine, host }) =>
+      machine.isVoter && host.node === 'stalled' && host.directories.some((each) => each.hasPartitions),
+  )
   if (emptyVoters.length * 2 > voters.length && isStuck && (cluster?.controllerId ?? null) === null) {
     const remedy = 'Mount their volumes, or follow the runbook "A majority is lost for good"'
     refusals.push(`${listText(emptyVoters)} have no data, so the quorum has lost its majority. ${remedy}`)
@@ -239,6 +260,11 @@ function clusterRefusals(wanted: Wanted, targets: readonly Target[], cluster: Cl
   for (const target of targets) {
     const { machine, host } = target
     const address = brokerOf(machine.nodeId)?.address ?? null
+    if (host.node === 'silent' && address !== null) {
+      const remedy =
+        'Expected it at http.host and http.port of node.properties, so set those in the folder and not in a drop-in'
+      refusals.push(`${machine.host}: The node serves, but does not answer health checks. ${remedy}`)
+    }
     // A node that has just crashed is still listed at its own address.
     const isOwn =
       hasMetadata(target) && [machine.settings, host.installed.settings].some((text) => text.includes(`//${address}`))

@@ -6,6 +6,7 @@ import { type Archive, parseRelease } from './archive.ts'
 import { programOf } from './host-script.ts'
 import { HostError, type Hosts, type Results } from './hosts.ts'
 import type {
+  Admin,
   ClusterView,
   DirectoryState,
   HostState,
@@ -19,8 +20,8 @@ import { releaseFor } from './plan.ts'
 
 export interface ProbeOptions {
   readonly wanted: Pick<Wanted, 'machines' | 'removed' | 'skipped'>
-  /** The admin's client settings. Without them, the cluster is not asked. */
-  readonly admin: string | undefined
+  /** Without it, the cluster is not asked. */
+  readonly admin: Admin | undefined
   readonly archivesFor: (architectures: readonly string[]) => Promise<readonly Archive[]>
 }
 
@@ -34,12 +35,15 @@ export async function probe(hosts: Hosts, { wanted, admin, archivesFor }: ProbeO
   const states = await Promise.all(
     inspected.map((host, index) =>
       host.fault === undefined && host.systemdVersion !== undefined
-        ? examine(hosts, host, machines[index]!, archives).catch(unreachableHost(host.host))
+        ? examine(hosts, host, machines[index]!, archives, machines).catch(unreachableHost(host.host))
         : host,
     ),
   )
-  const ready = states.filter((host) => host.fault === undefined && host.node === 'ready').map(({ host }) => host)
-  const cluster = admin === undefined ? undefined : await viewCluster(hosts, ready, admin)
+  const having = (node: ReachedHost['node']) =>
+    states.flatMap((each) => (each.fault === undefined && each.node === node ? each.host : []))
+  // A silent node may serve, with its health checks on another port.
+  const running = [...having('ready'), ...having('silent').slice(0, 1)]
+  const cluster = admin === undefined ? undefined : await viewCluster(hosts, running, admin)
   // A machine that has left the cluster is no longer ours to log in to.
   const leaving = wanted.removed.filter(
     ({ nodeId, host }) =>
@@ -52,7 +56,7 @@ export async function probe(hosts: Hosts, { wanted, admin, archivesFor }: ProbeO
 function unreachableHost(host: string): (error: unknown) => UnreachableHost {
   return (error) => {
     if (!(error instanceof HostError)) throw error
-    return { host, fault: error.reason }
+    return { host, fault: error.reason, isLoginFault: error.isLoginFault }
   }
 }
 
@@ -86,12 +90,17 @@ async function inspect(hosts: Hosts, host: string): Promise<HostState> {
       dropIns: result('dropIns'),
       isEnabled: result('enabled').trim() === 'enabled',
       isUnfinished: result('unfinished') !== '',
+      unfinishedFiles: ['previous', 'attempted'].map((prefix) => ({
+        settings: result(`${prefix}-node.properties`),
+        unit: result(`${prefix}-rookery.service`),
+      })),
       homeEntries: lines('homeEntries'),
       unmounted: lines('fstab')
         .map((point) => point.replace(/(?<=.)\/$/, ''))
         .filter((point) => point.startsWith('/') && !lines('mounts').includes(point))
         .map((point) => Buffer.from(unescaped(point), 'latin1').toString()),
       node: 'down',
+      unknownPeers: [],
       listeningPorts: [],
       directories: [],
       check: undefined,
@@ -111,6 +120,7 @@ async function examine(
   state: ReachedHost,
   machine: WantedMachine,
   archives: readonly Archive[],
+  members: readonly WantedMachine[],
 ): Promise<ReachedHost> {
   const { host, installed, staged } = state
   const release = releaseFor(
@@ -130,6 +140,7 @@ async function examine(
   const result = await hosts.call(host, ['examine'], {
     ...fileVariables(machine),
     directories: paths.join('\n'),
+    peers: members.flatMap((each) => (each === machine ? [] : each.host)).join(' '),
     checks: release?.hasCheck === true ? 'yes' : '',
     health_host: health.host,
     health_port: health.port,
@@ -142,6 +153,7 @@ async function examine(
   return {
     ...state,
     node: result('node').trim() as ReachedHost['node'],
+    unknownPeers: result('unknownPeers').split('\n').filter(Boolean).sort(),
     listeningPorts: sockets.map((hex) => Number.parseInt(hex, 16)),
     directories: paths.map((path) => directoryOf(path, result)),
     check: release && (release.hasCheck ? check : checkHere(machine)),
@@ -159,6 +171,8 @@ function directoryOf(path: string, result: Results): DirectoryState {
   return {
     path,
     owner: clusterId === undefined ? undefined : { clusterId, nodeId },
+    realPath: result(`real:${name}`).trimEnd() || path,
+    hasPartitions: result(`partitions:${name}`) !== '',
     isForeign: result(`foreign:${name}`) !== '',
   }
 }
@@ -178,10 +192,10 @@ function checkHere({ settings }: WantedMachine): ReachedHost['check'] {
 export async function viewCluster(
   hosts: Hosts,
   names: readonly string[],
-  admin: string,
+  admin: Admin,
 ): Promise<ClusterView | undefined> {
   for (const host of names) {
-    const result = await hosts.call(host, ['ask_cluster'], { admin }).catch(unreachableHost(host))
+    const result = await hosts.call(host, ['ask_cluster'], admin).catch(unreachableHost(host))
     if (typeof result !== 'function' || result('cluster') === '' || result('brokers') === '') continue
     const { controllerId, quorum, nodesWithoutVote }: ClusterDescription = JSON.parse(result('cluster'))
     const brokers: readonly BrokerListing[] = JSON.parse(result('brokers'))

@@ -36,6 +36,10 @@ export function hostRefusals(
     ...directoryRefusals(machine, host),
     ...certificateRefusals(wanted, machine, host),
   ]
+  if (host.unknownPeers.length > 0)
+    refusals.push(
+      `The name of ${host.unknownPeers.join(' and ')} does not resolve there. Add it to DNS or to /etc/hosts`,
+    )
   // The check finds some of the same faults, and has less to say about them.
   if (refusals.length === 0 && host.check?.ok === false) refusals.push(host.check.output)
   if (/^\s*ExecStart\s*=/m.test(host.dropIns))
@@ -101,7 +105,15 @@ function directoryRefusals(machine: WantedMachine, host: ReachedHost): string[] 
   const missing = unmountedAbove(nodeHome, host) ?? unmountedAbove(metadataDirectory, host)
   if (missing !== undefined) return [`${missing} is in /etc/fstab, but not mounted. Mount it first`]
   const refusals: string[] = []
-  for (const { path, owner, isForeign } of host.directories) {
+  const hidden = /^\s*ProtectHome\s*=/m.test(host.dropIns)
+    ? /^\/(tmp|var\/tmp|run|dev)(\/|$)/
+    : /^\/(tmp|var\/tmp|run|dev|home|root)(\/|$)/
+  for (const { path, realPath, owner, isForeign } of host.directories) {
+    const [place] = hidden.exec(path) ?? hidden.exec(realPath) ?? []
+    if (wanted.includes(path) && place !== undefined)
+      refusals.push(
+        `${path} is in ${place}, which systemd empties or hides from the node: expected a lasting directory, such as /srv/rookery`,
+      )
     if (wanted.includes(path) && isForeign && owner === undefined)
       refusals.push(`${path} has other files: expected an empty directory, or a new one inside it`)
     if (!wanted.includes(path) && owner !== undefined) {
@@ -140,8 +152,6 @@ function editsOn(host: ReachedHost, change: NodeChange, nowMs: number): string[]
     (name) =>
       `${nodeHome}/${name} has a certificate that the folder lacks. To keep it, copy that file to ${folder}/${name}.`,
   )
-  // The interrupted run has looked for edits, and may have replaced the files since.
-  if (host.isUnfinished) return edits
   const settings = settingsEdits(host, change.machine)
   if (settings.length > 0) {
     const keep = `To keep the change, make it in ${sharedSettingsFile} for all nodes, or in ${folder}/node.properties.`
@@ -155,11 +165,15 @@ function editsOn(host: ReachedHost, change: NodeChange, nowMs: number): string[]
   return edits
 }
 
-function settingsEdits({ installed, deployed }: ReachedHost, machine: WantedMachine): string[] {
+function settingsEdits({ installed, deployed, unfinishedFiles }: ReachedHost, machine: WantedMachine): string[] {
   if (installed.settings === '') return []
   const isTakeover = deployed.settings === ''
   const [present, wanted] = [settingsOf(installed.settings), settingsOf(machine.settings)]
-  const originals = (isTakeover ? machine.scriptSettings : [deployed.settings]).map(settingsOf)
+  const texts = [
+    ...(isTakeover ? machine.scriptSettings : [deployed.settings]),
+    ...unfinishedFiles.map(({ settings }) => settings),
+  ]
+  const originals = texts.filter((text) => text !== '').map(settingsOf)
   // After a replacement, the folder has newer addresses than install.sh has installed.
   const isExplained = (key: string) =>
     (isTakeover && (key === bootstrapKey || (key === markKey && !present.has(key)))) ||
@@ -171,9 +185,10 @@ function settingsEdits({ installed, deployed }: ReachedHost, machine: WantedMach
 /** The lines of the unit of 0.9 that `scriptUnit` lacks. */
 const releasedUnit = 'ExecStart=/usr/bin/env rookery start --config node.properties --users-file users.txt'
 
-function unitEdits({ installed, deployed, dropIns }: ReachedHost, wanted: string): string[] {
+function unitEdits({ installed, deployed, dropIns, unfinishedFiles }: ReachedHost, wanted: string): string[] {
+  if (unfinishedFiles.some(({ unit }) => unit === installed.unit)) return []
   const original = deployed.unit || `${scriptUnit}\n${releasedUnit}`
-  const known = new Set([original, wanted, dropIns].flatMap(unitLines))
+  const known = new Set([original, wanted, dropIns, ...unfinishedFiles.map(({ unit }) => unit)].flatMap(unitLines))
   const present = unitLines(installed.unit)
   // The units of install.sh differ from each other, so only a deployed unit shows a line that was removed.
   const removed = unitLines(installed.unit && deployed.unit).filter((line) => !present.includes(line))

@@ -4,7 +4,7 @@ import { messageOf, unreachable } from '../../base/index.ts'
 import type { DoctorFinding } from '../doctor/finding.ts'
 import { programOf } from './host-script.ts'
 import { DeployError, HostError, type Hosts } from './hosts.ts'
-import type { ClusterView, NodeChange, Step } from './model.ts'
+import type { Admin, ClusterView, NodeChange, Step, WantedMachine } from './model.ts'
 import { healthAddressOf, settingsOf } from './node-settings.ts'
 import { notDrainedText, stepLines } from './plan.ts'
 import { fileVariables, viewCluster } from './probe.ts'
@@ -13,8 +13,7 @@ export interface Run {
   readonly hosts: Hosts
   /** The hosts on which the admin's commands may run. */
   readonly members: readonly string[]
-  /** The admin's client settings. */
-  readonly admin: string
+  readonly admin: Admin
   /** The longest wait for one node. */
   readonly waitSeconds: number
 }
@@ -47,10 +46,11 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
       await hosts.call(step.machine.host, ['stage'], { release: step.release.name })
       return hosts.programs.set(step.machine.host, programOf(step.release))
     case 'start':
-      return await all(step.changes.map((change) => changeNode(['change_node', 'start'], change, run)))
+      return await all(step.changes.map((change) => changeNode(['change_node', 'start', goalOf(change)], change, run)))
     case 'mend':
+      return await changeNode(['change_node', 'mend', goalOf(step.change)], step.change, run)
     case 'restart':
-      return await changeNode(['change_node', step.kind], step.change, run)
+      return await changeNode(['change_node', 'restart', 'ready'], step.change, run)
     case 'write':
       return await changeNode(['update_files'], step.change, run)
     case 'await':
@@ -65,17 +65,24 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
     case 'remove':
       return await removeNode(step, run)
     case 'verify':
+      await all(step.machines.map((machine) => checkLogin(machine, run)))
       return await onAnyMember(run, (host) => checkService(host, run))
     default:
       return unreachable(step)
   }
 }
 
-function changeNode(call: readonly string[], change: NodeChange, { hosts, waitSeconds }: Run): Promise<unknown> {
+function goalOf({ mustJoin }: NodeChange): string {
+  return mustJoin ? 'ready' : 'started'
+}
+
+function changeNode(call: readonly string[], change: NodeChange, { hosts, admin, waitSeconds }: Run): Promise<unknown> {
   const { machine, unit, directories, formerSettings } = change
   const [former, next] = [healthAddressOf(settingsOf(formerSettings)), healthAddressOf(settingsOf(machine.settings))]
   return hosts.call(machine.host, call, {
     ...fileVariables(machine),
+    ...admin,
+    node_id: machine.nodeId,
     unit,
     directories: directories.join('\n'),
     wait: waitSeconds,
@@ -91,7 +98,7 @@ function giveVote(nodeId: number, endpoint: string, run: Run): Promise<void> {
   return onAnyMember(run, async (host) => {
     if ((await viewOn(host, run)).voterIds.includes(nodeId)) return
     const command = ['as_admin', 'quorum', 'add-voter', `${nodeId}`, '--replace', '--endpoint', endpoint]
-    await run.hosts.call(host, command, { admin: run.admin })
+    await run.hosts.call(host, command, run.admin)
   })
 }
 
@@ -103,20 +110,31 @@ async function removeNode({ machine, stops }: Extract<Step, { kind: 'remove' }>,
   if (broker.replicas > 0) throw new DeployError(`${machine.host}: ${notDrainedText(nodeId, broker.replicas)}`)
   if (stops) await run.hosts.call(machine.host, ['retire'])
   const command = ['as_admin', 'brokers', 'remove', `${nodeId}`, '--execute', '--wait', '20']
-  await onAnyMember(run, (host) => run.hosts.call(host, command, { admin: run.admin }))
+  await onAnyMember(run, (host) => run.hosts.call(host, command, run.admin))
 }
 
 async function viewOn(host: string, { hosts, admin }: Run): Promise<ClusterView> {
   const view = await viewCluster(hosts, [host], admin)
   if (view !== undefined && view.controllerId !== null) return view
-  await hosts.call(host, ['as_admin', 'cluster', '--timeout', '5'], { admin }) // for its message
+  await hosts.call(host, ['as_admin', 'cluster', '--timeout', '5'], admin) // for its message
   throw new HostError(host, 'The cluster has no controller')
+}
+
+async function checkLogin({ host, nodeId }: WantedMachine, run: Run): Promise<void> {
+  const others = run.members.filter((each) => each !== host)
+  await onAnyMember({ ...run, members: others.length === 0 ? [host] : others }, (from) =>
+    run.hosts.call(from, ['ask_node', `${nodeId}`], run.admin),
+  ).catch((error: unknown) => {
+    throw error instanceof HostError
+      ? new DeployError(`${host}: The node runs, but does not serve the admin. On ${error.message}`)
+      : error
+  })
 }
 
 /** The doctor's other failures are shown, but may be older than this deploy, and don't fail it. */
 async function checkService(host: string, { hosts, admin }: Run): Promise<void> {
-  const result = await hosts.call(host, ['check_service'], { admin })
-  if (result('findings') === '') await hosts.call(host, ['as_admin', 'cluster'], { admin }) // for its message
+  const result = await hosts.call(host, ['check_service'], admin)
+  if (result('findings') === '') await hosts.call(host, ['as_admin', 'cluster'], admin) // for its message
   const findings: readonly DoctorFinding[] = JSON.parse(result('findings') || '[]')
   const failures = findings.filter(({ status }) => status === 'fail').map(({ message }) => message)
   if (!findings.some(({ check, status }) => check === 'write' && status === 'ok'))

@@ -1,17 +1,17 @@
 /** Reads the wanted state from the folder of `rookery init`. */
-import { existsSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { UsageError } from '../exit.ts'
 import { folderOf, type Machine, operatorFolder, parsePlan, sharedSettingsFile } from '../init/cluster-plan.ts'
 import { nodeProperties } from '../init/machine-files.ts'
 import { readSettingsFile } from '../settings-files.ts'
-import type { Wanted, WantedMachine } from './model.ts'
+import type { Admin, Wanted, WantedMachine } from './model.ts'
 import { advertisedAddressOf, mergedSettings, settingsOf } from './node-settings.ts'
 
 type FromFolder = Pick<Wanted, 'clusterId' | 'machines' | 'removed'>
 
-/** `admin` is the text of the admin's client settings. Throws `UsageError` and `ConfigError`. */
-export function readWanted(directory: string): FromFolder & { readonly admin: string } {
+/** Throws `UsageError` and `ConfigError`. */
+export function readWanted(directory: string): FromFolder & { readonly admin: Admin } {
   const planPath = join(directory, operatorFolder, 'cluster.json')
   if (!existsSync(planPath))
     throw new UsageError(`${planPath} does not exist: run rookery init first, or give the cluster's folder with --dir`)
@@ -26,8 +26,21 @@ export function readWanted(directory: string): FromFolder & { readonly admin: st
   })
   // Release 0.9 may have given the id of a removed machine to a new one.
   const removed = (plan.removed ?? []).filter(({ nodeId }) => machines.every((each) => each.nodeId !== nodeId))
-  const admin = readSettingsFile(join(directory, operatorFolder, 'admin.properties'))
+  const admin = readAdmin(join(directory, operatorFolder, 'admin.properties'))
   return { clusterId: plan.clusterId, machines, removed, admin }
+}
+
+function readAdmin(path: string): Admin {
+  const admin = readSettingsFile(path)
+  const settings = settingsOf(admin)
+  if (settings.get('config.providers'))
+    throw new UsageError(`${path} has config.providers, but it is used on the machines: write the values into the file`)
+  const store = (key: string) => {
+    const location = settings.get(key)
+    if (location && !existsSync(location)) throw new UsageError(`${path}: ${key}=${location}: there is no such file`)
+    return location ? readFileSync(location, 'base64') : ''
+  }
+  return { admin, truststore: store('ssl.truststore.location'), keystore: store('ssl.keystore.location') }
 }
 
 /** One machine's folder, as it is copied to that machine. Throws `UsageError` and `ConfigError`. */

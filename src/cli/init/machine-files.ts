@@ -123,7 +123,7 @@ elif [ -e data ]; then
   fail "This node has run in this folder. Stop it, move the whole folder to $home, and run this script there"
 fi
 
-id rookery >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin rookery
+id rookery >/dev/null 2>&1 || useradd --system --shell /usr/sbin/nologin $(getent group rookery >/dev/null && echo --gid rookery) rookery
 install -d -o rookery -m 700 "$home"
 [ -e "$unit" ] || chown -R rookery "$home"
 for name in node.properties users.txt ca.pem; do add "$name" "$home/$name" -o rookery -m 600; done
@@ -135,7 +135,7 @@ if [ ! -e "$unit" ] && [ "$(systemctl --version | grep -o '[0-9]\\+' | head -1)"
 else add rookery.service "$unit" -m 644
 fi
 systemctl enable rookery
-timeout 300 systemctl start rookery || start_failed 'The node has not started'
+systemctl start rookery || start_failed 'The node has not started'
 # With an older unit or release, systemctl returns before the node has read its settings.
 pid=$(property MainPID)
 for attempt in 1 2 3; do

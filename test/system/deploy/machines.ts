@@ -43,7 +43,7 @@ export class Machines {
   readonly #running = new Map<string, { readonly holder: ChildProcess; readonly disk: string }>()
   #count = 0
 
-  /** Afterwards `ssh NAME` logs in as the user ops, who may use sudo. */
+  /** Afterwards `ssh NAME` logs in as the user ops, who may use sudo. That user's profile prints a greeting. */
   static async create(folder: string, cgroup: string): Promise<Machines> {
     const known = join(folder, 'known_hosts')
     const settings = `User ops\nIdentityFile ${folder}/key\nIdentitiesOnly yes\nUserKnownHostsFile ${known}\nStrictHostKeyChecking yes\n`
@@ -58,6 +58,7 @@ export class Machines {
       for unit in ${maskedUnits.join(' ')}; do ln -sf /dev/null etc/systemd/system/$unit; done
       chroot . useradd --create-home --shell /bin/bash --password '*' ops
       printf 'Defaults !fqdn\\nops ALL=(ALL) NOPASSWD: ALL\\n' >etc/sudoers.d/ops
+      sed -i "1i printf 'Welcome. '" home/ops/.bashrc; chroot . groupadd rookery
       mkdir home/ops/.ssh; cp ../key.pub home/ops/.ssh/authorized_keys; chmod -R a+rX home/ops/.ssh
       rm -f etc/ssh/ssh_host_* var/lib/dbus/machine-id; echo nameserver 127.0.0.1 >etc/resolv.conf`,
       folder,
@@ -115,11 +116,12 @@ export class Machines {
   }
 
   /** Runs a script over ssh, as ops. It ends at its first failure. */
-  attempt(name: string, script: string): Promise<Outcome> {
-    return runProgram('ssh', ['-o', 'BatchMode=yes', name, 'sh -e'], {
+  async attempt(name: string, script: string): Promise<Outcome> {
+    const outcome = await runProgram('ssh', ['-o', 'BatchMode=yes', name, 'sh -e'], {
       input: `{\n${script}\n} </dev/null`,
       timeoutMs: 300_000,
     })
+    return { ...outcome, stdout: outcome.stdout.replace('Welcome. ', '') }
   }
 
   /** Returns the output of a script that must pass. */

@@ -123,7 +123,7 @@ async function unchangedBy(operator: Operator, load: Load, action: () => Promise
   deepEqual(await operator.fingerprint(), before)
 }
 
-/** The check passes both settings. One ends the node at its start, and with the other it runs but is of no use. */
+/** The check passes these settings. The first ends the node at its start. With the others it runs, but is of no use. */
 async function failedStart(operator: Operator, load: Load): Promise<void> {
   const { machines } = operator
   const installed = () =>
@@ -141,6 +141,7 @@ async function failedStart(operator: Operator, load: Load): Promise<void> {
       `listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=${wrongLogin}`,
       /is not in sync after 20 s.* and runs with them/s,
     ],
+    ['super.users=User:node', /no longer serves the admin.* and runs with them/s],
   ] as const) {
     const { down } = await load.during(async () => {
       doesNotMatch(await operator.fails(`echo '${line}' >>${shared}\nrookery deploy --wait 20`, 1, message), /"wrong"/)
@@ -170,6 +171,9 @@ async function renewal(operator: Operator, load: Load): Promise<void> {
     return serialNumber
   }
   const before = await servedSerial('kafka-1')
+  // As with an operator's own CA, the admin's settings name a file that only this computer has.
+  const store = 'ssl.truststore.location=$PWD/rookery-cluster/operator/ca.pem'
+  await operator.run(`sed -i "s|^ssl.truststore.certificates.*|${store}|" rookery-cluster/operator/admin.properties`)
   const renew = `cp -r rookery-cluster stale\n${inlineCommand('rookery init --renew')}\nrookery deploy`
   deepEqual((await load.during(() => operator.run(renew))).down, [])
   for (const host of three) {

@@ -48,8 +48,15 @@ function bare(host: string): ReachedHost {
       command: { path: '', version: '' },
     },
     ...{ installed: noFiles, deployed: noFiles, dropIns: '', isEnabled: false, isUnfinished: false, node: 'down' },
-    ...{ homeEntries: [], unmounted: [], listeningPorts: [22], check: { ok: true, output: '' } },
-    directories: [{ path: data, owner: undefined, isForeign: false }],
+    ...{
+      homeEntries: [],
+      unknownPeers: [],
+      unfinishedFiles: [],
+      unmounted: [],
+      listeningPorts: [22],
+      check: { ok: true, output: '' },
+    },
+    directories: [{ path: data, owner: undefined, isForeign: false, realPath: data, hasPartitions: false }],
   }
 }
 
@@ -68,7 +75,15 @@ const running = changesOf(planDeploy(wantedWith(), bareHosts, undefined)).map(({
     ...{ installed: files, deployed: files, staged: [release], isEnabled: true, node: 'ready' },
     command: { path: `/opt/rookery/versions/${release.name}/bin/rookery`, version: '' },
     listeningPorts: [22, 9092, 9093, 9644],
-    directories: [{ path: data, owner: { clusterId, nodeId: machine.nodeId }, isForeign: false }],
+    directories: [
+      {
+        path: data,
+        owner: { clusterId, nodeId: machine.nodeId },
+        isForeign: false,
+        realPath: data,
+        hasPartitions: true,
+      },
+    ],
   }
 })
 const b = running[1]!
@@ -159,9 +174,24 @@ describe('planDeploy', () => {
     expect(outline(wantedWith(), withB({ node: 'stalled' }))).toBe('await b')
   })
 
+  test('restarts a node that hangs, and expects it to join the running cluster', () => {
+    expect(outline(wantedWith(), withB({ node: 'silent' }), withoutB)).toBe('mend b, await b')
+    expect(changesOf(planDeploy(wantedWith(), withB({ node: 'silent' }), withoutB))).toMatchObject([{ mustJoin: true }])
+  })
+
+  test('finishes a first deploy of which only one node has started', () => {
+    const directories = [{ ...b.directories[0]!, hasPartitions: false }]
+    expect(outline(wantedWith(), bareHosts.with(1, { ...b, node: 'stalled', directories }), null)).toContain(
+      'start ac, await abc',
+    )
+  })
+
   test('finishes an interrupted change, also if the folder has changed back', () => {
     const installed = { ...b.installed, settings: setting.machines[1]!.settings }
-    expect(outline(wantedWith(), withB({ isUnfinished: true, installed }))).toBe('restart b')
+    expect(outline(wantedWith(), withB({ isUnfinished: true, installed, unfinishedFiles: [installed] }))).toBe(
+      'restart b',
+    )
+    expect(outline(wantedWith(), withB({ isUnfinished: true, installed }))).toContain('was edited on the host')
     expect(outline(wantedWith(), withB({ isUnfinished: true }))).toBe('restart b')
   })
 
@@ -219,7 +249,11 @@ describe('a removed broker', () => {
 
   test.each([
     ['is stopped on its host', hostOf(4), true],
-    ['is unregistered although its host is unreachable', { host: 'd', fault: 'No route to host' }, false],
+    [
+      'is unregistered although its host is unreachable',
+      { host: 'd', fault: 'No route to host', isLoginFault: true },
+      false,
+    ],
     ['does not stop another node that its host has now', hostOf(7), false],
   ])('%s', (_, host, stops) => {
     expect(planDeploy(wanted, [...running, host], having(0))).toMatchObject({
@@ -277,7 +311,9 @@ describe('a host of install.sh', () => {
 })
 
 describe('a deploy is refused', () => {
-  const directory = (changes: object) => [{ path: data, owner: undefined, isForeign: false, ...changes }]
+  const directory = (changes: object) => [
+    { path: data, owner: undefined, isForeign: false, realPath: data, hasPartitions: false, ...changes },
+  ]
   const moved = (line: string) => withMachineB({ settings: `${b.installed.settings}${line}\n` })
   const alsoNew = (isForeign = false) =>
     withB({ directories: [...b.directories, ...directory({ path: '/new', isForeign })] })
@@ -286,7 +322,7 @@ describe('a deploy is refused', () => {
     [
       'an unreachable host',
       setting,
-      [running[0]!, { host: 'b', fault: 'No route to host' }, running[2]!],
+      [running[0]!, { host: 'b', fault: 'No route to host', isLoginFault: true }, running[2]!],
       /b: No route.*--replace b.*--skip b/s,
     ],
     ['a host without systemd', setting, withB({ systemdVersion: undefined }), /b: systemd is not running/],
@@ -388,6 +424,31 @@ describe('a deploy is refused', () => {
       wantedWith('min.insync.replicas=3'),
       running,
       /--set min.insync.replicas=3/,
+    ],
+    [
+      'a host without tar, which is not lost',
+      setting,
+      [running[0]!, { host: 'b', fault: 'tar: not found', isLoginFault: false }, running[2]!],
+      /b: tar: not found$/,
+    ],
+    [
+      'a serving node without health checks',
+      setting,
+      withB({ node: 'silent' }),
+      /b: The node serves, but does not answer/,
+    ],
+    ['a name that only ssh knows', setting, withB({ unknownPeers: ['c'] }), /b: The name of c does not resolve/],
+    [
+      'a directory that systemd empties',
+      moved('log.dirs=/tmp/logs'),
+      withB({ directories: directory({ path: '/tmp/logs' }) }),
+      /is in \/tmp\//,
+    ],
+    [
+      'a link to such a directory',
+      setting,
+      withB({ directories: directory({ realPath: '/var/tmp' }) }),
+      /data is in \/var\/tmp/,
     ],
     ['a skipped majority', wantedWith('', { skipped: ['b', 'c'] }), running, /fewer than half of the 3 voters/],
   ])('for %s', (_, wanted, hosts, message) => {
