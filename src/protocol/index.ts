@@ -55,7 +55,6 @@ export {
   endOffsetOf,
   isTransactionalBatch,
 } from './batch-view.ts'
-export { kernelFault } from './kernels/kernels.ts'
 export { type CompressedWalk, checkedMaxTimestamp, walkCompressed } from './compressed-walk.ts'
 export { type Codec, type CompressionCodec, codecById, codecId, compress } from './compression.ts'
 export {
@@ -90,6 +89,7 @@ export { FrameCheck, takesChecksum } from './frame-checksum.ts'
 export { encodeRequest, encodeResponse, type RequestHeader, readRequestHeader, readResponseHeader } from './frames.ts'
 export { GrowingBatch, partLength, type RecordPart, type RecordParts, setPart } from './growing-batch.ts'
 export { int16At, int32At, int64At, setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
+export { kernelFault } from './kernels/kernels.ts'
 export { cutToFit, isStorable, stringSizeFault } from './long-strings.ts'
 export { hasLinkedLz4Blocks } from './lz4-chunks.ts'
 export {
