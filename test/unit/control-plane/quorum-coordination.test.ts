@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { CoordinationError } from '../../../src/control-plane/index.ts'
-import { encodeRecords, type MetadataImage, metadataVersion } from '../../../src/metadata/index.ts'
+import { encodeRecords, type MetadataImage, metadataVersion, positionOf } from '../../../src/metadata/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
 import { describeImage } from '../metadata/support.ts'
 import { localId, newRun, newTopic, nodeOn, TestDisk, type TestNode } from './support.ts'
@@ -21,17 +21,20 @@ function newWorld(seed = 1): World {
 
 type NodeOptions = Parameters<typeof nodeOn>[2]
 
-async function startNode({ simulation, host, disk }: World, options?: NodeOptions): Promise<TestNode> {
+/** `seen` is the image of the run before. A real node notes its position, and producer ids skip ahead without that note. */
+async function startNode(world: World, options?: NodeOptions, seen?: MetadataImage): Promise<TestNode> {
+  const { simulation, host, disk } = world
   const node = await simulation.run(nodeOn(disk, host.platform, options))
-  await simulation.run(node.coordination.start(newRun(host.platform)))
+  const seenMetadata = seen && { position: positionOf(seen)!, term: seen.term }
+  await simulation.run(node.coordination.start({ ...newRun(host.platform), seenMetadata }))
   return node
 }
 
-async function crashAndRestart(world: World, options?: NodeOptions): Promise<TestNode> {
+async function crashAndRestart(world: World, options?: NodeOptions, seen?: MetadataImage): Promise<TestNode> {
   world.disk.crash()
   world.host.crash()
   world.host.restart()
-  return await startNode(world, options)
+  return await startNode(world, options, seen)
 }
 
 function partitionsOf(image: MetadataImage, name: string) {
@@ -134,7 +137,7 @@ describe('Raft coordination of one node', () => {
       }
       await world.simulation.run(coordination.allocateProducerIds())
       await world.simulation.runFor(100)
-      const node = await crashAndRestart(world, options)
+      const node = await crashAndRestart(world, options, coordination.image)
       const { brokers, topics, ...rest } = describeImage(node.coordination.image)
       expect(topics).toHaveLength(10)
       expect(brokers).toHaveLength(1)
@@ -366,9 +369,17 @@ describe('producer ids', () => {
         expect(count).toBe(1000)
         blocks.push(firstProducerId)
       }
-      node = await crashAndRestart(world)
+      node = await crashAndRestart(world, {}, node.coordination.image)
     }
     expect(blocks).toEqual([...Array(9).keys()].map((i) => i * 1000))
+  })
+
+  test('skip ahead if a single node has no note of the metadata that it has seen', async () => {
+    const world = newWorld()
+    await world.simulation.run((await startNode(world)).coordination.allocateProducerIds())
+    const { coordination } = await crashAndRestart(world)
+    const { firstProducerId } = await world.simulation.run(coordination.allocateProducerIds())
+    expect(firstProducerId).toBeGreaterThan(1_000_000_000)
   })
 
   test('are not to be had before the start', async () => {

@@ -3,6 +3,7 @@ import { parseConfig } from '../../../src/config/index.ts'
 import { type LogManager, openLogManager, type PartitionLog, segmentFileName } from '../../../src/log/index.ts'
 import type { Files } from '../../../src/platform/index.ts'
 import { BatchView } from '../../../src/protocol/index.ts'
+import { kernels } from '../../../src/protocol/kernels/kernels.ts'
 import { type Logger, Metrics, silentLogger } from '../../../src/telemetry/index.ts'
 import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
 import { smallJournal } from '../../support/storage/small-journal.ts'
@@ -69,6 +70,26 @@ function lose(pattern: RegExp): void {
   for (const path of host.disk.filesUnder(directory)) if (pattern.test(path)) host.disk.loseFile(path)
 }
 
+/** Collects the offsets of the batches whose CRC is computed, alone or in a run. */
+function watchChecks(count: number): number[] {
+  const checked: number[] = []
+  const crcs = Array.from({ length: count }, (_, offset) => batchAt(offset).readUInt32BE(17))
+  const wasm = kernels()!
+  const { crc32c, checkBatches } = wasm
+  vi.spyOn(wasm, 'crc32c').mockImplementation((...args) => {
+    const crc = crc32c(...args)
+    if (crcs.includes(crc >>> 0)) checked.push(crcs.indexOf(crc >>> 0))
+    return crc
+  })
+  vi.spyOn(wasm, 'checkBatches').mockImplementation((start, ...rest) => {
+    const first = Number(wasm.memory.readBigInt64BE(start)) // the check overwrites its input
+    const bytes = checkBatches(start, ...rest)
+    for (let i = 0; i < bytes / batchBytes; i++) checked.push(first + i)
+    return bytes
+  })
+  return checked
+}
+
 test.each([
   ['its last segment', /none/, 60],
   ['the segments without a recovery point', /sync-notes|\.snapshot$/, 0],
@@ -76,12 +97,7 @@ test.each([
 ])('a start after a kill checks each batch of %s once', async (_, lost, firstChecked) => {
   await fillAndKill(inCluster, 63)
   lose(lost)
-  const checked: number[] = []
-  const { computeCrc } = BatchView.prototype
-  vi.spyOn(BatchView.prototype, 'computeCrc').mockImplementation(function (this: BatchView) {
-    checked.push(this.baseOffset)
-    return computeCrc.call(this)
-  })
+  const checked = watchChecks(63)
   await start(inCluster)
   expect(checked.toSorted((a, b) => a - b)).toEqual(
     Array.from({ length: 63 - firstChecked }, (_, i) => firstChecked + i),
