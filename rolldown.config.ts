@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { dirname, join, resolve } from 'node:path'
+import { deflateSync } from 'node:zlib'
 import type { BuildOptions, ChunkingContext, Plugin } from 'rolldown'
 
 // Bundles the package's JavaScript. Loading a hundred small files would double the time of a short command.
@@ -95,10 +96,12 @@ const selfContained: Plugin = {
     if (/platform[\\/]real[\\/](jks|pkcs12)\.ts$/.test(id)) return 'export {}'
     if (!/protocol[\\/]codec-libraries\.ts$/.test(id)) return null
     const entry = createRequire(import.meta.url).resolve('@platformatic/wasm-utils')
-    const base64 = readFileSync(join(dirname(entry), 'native.wasm'), 'base64')
+    // Deflated, because the small package has it twice: as an ES module and as CommonJS.
+    const base64 = deflateSync(readFileSync(join(dirname(entry), 'native.wasm'))).toString('base64')
     return `/*! Contains WebAssembly from @platformatic/wasm-utils. THIRD-PARTY-NOTICES.md has the licences. */
 import { wasmCodecs } from './wasm-codecs.ts'
-export const codecLibraries = wasmCodecs(() => Buffer.from('${base64}', 'base64'))`
+export const codecLibraries = wasmCodecs(() =>
+  process.getBuiltinModule('node:zlib').inflateSync(Buffer.from('${base64}', 'base64')))`
   },
 }
 
