@@ -227,7 +227,7 @@ describe('rookery cluster', () => {
     const address = await startAdvertising(`localhost:${port}`)
     const { code, stdout } = await rookery(['cluster', '-b', address])
     expect(code).toBe(0)
-    expect(stdout).toMatch(/ no$/m)
+    expect(stdout).toMatch(/ no +-$/m)
     expect(stdout).toContain(`Node 1: Broker 1 advertises localhost:${port}, where nothing is listening`)
   })
 })
