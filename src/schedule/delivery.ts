@@ -1,11 +1,11 @@
 import { jobHeaders, scheduleHeaders } from '../base/index.ts'
 import { partitionOfKey } from '../client/index.ts'
 import type { TopicConfig } from '../config/index.ts'
+import type { Repeats } from '../cron/index.ts'
 import { batchHeaderBytes, buildBatch, type RecordContent, type RecordInput } from '../protocol/index.ts'
 import { sizeOf } from './batches.ts'
 import { deliveryKeyOf, headerText, isScheduleHeader } from './due-time.ts'
 import type { DueRecord } from './pending-records.ts'
-import type { Repeats } from './repeats.ts'
 import type { Target } from './target.ts'
 
 /** The two records that a transaction writes for one due record. */

@@ -1,8 +1,8 @@
 import { jobHeaders, type ParsedTime, scheduleHeaders, statedDueTime } from '../base/index.ts'
 import { shortened } from '../config/index.ts'
+import type { Repeats } from '../cron/index.ts'
 import { clockToleranceMs } from '../platform/index.ts'
 import type { KafkaRecord, RecordHeader } from '../protocol/index.ts'
-import type { Repeats } from './repeats.ts'
 
 const { at, after, key, repeat, zone } = scheduleHeaders
 const names: ReadonlySet<string> = new Set(Object.values(scheduleHeaders))

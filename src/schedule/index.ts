@@ -6,7 +6,7 @@
  *   scheduler.ts          the loop of one partition: read the log, take the due records, deliver them
  *   schedule-log.ts       reads and writes that partition
  *   pending-records.ts    id, due time and offset of each pending record; `id-table.ts` finds an id
- *   due-time.ts           the headers of a record as a due time; `repeats.ts` has the cron expressions
+ *   due-time.ts           the headers of a record as a due time
  *   declarations.ts       writes the time of a declared job into the log
  *   schedule-survey.ts    counts and lists the pending records, for the console and the commands
  *   record-check.ts       refuses bad records, and new ids above the limit, at produce

@@ -1,11 +1,11 @@
 import { scheduleHeaders } from '../base/index.ts'
+import { ambiguityOf, type Repeats } from '../cron/index.ts'
 import type { Refused } from '../log/index.ts'
 import type { HeapBudget, HeapClient, Pacer } from '../platform/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import { dueTimeOf, headerText } from './due-time.ts'
 import { idOf } from './id-table.ts'
 import { pendingRecordBytes } from './pending-records.ts'
-import { ambiguityOf, type Repeats } from './repeats.ts'
 
 /** The pending ids of a partition, for its `schedule.max.pending`. */
 export interface Capacity {

@@ -1,11 +1,11 @@
 import { partitionName } from '../base/index.ts'
+import { Repeats } from '../cron/index.ts'
 import type { Refused } from '../log/index.ts'
 import { type HeapClient, Pacer } from '../platform/index.ts'
 import type { JobSurvey, KafkaRecord } from '../protocol/index.ts'
 import type { Partition, ReplicaManager } from '../replication/index.ts'
 import type { ScheduleOptions } from './ports.ts'
 import { type Capacity, refusalOfRecords } from './record-check.ts'
-import { Repeats } from './repeats.ts'
 import { Scheduler } from './scheduler.ts'
 
 const unlimited: Capacity = { maxPending: Number.POSITIVE_INFINITY, room: Number.POSITIVE_INFINITY, has: () => false }

@@ -39,6 +39,7 @@ const rows: Readonly<Record<string, number>> = {
   raft: 3,
   network: 3,
   rpc: 3,
+  cron: 3,
   protocol: 2,
   schemas: 2,
   config: 2,

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { Repeats } from '../../../src/cron/index.ts'
 import { dueTimeOf } from '../../../src/schedule/due-time.ts'
-import { Repeats } from '../../../src/schedule/repeats.ts'
 
 const repeats = new Repeats()
 const appendedMs = Date.parse('2027-01-01T12:00:00Z')

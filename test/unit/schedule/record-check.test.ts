@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { scheduleHeaders } from '../../../src/base/index.ts'
+import { Repeats } from '../../../src/cron/index.ts'
 import { HeapBudget, Pacer } from '../../../src/platform/index.ts'
 import type { KafkaRecord } from '../../../src/protocol/index.ts'
 import { refusalOfRecords } from '../../../src/schedule/record-check.ts'
-import { Repeats } from '../../../src/schedule/repeats.ts'
 import { ManualTime } from '../coordinator-runtime/support.ts'
 
 test('full memory, unlike a full heap, refuses new ids, but no replacement or cancellation', async () => {

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { ambiguityOf, Repeats } from '../../../src/schedule/repeats.ts'
+import { ambiguityOf, Repeats } from '../../../src/cron/index.ts'
 
 test.each([
   ['30 2,14 * * *', 'Europe/Berlin', '2027-03-27T20:00Z', '03-28T01:00 03-28T12:30 03-29T00:30'],

@@ -1,0 +1,2 @@
+/** cron: the expressions of repeated records. The scheduler evaluates them, and so does a move that produces such a record again. */
+export { ambiguityOf, Repeats } from './repeats.ts'
