@@ -60,8 +60,10 @@ export async function retryJobs(
     const retry = async (job: FailedJob) => {
       try {
         if (!ownTopics.has(job.topic)) {
-          const reason = isQueue ? 'does not read' : 'has no committed offset in'
-          throw new UsageError(`Group ${groupId} ${reason} ${job.topic}`)
+          const [reason, member] = isQueue ? ['does not read', 'worker'] : ['has no committed offset in', 'consumer']
+          throw new UsageError(
+            `Group ${groupId} ${reason} ${job.topic}. If that topic was created again, start a ${member} on it first`,
+          )
         }
         await send(job.topic, job.partition, withOwnHeaders(contentOf(job, originals.get(job), check)))
         added.push(job)

@@ -140,7 +140,11 @@ export async function copyBack(options: BackOptions): Promise<WayBack> {
   }
   const byPlace = new Map(returns.map((each) => [partitionName(each.place), each.positions]))
   const positions: PositionMap = (place) => byPlace.get(partitionName(place))
-  await writeAll(returns, positions, onProgress)
+  const jobPositions: PositionMap = (place) => {
+    if (!names.has(place.topic)) onLeftOut(unmappedLettersText(place.topic))
+    return positions(place)
+  }
+  await writeAll(returns, jobPositions, onProgress)
   const withHoles = new Set(returns.flatMap(({ place, differsFrom }) => (differsFrom === null ? [] : place.topic)))
   for (const pair of pairs.filter(({ name }) => withHoles.has(name))) {
     if (mayLackTombstones(pair, target.platform.clock.now())) onLeftOut(lostTombstonesText(pair))
@@ -200,6 +204,10 @@ function deletedText(pair: TopicPair, place: TopicPartition, promoted: Offset, h
   // Retention deletes the old records of other topics in the source too.
   if (here.from <= there.from || policiesOf(pair.source.effective).canDeleteRecords) return undefined
   return `This cluster has deleted the records of ${name} below offset ${here.from}. The former cluster keeps them`
+}
+
+function unmappedLettersText(topic: string): string {
+  return `Dead letters of jobs in ${topic} keep the offsets of this cluster, because this command does not copy ${topic}. In the former cluster, \`rookery queues retry\` may need --trust-letters for them`
 }
 
 function checkPair(pair: TopicPair): void {

@@ -3,7 +3,8 @@ import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { type FetchedRecord, listOffsets } from '../../client/index.ts'
 import { hasSameContent, isScheduleTopic, policiesOf } from '../copy/index.ts'
 import type { TopicPair } from './plan.ts'
-import { flush, flushBytes, fromOffset, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
+import { withDueTime } from './due-times.ts'
+import { flush, flushBytes, fromOffset, type Range, recordsIn, writerOf } from './record-ranges.ts'
 
 /** Marks an appended record in a topic with LogAppendTime, where its timestamp cannot identify it. */
 const originHeader = 'mirror-source-offset'

@@ -15,8 +15,9 @@ import {
   policiesOf,
   withTranslatedJobs,
 } from '../copy/index.ts'
+import { withDueTime } from './due-times.ts'
 import { KeptRecords } from './late-records.ts'
-import { firstRecordIn, flush, flushBytes, type Range, recordsIn, withDueTime, writerOf } from './record-ranges.ts'
+import { firstRecordIn, flush, flushBytes, type Range, recordsIn, writerOf } from './record-ranges.ts'
 
 /** The records of a partition since the promotion, in one of the clusters. */
 interface Side extends Range {

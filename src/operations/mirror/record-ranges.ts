@@ -1,6 +1,6 @@
 /** Reads and produces single records, where batches cannot be copied with their offsets. */
 
-import { type Offset, parseDelay, partitionName, scheduleHeaders, type TopicPartition } from '../../base/index.ts'
+import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import {
   type Cluster,
   earliest,
@@ -55,17 +55,6 @@ export async function flush(writer: TopicWriter): Promise<void> {
       `${error.message}. Raise the receiving topic's message.timestamp.before.max.ms, and run this again`,
     )
   }
-}
-
-/** A delay counts from the append, so it would begin again in the other cluster. */
-export function withDueTime(record: FetchedRecord): FetchedRecord {
-  const headers = record.headers.map((header) => {
-    const delay = header.key === scheduleHeaders.after ? parseDelay(String(header.value)) : undefined
-    return delay?.ok === true
-      ? { key: scheduleHeaders.at, value: Buffer.from(String(record.timestamp + delay.ms)) }
-      : header
-  })
-  return { ...record, headers }
 }
 
 /** The first record of the range, committed or not. */

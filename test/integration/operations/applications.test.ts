@@ -171,9 +171,33 @@ test('a retry does not take a later job with the same value for the failed one',
   await deleteTopics(client, ['jobs'])
   await on(broker, 'topics create jobs')
   await broker.produce('jobs', { value: 'sync', headers: { tenant: 'b' } }, inTime)
+  expect(await on(broker, 'queues retry workers --execute', 1)).toContain('start a worker on it first')
   await alterShareOffsets(client, 'workers', [{ topic: 'jobs', partition: 0, newOffset: 0 }])
   await on(broker, 'queues retry workers --execute --trust-letters')
   expect((await broker.records('jobs', inTime)).map((each) => each.header('tenant'))).toEqual(['b', 'a'])
+})
+
+test('the way back keeps the first occurrence of a repeated record, although its time has passed', async () => {
+  const topics = ['emails', { name: 'later', configs: { 'schedule.target': 'emails' } }]
+  const [source, target] = [await started({ topics, clock: 'manual' }), await started({ clock: 'manual' })]
+  await on(target, `mirror copy --from ${source.bootstrapServers}`)
+  await on(source, 'configs alter topic later --set schedule.paused=true')
+  await target.produce('later', { key: 'report', value: 'report', headers: { repeat: '0 * * * *' } }, inTime)
+  await source.clock.advance(2 * 3_600_000)
+  await on(target, `mirror back --to ${source.bootstrapServers}`)
+  await on(source, 'configs alter topic later --delete schedule.paused')
+  await source.waitForRecords('emails', 1, { timeoutMs: 20_000 })
+  expect(await values(source, 'emails')).toContain('report')
+})
+
+test('the way back names dead letters whose jobs are in a topic that it does not copy', async () => {
+  const [source, target] = [await started({ topics: ['jobs', 'letters'] }), await started()]
+  await on(target, `mirror copy --from ${source.bootstrapServers}`)
+  const headers = { '__dlq.errors.topic': 'jobs', '__dlq.errors.partition': '0', '__dlq.errors.offset': '3' }
+  await target.produce('letters', { value: 'failed', headers }, inTime)
+  expect(await on(target, `mirror back --to ${source.bootstrapServers} letters`)).toContain(
+    'Dead letters of jobs in jobs keep the offsets of this cluster',
+  )
 })
 
 test('the doctor finds a queue whose state is ahead of its partition', async () => {
