@@ -59,7 +59,7 @@ export {
 export { type FailedJob, retriedHeader } from './admin/failed-jobs.ts'
 export { highestKnownLevel, listFeatures, upgradeFeature } from './admin/features.ts'
 export { type GroupLag, groupLags, listGroupLags, surveyGroups } from './admin/group-lags.ts'
-export type { GroupListing } from './admin/groups.ts'
+export type { CommittedOffset, GroupListing } from './admin/groups.ts'
 export {
   deleteGroup,
   describeGroup,

@@ -134,16 +134,20 @@ export async function fetchCommitted(
     expectNoError(`Offsets of group ${groupId}`, answer.errorCode)
     const wanted = answer.topics.filter(({ name }) => topics?.has(name) ?? true)
     return wanted.flatMap(({ name: topic, partitions }) =>
-      partitions.flatMap(({ partitionIndex: partition, committedOffset, metadata, errorCode }) => {
-        expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
-        return committedOffset < 0 ? [] : [{ topic, partition, committedOffset, metadata }]
-      }),
+      partitions.flatMap(
+        ({ partitionIndex: partition, committedOffset, committedLeaderEpoch, metadata, errorCode }) => {
+          expectNoError(`Offset of group ${groupId} in ${topic}-${partition}`, errorCode)
+          return committedOffset < 0 ? [] : [{ topic, partition, committedOffset, committedLeaderEpoch, metadata }]
+        },
+      ),
     )
   })
 }
 
 export interface CommittedOffset extends TopicPartition {
   readonly committedOffset: number
+  /** Of the last record that was read; -1 if the consumer has given none. */
+  readonly committedLeaderEpoch: number
   /** Text that the consumer stored with the offset. */
   readonly metadata: string | null
 }

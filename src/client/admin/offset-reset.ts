@@ -79,11 +79,12 @@ export async function planCopy(
     (await fetchPositions(cluster, target)).map((each) => [partitionName(each), each.committedOffset]),
   )
   const ends = await listOffsets(cluster, copied, latest, 0)
-  return copied.map(({ committedOffset: newOffset, metadata, ...place }) => ({
-    ...place,
-    committedOffset: before.get(partitionName(place)) ?? null,
+  return copied.map(({ topic, partition, committedOffset: newOffset, metadata }) => ({
+    topic,
+    partition,
+    committedOffset: before.get(partitionName(topic, partition)) ?? null,
     newOffset,
-    lag: Math.max(0, (ends.get(partitionName(place)) ?? 0) - newOffset),
+    lag: Math.max(0, (ends.get(partitionName(topic, partition)) ?? 0) - newOffset),
     metadata,
   }))
 }
@@ -92,7 +93,8 @@ export async function planCopy(
 async function fetchPositions(cluster: Cluster, groupId: string): Promise<readonly CommittedOffset[]> {
   if (!(await isShareGroup(cluster, groupId))) return await fetchCommitted(cluster, groupId, false)
   return (await fetchShareOffsets(cluster, groupId)).flatMap(({ topic, partition, startOffset, errorCode }) => {
-    if (startOffset !== null) return [{ topic, partition, committedOffset: startOffset, metadata: null }]
+    if (startOffset !== null)
+      return [{ topic, partition, committedOffset: startOffset, committedLeaderEpoch: -1, metadata: null }]
     expectNoError(`Offset of group ${groupId} in ${partitionName({ topic, partition })}`, errorCode)
     return []
   })

@@ -8,6 +8,7 @@ import {
   describeTopicSettings,
   fetchShareOffsets,
 } from '../../../src/client/index.ts'
+import { connect } from '../../../src/client.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { readJournal } from '../../../src/log/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
@@ -22,6 +23,7 @@ import {
   TransactionLogKey,
   TransactionLogValue,
 } from '../../../src/protocol/index.ts'
+import { until } from '../../support/condition.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { withTerminal } from '../../support/in-process/terminal.ts'
 import { clientOf } from '../../support/storage/mirrors.ts'
@@ -153,6 +155,37 @@ test("a group's offset comes back for a topic that is there already, but replace
   )
   const groups = JSON.parse(await succeeds(target, 'groups describe billing shipping --json'))
   expect(groups).toMatchObject([{ offsets: [{ committedOffset: 1 }] }, { offsets: [{ committedOffset: 3 }] }])
+})
+
+test('a group goes on at its offset in a partition that older metadata lacks', async () => {
+  const readBy = async (broker: Broker, value: string) => {
+    await broker.produce('orders', { value, partition: 1 }, inTime)
+    await using client = await connect({ bootstrapServers: broker.bootstrapServers })
+    const read: unknown[] = []
+    const consumer = await client.consume({ group: 'billing', topics: 'orders', from: 'earliest' }, (record) => {
+      read.push(String(record.value))
+    })
+    await Promise.race([consumer.done, until(() => read.includes(value), `${value} is read`)])
+    await consumer.stop()
+    return read
+  }
+  const storage = await formerDirectory({ topics: ['orders', 'other'] }, async (broker) =>
+    commitOffsets(await clientOf(broker), 'first', [{ topic: 'other', partition: 0, offset: 0, metadata: '' }]),
+  )
+  const [metadataLog, copy] = [join(storage, '__cluster_metadata-0'), await newFolder()]
+  await cp(metadataLog, copy, { recursive: true })
+  const before = await started({ storage })
+  await succeeds(before, 'topics alter orders --partitions 2')
+  expect(await readBy(before, 'a')).toEqual(['a'])
+  await before.stop()
+  await rm(metadataLog, { recursive: true })
+  await cp(copy, metadataLog, { recursive: true })
+
+  const after = await started({ storage })
+  await until(() => globSync('orders-1.*-stray', { cwd: storage }).length > 0, 'the log is set aside')
+  expect(await succeeds(after, 'strays refill --execute')).toContain('Groups with their offsets: billing')
+  expect(await succeeds(after, 'strays refill')).not.toContain('billing')
+  expect(await readBy(after, 'b')).toEqual(['b'])
 })
 
 test('a copy of a broker that did not stop has the records of its journal', async () => {
