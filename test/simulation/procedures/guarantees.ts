@@ -25,7 +25,7 @@ export const guarantees = {
     groups: { mayRepeat: 'their work since that snapshot' },
     jobs: { mayLose: 'jobs added since that snapshot', mayRepeat: 'jobs finished since that snapshot' },
     schedules: {
-      mayLose: 'jobs that were added or became due since that snapshot',
+      mayLose: 'jobs added since that snapshot, and jobs delivered while it was taken',
       mayRepeat: 'jobs delivered since that snapshot',
     },
   },
@@ -44,7 +44,8 @@ export const guarantees = {
       mayRepeat: 'jobs in the same cases in which groups repeat work',
     },
     schedules: {
-      mayLose: 'jobs that were added or became due in the period in which records may be lost',
+      mayLose:
+        'jobs added in the period in which records may be lost, and jobs delivered from the start of that period up to that time',
       mayRepeat: 'jobs in the same cases in which groups repeat work',
     },
   },

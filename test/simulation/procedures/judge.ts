@@ -9,8 +9,10 @@ import { allowanceOf, type Procedure, type State } from './guarantees.ts'
 export interface Cut {
   /** By topic: writes that were acknowledged from this time on may be missing. */
   readonly lostFromMs?: (topic: string) => number
-  /** Work that was stored from this time on may be done again. */
-  readonly repeatFromMs?: number
+  /** By topic: work that was stored from this time on may be done again. */
+  readonly repeatFromMs?: (topic: string) => number
+  /** A delayed job that was due after this time is still in its schedule, so it must run. `atMs` by default. */
+  readonly pendingFromMs?: number
   /** No write that began after this time may be in the table. */
   readonly untilMs?: number
   /** The end of that part; now by default. */
@@ -23,6 +25,8 @@ interface Item {
   readonly ackMs: number
   /** Of a delayed job. */
   readonly dueMs?: number
+  /** Of a repeated job. After a restore, that job runs once for all the occurrences that it has missed. */
+  readonly isOccurrence?: boolean
   /** The handler rejects it. */
   readonly fails?: boolean
 }
@@ -81,7 +85,7 @@ export class Judge {
 
   onOccurrence(dueMs: number, nextMs: number): void {
     const value = `cron@${dueMs}`
-    this.#items.set(value, { state: 'schedules', topic: 'jobs', ackMs: 0, dueMs })
+    this.#items.set(value, { state: 'schedules', topic: 'jobs', ackMs: 0, dueMs, isOccurrence: true })
     this.#nextOccurrences.set(value, nextMs)
     this.onRun(value)
   }
@@ -95,22 +99,25 @@ export class Judge {
   }
 
   #mayBeLost(item: Item): boolean {
-    const { state, topic, ackMs, dueMs } = item
-    return this.#cuts.some(({ procedure, atMs, lostFromMs }) => {
+    const { state, topic, ackMs, dueMs, isOccurrence } = item
+    return this.#cuts.some(({ procedure, atMs, lostFromMs, pendingFromMs = atMs }) => {
       if (allowanceOf(procedure, state).mayLose === undefined || lostFromMs === undefined || ackMs > atMs) return false
       if (dueMs === undefined) return ackMs >= lostFromMs(topic)
       const ofSchedule = lostFromMs(`${topic}.scheduled`)
-      return ackMs >= ofSchedule || (dueMs <= atMs && dueMs + deliveryMs >= Math.min(ofSchedule, lostFromMs(topic)))
+      if (ackMs >= ofSchedule) return true
+      const mayBeDelivered = dueMs <= (isOccurrence ? atMs : pendingFromMs)
+      return mayBeDelivered && dueMs + deliveryMs >= Math.min(ofSchedule, lostFromMs(topic))
     })
   }
 
   #allowedRuns(value: string, state: State): number {
     const runs = this.#runs.get(value) ?? []
+    const { topic, dueMs } = this.#items.get(value)!
     const repeating = this.#cuts.filter(({ procedure, atMs, repeatFromMs }) => {
       if (allowanceOf(procedure, state).mayRepeat === undefined || repeatFromMs === undefined) return false
       // A delivery may be in the queue although its schedule has it still.
-      if (state === 'schedules' && runs.every((run) => run.atMs > atMs)) return this.#items.get(value)!.dueMs! <= atMs
-      return runs.some((run) => run.atMs <= atMs && run.storedMs > repeatFromMs)
+      if (state === 'schedules' && runs.every((run) => run.atMs > atMs)) return dueMs! <= atMs
+      return runs.some((run) => run.atMs <= atMs && run.storedMs > repeatFromMs(topic))
     })
     // A scheduled job may be delivered again, and its first delivery may run again as any job.
     return 1 + repeating.length * (state === 'schedules' ? 2 : 1)
@@ -145,11 +152,7 @@ export class Judge {
         ),
       ]
       const value = found.get(key) ?? null
-      // Compaction leaves a key that was written again without its earlier value.
-      const isNamed = cut?.untilMs !== undefined && lostFromMs < cut.untilMs
-      const mayBeOlder =
-        isNamed && (value === null || writes.some((each) => each.value === value && each.sentMs <= cut.untilMs!))
-      if (!allowed.includes(value) && !mayBeOlder) fail('records', `The table has ${key}=${value}, and not ${allowed}`)
+      if (!allowed.includes(value)) fail('records', `The table has ${key}=${value}, and not ${allowed}`)
       this.onTableWrite(key, value, this.#now())
     }
   }
@@ -190,7 +193,7 @@ export class Judge {
       if (dueTimes.includes(dueMs) || dueMs > Math.max(...dueTimes)) continue
       // The record of an occurrence is written at the delivery of the one before.
       const mayBeLost = [dueMs, dueMs - cronPeriodMs].some((ms) =>
-        this.#mayBeLost({ state: 'schedules', topic: 'jobs', ackMs: 0, dueMs: ms }),
+        this.#mayBeLost({ state: 'schedules', topic: 'jobs', ackMs: 0, dueMs: ms, isOccurrence: true }),
       )
       if (!mayBeLost) fail('schedules', `The occurrence cron@${dueMs} has not run, although later ones have`)
     }

@@ -160,9 +160,9 @@ export class Operator {
       await this.#backUp()
       if (stage.chance(0.3)) await stage.runApplication()
     }
-    const { timeMs } = this.#snapshots.at(-1)!
+    const { timeMs, endMs } = this.#snapshots.at(-1)!
     await this.#restoreElsewhere(undefined)
-    return { lostFromMs: () => timeMs, repeatFromMs: timeMs }
+    return { lostFromMs: () => timeMs, repeatFromMs: () => timeMs, pendingFromMs: endMs }
   }
 
   async #restoreUntil(): Promise<Cut> {
@@ -177,8 +177,14 @@ export class Operator {
     stage.tell(`until ${new Date(untilMs).toISOString()}`)
     const leftOut = await this.#restoreElsewhere(untilMs)
     const isNamed = (topic: string) => leftOut.some((text) => new RegExp(`^(Topic )?${topic}(-\\d+)? `).test(text))
-    const repeatFromMs = leftOut.some((text) => text.includes('its groups begin at its first record')) ? 0 : timeMs
-    return { lostFromMs: (topic) => (isNamed(topic) ? timeMs : untilMs), repeatFromMs, untilMs }
+    const isNew = (topic: string) =>
+      leftOut.some((text) => text.startsWith(`Topic ${topic} was created again`) && text.includes('its first record'))
+    return {
+      lostFromMs: (topic) => (isNamed(topic) ? timeMs : untilMs),
+      repeatFromMs: (topic) => (isNew(topic) ? 0 : timeMs),
+      pendingFromMs: untilMs,
+      untilMs,
+    }
   }
 
   async #restoreElsewhere(untilMs: number | undefined): Promise<readonly string[]> {
@@ -260,12 +266,12 @@ export class Operator {
       await stage.ask((cluster) => deleteTopics(cluster, ['jobs']))
       await stage.until(() => stage.image.topics.byName('jobs') === undefined)
       await this.#applyDeclarations()
+      return stage.nowMs
     }
     const isWorking = stage.chance(0.5)
-    if (!isWorking) await recreate()
+    const beforeStartMs = isWorking ? undefined : await recreate()
     const running = await stage.application.start(stage.site.address)
-    if (isWorking) await recreate()
-    const recreatedMs = stage.nowMs
+    const recreatedMs = beforeStartMs ?? (await recreate())
     await running.addFailingJob()
     await running.write(2)
     // A running worker learns of the new topic with its next heartbeat.
