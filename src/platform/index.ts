@@ -101,14 +101,19 @@ export type {
 } from './ports.ts'
 export { diskBlockBytes } from './ports.ts'
 export { createAuthority, issueCertificate, type KeyAndCertificate } from './real/certificate-authority.ts'
-export { certificateFault } from './real/certificate-check.ts'
 export { createClientPlatform } from './real/client-platform.ts'
 export { directoryLockHolder } from './real/directory-lock.ts'
 export { machineFiles } from './real/files.ts'
 export { createHdrHistogram } from './real/hdr-histogram.ts'
 export { readUrl, tokenSource } from './real/identity-provider.ts'
 export { fileErrorOfLevel, loadLevel } from './real/level.ts'
-export { type AcceptTls, loadAcceptTls, loadTlsIdentity, selfSignedCertificate } from './real/load-tls.ts'
+export {
+  type AcceptTls,
+  certificateFault,
+  loadAcceptTls,
+  loadTlsIdentity,
+  selfSignedCertificate,
+} from './real/load-tls.ts'
 export { checkLockedPath } from './real/locked-paths.ts'
 export { areTimersFaked, isDateFaked, nativeTimers } from './real/native-timers.ts'
 export { openObjectStore } from './real/open-store.ts'

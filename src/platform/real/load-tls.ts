@@ -19,3 +19,8 @@ export async function loadAcceptTls(): Promise<AcceptTls> {
 export async function selfSignedCertificate(hosts: readonly string[]): Promise<SelfSigned> {
   return (await import('./self-signed.ts')).issueSelfSigned(hosts)
 }
+
+/** `handshakeFault`, imported on first use. */
+export async function certificateFault(keyAndChain: string, trusted: string): Promise<string | undefined> {
+  return await (await import('./certificate-check.ts')).handshakeFault(keyAndChain, trusted)
+}

@@ -268,7 +268,7 @@ describe('a program with a broker', () => {
   test.each([
     ['memory', []],
     ['temporary', ['classic-level', 'level']],
-  ])('in storage %s loads of Level, pino and gRPC only %j', async (storage, packages) => {
+  ])('in storage %s loads of Level, pino, gRPC and TLS only %j', async (storage, packages) => {
     const loaded = await runProgram(`
       const { registerHooks } = await import('node:module')
       const seen = new Set()
@@ -276,6 +276,7 @@ describe('a program with a broker', () => {
         load(url, context, next) {
           const found = /node_modules\\/(level|classic-level|pino|@grpc)\\//.exec(url)
           if (found) seen.add(found[1])
+          if (url === 'node:tls') seen.add(url)
           return next(url, context)
         },
       })
