@@ -235,7 +235,7 @@ test('an interrupted run does not wait for a backlog', async () => {
   expect(clock.monotonic() - startMs).toBeLessThan(10_000)
 })
 
-test('the search finds the lasting rate of a cluster that takes much more for a while', async () => {
+test('the search finds the lasting rate of a cluster that takes much more for a while', { tags: 'long' }, async () => {
   const { bench, connect } = await startStage([1])
   const openLoad: Options['openLoad'] = async (spec) => {
     const load = await Load.open(await connect(), spec, () => 0)

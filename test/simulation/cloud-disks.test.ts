@@ -23,7 +23,7 @@ async function expectFigures(name: Name, disk: Disk, { least = {}, most = {} }: 
 }
 
 /** The cases of the gate. All others are long. */
-const gate = ['beside-reader gp3', 'beside-cleaner gp3-strict', 'stall slow', 'steady-regions gp3']
+const gate = ['beside-cleaner gp3-strict', 'stall slow', 'steady-regions gp3']
 
 function check(title: string, name: Name, disk: Disk, limits: Parameters<typeof expectFigures>[2]) {
   const tags = gate.includes(`${name} ${disk}`) ? [] : ['long']

@@ -137,20 +137,23 @@ describe('a node with a sick disk', () => {
 })
 
 describe('a leader that no other node can connect to', () => {
-  test.each(roles.flatMap((role) => [[dataPort], [dataPort, controlPort]].map((ports) => ({ role, ports }))))(
-    'steps back within 3.5 s, and returns as a follower: $role, ports $ports',
-    async ({ role, ports }) => {
-      const cluster = await ProbedCluster.start()
-      const victim = nodeIn(cluster, role)
-      cluster.block(victim, ...ports)
-      expect(await cluster.longestGapIn(4000)).toBeLessThan(3500)
-      expect(cluster.standingOf(victim).steppedBackFor).toBe('unreachable')
-      await cluster.simulation.runFor(15_000)
-      expect(cluster.fencedIds).toEqual([])
-      expect(cluster.events.filter((event) => !event.includes('controller'))).toEqual(['broker stepped back'])
-      await cluster.expectRest()
-    },
-  )
+  describe.each(roles)('%s', (role) => {
+    test.each([[[dataPort]], [[dataPort, controlPort]]])(
+      'steps back within 3.5 s, and returns as a follower: ports %j',
+      { tags: role === 'the controller' ? ['long'] : [] },
+      async (ports) => {
+        const cluster = await ProbedCluster.start()
+        const victim = nodeIn(cluster, role)
+        cluster.block(victim, ...ports)
+        expect(await cluster.longestGapIn(4000)).toBeLessThan(3500)
+        expect(cluster.standingOf(victim).steppedBackFor).toBe('unreachable')
+        await cluster.simulation.runFor(15_000)
+        expect(cluster.fencedIds).toEqual([])
+        expect(cluster.events.filter((event) => !event.includes('controller'))).toEqual(['broker stepped back'])
+        await cluster.expectRest()
+      },
+    )
+  })
 
   test('passes the quorum on if only its controller port is blocked', async () => {
     const cluster = await ProbedCluster.start()
@@ -161,7 +164,7 @@ describe('a leader that no other node can connect to', () => {
   })
 })
 
-describe('a transaction coordinator that can connect to no other broker', () => {
+describe('a transaction coordinator that can connect to no other broker', { tags: 'long' }, () => {
   test.each(roles)('steps back, so that transactions go on within 4 s: %s', async (role) => {
     const cluster = await ProbedCluster.start()
     const { simulation } = cluster

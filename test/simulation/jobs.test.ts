@@ -5,7 +5,10 @@ import { runJobs } from './jobs/run.ts'
 
 const timeout = 3_600_000
 
-test('every job ends as done, failed or cancelled while workers and brokers are killed', { timeout }, async () => {
+test('every job ends as done, failed or cancelled while workers and brokers are killed', {
+  tags: 'long',
+  timeout,
+}, async () => {
   const totals = { jobs: 0, failed: 0, brokerKills: 0 }
   for (const seed of seedsOf(1)) {
     const result = await runJobs(seed).catch((cause: Error) => {

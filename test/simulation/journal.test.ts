@@ -27,7 +27,7 @@ describe('with the write-ahead journal, no acknowledged record is lost and no re
     }
   })
 
-  test('after a power loss at every step of a journal replay', async () => {
+  test('after a power loss at every step of a journal replay', { tags: 'long' }, async () => {
     for (const seed of seedsOf(sweptSeeds)) {
       const options = { seed, crashAfter: crashPointOf(seed), changes: ['truncate'] as const }
       let replayCrashAfter = 0

@@ -12,7 +12,7 @@ import { InSyncReplicas } from '../../src/replication/leader/in-sync-replicas.ts
 import { SlowFollowers } from '../../src/replication/leader/slow-followers.ts'
 import { readPartition } from '../support/clients/kafka-connection.ts'
 import { scaled } from '../support/scale.ts'
-import { firstSeed } from '../support/seeds.ts'
+import { firstSeed, seriesLength } from '../support/seeds.ts'
 import { controlPort, dataPort, ProbedCluster, voterIds } from './cluster/probed-cluster.ts'
 import { replacing } from './cluster/replacing.ts'
 import { UntunedProducer, type WrittenPartition } from './cluster/untuned-producer.ts'
@@ -124,7 +124,8 @@ function audit({ index, acknowledged, leaders, errorCodes }: WrittenPartition, s
 }
 
 describe('a client that refreshes only after errors writes again within 5 s of', () => {
-  const names = Object.keys(faults) as FaultName[]
+  // The gate takes every third fault.
+  const names = (Object.keys(faults) as FaultName[]).filter((_, i) => i % seriesLength(3, 1) === 0)
   const cases = names.flatMap((fault, i) =>
     Array.from({ length: seedCount }, (_, n) => [fault, firstSeed + i + n] as const),
   )

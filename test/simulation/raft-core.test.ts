@@ -4,7 +4,7 @@ import { seedsOf, seriesLength } from '../support/seeds.ts'
 import { runQuietly } from './raft-core/quiet.ts'
 import { type RunResult, Simulator } from './raft-core/simulator.ts'
 
-const seedCount = scaled(seriesLength(40, 100), 'ROOKERY_RAFT_SEEDS')
+const seedCount = scaled(seriesLength(20, 100), 'ROOKERY_RAFT_SEEDS')
 
 const eventsPerSeed = 5000
 

@@ -83,6 +83,7 @@ test("the swarm keeps records through an operator's slips, and the runbook bring
 })
 
 test('the swarm keeps records through power losses on capped disks, while logs switch to and from the journal', {
+  tags: 'long',
   timeout,
 }, async () => {
   const only = ['capped-disks', 'switching-logs', 'power-loss', 'power-loss-of-all']
@@ -96,7 +97,7 @@ test('the swarm serves or lists each surviving record after a rescue, whatever t
   await expectSeedsPass(['swarm'], { seeds: 2, only: ['rescue', 'kill'], least: { rescues: 1, recordsAfterSlips: 2 } })
 })
 
-test('the swarm keeps records when the wrong voters are removed', { timeout }, async () => {
+test('the swarm keeps records when the wrong voters are removed', { tags: 'long', timeout }, async () => {
   await expectSeedsPass(['swarm'], { seeds: 2, only: ['slip-voters'], least: { acked: 1 } })
 })
 
@@ -106,11 +107,14 @@ test('three brokers with failing disks keep acknowledged records', { timeout }, 
   await expectSeedsPass(['bad-disks'], { seeds, least: { acked: 10 * seeds, repairs: 1 }, threadsEvery: 3 })
 })
 
-test('a healthy cluster takes every send of an application that blocks or is throttled', { timeout }, async () => {
+test('a healthy cluster takes every send of an application that blocks or is throttled', {
+  tags: 'long',
+  timeout,
+}, async () => {
   await expectSeedsPass(['producers'], { seeds: 8, least: { recordsSent: 500, hardships: 8 } })
 })
 
-test('a tiered topic keeps its records under a store that fails', { timeout }, async () => {
+test('a tiered topic keeps its records under a store that fails', { tags: 'long', timeout }, async () => {
   const least = { remoteRecords: 1, transactions: 1, storeErrors: 1, deletedSlices: 1 }
   await expectSeedsPass(['tiered'], { seeds: seriesLength(2, 5), least, threadsEvery: 2 })
 })

@@ -27,7 +27,7 @@ describe.each(Object.keys(steps) as Step[])('a transaction at the step "%s"', { 
     await stage.verify()
   })
 
-  test('ends as its client asks when a leader moves', async () => {
+  test('ends as its client asks when a leader moves', { tags: 'long' }, async () => {
     const stage = await Stage.start({ seed, separateRoles: true })
     const { random, simulation } = stage.world
     for (const { role, version, result } of cases) {

@@ -11,7 +11,9 @@ async function failuresAt(address: string) {
     .map(({ message }) => message)
 }
 
-test('with two brokers, doctor fails only for a replication factor that keeps an internal topic from being created', async () => {
+test('with two brokers, doctor fails only for a replication factor that keeps an internal topic from being created', {
+  tags: 'long',
+}, async () => {
   // The factor for transactions stays at its default of 3, which Rookery lowers by itself.
   await using cluster = await ClusterProcesses.start({
     nodeCount: 2,

@@ -9,7 +9,9 @@ const config = {
   'offsets.retention.check.interval.ms': 100,
 }
 
-test('a leader whose clock is 8 days off deletes nothing, takes writes, and hands its partition over', async () => {
+test('a leader whose clock is 8 days off deletes nothing, takes writes, and hands its partition over', {
+  tags: 'long',
+}, async () => {
   await using cluster = await startCluster({ config, topics: ['orders'] })
   await using clients = new Clients(cluster)
   const producer = await clients.producer({ idempotent: true })

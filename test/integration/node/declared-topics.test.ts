@@ -5,7 +5,7 @@ import { connect } from '../../support/clients/kafka-connection.ts'
 
 const names = (count: number) => Array.from({ length: count }, (_, i) => `topic-${i}`)
 
-test('more topics than fit into one request are created in portions', async () => {
+test('more topics than fit into one request are created in portions', { tags: 'long' }, async () => {
   // A request may hold 10,000 topics, partitions and configs. Configs are the cheapest to create.
   const keys = 'retention.ms retention.bytes segment.ms segment.bytes flush.ms flush.messages max.message.bytes'
   const configs = Object.fromEntries(keys.split(' ').map((key) => [key, 10_000_000]))

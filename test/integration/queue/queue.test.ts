@@ -101,7 +101,7 @@ describe.concurrent('a worker in trouble', () => {
     expect(worker.errors).toMatchObject([{ code: 'LOCK_LOST', message: expect.stringContaining('jobs-0@0') }])
   })
 
-  test('reports an outage, and resumes when the broker is back', async () => {
+  test('reports an outage, and resumes when the broker is back', { tags: 'long' }, async () => {
     await using folder = await temporaryFolder()
     const [port] = await freePorts(1)
     const options = { topics: ['jobs'], storage: folder.path, port }

@@ -20,7 +20,7 @@ const documents = [...new Set(Array.from({ length: 4000 }, () => JSON.stringify(
 const ajv = new Ajv2019({ strict: false, validateSchema: false, addUsedSchema: true, code: { optimize: false } })
 const validatorOf = (text: string) => ajv.compile(JSON.parse(text))
 
-test('no document is valid for the writer alone if two JSON Schemas are compatible', async () => {
+test('no document is valid for the writer alone if two JSON Schemas are compatible', { tags: 'long' }, async () => {
   let compatibleCount = 0
   for (const seed of seeds) {
     const [reader, writer] = similarPair(seed, (choose) => sourceOf('JSON', randomJsonSchema(choose)))

@@ -5,7 +5,9 @@ import { startBroker } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
 import { avroRecord, RegistryClient } from '../../support/schemas/registry.ts'
 
-test('clients that do not read their responses hold a bounded amount, and small responses still go out', async () => {
+test('clients that do not read their responses hold a bounded amount, and small responses still go out', {
+  tags: 'long',
+}, async () => {
   await using broker = await startBroker({ schemaRegistry: true })
   const registry = new RegistryClient(broker.schemaRegistryUrl)
   const large = await registry.register('large', {

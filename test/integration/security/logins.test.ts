@@ -29,7 +29,7 @@ import { temporaryFolder } from '../../support/temporary-folder.ts'
 const scram = (username: string, password: string) => ({ mechanism: 'SCRAM-SHA-512', username, password }) as const
 const saslBetweenBrokers = { 'listener.security.protocol.map': 'PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT' }
 
-test('first users are created once: a restart undoes no deletion and no new password', async () => {
+test('first users are created once: a restart undoes no deletion and no new password', { tags: 'long' }, async () => {
   await using folder = await temporaryFolder()
   const address = `127.0.0.1:${(await freePorts(1))[0]}`
   const file = join(folder.path, 'users')

@@ -7,7 +7,9 @@ import { createTopic } from '../../../bench/rig/create-topic.ts'
 import { MeteredCluster } from '../../../bench/rig/metered-cluster.ts'
 import { BatchView, checkBatch } from '../../../src/protocol/index.ts'
 
-test("the benchmark's floor stores the batches that it acknowledges, also after its ring has wrapped", async () => {
+test("the benchmark's floor stores the batches that it acknowledges, also after its ring has wrapped", {
+  tags: 'long',
+}, async () => {
   await using floor = await MeteredCluster.floor()
   const port = await createTopic(floor.port, 'a', 4, {})
   const shape = { recordBytes: 1000, batchBytes: 30_000 }

@@ -100,6 +100,7 @@ test('a node that recovers the logs of a data thread is live, and reports their 
 
 test.runIf(createRealThreads().canGiveSockets)(
   'a hung data thread fails the health checks, gets its broker fenced, and keeps its counters',
+  { tags: 'long' },
   async () => {
     await using folder = await temporaryFolder()
     const [port] = await freePorts(1)

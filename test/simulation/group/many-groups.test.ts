@@ -86,7 +86,9 @@ async function fill(coordinator: GroupCoordinator, groupId: string): Promise<voi
   good(await coordinator.offsetCommit({ ...member, retentionTimeMs: -1, reportsUnknownGroup: true, topics }))
 }
 
-test('thousands of groups are loaded, listed, described and looked through without holding up the event loop', async () => {
+test('thousands of groups are loaded, listed, described and looked through without holding up the event loop', {
+  tags: 'long',
+}, async () => {
   const store = new MemoryStore()
   const real = createRealPlatform()
   // After each look at all offsets of a partition the next one is set for later.

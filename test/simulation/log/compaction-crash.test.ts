@@ -245,7 +245,7 @@ async function check(log: PartitionLog, model: Model, droppedBeforeMs: number): 
 }
 
 describe('a log that is compacted through power losses', () => {
-  test.each(Array.from({ length: seriesLength(4, 10) }, (_, group) => group))(
+  test.each(Array.from({ length: seriesLength(2, 10) }, (_, group) => group))(
     'keeps the last record of every key (group %i of seeds)',
     { timeout },
     async (group) => {

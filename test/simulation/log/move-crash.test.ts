@@ -232,7 +232,7 @@ async function runSeed(seed: number, mutate = (platform: Platform) => platform):
 }
 
 describe('a log that is moved to and fro through crashes', () => {
-  test.each(seriesLength([0, 13], [0, 1, 2, 3, 4, 13]))(
+  test.each(seriesLength([13], [0, 1, 2, 3, 4, 13]))(
     'loses nothing that was told durable, and nothing that was deleted comes back (group %i of seeds)',
     { timeout },
     async (group) => {
