@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition } from '../../base/index.ts'
+import { partitionName, type TopicPartition, type Uuid } from '../../base/index.ts'
 import { pause } from '../../platform/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
@@ -13,6 +13,8 @@ export interface ConsumedOffset extends TopicPartition {
   /** The next offset to read. */
   readonly offset: number
   readonly leaderEpoch: number
+  /** Undefined if the metadata does not tell it. */
+  readonly topicId?: Uuid | undefined
 }
 
 /** The group fences a commit of offsets by these (KIP-447). */
@@ -29,6 +31,8 @@ const requestVersions = {
   1: { produce: 11, txnOffsetCommit: 4, endTxn: 4 },
   2: { produce: 12, txnOffsetCommit: 5, endTxn: 5 },
 }
+/** With ids, an offset of a deleted topic cannot land in a new topic of the same name. It needs transaction version 2. */
+const topicIdVersion = 6
 /** Later versions are for brokers, and for two-phase commit. */
 const addPartitionsVersion = 3
 const initVersion = 5
@@ -142,6 +146,7 @@ export class CoordinatorSession implements ProducerTransaction {
     }
     const topics = [...Map.groupBy(offsets, ({ topic }) => topic)].map(([name, own]) => ({
       name,
+      ...(own[0]!.topicId !== undefined && { topicId: own[0]!.topicId }),
       partitions: own.map(({ partition, offset, leaderEpoch }) => ({
         partitionIndex: partition,
         committedOffset: offset,
@@ -151,13 +156,20 @@ export class CoordinatorSession implements ProducerTransaction {
     }))
     const { generation: generationIdOrMemberEpoch, memberId, instanceId: groupInstanceId } = member
     const request = { ...ids, generationIdOrMemberEpoch, memberId, groupInstanceId, topics }
-    const newestVersion = requestVersions[this.#version].txnOffsetCommit
+    const usesIds = this.#version === 2 && topics.every(({ topicId }) => topicId !== undefined)
+    const newestVersion = usesIds ? topicIdVersion : requestVersions[this.#version].txnOffsetCommit
     await this.#call(async (connection) => {
       this.#requireNoAbort()
       const answer = await connection.call(apis.TxnOffsetCommit, request, { newestVersion })
-      for (const { name, partitions } of answer.topics) {
-        for (const each of partitions)
-          expectNoError(`Offset of ${name}-${each.partitionIndex} in group ${groupId}`, each.errorCode)
+      for (const { name, topicId, partitions } of answer.topics) {
+        const topic = name || topics.find((each) => each.topicId === topicId)!.name
+        for (const { partitionIndex, errorCode } of partitions) {
+          const subject = `Offset of ${topic}-${partitionIndex} in group ${groupId}`
+          // The topic is deleted, or only unknown to the coordinator so far. An abort is right in both cases.
+          if (errorCode === ErrorCode.UNKNOWN_TOPIC_ID)
+            throw new RequestRefusedError(subject, ErrorCode.TRANSACTION_ABORTABLE, 'The topic may have been deleted')
+          expectNoError(subject, errorCode)
+        }
       }
     }, groupId)
     this.isOpen = true

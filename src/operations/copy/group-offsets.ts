@@ -3,7 +3,6 @@ import { forEachBounded } from '../../base/index.ts'
 import {
   type Cluster,
   type Commit,
-  type CommittedOffset,
   commitOffsets,
   expectNoError,
   fetchCommitted,
@@ -28,8 +27,6 @@ export interface GroupReading {
   readonly onDenied?: (groupId: string) => void
   /** Gets a sentence for each other thing that cannot be read. */
   readonly onLeftOut?: (text: string) => void
-  /** Chooses among the offsets of a consumer group; all by default. */
-  readonly isWanted?: (offset: CommittedOffset) => boolean
 }
 
 const maxConcurrentGroups = 16
@@ -76,9 +73,9 @@ export async function readGroups(
 ): Promise<readonly GroupCommits[]> {
   const groups: GroupCommits[] = []
   await forEachGroup(cluster, 'consumer', reading, async (groupId, hasMembers) => {
-    const commits = (await fetchCommitted(cluster, groupId, requireStable, topics))
-      .filter(reading?.isWanted ?? (() => true))
-      .map(({ topic, partition, committedOffset: offset, metadata }) => ({ topic, partition, offset, metadata }))
+    const commits = (await fetchCommitted(cluster, groupId, requireStable, topics)).map(
+      ({ topic, partition, committedOffset: offset, metadata }) => ({ topic, partition, offset, metadata }),
+    )
     if (commits.length > 0) groups.push({ groupId, hasMembers, commits })
   })
   return groups.sort((left, right) => (left.groupId < right.groupId ? -1 : 1))

@@ -67,7 +67,7 @@ export interface TopicPlan {
 
 export interface RefillPlan {
   readonly topics: readonly TopicPlan[]
-  /** The offsets of groups that the cluster lacks, or has with a leader epoch that the refill replaces. */
+  /** The offsets of groups that the cluster lacks. */
   readonly groups: SavedGroups
   readonly decided: DecidedCommits
   /** Sentences that name directories and records that no refill would use. */
@@ -136,9 +136,7 @@ export async function planRefill(options: PlanOptions): Promise<RefillPlan> {
   const shareGroups = former.shareGroups.map((group) => withAddedPartitions(group, counts))
   const fresh = refilled.filter(({ state, existing, topicId }) => state === 'missing' && existing?.topicId !== topicId)
   const inUse = new Set(described.map(({ name }) => name).filter((name) => !fresh.some((each) => each.name === name)))
-  const lacking = await withoutKnown(target, { ...former, shareGroups }, inUse)
-  const groups = await withFormerEpochCommits(target, lacking.groups, refilled)
-  return { topics: planned, groups: { ...lacking, groups }, decided, leftOut }
+  return { topics: planned, groups: await withoutKnown(target, { ...former, shareGroups }, inUse), decided, leftOut }
 }
 
 /** A topic's claim to be a refill counts unless a log has that id under another name, or another topic claims it too. */
@@ -183,32 +181,6 @@ async function withoutKnown(target: Cluster, former: SavedGroups, topics: Readon
       .map(({ groupId, positions }) => ({ groupId, positions: positions.filter(unknownTo(groupId)) }))
       .filter(({ positions }) => positions.length > 0),
   }
-}
-
-/**
- * Adds the offsets that groups still have in the partitions of a topic that has kept its id. Such an offset names the leader
- * epoch of its record, but the refilled record has a newer epoch, so a consumer would take the log for truncated. The refill
- * commits these offsets again, without an epoch.
- */
-async function withFormerEpochCommits(
-  target: Cluster,
-  groups: SavedGroups['groups'],
-  refilled: readonly TopicPlan[],
-): Promise<SavedGroups['groups']> {
-  const kept = refilled.filter(
-    ({ state, existing, topicId }) =>
-      existing?.topicId === topicId && (state === 'missing' || refillSourceOf(existing.own)?.topicId === topicId),
-  )
-  if (kept.length === 0) return groups
-  const replicas = new Map(kept.map(({ name, replicas }) => [name, replicas]))
-  const stale = await readGroups(target, new Set(replicas.keys()), false, {
-    isWanted: ({ topic, partition, committedLeaderEpoch: epoch }) =>
-      epoch >= 0 && epoch <= (replicas.get(topic)!.get(partition)?.leaderEpoch ?? -1),
-  })
-  return [...Map.groupBy([...groups, ...stale], ({ groupId }) => groupId)].map(([groupId, own]) => ({
-    groupId,
-    commits: own.flatMap(({ commits }) => commits),
-  }))
 }
 
 /** A directory that has lost its topic id takes that of its topic's other directories if they agree, or `given` if none has one. */

@@ -108,7 +108,7 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
     const counts = byPartition.map((own) => new Set(own.map(({ brokerId }) => brokerId)).size)
     leftOut.push(...weakeningsOf({ settings: new Map(), replicationFactor: Math.min(...counts) }, copies.get(name)!))
   }
-  // The plan replaces no offset of a group with another, so the group may have had members here.
+  // The plan has only offsets that a group lacks, so it may have had members here.
   const groups = await restoreGroups(target, former, ends, onLeftOut, { adopts: true })
   const { abortedTransactions } = await openCopies(target, opened, 'pause-schedules')
   return {

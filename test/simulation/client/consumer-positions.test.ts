@@ -112,6 +112,32 @@ describe.each(protocols)('a topic that is created again, with the %s protocol', 
     expect([seen, await committed()]).toEqual([numbers(8), [5]])
     expect(errors.filter(({ code }) => code === 'TOPIC_RECREATED')).toHaveLength(1)
   })
+
+  test.each(['stop', 'earliest'] as const)(
+    'gets no offset of the deleted topic from a transaction, with onLostPosition %s',
+    async (onLostPosition) => {
+      const { simulation, admin, kafka, run, until, send, start, values } = await consumerStage({ protocol })
+      await send(3)
+      const recreated = Promise.withResolvers<void>()
+      const copier = (host: string) =>
+        start(host, { onLostPosition, exactlyOnce: true } as object, async (record, { send }) => {
+          if (record.json() === 2) await recreated.promise
+          void send('invoices', { value: record.json() })
+        })
+      const { seen, failure } = await copier('a')
+      await until(() => seen.length === 3)
+      await run(deleteTopics(admin, ['orders']))
+      await run(kafka.createTopic('orders'))
+      await send(5)
+      recreated.resolve()
+      if (onLostPosition === 'stop') {
+        expect(await run(failure)).toMatchObject({ code: 'TOPIC_RECREATED' })
+        await copier('b')
+      }
+      await simulation.runFor(15_000)
+      expect((await values('invoices')).filter((value) => value > 2)).toEqual(numbers(5, 3))
+    },
+  )
 })
 
 describe('read()', () => {
