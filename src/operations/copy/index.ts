@@ -5,7 +5,7 @@
  *   follower.ts         fetches a source's batches for a `BatchSink`; resume-point.ts decides where it goes on
  *   target-log.ts       the sink that appends them to a target at their offsets; partition-writer.ts feeds it from files
  *   source-topics.ts    describes topics; target-topics.ts creates their copies, with the `mirror.*` settings
- *   open-copies.ts      ends a copy, and lets clients write
+ *   open-copies.ts      ends a copy, and lets clients write; outdated-offsets.ts renews the offsets that groups had in it
  *   group-offsets.ts    consumer groups; share-groups.ts and share-states.ts have the jobs; saved-groups.ts restores both
  *   position-map.ts     old positions to new ones; dead-letters.ts passes the letters through it
  *   queue-parts.ts      names the topics of a queue that a selection misses

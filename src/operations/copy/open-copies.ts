@@ -1,6 +1,7 @@
 import { isTrue, type Offset, partitionName } from '../../base/index.ts'
 import { type Cluster, type OpenTransaction, openTransactions } from '../../client/index.ts'
 import { closingWriterOf, copiedLetters as letters } from '../../config/index.ts'
+import { renewOutdatedOffsets } from './outdated-offsets.ts'
 import { endOffsets } from './quiet.ts'
 import { isScheduleTopic, markPaused, pausedKey } from './schedules.ts'
 import type { DescribedTopic } from './source-topics.ts'
@@ -16,8 +17,8 @@ export interface Opened {
 }
 
 /**
- * Fences all mirrors of the topics, aborts their open transactions, and lets clients write. Topics that are promoted
- * already are left out. It can be repeated after a failure at any step.
+ * Fences all mirrors of the topics, aborts their open transactions, renews outdated offsets, and lets clients write.
+ * Topics that are promoted already are left out. It can be repeated after a failure at any step.
  *
  * `pause-schedules` is for copies of a source that was running: they may have only a part of a delivery's transaction.
  */
@@ -38,6 +39,7 @@ export async function openCopies(
   }
   await setMirrorState(target, [...writers.keys()], 'closing')
   const copiedEnds = await target.retrying(settle)
+  await renewOutdatedOffsets(target, new Set(writers.keys()), copiedEnds)
   const topics = copies.map((topic) => {
     const saved = mirrorSettingsOf(topic)!.promotedOffsets
     const ends = placesOf([topic]).map((place) => copiedEnds.get(partitionName(place))!)

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto'
-import { type Offset, partitionName, scheduleHeaders, type TopicPartition } from '../../base/index.ts'
+import { isTrue, type Offset, partitionName, scheduleHeaders, type TopicPartition } from '../../base/index.ts'
 import { appendIfEndsAt, type FetchedRecord, headerOf, type TopicWriter } from '../../client/index.ts'
 import { isSchemaStore, schemasTopic } from '../../config/index.ts'
 import { buildBatch } from '../../protocol/index.ts'
@@ -106,8 +106,9 @@ export class PartitionReturn {
     return new MirrorError(`${where} that this cluster lacks. Both were written after the promotion. ${remedy}`)
   }
 
-  /** A dead-letter topic may have any name, so its next record decides. */
+  /** A dead-letter topic may have any name, so a setting or its next record decides. */
   async holdsDeadLetters(): Promise<boolean> {
+    if (isTrue(this.#target.topic.effective.get('errors.deadletterqueue.group.enable'))) return true
     const next = await firstRecordIn(this.place, { ...this.#target, from: this.#nextOffset })
     return next !== undefined && namesJobs(next)
   }

@@ -1,6 +1,8 @@
 /** What the commands say and do about state that refers to records. `simulation/procedures.test.ts` has the sequences. */
+import { rm } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { alterShareOffsets, deleteTopics } from '../../../src/client/index.ts'
+import { connect } from '../../../src/client.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { ShareStates } from '../../../src/operations/copy/share-states.ts'
 import { openQueue, work } from '../../../src/queue.ts'
@@ -198,6 +200,34 @@ test('the way back names dead letters whose jobs are in a topic that it does not
   expect(await on(target, `mirror back --to ${source.bootstrapServers} letters`)).toContain(
     'Dead letters of jobs in jobs keep the offsets of this cluster',
   )
+})
+
+test('a group skips no new record after a restore into a topic that has lost its log', async () => {
+  await using folder = await temporaryFolder()
+  const [storage, backup] = [`${folder.path}/data`, `${folder.path}/backup`]
+  const readUntil = async (broker: Broker, group: string, last: string) => {
+    await using client = await connect({ bootstrapServers: broker.bootstrapServers })
+    const read: string[] = []
+    const consumer = await client.consume({ group, topics: 'orders', from: 'earliest' }, ({ value }) => {
+      read.push(String(value))
+    })
+    await Promise.race([consumer.done, until(() => read.includes(last), `${last} is read`)])
+    await consumer.stop()
+    return read
+  }
+  await using before = await startBroker({ storage, topics: ['orders'] })
+  await write(before, 'orders', 'a=saved')
+  await readUntil(before, 'behind', 'a=saved')
+  await on(before, `backup --to ${backup}`)
+  await write(before, 'orders', 'b=lost')
+  await readUntil(before, 'ahead', 'b=lost')
+  await before.stop()
+  await rm(`${storage}/orders-0`, { recursive: true })
+
+  await using after = await startBroker({ storage })
+  await on(after, `restore --from ${backup} orders`)
+  await write(after, 'orders', 'c=new', 'd=new')
+  for (const group of ['behind', 'ahead']) expect(await readUntil(after, group, 'd=new')).toEqual(['c=new', 'd=new'])
 })
 
 test('the doctor finds a queue whose state is ahead of its partition', async () => {

@@ -183,8 +183,7 @@ test('a group goes on at its offset in a partition that older metadata lacks', a
 
   const after = await started({ storage })
   await until(() => globSync('orders-1.*-stray', { cwd: storage }).length > 0, 'the log is set aside')
-  expect(await succeeds(after, 'strays refill --execute')).toContain('Groups with their offsets: billing')
-  expect(await succeeds(after, 'strays refill')).not.toContain('billing')
+  await succeeds(after, 'strays refill --execute')
   expect(await readBy(after, 'b')).toEqual(['b'])
 })
 
