@@ -123,6 +123,8 @@ export interface NodeView {
   /** Undefined if the registry is off. */
   readonly schemaRegistry: Pick<SchemaRegistry, 'request'> | undefined
   health(check: HealthCheck, options?: HealthOptions): Promise<HealthReport>
+  /** The voters that this node cannot connect to, each with the reason. */
+  unreachedVoters(): Promise<readonly string[]>
   readonly instruments: Readonly<Instruments>
 }
 

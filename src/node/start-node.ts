@@ -292,6 +292,10 @@ class Node implements RunningNode {
     })
   }
 
+  async unreachedVoters(): Promise<readonly string[]> {
+    return (await this.#control?.unreached()) ?? []
+  }
+
   async start(): Promise<void> {
     const { signal } = this.#options
     const giveUp = () => this.#giveUp()

@@ -3,6 +3,7 @@
  *
  *   ready                                              started
  *   no controller, and a controller's port is closed   started: a stopped cluster may be started node by node
+ *   a controller's certificate has expired             started: certificates may be renewed node by node
  *   no controller, although all those ports are open   not started: the peers reject it, and systemd's timeout ends it
  *   anything else, such as a recovery of logs          not started, and the timeout is extended
  */
@@ -33,10 +34,12 @@ export async function reportStartToSystemd(node: NodeView, logger: Logger): Prom
 /** False if the node stops first. */
 async function hasStarted(node: NodeView): Promise<boolean> {
   let waitEndMs = performance.now() + peerWaitMs
+  const firstWaitEndMs = waitEndMs
   let extendAtMs = performance.now() + firstExtensionMs
   for (let isRejected = false; ; await sleep(pollMs, undefined, { ref: false })) {
     const report = await node.health('ready')
     if (report.ok || report.state === 'stopping') return report.ok
+    if (report.state === 'joining' && performance.now() >= firstWaitEndMs && (await hasExpiredPeer(node))) return true
     if (!waitsForOthers(report)) {
       isRejected = false
       waitEndMs = performance.now() + peerWaitMs
@@ -54,6 +57,11 @@ async function hasStarted(node: NodeView): Promise<boolean> {
 /** A node that runs but is not ready has finished its start: it is fenced, or has lost the controller again. */
 function waitsForOthers({ state, problems }: HealthReport): boolean {
   return state === 'running' || (state === 'joining' && problems.some((each) => /controller|ZooKeeper/.test(each)))
+}
+
+/** Such a peer may stay the controller over the connections that it has, but this node cannot connect to it. */
+async function hasExpiredPeer(node: NodeView): Promise<boolean> {
+  return (await node.unreachedVoters()).some((reason) => reason.includes('certificate has expired'))
 }
 
 async function areControllersUp({ config }: NodeView): Promise<boolean> {

@@ -1,5 +1,6 @@
 /** Procedures on one machine: install.sh, `rookery install`, and the runbooks that need sudo. */
 import { deepEqual, equal, match, notEqual, ok } from 'node:assert/strict'
+import { until } from '../../support/condition.ts'
 import { readmeExample } from '../../support/manual/readme.ts'
 import { type Operator, three } from './operator.ts'
 
@@ -97,6 +98,7 @@ export async function runbooks(operator: Operator): Promise<void> {
   const count = async () =>
     Number(await operator.run('rookery consume orders --from beginning --exit 2>/dev/null | wc -l'))
   const records = await count()
+  await renewalAfterExpiry(operator)
 
   for (const name of ['kafka-2', 'kafka-3']) await machines.destroy(name)
   await machines.boot('kafka-2', 'kafka-3')
@@ -119,4 +121,24 @@ export async function runbooks(operator: Operator): Promise<void> {
   }
   await operator.run('rookery deploy\nrookery strays refill --execute')
   equal(await count(), records)
+}
+
+/** The certificates expire in a running cluster. The first node that gets a new one cannot connect to any other. */
+async function renewalAfterExpiry(operator: Operator): Promise<void> {
+  const { machines } = operator
+  const install = (file: string) => `sudo install -m 600 -o rookery ${file} ${home}/node.pem`
+  await Promise.all(
+    three.map(async (name) => {
+      await operator.copyExpiredCertificate(name, undefined, 30_000)
+      await machines.run(name, install('node.pem'))
+    }),
+  )
+  const hasExpired = async (name: string) => {
+    const { stdout, stderr } = await machines.attempt(name, 'rookery health --rolling')
+    return (stdout + stderr).includes('expired at')
+  }
+  for (const name of three) await until(() => hasExpired(name), `the certificate of ${name} expires`, 120_000, 2000)
+  await machines.run('kafka-1', `${install('kafka-1/node.pem')}; sudo systemctl restart rookery`)
+  for (const name of three.slice(1)) await machines.run(name, install(`${name}/node.pem`))
+  await machines.run('kafka-1', 'rookery health --rolling --wait 120')
 }

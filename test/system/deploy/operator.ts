@@ -63,13 +63,13 @@ export async function openOperator(machines: Machines, programs: Programs) {
     /** Copies a file or folder of the operator to the home directory of ops. */
     copy: (path: string, name: string) =>
       runShell(`cp -r '${path}' '${machines.pathOn(name, 'home/ops')}'`, shell.path),
-    /** Writes a node.pem of the folder's CA to the home directory of ops. */
-    async copyExpiredCertificate(name: string, folder = 'rookery-cluster'): Promise<void> {
+    /** Writes a node.pem of the folder's CA to the home directory of ops. It has expired, or does so after `validMs`. */
+    async copyExpiredCertificate(name: string, folder = 'rookery-cluster', validMs = -60_000): Promise<void> {
       const read = (file: string) => readFile(join(shell.path, folder, 'operator', file), 'utf8')
       const { key, certificate } = issueCertificate(
         { key: await read('ca.key'), certificate: await read('ca.pem') },
         name,
-        -60_000,
+        validMs,
       )
       await writeFile(machines.pathOn(name, 'home/ops/node.pem'), key + certificate)
     },
