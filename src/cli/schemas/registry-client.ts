@@ -140,7 +140,7 @@ async function readBody(response: IncomingMessage): Promise<unknown> {
 function resultOf(url: URL, { statusCode = 0, headers }: IncomingMessage, body: unknown): unknown {
   if (statusCode < 300 && body !== undefined) return body
   if (statusCode === 401) {
-    const remedy = `set basic.auth.user.info=USER:PASSWORD or bearer.auth.token ${settingsPlace}`
+    const remedy = `set basic.auth.user.info=USER:PASSWORD, basic.auth.credentials.source=SASL_INHERIT or bearer.auth.token ${settingsPlace}`
     throw new RegistryRequestError(`The schema registry at ${url.origin} needs a valid login: ${remedy}`, 401)
   }
   const { error_code: errorCode, message } = (body ?? {}) as Record<string, unknown>
