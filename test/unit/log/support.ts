@@ -20,7 +20,7 @@ import {
   type RecordInput,
   readRecords,
 } from '../../../src/protocol/index.ts'
-import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import { type Logger, Metrics, silentLogger } from '../../../src/telemetry/index.ts'
 import { smallJournal } from '../../support/storage/small-journal.ts'
 
 export const directory = '/data/logs'
@@ -58,14 +58,15 @@ export interface OpenOptions {
   readonly settings?: Partial<LogManagerSettings>
   readonly handles?: HandlePool
   readonly metrics?: Metrics
+  readonly logger?: Logger
 }
 
 /** Every deletion counts as one that a controller has ordered. */
 export async function openLogs(platform: Platform, options: OpenOptions = {}): Promise<LogManager> {
-  const { settings, handles, metrics = new Metrics() } = options
+  const { settings, handles, metrics = new Metrics(), logger = silentLogger } = options
   const logs = await openLogManager({
     platform,
-    logger: silentLogger,
+    logger,
     metrics,
     config: parseConfig({ overrides: { 'log.dirs': directory, ...options.keys } }),
     settings: { journal: smallJournal, ...settings },

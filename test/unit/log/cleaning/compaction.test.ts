@@ -252,6 +252,42 @@ describe('compaction', () => {
   })
 })
 
+describe('the replacement of segments', () => {
+  const hasFile = (suffix: string) => host.disk.list(folder)!.some(({ name }) => name.endsWith(suffix))
+
+  test('reports a removed tombstone while the log still has it, and leaves no cached copy of it', async () => {
+    await start({ ...compacted, 'delete.retention.ms': 1000 })
+    await put(['a'])
+    await roll()
+    await clean()
+    await simulation.runFor(2000)
+    await roll()
+    const reports: { endOffset: Offset; sizeBytes: number }[] = []
+    const deletionWatch = {
+      keptFrom: () => Number.POSITIVE_INFINITY,
+      onRemoved: (endOffset: Offset) => reports.push({ endOffset, sizeBytes: log.sizeBytes }),
+    }
+    log.setListener({ onFlushed() {}, onFailed() {}, onLogStartMoved() {}, leadership: { deletionWatch } })
+    const { sizeBytes } = log
+    expect((await contents())[0]).toBe('0:a')
+    await clean()
+    expect(reports[0]).toEqual({ endOffset: 1, sizeBytes })
+    expect(await contents()).not.toContain('0:a')
+  })
+
+  test('is refused if the last stable offset has fallen below their end meanwhile', async () => {
+    await start()
+    await put(['a=1'])
+    await put(['a=2'])
+    await roll()
+    const cleaning = logs.clean()
+    await simulation.runUntil(() => hasFile('.cleaned'))
+    log.setHighWatermark(1)
+    await simulation.run(cleaning)
+    expect([(await contents())[0], log.isOnline]).toEqual(['0:a=1', true])
+  })
+})
+
 describe('a tombstone', () => {
   const keys = { ...compacted, 'delete.retention.ms': 10_000 }
 

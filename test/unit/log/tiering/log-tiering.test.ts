@@ -20,6 +20,7 @@ import {
   readAll,
   topicConfig,
 } from '../support.ts'
+import { watchedFiles } from '../watched-disk.ts'
 
 const seeds = scaled(6, 'ROOKERY_LOG_SEEDS')
 const folder = `${directory}/orders-0`
@@ -77,8 +78,18 @@ function node(seed = 1, brokerKeys: Keys = {}) {
   const host = simulation.host('a')
   const remote = new FakeRemote()
   const run = <T>(work: Promise<T>) => simulation.run(work)
+  const changes: string[] = []
+  /** Runs `work`, and returns its changes on the disk that decide what a start finds. */
+  const stepsOf = async (work: () => Promise<unknown>) => {
+    changes.length = 0
+    await run(work())
+    return changes.filter((each) =>
+      /^(store (tiering|log-start|recovery).*checkpoint|store \d+\.log\.deleted|remove \d+\.log)$/.test(each),
+    )
+  }
   const open = async (keys: Keys, isAttached = true) => {
-    const logs = await run(openLogs(host.platform, { keys: { ...inCluster, ...brokerKeys } }))
+    const files = watchedFiles(host.platform.files, (change) => changes.push(change))
+    const logs = await run(openLogs({ ...host.platform, files }, { keys: { ...inCluster, ...brokerKeys } }))
     const log = await run(openLog(logs, keys))
     if (isAttached) await run(log.tiering.attachRemote(remote, Number(keys['remote.storage.generation'])))
     return { logs, log }
@@ -102,7 +113,7 @@ function node(seed = 1, brokerKeys: Keys = {}) {
     expect(offsetsOf(await run(readAll(log))).map(([first]) => first)).toEqual(offsets)
     expect(offsets.map((offset) => log.epochForOffset(offset))).toEqual(offsets.map(epochAt))
   }
-  return { simulation, host, remote, run, open, fill, openShortened, expectWhole }
+  return { simulation, host, remote, run, open, fill, openShortened, expectWhole, stepsOf }
 }
 
 test('a read finds no records while the log has no segment, on its way to a state', async () => {
@@ -207,6 +218,70 @@ describe('local retention', () => {
     host.disk.capacityBytes = 100 * mebibyte
     await simulation.runFor(6000)
     expect([log.localStartOffset, log.tiering.awaitedUploadOffset, log.tiering.waitsForSpace]).toEqual([4, 5, true])
+  })
+})
+
+describe('the order of the changes on the disk', () => {
+  const marker = 'store tiering-checkpoint'
+  const logStart = 'store log-start-offset-checkpoint'
+  const recoveryPoint = 'store recovery-point-offset-checkpoint'
+
+  test('local retention stores the local start before it removes a segment', async () => {
+    const { open, fill, remote, stepsOf } = node()
+    const { logs, log } = await open(keepsLittle)
+    await fill(log, 40)
+    remote.uploadedEndOffset = 4
+    expect(await stepsOf(() => logs.enforceRetention())).toEqual([])
+    remote.uploadedEndOffset = 10
+    expect(await stepsOf(() => logs.enforceRetention())).toEqual([marker, 'store 0.log.deleted', 'store 5.log.deleted'])
+  })
+
+  test('segments below the log start are removed without an upload or a new local start', async () => {
+    const { open, fill, stepsOf } = node()
+    const { logs, log } = await open(tiered)
+    await fill(log, 40)
+    expect(await stepsOf(() => deleteBefore(log, 5))).toEqual([logStart])
+    expect(await stepsOf(() => logs.enforceRetention())).toEqual(['store 0.log.deleted'])
+  })
+
+  test('a log start that passes uploaded records is stored in the marker first, and segments go last', async () => {
+    const { openShortened, stepsOf } = node()
+    const { logs, log } = await openShortened()
+    const steps = await stepsOf(() => deleteBefore(log, 36).then(() => logs.enforceRetention()))
+    expect(steps).toEqual([marker, logStart, 'store 30.log.deleted'])
+    expect(log.tiering.leaderEpochs().map(({ startOffset }) => startOffset)).toEqual([36])
+  })
+
+  test('a truncation below the local start stores the recovery point and the log start first', async () => {
+    const { openShortened, stepsOf, run } = node()
+    const { log } = await openShortened()
+    await run(deleteBefore(log, 4))
+    const steps = await stepsOf(() => truncateTo(log, 20))
+    expect(steps).toEqual([recoveryPoint, logStart, 'remove 35.log', 'remove 30.log', logStart])
+    expect([log.logStartOffset, log.logEndOffset]).toEqual([4, 4])
+  })
+
+  test('a log without files makes them first, then takes the log start and producers of an uploaded state', async () => {
+    const { simulation, host, remote, run, open, fill, expectWhole, stepsOf } = node()
+    const source = await run(openLog(await run(openLogs(simulation.host('b').platform)), tiered))
+    await fill(source, 40)
+    await run(deleteBefore(source, 5))
+    const state = (await run(source.tiering.stateAtSegmentStart(0, 30)))!
+    remote.uploadedEndOffset = 30
+    const { log } = await open(tiered)
+    const logStarts: Offset[] = []
+    log.setListener({ onFlushed() {}, onFailed() {}, onLogStartMoved: (offset) => logStarts.push(offset) })
+    const steps = await stepsOf(() => log.tiering.startAtState(state, { cause: 'restore', offset: 30 }))
+    expect([steps, logStarts]).toEqual([[logStart, 'remove 0.log', marker, logStart], [5]])
+    const expectState = async (each: PartitionLog) => {
+      expect([each.logStartOffset, each.localStartOffset, each.logEndOffset]).toEqual([5, 30, 30])
+      expect([...each.activeProducers()].map(({ lastSequence }) => lastSequence)).toEqual([9, 9, 9])
+      await expectWhole(each)
+    }
+    await expectState(log)
+    host.crash()
+    host.restart()
+    await expectState((await open(tiered)).log)
   })
 })
 
