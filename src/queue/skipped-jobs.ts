@@ -17,10 +17,12 @@ export async function watchForSkippedJobs(
     if (offsets === undefined) return undefined
     const starts = new Map(offsets.map((each) => [partitionName(each), each.startOffset]))
     // Kafka reports no start offset before the first acknowledgement.
-    const countOf = ({ name, first, end }: (typeof unread)[number]) => Math.min(end, starts.get(name) ?? end) - first
-    const skipped = unread.filter((each) => countOf(each) > 0)
-    const count = skipped.reduce((sum, each) => sum + countOf(each), 0)
-    return count === 0 ? undefined : warningOf(groupId, [...new Set(skipped.map(({ topic }) => topic))], count)
+    const startOf = ({ name, end }: (typeof unread)[number]) => starts.get(name) ?? end
+    const skipped = unread.filter((each) => startOf(each) > each.first)
+    if (skipped.length === 0) return undefined
+    // Jobs that arrived after the first look are skipped too, unless another new worker has finished them already.
+    const count = skipped.reduce((sum, each) => sum + Math.min(each.end, startOf(each)) - each.first, 0)
+    return warningOf(groupId, [...new Set(skipped.map(({ topic }) => topic))], count)
   }
 }
 
@@ -36,13 +38,13 @@ async function unreadRanges(cluster: Cluster, groupId: string, topics: readonly 
   return unread
     .map((each) => ({ topic: each.topic, name: partitionName(each) }))
     .map((each) => ({ ...each, first: firsts.get(each.name) ?? 0, end: ends.get(each.name) ?? 0 }))
-    .filter(({ first, end }) => first < end)
 }
 
 function warningOf(groupId: string, topics: readonly string[], count: number): QueueError {
-  const records = count === 1 ? 'the record' : `the ${count} records`
+  const known = `skips ${count === 1 ? 'the record' : `the ${count} records`} from before its first worker`
+  const effect = count > 0 ? known : 'may skip the records that were added while its first worker started'
   const command = suggested`rookery groups reset-offsets ${groupId} --topic ${topics} --to beginning --execute`
-  const message = `Group ${groupId} is new to ${topics.join(', ')}, and skips ${records} from before its first worker. To run them, stop its workers and run \`${command}\`. Pass from: 'earliest' so that a new group runs them, or from: 'latest' to skip them without this warning`
+  const message = `Group ${groupId} is new to ${topics.join(', ')}, and ${effect}. To run them, stop its workers and run \`${command}\`. Pass from: 'earliest' so that a new group runs them, or from: 'latest' to skip them without this warning`
   return new QueueError('JOBS_SKIPPED', message)
 }
 

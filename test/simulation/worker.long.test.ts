@@ -140,6 +140,20 @@ test('the first worker of a group says how many jobs it skips, and how to run th
   expect(errors).toMatchObject([{ code: 'JOBS_SKIPPED', message }])
 })
 
+test('a job that is added while the first worker starts runs, or the worker reports it', async () => {
+  let skippedCount = 0
+  for (let delayMs = 0; delayMs <= 120; delayMs += 20) {
+    const { simulation, platform, queue, calls, errors, start } = await setUp(0)
+    const added = sleep(platform.timers, delayMs).then(() => queue.add('early'))
+    await start(() => undefined, { from: undefined })
+    await simulation.run(added)
+    await simulation.runFor(2000)
+    expect(errors, `after ${delayMs} ms`).toMatchObject(calls.length === 0 ? [{ code: 'JOBS_SKIPPED' }] : [])
+    if (calls.length === 0) skippedCount++
+  }
+  expect(skippedCount).toBeGreaterThan(0)
+})
+
 test('retention asks the share coordinator on another broker before it deletes jobs', async () => {
   const { simulation, cluster, queue, calls, start } = await setUp(0, {
     nodes: 3,
