@@ -89,7 +89,7 @@ export async function confirmed(question: string): Promise<boolean> {
 /** Like `confirmed`, but without a terminal the answer is no, and the command fails. */
 export async function agreed(question: string): Promise<boolean> {
   if (canAsk()) return await confirmed(question)
-  note('rookery: Nothing was changed. To go on all the same, add --yes')
+  note('rookery: Nothing was changed, because there is no terminal to ask on. To go on, add --yes')
   process.exitCode = exitCodes.fault
   return false
 }

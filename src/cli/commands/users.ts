@@ -69,7 +69,7 @@ export async function add(name: string, options: AddOptions): Promise<void> {
 function newRandomPassword(): string {
   if (hasRedirectedInput())
     note(
-      'Note: standard input is not read for a new user, whose password is random. To choose one, use --password, or add the user first',
+      'Note: a new user gets a random password, and standard input is not read. To choose the password, use --password',
     )
   return randomPassword()
 }
