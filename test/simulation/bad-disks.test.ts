@@ -12,11 +12,10 @@ test('a replica has every record that it acknowledged, or knows that it may not'
 
 test.each(['restoredCopy', 'fullFollower'] as const)(
   'three brokers get over the scenario %s',
-  { tags: 'long' },
+  { tags: 'long', timeout: 600_000 },
   async (scenario) => {
     for (const seed of [1, 2]) await expect(runBadDisks({ seed, scenario })).resolves.toBeDefined()
   },
-  600_000,
 )
 
 test.each([

@@ -181,7 +181,8 @@ test('a retry does not take a later job with the same value for the failed one',
 
 test('the way back keeps the first occurrence of a repeated record, although its time has passed', async () => {
   const topics = ['emails', { name: 'later', configs: { 'schedule.target': 'emails' } }]
-  const [source, target] = [await started({ topics, clock: 'manual' }), await started({ clock: 'manual' })]
+  await using source = await startBroker({ topics, clock: 'manual' })
+  await using target = await startBroker({ clock: 'manual' })
   await on(target, `mirror copy --from ${source.bootstrapServers}`)
   await on(source, 'configs alter topic later --set schedule.paused=true')
   await target.produce('later', { key: 'report', value: 'report', headers: { repeat: '0 * * * *' } }, inTime)

@@ -233,117 +233,115 @@ describe('/metrics of one node', () => {
 })
 
 describeWithPeer('openssl', 'a secured cluster', () => {
-  test(
-    '/metrics of a controller and two secured brokers stays right while nodes hang and die',
-    { tags: 'long' },
-    async () => {
-      await using cluster = await ClusterProcesses.prepare({ controllerCount: 1 })
-      const authority = createAuthority(cluster.folder, 'ca')
-      const endMs = Math.floor(Date.now() / 1000) * 1000 + 86_400_000
-      const validUntil = new Date(endMs).toISOString().replace(/[-:T]|\.000/g, '')
-      const settings = {
-        ...standardAuthorizer,
-        'super.users': 'User:ops',
-        'allow.everyone.if.no.acl.found': 'true',
-        'listener.security.protocol.map': 'PLAINTEXT:SASL_SSL,CONTROLLER:SSL',
-        'inter.broker.listener.name': 'PLAINTEXT',
-        'ssl.keystore.location': authority.issue('node', { validFrom: '20200101000000Z', validUntil }).keyStoreFile,
-        'ssl.truststore.location': authority.file,
-        'listener.name.controller.ssl.client.auth': 'required',
-        'sasl.enabled.mechanisms': 'PLAIN',
-        'sasl.mechanism.inter.broker.protocol': 'PLAIN',
-        'listener.name.plaintext.plain.sasl.jaas.config': `${plainModule} username="broker" password="b" user_broker="b" user_ops="o";`,
-        'offsets.topic.num.partitions': 1,
-        'offsets.topic.replication.factor': 1,
-        'http.host': '127.0.0.1',
-      }
-      const ports = await freePorts(3)
-      const launch = (id: number) => cluster.launch(id, { ...settings, 'http.port': ports[id - 1]! })
-      const scrape = (...ids: number[]) => Scraped.from(...ids.map((id) => `127.0.0.1:${ports[id - 1]}`))
-      const values = async (ids: number[], name: string, labels = {}) => (await scrape(...ids)).all(name, labels)
-      const identity = await tlsOf(authority, undefined)
-      const logIn = async (id: number, password = 'o') => {
-        const login = { mechanism: 'PLAIN', username: 'ops', password } as const
-        const client = await connect(cluster.address(id), undefined, { tls: () => identity, login })
-        onTestFinished(() => client.close())
-        return client
-      }
+  test('/metrics of a controller and two secured brokers stays right while nodes hang and die', {
+    tags: 'long',
+    timeout: 180_000,
+  }, async () => {
+    await using cluster = await ClusterProcesses.prepare({ controllerCount: 1 })
+    const authority = createAuthority(cluster.folder, 'ca')
+    const endMs = Math.floor(Date.now() / 1000) * 1000 + 86_400_000
+    const validUntil = new Date(endMs).toISOString().replace(/[-:T]|\.000/g, '')
+    const settings = {
+      ...standardAuthorizer,
+      'super.users': 'User:ops',
+      'allow.everyone.if.no.acl.found': 'true',
+      'listener.security.protocol.map': 'PLAINTEXT:SASL_SSL,CONTROLLER:SSL',
+      'inter.broker.listener.name': 'PLAINTEXT',
+      'ssl.keystore.location': authority.issue('node', { validFrom: '20200101000000Z', validUntil }).keyStoreFile,
+      'ssl.truststore.location': authority.file,
+      'listener.name.controller.ssl.client.auth': 'required',
+      'sasl.enabled.mechanisms': 'PLAIN',
+      'sasl.mechanism.inter.broker.protocol': 'PLAIN',
+      'listener.name.plaintext.plain.sasl.jaas.config': `${plainModule} username="broker" password="b" user_broker="b" user_ops="o";`,
+      'offsets.topic.num.partitions': 1,
+      'offsets.topic.replication.factor': 1,
+      'http.host': '127.0.0.1',
+    }
+    const ports = await freePorts(3)
+    const launch = (id: number) => cluster.launch(id, { ...settings, 'http.port': ports[id - 1]! })
+    const scrape = (...ids: number[]) => Scraped.from(...ids.map((id) => `127.0.0.1:${ports[id - 1]}`))
+    const values = async (ids: number[], name: string, labels = {}) => (await scrape(...ids)).all(name, labels)
+    const identity = await tlsOf(authority, undefined)
+    const logIn = async (id: number, password = 'o') => {
+      const login = { mechanism: 'PLAIN', username: 'ops', password } as const
+      const client = await connect(cluster.address(id), undefined, { tls: () => identity, login })
+      onTestFinished(() => client.close())
+      return client
+    }
 
-      launch(2)
-      launch(3)
-      await eventually(() => values([2, 3], 'kafka_server_kafkaserver_brokerstate')).toEqual([1, 1])
-      launch(1)
-      await Promise.all(cluster.ids.map((id) => cluster.node(id).whenServing()))
-      const any = await logIn(2)
-      let near = -1
-      await until(async () => {
-        near = (await any.request(apis.FindCoordinator, 3, { key: 'app', keyType: 0 })).nodeId
-        return near > 0
-      }, 'the group has a coordinator')
-      const far = 5 - near
-      const [coordinator, leader] = [await logIn(near), await logIn(far)]
-      const topics = Object.entries({ orders: [far], copied: [near, far] }).map(([name, brokerIds]) => ({
-        name,
-        numPartitions: -1,
-        replicationFactor: -1,
-        assignments: [{ partitionIndex: 0, brokerIds }],
-        configs: [{ name: 'min.insync.replicas', value: `${brokerIds.length}` }],
-      }))
-      await coordinator.request(apis.CreateTopics, 7, { topics })
-      await retried(() => produceBatch(leader, 'orders', 0, batchOf(10)))
-      await produceBatch(coordinator, 'copied', 0, batchOf(1))
-      await retried(() => commitOffset(coordinator, 'app', 'orders', 4))
-      await expect(logIn(near, 'wrong')).rejects.toThrow()
+    launch(2)
+    launch(3)
+    await eventually(() => values([2, 3], 'kafka_server_kafkaserver_brokerstate')).toEqual([1, 1])
+    launch(1)
+    await Promise.all(cluster.ids.map((id) => cluster.node(id).whenServing()))
+    const any = await logIn(2)
+    let near = -1
+    await until(async () => {
+      near = (await any.request(apis.FindCoordinator, 3, { key: 'app', keyType: 0 })).nodeId
+      return near > 0
+    }, 'the group has a coordinator')
+    const far = 5 - near
+    const [coordinator, leader] = [await logIn(near), await logIn(far)]
+    const topics = Object.entries({ orders: [far], copied: [near, far] }).map(([name, brokerIds]) => ({
+      name,
+      numPartitions: -1,
+      replicationFactor: -1,
+      assignments: [{ partitionIndex: 0, brokerIds }],
+      configs: [{ name: 'min.insync.replicas', value: `${brokerIds.length}` }],
+    }))
+    await coordinator.request(apis.CreateTopics, 7, { topics })
+    await retried(() => produceBatch(leader, 'orders', 0, batchOf(10)))
+    await produceBatch(coordinator, 'copied', 0, batchOf(1))
+    await retried(() => commitOffset(coordinator, 'app', 'orders', 4))
+    await expect(logIn(near, 'wrong')).rejects.toThrow()
 
-      await eventually(() => values([1, 2, 3], 'kafka_consumergroup_lag')).toEqual([6])
-      await eventually(() => values([1, 2, 3], 'kafka_server_raft_metrics_current_leader')).toEqual([1, 1, 1])
-      const seen = await scrape(1, near, far)
-      expectAsDeclared(seen)
-      expect(seen.all('kafka_topic_partitions')).toEqual([1, 1, 1])
-      expect(seen.all('kafka_topic_partition_in_sync_replica', { topic: 'copied' })).toEqual([2])
-      expect(seen.all(`${controller}_activebrokercount`)).toEqual([2])
-      expect(seen.all(`${replicas}_leadercount`)).toEqual([2, 1])
-      expect(seen.all(`${traffic}_replicationbytesinpersec_total`)).toEqual([0, buildBatch(batchOf(1)).length])
-      expect(seen.all(`${traffic}_bytesoutpersec_total`, { topic: 'copied' })).toEqual([0, 0])
-      expect(seen.all(`${sockets}_failed_authentication_total`)).toEqual([1, 0])
-      expect(seen.all('kafka_server_raft_metrics_current_state_info', { current_state: 'observer' })).toEqual([1, 1])
-      expect(seen.all('rookery_certificate_expiry_timestamp_seconds')).toEqual(Array(5).fill(endMs / 1000))
-      // A declaration whose probe was renamed would silently have no series.
-      const {
-        'ZooKeeper mode': _,
-        'Schema registry': _registry,
-        Queues: _queues,
-        'Schedule topics': _schedules,
-        'Tiered storage': _tiering,
-        ...inRaftMode
-      } = metricSections
-      const absent = Object.values(inRaftMode)
-        .flat()
-        .filter(({ name }) => seen.all(name).length === 0)
-      expect(absent.filter(({ meaning }) => !meaning.endsWith('on Linux.')).map(({ name }) => name)).toEqual([])
+    await eventually(() => values([1, 2, 3], 'kafka_consumergroup_lag')).toEqual([6])
+    await eventually(() => values([1, 2, 3], 'kafka_server_raft_metrics_current_leader')).toEqual([1, 1, 1])
+    const seen = await scrape(1, near, far)
+    expectAsDeclared(seen)
+    expect(seen.all('kafka_topic_partitions')).toEqual([1, 1, 1])
+    expect(seen.all('kafka_topic_partition_in_sync_replica', { topic: 'copied' })).toEqual([2])
+    expect(seen.all(`${controller}_activebrokercount`)).toEqual([2])
+    expect(seen.all(`${replicas}_leadercount`)).toEqual([2, 1])
+    expect(seen.all(`${traffic}_replicationbytesinpersec_total`)).toEqual([0, buildBatch(batchOf(1)).length])
+    expect(seen.all(`${traffic}_bytesoutpersec_total`, { topic: 'copied' })).toEqual([0, 0])
+    expect(seen.all(`${sockets}_failed_authentication_total`)).toEqual([1, 0])
+    expect(seen.all('kafka_server_raft_metrics_current_state_info', { current_state: 'observer' })).toEqual([1, 1])
+    expect(seen.all('rookery_certificate_expiry_timestamp_seconds')).toEqual(Array(5).fill(endMs / 1000))
+    // A declaration whose probe was renamed would silently have no series.
+    const {
+      'ZooKeeper mode': _,
+      'Schema registry': _registry,
+      Queues: _queues,
+      'Schedule topics': _schedules,
+      'Tiered storage': _tiering,
+      ...inRaftMode
+    } = metricSections
+    const absent = Object.values(inRaftMode)
+      .flat()
+      .filter(({ name }) => seen.all(name).length === 0)
+    expect(absent.filter(({ meaning }) => !meaning.endsWith('on Linux.')).map(({ name }) => name)).toEqual([])
 
-      // With an ACL on the topic, the brokers may no longer describe it.
-      await leader.request(apis.CreateAcls, 3, { creations: [creationOf('allow app read topic orders')] })
-      await produceBatch(leader, 'orders', 0, batchOf(1))
-      for (const _scrape of [1, 2]) await eventually(() => values([near], 'kafka_consumergroup_lag')).toEqual([7])
-      expect(await values([far], 'rookery_authorization_denied_total')).toEqual([1])
+    // With an ACL on the topic, the brokers may no longer describe it.
+    await leader.request(apis.CreateAcls, 3, { creations: [creationOf('allow app read topic orders')] })
+    await produceBatch(leader, 'orders', 0, batchOf(1))
+    for (const _scrape of [1, 2]) await eventually(() => values([near], 'kafka_consumergroup_lag')).toEqual([7])
+    expect(await values([far], 'rookery_authorization_denied_total')).toEqual([1])
 
-      process.kill(cluster.node(far).program.pid, 'SIGSTOP')
-      await eventually(() => values([near], 'rookery_consumergroup_unknown_lags')).toEqual([1])
-      expect(await values([near], 'kafka_consumergroup_current_offset')).toEqual([4])
+    process.kill(cluster.node(far).program.pid, 'SIGSTOP')
+    await eventually(() => values([near], 'rookery_consumergroup_unknown_lags')).toEqual([1])
+    expect(await values([near], 'kafka_consumergroup_current_offset')).toEqual([4])
 
-      await cluster.node(far).kill()
-      await eventually(() => values([near], `${replicas}_underminisrpartitioncount`)).toEqual([1])
-      await eventually(() => values([1], `${controller}_offlinepartitionscount`)).toEqual([1])
-      const hurt = await scrape(1, near)
-      expect(hurt.all(`${replicas}_underreplicatedpartitions`)).toEqual([1])
-      expect(hurt.all(`${replicas}_isrshrinkspersec_total`)).toEqual([1])
-      expect(hurt.all('kafka_topic_partition_leader', orders)).toEqual([-1])
+    await cluster.node(far).kill()
+    await eventually(() => values([near], `${replicas}_underminisrpartitioncount`)).toEqual([1])
+    await eventually(() => values([1], `${controller}_offlinepartitionscount`)).toEqual([1])
+    const hurt = await scrape(1, near)
+    expect(hurt.all(`${replicas}_underreplicatedpartitions`)).toEqual([1])
+    expect(hurt.all(`${replicas}_isrshrinkspersec_total`)).toEqual([1])
+    expect(hurt.all('kafka_topic_partition_leader', orders)).toEqual([-1])
 
-      await cluster.node(1).kill()
-      await eventually(() => values([near], 'rookery_controller_known')).toEqual([0])
-      await eventually(() => values([near], 'kafka_topic_partitions')).toEqual([])
-    },
-    180_000,
-  )
+    await cluster.node(1).kill()
+    await eventually(() => values([near], 'rookery_controller_known')).toEqual([0])
+    await eventually(() => values([near], 'kafka_topic_partitions')).toEqual([])
+  })
 })

@@ -50,7 +50,8 @@ export async function takeover(operator: Operator): Promise<void> {
   await operator.run(`'${local}/bin/node' '${local}/bin/rookery' init ${three.join(' ')}`)
   for (const name of three) {
     await operator.copy(`rookery-cluster/${name}`, name)
-    await machines.run(name, `sudo sh ${name}/install.sh`)
+    // The machines have this group from the start, which the script of 0.9 does not expect.
+    await machines.run(name, `sudo groupdel rookery; sudo sh ${name}/install.sh`)
   }
   await machines.run('kafka-1', 'rookery health --rolling --wait 120')
   await operator.run(readmeExample('init-user', ''))
