@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { type FetchedRecord, listOffsets } from '../../client/index.ts'
 import { hasSameContent, isScheduleTopic, policiesOf } from '../copy/index.ts'
-import type { TopicPair } from './plan.ts'
 import { withDueTime } from './due-times.ts'
+import type { TopicPair } from './plan.ts'
 import { flush, flushBytes, fromOffset, type Range, recordsIn, writerOf } from './record-ranges.ts'
 
 /** Marks an appended record in a topic with LogAppendTime, where its timestamp cannot identify it. */

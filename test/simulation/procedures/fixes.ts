@@ -36,7 +36,7 @@ export const fixes: Readonly<Record<string, Fix>> = {
     file: 'src/operations/backup/stored-backup.ts',
     text: 'Number.isFinite(untilMs)',
     without: 'false',
-    property: /(records|jobs) are kept/,
+    property: /(records|jobs|schedules) are kept/,
   },
   cron: {
     file: 'src/schedule/declarations.ts',
