@@ -1,7 +1,7 @@
 /**
  * node: puts the parts together. Settings go in, a node that serves comes out.
  *
- *   start-node.ts         `startNode`: which part gets what, the order of start and stop
+ *   start-node.ts         `startNode`: which part gets what, the order of start and stop; `slow-step.ts` logs a long wait
  *   data-plane.ts         the parts that serve Kafka requests: replicas, coordinators, API services, listeners
  *   thread-base.ts        the clock, log options and tiering of any thread; `thread-parts.ts` adds what serves requests
  *   replicas.ts           the replica manager of one thread, with its quotas and log directories

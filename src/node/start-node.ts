@@ -26,10 +26,10 @@ import {
   recoveryProgress,
 } from '../log/index.ts'
 import { type MetadataImage, tieredStorageVersion } from '../metadata/index.ts'
-import { createHeapTable, HeapBudget, lowerMemoryLimits, type Platform, type Timer } from '../platform/index.ts'
+import { createHeapTable, HeapBudget, lowerMemoryLimits, type Platform } from '../platform/index.ts'
 import { kernelFault } from '../protocol/index.ts'
 import { FollowerWatch } from '../replication/index.ts'
-import { AuditLog, type LogFields, Metrics } from '../telemetry/index.ts'
+import { AuditLog, Metrics } from '../telemetry/index.ts'
 import { askPeersToReach, unreachableBrokers } from './advertised-addresses.ts'
 import { type BrokerAccess, restrictsClients } from './broker-access.ts'
 import { checkNoReplicas } from './controller-only.ts'
@@ -58,6 +58,7 @@ import type { BrokerParts, DataPlane, NodeOptions, RunningNode } from './running
 import { keepingSchemaStore, maybeReleaseSchemaStore, type SchemaRegistry } from './schema-registry.ts'
 import { storeSeenMetadata } from './seen-metadata.ts'
 import { SingleThread } from './single-thread.ts'
+import { reportRepeatedly } from './slow-step.ts'
 import { checkingStore } from './store-check.ts'
 import { ThreadBase } from './thread-base.ts'
 import type { NodeLogs } from './threads/spread-logs.ts'
@@ -67,9 +68,6 @@ import { createDeclaredTopics } from './topic-declarations.ts'
 
 /** Threads of libuv's pool where the program didn't say; syncs leave one of them to everything else. */
 const defaultPoolThreads = 4
-/** Delay and interval of the log lines about a slow step of the start. */
-const waitReportDelayMs = 3_000
-const waitReportIntervalMs = 10_000
 /** The schema registry's part of the connections: a quarter, up to this many. */
 const maxRegistryConnections = 2000
 
@@ -353,7 +351,7 @@ class Node implements RunningNode {
     await this.#threads.whenDelivered() // or the time to load their code would be reported as recovery
     this.#checkGoesOn()
     this.#reached = 'recovering'
-    const reports = this.#reportRepeatedly('recovering logs', async () => ({ ...this.#recovery }))
+    const reports = reportRepeatedly(this.#options, 'recovering logs', async () => ({ ...this.#recovery }))
     const [ownLogs, logs] = await this.#openLogs(claims, identity).finally(() => reports.stop())
     openLogs = ownLogs
     this.#reached = 'joining'
@@ -473,29 +471,9 @@ class Node implements RunningNode {
   }
 
   #reportWaiting(control: ControlPlane): { stop(): void } {
-    return this.#reportRepeatedly('waiting for a controller', async () => ({ waitsFor: await control.unreached() }))
-  }
-
-  /** Logs the progress of a slow step every few seconds, until it is stopped. */
-  #reportRepeatedly(message: string, progress: () => Promise<LogFields>): { stop(): void } {
-    const { platform, logger } = this.#options
-    let isOver = false
-    const report = async (): Promise<void> => {
-      const fields = await progress()
-      if (!isOver) logger.info(fields, message)
-    }
-    const schedule = (delayMs: number): Timer =>
-      platform.timers.set(delayMs, () => {
-        report().catch(() => undefined) // its fault is told elsewhere
-        timer = schedule(waitReportIntervalMs)
-      })
-    let timer = schedule(waitReportDelayMs)
-    return {
-      stop: () => {
-        isOver = true
-        timer.cancel()
-      },
-    }
+    return reportRepeatedly(this.#options, 'waiting for a controller', async () => ({
+      waitsFor: await control.unreached(),
+    }))
   }
 
   stop({ handsOver = true } = {}): Promise<void> {
