@@ -104,7 +104,10 @@ async function setting(operator: Operator, load: Load): Promise<void> {
   const { down, pauseMs } = await load.during(() => operator.run(readmeExample('deploy-setting', '')))
   console.log(`Figure: a rolling change paused writes for ${pauseMs} ms`)
   deepEqual(down, three)
-  match(await operator.run('rookery configs describe broker 3 | grep -e ^num -e ^log'), /log.retention.hours +720/)
+  match(
+    await operator.run(`${inlineCommand('rookery configs describe broker 3')} | grep -e ^num -e ^log`),
+    /log.retention.hours +720/,
+  )
   const before = await operator.fingerprint()
   match(await operator.run('rookery deploy'), /Nothing to change.*A record was written/s)
   deepEqual(await operator.fingerprint(), before)
