@@ -1,4 +1,4 @@
-import { parseDelay, scheduleHeaders } from '../../base/index.ts'
+import { type ParsedTime, scheduleHeaders, statedDueTime } from '../../base/index.ts'
 import { type FetchedRecord, headerOf } from '../../client/index.ts'
 import { Repeats } from '../../cron/index.ts'
 
@@ -10,20 +10,14 @@ const repeats = new Repeats()
  * append, so they would begin again in the other cluster.
  */
 export function withDueTime(record: FetchedRecord): FetchedRecord {
-  const dueMs = headerOf(record, at) === undefined ? dueMsOf(record) : undefined
-  if (dueMs === undefined) return record
+  const stated = statedDueTime((name) => headerOf(record, name), record.timestamp)
+  const due = stated?.due ?? firstOccurrenceOf(record)
+  if (stated?.name === at || due?.ok !== true || !Number.isFinite(due.ms)) return record
   const others = record.headers.filter(({ key }) => key !== after)
-  return { ...record, headers: [...others, { key: at, value: Buffer.from(String(dueMs)) }] }
+  return { ...record, headers: [...others, { key: at, value: Buffer.from(String(due.ms)) }] }
 }
 
-/** Undefined if the headers give no valid time. */
-function dueMsOf(record: FetchedRecord): number | undefined {
-  const [delayText, expression] = [headerOf(record, after), headerOf(record, repeat)]
-  if (delayText !== undefined) {
-    const delay = parseDelay(delayText)
-    return delay.ok ? record.timestamp + delay.ms : undefined
-  }
-  const first =
-    expression === undefined ? undefined : repeats.next(expression, headerOf(record, zone), record.timestamp)
-  return first?.ok === true && Number.isFinite(first.ms) ? first.ms : undefined
+function firstOccurrenceOf(record: FetchedRecord): ParsedTime | undefined {
+  const expression = headerOf(record, repeat)
+  return expression === undefined ? undefined : repeats.next(expression, headerOf(record, zone), record.timestamp)
 }
