@@ -2,11 +2,11 @@
 import { rm } from 'node:fs/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { alterShareOffsets, deleteTopics } from '../../../src/client/index.ts'
-import { connect } from '../../../src/client.ts'
 import { type Broker, type BrokerOptions, startBroker } from '../../../src/index.ts'
 import { ShareStates } from '../../../src/operations/copy/share-states.ts'
 import { openQueue, work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'
+import { readUntil } from '../../support/groups/read-until.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { avroRecord, RegistryClient } from '../../support/schemas/registry.ts'
 import { clientOf, startMirror } from '../../support/storage/mirrors.ts'
@@ -206,16 +206,6 @@ test('the way back names dead letters whose jobs are in a topic that it does not
 test('a group skips no new record after a restore into a topic that has lost its log', async () => {
   await using folder = await temporaryFolder()
   const [storage, backup] = [`${folder.path}/data`, `${folder.path}/backup`]
-  const readUntil = async (broker: Broker, group: string, last: string) => {
-    await using client = await connect({ bootstrapServers: broker.bootstrapServers })
-    const read: string[] = []
-    const consumer = await client.consume({ group, topics: 'orders', from: 'earliest' }, ({ value }) => {
-      read.push(String(value))
-    })
-    await Promise.race([consumer.done, until(() => read.includes(last), `${last} is read`)])
-    await consumer.stop()
-    return read
-  }
   await using before = await startBroker({ storage, topics: ['orders'] })
   await write(before, 'orders', 'a=saved')
   await readUntil(before, 'behind', 'a=saved')

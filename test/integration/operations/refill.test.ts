@@ -8,7 +8,6 @@ import {
   describeTopicSettings,
   fetchShareOffsets,
 } from '../../../src/client/index.ts'
-import { connect } from '../../../src/client.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { readJournal } from '../../../src/log/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
@@ -24,6 +23,7 @@ import {
   TransactionLogValue,
 } from '../../../src/protocol/index.ts'
 import { until } from '../../support/condition.ts'
+import { readUntil } from '../../support/groups/read-until.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { withTerminal } from '../../support/in-process/terminal.ts'
 import { clientOf } from '../../support/storage/mirrors.ts'
@@ -160,14 +160,7 @@ test("a group's offset comes back for a topic that is there already, but replace
 test('a group goes on at its offset in a partition that older metadata lacks', async () => {
   const readBy = async (broker: Broker, value: string) => {
     await broker.produce('orders', { value, partition: 1 }, inTime)
-    await using client = await connect({ bootstrapServers: broker.bootstrapServers })
-    const read: unknown[] = []
-    const consumer = await client.consume({ group: 'billing', topics: 'orders', from: 'earliest' }, (record) => {
-      read.push(String(record.value))
-    })
-    await Promise.race([consumer.done, until(() => read.includes(value), `${value} is read`)])
-    await consumer.stop()
-    return read
+    return await readUntil(broker, 'billing', value)
   }
   const storage = await formerDirectory({ topics: ['orders', 'other'] }, async (broker) =>
     commitOffsets(await clientOf(broker), 'first', [{ topic: 'other', partition: 0, offset: 0, metadata: '' }]),
