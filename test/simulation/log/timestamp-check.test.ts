@@ -1,12 +1,11 @@
 import { describe, expect, test } from 'vitest'
-import { planCleaning } from '../../../../src/log/cleaning/cleaning-plan.ts'
-import type { LogManager } from '../../../../src/log/index.ts'
-import { scrubCheckMs } from '../../../../src/log/integrity/scrubber.ts'
-import type { LocalLog } from '../../../../src/log/local-log.ts'
-import { BatchView } from '../../../../src/protocol/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
-import { truncateTo } from '../../../support/storage/removals.ts'
-import { batchWithWrongHeader } from '../../../support/storage/wrong-headers.ts'
+import { planCleaning } from '../../../src/log/cleaning/cleaning-plan.ts'
+import type { LogManager } from '../../../src/log/index.ts'
+import { scrubCheckMs } from '../../../src/log/integrity/scrubber.ts'
+import type { LocalLog } from '../../../src/log/local-log.ts'
+import { BatchView } from '../../../src/protocol/index.ts'
+import { truncateTo } from '../../support/storage/removals.ts'
+import { batchWithWrongHeader } from '../../support/storage/wrong-headers.ts'
 import {
   appended,
   batchOf,
@@ -18,7 +17,8 @@ import {
   openLogs,
   replaceFiles,
   topicConfig,
-} from '../support.ts'
+} from '../../unit/log/support.ts'
+import { createSimulation } from '../platform/index.ts'
 
 const dayMs = 86_400_000
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import type { PartitionLog } from '../../../../src/log/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
-import { appended, batchOf, directory, openLog, openLogs, topicConfig } from '../support.ts'
+import type { PartitionLog } from '../../../src/log/index.ts'
+import { appended, batchOf, directory, openLog, openLogs, topicConfig } from '../../unit/log/support.ts'
+import { createSimulation } from '../platform/index.ts'
 
 const mebibyte = 1 << 20
 const value = 'x'.repeat(mebibyte / 2)

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import type { Uuid } from '../../../../src/base/index.ts'
-import { type Formation, formQuorum, type Place } from '../../../../src/control-plane/raft/formation.ts'
-import { loadNodeMessages, type NodeDescription, type RpcTarget } from '../../../../src/rpc/index.ts'
-import { silentLogger } from '../../../../src/telemetry/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../../simulation/platform/index.ts'
-import { createSocketRpc } from '../../../support/fakes/socket-rpc.ts'
+import type { Uuid } from '../../../src/base/index.ts'
+import { type Formation, formQuorum, type Place } from '../../../src/control-plane/raft/formation.ts'
+import { loadNodeMessages, type NodeDescription, type RpcTarget } from '../../../src/rpc/index.ts'
+import { silentLogger } from '../../../src/telemetry/index.ts'
+import { createSocketRpc } from '../../support/fakes/socket-rpc.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const messages = await loadNodeMessages()
 const port = 9093

@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { CoordinationError } from '../../../src/control-plane/index.ts'
 import { encodeRecords, type MetadataImage, metadataVersion, positionOf } from '../../../src/metadata/index.ts'
-import { createSimulation, type SimulatedHost, type Simulation } from '../../simulation/platform/index.ts'
-import { describeImage } from '../metadata/support.ts'
-import { localId, newRun, newTopic, nodeOn, TestDisk, type TestNode } from './support.ts'
+import { localId, newRun, newTopic, nodeOn, TestDisk, type TestNode } from '../../unit/control-plane/support.ts'
+import { describeImage } from '../../unit/metadata/support.ts'
+import { createSimulation, type SimulatedHost, type Simulation } from '../platform/index.ts'
 
 const admin = { timeoutMs: 10_000 }
 

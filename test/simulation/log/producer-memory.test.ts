@@ -1,12 +1,21 @@
 import { describe, expect, test } from 'vitest'
-import { parseConfig } from '../../../../src/config/index.ts'
-import { openLogManager, type PartitionLog } from '../../../../src/log/index.ts'
-import { decodeProducerSnapshot } from '../../../../src/log/producers/producer-snapshot.ts'
-import { HeapBudget, type HeapClient } from '../../../../src/platform/index.ts'
-import { Metrics, silentLogger } from '../../../../src/telemetry/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
-import { truncateTo } from '../../../support/storage/removals.ts'
-import { append, appended, batchOf, directory, idempotent, type Keys, openLog, readAll } from '../support.ts'
+import { parseConfig } from '../../../src/config/index.ts'
+import { openLogManager, type PartitionLog } from '../../../src/log/index.ts'
+import { decodeProducerSnapshot } from '../../../src/log/producers/producer-snapshot.ts'
+import { HeapBudget, type HeapClient } from '../../../src/platform/index.ts'
+import { Metrics, silentLogger } from '../../../src/telemetry/index.ts'
+import { truncateTo } from '../../support/storage/removals.ts'
+import {
+  append,
+  appended,
+  batchOf,
+  directory,
+  idempotent,
+  type Keys,
+  openLog,
+  readAll,
+} from '../../unit/log/support.ts'
+import { createSimulation } from '../platform/index.ts'
 
 const flooder: HeapClient = { principal: 'User:a', address: '10.0.0.1', clientId: 'producer-1' }
 const service: HeapClient = { ...flooder, clientId: 'billing' }

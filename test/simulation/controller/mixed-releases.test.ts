@@ -4,8 +4,8 @@ import type { LeaderEpoch } from '../../../src/base/index.ts'
 import { judgeCopies } from '../../../src/controller/judge-copies.ts'
 import { decodeReport, encodeReport } from '../../../src/controller/report-codec.ts'
 import { noLeader, type PartitionImage, type ReportedLog } from '../../../src/metadata/index.ts'
-import { brokerId, uuid } from '../metadata/support.ts'
-import { oldLeaderOf, oldReportOf } from './old-release.ts'
+import { oldLeaderOf, oldReportOf } from '../../unit/controller/old-release.ts'
+import { brokerId, uuid } from '../../unit/metadata/support.ts'
 
 const ids = [1, 2, 3].map(brokerId)
 const place = { topicId: uuid(1), partition: 0, leaderEpoch: 3 as LeaderEpoch }

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
-import { startCluster } from '../../src/index.ts'
-import { until } from '../support/condition.ts'
-import { Clients } from './clients.ts'
+import { startCluster } from '../../../src/index.ts'
+import { Clients } from '../../smoke/clients.ts'
+import { until } from '../../support/condition.ts'
 
 const patiently = { timeoutMs: 60_000 }
 

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { GroupMachine } from '../../../src/group/group-machine.ts'
 import type { JoinGroupResponse, SyncGroupResponse } from '../../../src/group/index.ts'
 import { seriesLength } from '../../support/seeds.ts'
-import { Bench, good, type Reply } from './bench.ts'
+import { Bench, good, type Reply } from '../../unit/group/bench.ts'
 
 type Action =
   | { readonly do: 'join'; readonly client: number; readonly keepId: boolean; readonly topics: number }

@@ -11,8 +11,8 @@ import {
   type RaftTransport,
   type Term,
 } from '../../../src/raft/index.ts'
-import { Prng } from '../../simulation/platform/prng.ts'
-import { directoryOf, logger, Quorum, textsOf } from './quorum.ts'
+import { directoryOf, logger, Quorum, textsOf } from '../../unit/raft/quorum.ts'
+import { Prng } from '../platform/prng.ts'
 
 describe('a node that is the only voter', () => {
   test('leads when start() resolves, and commits', async () => {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest'
-import { contentOf, rewrite } from '../../../../src/log/integrity/rewrite.ts'
-import { silentLogger } from '../../../../src/telemetry/index.ts'
-import { createSimulation } from '../../../simulation/platform/index.ts'
-import { appended, batchOf, directory, openLog, openLogs, readAll, recordsOf } from '../support.ts'
+import { contentOf, rewrite } from '../../../src/log/integrity/rewrite.ts'
+import { silentLogger } from '../../../src/telemetry/index.ts'
+import { appended, batchOf, directory, openLog, openLogs, readAll, recordsOf } from '../../unit/log/support.ts'
+import { createSimulation } from '../platform/index.ts'
 
 const segment = `${directory}/orders-0/00000000000000000000.log`
 
