@@ -49,7 +49,9 @@ async function untilCompacted(broker: Broker, topic: string, gone: string): Prom
   await until(async () => !(await values(broker, topic)).includes(gone), `${gone} is compacted`, 20_000, 50)
 }
 
-test('the way back takes new schemas along, names expired records, and can be repeated after compaction', async () => {
+test('the way back takes new schemas along, names expired records, and can be repeated after compaction', {
+  tags: 'long',
+}, async () => {
   const topics = ['orders', compacted('here'), compacted('there')]
   const [source, target] = [await started({ topics, schemaRegistry: true }), await started({ schemaRegistry: true })]
   const register = (broker: Broker, name: string) =>
@@ -193,9 +195,14 @@ test('the way back keeps the first occurrence of a repeated record, although its
   expect(await values(source, 'emails')).toContain('report')
 })
 
-test('the way back names dead letters whose jobs are in a topic that it does not copy', async () => {
-  const [source, target] = [await started({ topics: ['jobs', 'letters'] }), await started()]
+test.each([
+  { sign: 'its first record', configs: {}, plain: [] },
+  { sign: 'its setting', configs: { 'errors.deadletterqueue.group.enable': 'true' }, plain: ['a=plain'] },
+])('the way back knows a dead-letter topic by $sign, and names jobs that it does not copy', async (topic) => {
+  const source = await started({ topics: ['jobs', { name: 'letters', configs: topic.configs }] })
+  const target = await started()
   await on(target, `mirror copy --from ${source.bootstrapServers}`)
+  await write(target, 'letters', ...topic.plain)
   const headers = { '__dlq.errors.topic': 'jobs', '__dlq.errors.partition': '0', '__dlq.errors.offset': '3' }
   await target.produce('letters', { value: 'failed', headers }, inTime)
   expect(await on(target, `mirror back --to ${source.bootstrapServers} letters`)).toContain(
