@@ -68,7 +68,9 @@ describe.skipIf(process.platform === 'win32')('a directory that takes the place 
   })
 })
 
-test('doctor warns of a certificate near its end, and an expired one fails only the rolling check', async () => {
+test('doctor warns of a certificate near its end, and an expired one fails only the rolling check', {
+  tags: 'long',
+}, async () => {
   await using folder = await temporaryFolder()
   const path = (name: string) => join(folder.path, name)
   const dayMs = 86_400_000
