@@ -9,6 +9,19 @@ import { messageOf, UsageError } from '../../base/index.ts'
 
 export const architectures: readonly string[] = ['x64', 'arm64']
 export const releaseFile = 'release.json'
+/** All files and directories of an archive, in their order. `readArchive` expects `releaseFile` first. */
+export const archiveEntries: readonly string[] = [
+  releaseFile,
+  'bin/node',
+  'bin/rookery',
+  'dist',
+  'node_modules',
+  'proto',
+  'package.json',
+  'LICENSE',
+  'LICENSE-node',
+  'THIRD-PARTY-NOTICES.md',
+]
 
 /** Contents of `release.json`, the first file of an archive. */
 export interface Release {
@@ -55,6 +68,15 @@ export async function readArchive(path: string): Promise<Archive> {
   }
 }
 
+/**
+ * Packs an unpacked archive again, without the files that were added to it. Those may be a cluster's keys or a broker's
+ * data, and every user of a machine can read an installed release.
+ */
+export function repack(root: string): Readable {
+  const entries = archiveEntries.map((name) => `${basename(root)}/${name}`)
+  return spawn('tar', ['-czf', '-', '-C', dirname(root), ...entries], { stdio: ['ignore', 'pipe', 'inherit'] }).stdout
+}
+
 /** The directory of this program's package.json, from the sources and from a bundle. */
 function packageRoot(): string {
   let path = import.meta.dirname
@@ -70,9 +92,7 @@ export async function ownArchives(wanted: readonly string[], say: (text: string)
   const root = packageRoot()
   if (existsSync(join(root, releaseFile))) {
     const release = parseRelease(readFileSync(join(root, releaseFile), 'utf8'))
-    const pack = ['-czf', '-', '-C', dirname(root), basename(root)]
-    const open = () => spawn('tar', pack, { stdio: ['ignore', 'pipe', 'inherit'] }).stdout
-    return release === undefined ? [] : [{ release, open }]
+    return release === undefined ? [] : [{ release, open: () => repack(root) }]
   }
   const script = join(root, 'scripts/package.ts')
   const flags = architectures.flatMap((each) => (wanted.includes(each) ? ['--arch', each] : []))
