@@ -11,7 +11,6 @@ Otherwise the default is minor. --skip-tests is for a commit that has passed CI.
 const unreleased = /^## Unreleased$/m
 /** npm refuses provenance without `repository`. */
 const ownerFields = ['repository', 'homepage', 'bugs']
-const versionedFiles = ['package.json', 'package-lock.json', 'CHANGELOG.md']
 
 try {
   const options = { 'skip-tests': { type: 'boolean' }, help: { type: 'boolean' } } as const
@@ -37,6 +36,12 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
   if (git('tag', '--list', tag) !== '') throw new Error(`The tag ${tag} exists`)
   if (!keepsVersion && !unreleased.test(changelog)) throw new Error('CHANGELOG.md has no section "## Unreleased"')
   git('var', 'GIT_COMMITTER_IDENT') // fails now rather than after the tests
+  // The manual names a package's file with its version, because a glob would also match an earlier release's file.
+  const fileName = new RegExp(`(?<=${manifest.name}(-client)?-)${manifest.version.replaceAll('.', '\\.')}\\b`, 'g')
+  const pages = git('ls-files', '*.md', ':!CHANGELOG.md')
+    .split('\n')
+    .filter((path) => path !== '' && readFileSync(path, 'utf8').search(fileName) >= 0)
+  const versionedFiles = ['package.json', 'package-lock.json', 'CHANGELOG.md', ...pages]
 
   npm('run', 'check')
   if (!skipsTests) npm('run', 'test:all')
@@ -46,6 +51,7 @@ function release(wanted: string | undefined, skipsTests: boolean): void {
       'CHANGELOG.md',
       changelog.replace(unreleased, `## ${version} (${new Date().toISOString().slice(0, 10)})`),
     )
+    for (const path of pages) writeFileSync(path, readFileSync(path, 'utf8').replace(fileName, version))
     npm('pack', '--loglevel=warn')
     npm('publish', tarball, '--dry-run', '--loglevel=warn')
     // The pack has built the small package too, with the new version.

@@ -44,6 +44,12 @@ test.each(['CHANGELOG.md', 'examples/order-service/README.md'])('%s has no dead 
   expectLiveLinks(name, page(name))
 })
 
+test('the manual installs the files of the version in package.json', () => {
+  const text = [...documents.map((each) => each.text), page('scripts/client-readme.md')].join('\n')
+  const versions = text.match(/(?<=\brookery-(client-)?)[\d[*][^\s-]*?(?=\.tgz|-linux)/g)
+  expect([...new Set(versions)]).toEqual([JSON.parse(page('package.json')).version])
+})
+
 test('what is taken for a path, or for the name of a test, in the documents', () => {
   const spans = ['log/segment.ts', 'log/', '.ci/', 'a.b', '--json', '<topic>-<partition>/', 'README.md']
   expect(spans.filter(isPath)).toEqual(['log/segment.ts', 'log/', '.ci/', 'README.md'])

@@ -40,6 +40,7 @@ async function repository(scripts: Readonly<Record<string, string>> = {}) {
     }),
     'package-lock.json': JSON.stringify(manifest),
     'CHANGELOG.md': '## Unreleased\n',
+    'README.md': 'sample-0.9.1.tgz sample-client-0.9.1.tgz sample-0.9.1-linux-x64 sample-0.9.10.tgz, since 0.9.1',
     '.gitignore': '*.tgz\ndist-client\n',
   })
   const shell = async (command: string) => (await runProgram('sh', ['-ec', command], options)).stdout
@@ -63,6 +64,9 @@ test('a release packs and tags the next version, and publishes nothing', async (
     /^## 0\.10\.0 \(\d{4}-\d\d-\d\d\)\n$/,
   )
   expect(await shell('tar -xOf sample-0.10.0.tgz package/CHANGELOG.md')).toMatch(/^## 0\.10\.0 \(\d{4}-\d\d-\d\d\)\n$/)
+  expect(await shell('tar -xOf sample-0.10.0.tgz package/README.md')).toBe(
+    'sample-0.10.0.tgz sample-client-0.10.0.tgz sample-0.10.0-linux-x64 sample-0.9.10.tgz, since 0.9.1',
+  )
   expect(writes).toEqual([])
 })
 
