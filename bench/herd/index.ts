@@ -73,7 +73,7 @@ async function oneOutlivesItsSession(groups: Groups): Promise<Figures> {
   await settles(group, 60_000)
   await second.commit(9)
   await first.commit(3)
-  return { 'last offset: new owner commits 9, then old one 3': await group.committedOffset() }
+  return { 'stored offset, after the new owner commits 9, and then the old one 3': await group.committedOffset() }
 }
 
 const ownedPartitions = ({ members }: Group): number[] => members.flatMap(({ partitions }) => partitions)
