@@ -290,7 +290,8 @@ describeWithPeer('chromium', 'the console in a browser', () => {
       await shows(`emails-0@0 ${hostile} ${hostile} Stack ${hostile} 1`, table('Failed jobs'))
       await open('Scheduled')
       await shows(`emails-0@2 ${hostile} ${hostile} – 0`, table('Scheduled jobs'))
-      await shows(`emails.scheduled-0@0 ${hostile} ${hostile} 0 9 29 2 * Europe/Berlin`, table('Scheduled jobs'))
+      // The scheduler has appended the repeated job again, with its first time.
+      await shows(`emails.scheduled-0@1 ${hostile} ${hostile} 0 9 29 2 * Europe/Berlin`, table('Scheduled jobs'))
       await inspect('scheduled-jobs')
       await open('Running')
       await shows(`emails-0@3 ${hostile} ${hostile}`, table('Running jobs'))
@@ -324,9 +325,9 @@ describeWithPeer('chromium', 'the console in a browser', () => {
       await open('Scheduled')
       await confirm('Run now emails-0@2', 'Run the job')
       await counts('2 1 1 0')
-      await confirm('Run now emails.scheduled-0@0', 'Run the job')
+      await confirm('Run now emails.scheduled-0@1', 'Run the job')
       await counts('3 1 1 0')
-      await confirm('Cancel emails.scheduled-0@2', 'Cancel the job')
+      await confirm('Cancel emails.scheduled-0@3', 'Cancel the job')
       await counts('3 1 0 0')
     } finally {
       gate.resolve()
