@@ -315,7 +315,9 @@ async function repairOnlyCopy(stage: Stage, keeper: Machine): Promise<void> {
   await broker.stop()
   const names = stage.partitions.map(({ partition }) => `${topic}-${partition}`)
   const environment = { platform: broker.host.restart(), logger: silentLogger }
-  await stage.finish('a repair ends', executeRepair(environment, logDirectory, names))
+  // The runbook's `--topic-id`, which only a log with a damaged `partition.metadata` needs.
+  const topicIds = new Map([[topic, stage.image!.topics.byName(topic)!.topicId]])
+  await stage.finish('a repair ends', executeRepair(environment, logDirectory, names, { topicIds }))
   broker.start()
 }
 
