@@ -211,13 +211,13 @@ const stall: Scenario = async (options) => {
 }
 
 /** The greatest rate of producers. */
-function rate(partitionCount: number, shape: BlastShape, measuredMs = 2000): Scenario {
+/** In `learningMs`, the node learns whether the disk is short of bytes or of operations. */
+function rate(partitionCount: number, shape: BlastShape, measuredMs = 2000, learningMs = 4500): Scenario {
   return async (options) => {
     const cloud = await startCloud(options)
     await cloud.createTopic('live', partitionCount)
     const blast = new Blast(cloud, 'live', shape)
-    // The node needs this long to learn whether the disk is short of bytes or of operations.
-    await cloud.simulation.runFor(4500)
+    await cloud.simulation.runFor(learningMs)
     return { ...(await rateOf(cloud, blast, measuredMs)), errors: blast.errorCount }
   }
 }
@@ -300,7 +300,8 @@ export const scenarios = {
   'rate-batches-few': rate(16, shapes.few),
   'rate-batches-many': rate(100, shapes.many, 4000),
   'rate-batches-narrow': rate(16, shapes.narrow),
-  'rate-batches-random': rate(100, shapes.random, 4000),
+  // With some seeds the node needs a second more to leave the journal.
+  'rate-batches-random': rate(100, shapes.random, 4000, 5500),
   'rate-keyed': rate(100, shapes.keyed, 4000),
   'rate-large': rate(16, shapes.large),
   'rate-medium': rate(16, shapes.medium, 4000),
