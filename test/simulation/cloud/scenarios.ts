@@ -210,8 +210,7 @@ const stall: Scenario = async (options) => {
   return { upsetsBefore, noticedMs, smallestIsr: Math.min(...cloud.partitions('live').map(({ isr }) => isr.length)) }
 }
 
-/** The greatest rate of producers. */
-/** In `learningMs`, the node learns whether the disk is short of bytes or of operations. */
+/** The greatest rate of producers, after the node has learned whether the disk is short of bytes or of operations. */
 function rate(partitionCount: number, shape: BlastShape, measuredMs = 2000, learningMs = 4500): Scenario {
   return async (options) => {
     const cloud = await startCloud(options)
