@@ -2,7 +2,7 @@
 import { execFile, spawn } from 'node:child_process'
 import { createReadStream, existsSync, readFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
-import type { Readable } from 'node:stream'
+import { Readable } from 'node:stream'
 import { promisify } from 'node:util'
 import { createGunzip } from 'node:zlib'
 import { messageOf, UsageError } from '../../base/index.ts'
@@ -70,11 +70,29 @@ export async function readArchive(path: string): Promise<Archive> {
 
 /**
  * Packs an unpacked archive again, without the files that were added to it. Those may be a cluster's keys or a broker's
- * data, and every user of a machine can read an installed release.
+ * data, and every user of a machine can read an installed release. The stream fails if tar does.
  */
 export function repack(root: string): Readable {
   const entries = archiveEntries.map((name) => `${basename(root)}/${name}`)
-  return spawn('tar', ['-czf', '-', '-C', dirname(root), ...entries], { stdio: ['ignore', 'pipe', 'inherit'] }).stdout
+  return Readable.from(outputOfTar(['-czf', '-', '-C', dirname(root), ...entries]))
+}
+
+/** tar writes a valid archive even when it cannot read a file, so only its exit code shows that the file is missing. */
+async function* outputOfTar(args: readonly string[]): AsyncGenerator<Buffer> {
+  const tar = spawn('tar', args, { stdio: ['ignore', 'pipe', 'pipe'] })
+  let stderr = ''
+  tar.stderr.setEncoding('utf8').on('data', (text: string) => {
+    stderr += text
+  })
+  const failure = new Promise<Error | undefined>((resolve) => {
+    tar.on('error', resolve)
+    tar.on('close', (code, signal) =>
+      resolve(code === 0 ? undefined : new Error(stderr.trim() || `tar ended with ${code ?? signal}`)),
+    )
+  })
+  yield* tar.stdout
+  const error = await failure
+  if (error !== undefined) throw error
 }
 
 /** The directory of this program's package.json, from the sources and from a bundle. */

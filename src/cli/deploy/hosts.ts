@@ -99,6 +99,8 @@ export class Hosts {
     const { incoming } = this
     const tar = `tar -xzf - -C ${incoming} --strip-components=1 --no-same-owner`
     const outcome = await this.#remote.run(host, asRoot(`sh -c "mkdir -p ${incoming} && ${tar}"`), archive)
+    if (archive.errored)
+      throw new HostError(host, `Cannot read the archive on this computer: ${archive.errored.message}`)
     if (outcome.exitCode !== 0) throw faultOf(host, outcome)
     await this.call(host, ['finish_unpacking'])
   }
