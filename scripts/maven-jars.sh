@@ -26,6 +26,7 @@ cat >"$project/pom.xml" <<POM
 POM
 
 mkdir -p "$target"
-mvn --batch-mode --quiet --file "$project/pom.xml" \
+# Maven runs for seconds, so the optimizing compiler would only double its processor time.
+MAVEN_OPTS="-XX:TieredStopAtLevel=1 ${MAVEN_OPTS:-}" mvn --batch-mode --quiet --file "$project/pom.xml" \
   org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies \
   -DincludeScope=runtime -DoutputDirectory="$target"
