@@ -30,7 +30,7 @@ fi
 
 scripts/kafka-jars.sh
 scripts/kafka-jars.sh 3.9.1 # the last Kafka with ZooKeeper
-scripts/kafka-tests.sh 4.4.0 >/dev/null
+[ "${1:-}" != --long ] || scripts/kafka-tests.sh 4.4.0 >/dev/null
 [ "${1:-}" != --long ] || scripts/kafka-tests.sh 4.3.1 >/dev/null
 scripts/seaweedfs.sh
 scripts/helm.sh

@@ -12,10 +12,10 @@ export const tiers = {
   quick: ['unit', 'raft-scripts', 'smoke'],
   simulation: ['simulation'],
   integration: ['integration', 'conformance'],
-  interop: ['interop', 'oracle', 'upstream', 'apps', 'prometheus'],
+  interop: ['interop', 'oracle', 'apps', 'prometheus'],
   system: ['system', 'jepsen'],
   /** Only in `npm run test:long`, as are the tests with the tag `long` in the files of other tiers. */
-  long: ['soak', 'deploy'],
+  long: ['soak', 'deploy', 'upstream'],
 } as const
 
 type Tier = (typeof tiers)[keyof typeof tiers]

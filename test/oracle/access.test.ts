@@ -118,7 +118,7 @@ describeWithPeer('kafka-compiled', 'With the same ACLs and quotas, Rookery answe
     broker.exchanges.length = 0
   })
 
-  test('kafka-acls.sh and kafka-configs.sh print the same', async () => {
+  test('kafka-acls.sh and kafka-configs.sh print the same', { tags: 'long' }, async () => {
     await using host = new ToolHost(peer)
     const both = '--entity-type users --entity-name tool --entity-type clients --entity-default'
     for (const [line, expected] of [

@@ -36,7 +36,7 @@ describe('with the write-ahead journal, no acknowledged record is lost and no re
     }
   })
 
-  test('after a crash in each of many workloads', async () => {
+  test('after a crash in each of many workloads', { tags: 'long' }, async () => {
     const total = { checkpoints: 0, journalBytes: 0 }
     const seeds = stride === 1 ? 300 * sweptSeeds : seriesLength(40, 100)
     for (const seed of seedsOf(seeds)) {

@@ -11,7 +11,7 @@ const powerLosses = scaled(20, 'ROOKERY_POWER_LOSSES')
 const clusterSeeds = scaled(3, 'ROOKERY_CLUSTER_SEEDS')
 
 describe('a simulated node', { timeout }, () => {
-  test('keeps its promises under faults of every kind, and serves after them', async () => {
+  test('keeps its promises under faults of every kind, and serves after them', { tags: 'long' }, async () => {
     const work = seriesLength({ acked: 400, resumes: 8 }, { acked: 800, resumes: 16 })
     const least = { ...work, refused: 1, commits: 1, topicsDeleted: 1, compactedAway: 1 }
     await expectSeedsPass(['node'], { seeds: nodeSeeds, least, threadsEvery: 2 })

@@ -15,8 +15,10 @@ const cases = (['coordinator', 'partition', 'group'] as const).flatMap((role) =>
 
 describe.each(Object.keys(steps) as Step[])('a transaction at the step "%s"', { timeout }, (step) => {
   const index = Object.keys(steps).indexOf(step)
+  // The gate has one step before the result is committed, and one after that.
+  const tags = step === 'Prepare appended' || step === 'one marker of several' ? [] : ['long']
 
-  test('ends as its client asks when a leader is killed', async () => {
+  test('ends as its client asks when a leader is killed', { tags }, async () => {
     const stage = await Stage.start({ seed, separateRoles: false, threads: hasThreads(index) })
     for (const { role, version, result } of cases) {
       const { ended } = await runToStep(stage, step, version, result)

@@ -35,4 +35,13 @@ describeWithPeer('hosts', 'rookery deploy on machines with systemd and ssh', (na
   test('shares its machines with rookery install, and with the runbooks as printed', { timeout }, async () => {
     await runScenarios(namespaces, { archive: await buildArchive(root, '--out', out) }, 'runbooks')
   })
+
+  test('install.sh keeps the settings of its node, and refuses a wrong folder', { timeout }, async () => {
+    await runScenarios(
+      namespaces,
+      { archive: await buildArchive(root, '--out', out) },
+      'installScript',
+      'installScriptAgain',
+    )
+  })
 })

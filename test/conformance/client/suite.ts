@@ -11,9 +11,11 @@ import { transactionCases } from './transactions.ts'
 /** Without `kafka` the broker is Rookery. */
 export function clientSuite(kafka?: Peer): void {
   const stage = new Stage(kafka)
-  describe('connect', () => connectingCases(stage))
-  describe('send', () => sendingCases(stage))
-  describe('transaction', () => transactionCases(stage))
+  // The gate runs every case on Rookery. On Kafka it runs those that consume, which also connect and send.
+  const tags = kafka === undefined ? [] : ['long']
+  describe('connect', { tags }, () => connectingCases(stage))
+  describe('send', { tags }, () => sendingCases(stage))
+  describe('transaction', { tags }, () => transactionCases(stage))
   describe('consume', () => consumingCases(stage))
-  describe('admin calls', () => adminCases(stage))
+  describe('admin calls', { tags }, () => adminCases(stage))
 }

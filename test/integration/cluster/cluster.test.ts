@@ -53,7 +53,7 @@ describe('a cluster of three processes', () => {
     expect(stdout).toMatch(/^ *[123] +leader +[\w-]{22} +\d+ +0 +0 +0$/m)
   })
 
-  test('forms itself from empty folders, and each node tells the same of it', async () => {
+  test('forms itself from empty folders, and each node tells the same of it', { tags: 'long' }, async () => {
     await using cluster = await ClusterProcesses.start()
     const whatTellsEach = () =>
       Promise.all(

@@ -50,9 +50,30 @@ async function putUnderLoad(cluster: ClusterProcesses) {
   return { workload, upgrade }
 }
 
-test('a cluster of fb1dee3a is upgraded, taken back and upgraded again, under transactions, groups and jobs', {
-  timeout: 600_000,
-}, async () => {
+/** A node restarts with the other release. A killed node then replays a journal that the first release has written. */
+type Restart = { direction: 'upgrade' | 'downgrade'; id: number; isKilled: boolean }
+
+const roundOf = (direction: Restart['direction'], killedId?: number): Restart[] =>
+  [1, 2, 3].map((id) => ({ direction, id, isKilled: id === killedId }))
+
+test(
+  'a cluster of fb1dee3a is upgraded and one node is taken back, under transactions, groups and jobs',
+  {
+    timeout: 600_000,
+  },
+  () => expectRestartsUnderLoad([...roundOf('upgrade', 2), { direction: 'downgrade', id: 2, isKilled: true }]),
+)
+
+test(
+  'a cluster of fb1dee3a is upgraded, taken back and upgraded again, under transactions, groups and jobs',
+  {
+    tags: 'long',
+    timeout: 600_000,
+  },
+  () => expectRestartsUnderLoad([...roundOf('upgrade', 2), ...roundOf('downgrade', 2), ...roundOf('upgrade')]),
+)
+
+async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
   await using folder = await temporaryFolder()
   const settingsFile = join(folder.path, 'node.properties')
   await writeFile(settingsFile, '')
@@ -84,21 +105,17 @@ test('a cluster of fb1dee3a is upgraded, taken back and upgraded again, under tr
   // A settings file keeps the keys of this release when its node goes back.
   await writeFile(settingsFile, 'mirror.settings.protected=true\n')
 
-  for (const [round, direction] of (['upgrade', 'downgrade', 'upgrade'] as const).entries()) {
-    for (const id of cluster.ids) {
-      await untilHealthy()
-      // So each release replays a journal that the other has written.
-      const isKilled = id === 2 && round < 2
-      if (isKilled) await cluster.node(id).kill()
-      await cluster[direction](id)
-      if (isKilled)
-        expect(cluster.node(id).logLines()).toContainEqual(expect.objectContaining({ msg: 'journal replayed' }))
-      const isUnknown = cluster
-        .node(id)
-        .logLines()
-        .some(({ msg, keys }) => msg === 'these Kafka settings have no effect' && `${keys}`.includes('mirror.settings'))
-      expect(isUnknown, `node ${id} ignores the new key only with the earlier release`).toBe(direction === 'downgrade')
-    }
+  for (const { direction, id, isKilled } of restarts) {
+    await untilHealthy()
+    if (isKilled) await cluster.node(id).kill()
+    await cluster[direction](id)
+    if (isKilled)
+      expect(cluster.node(id).logLines()).toContainEqual(expect.objectContaining({ msg: 'journal replayed' }))
+    const isUnknown = cluster
+      .node(id)
+      .logLines()
+      .some(({ msg, keys }) => msg === 'these Kafka settings have no effect' && `${keys}`.includes('mirror.settings'))
+    expect(isUnknown, `node ${id} ignores the new key only with the earlier release`).toBe(direction === 'downgrade')
   }
   await untilHealthy()
   await Promise.all([workload.stop(), transactions.stop(), jobs.drain()])
@@ -114,7 +131,7 @@ test('a cluster of fb1dee3a is upgraded, taken back and upgraded again, under tr
     .toEqual(transactions.committed.flatMap((each) => [each, each]))
   expect(await numbersIn('jobs'), 'each job was stored or delivered once').toEqual(jobs.added)
   expect(globSync('*/*-stray', { cwd: cluster.folder })).toEqual([])
-})
+}
 
 for (const release of ['207053eb', '9f8846fd', '38307d28'] as const) {
   test(`a cluster of ${release} is upgraded node by node under load, and a killed node replays its old journal`, {

@@ -1,10 +1,10 @@
 /** Runs scenarios, given as arguments. `run.ts` starts this in namespaces of its own, in which the machines end with it. */
 import { Machines } from './machines.ts'
-import { installScript, runbooks } from './one-host.ts'
+import { installScript, installScriptAgain, runbooks } from './one-host.ts'
 import { openOperator } from './operator.ts'
 import { full, short, takeover } from './scenarios.ts'
 
-const scenarios = { short, full, takeover, installScript, runbooks }
+const scenarios = { short, full, takeover, installScript, installScriptAgain, runbooks }
 export type Scenario = keyof typeof scenarios
 
 const [settings = '', ...names] = process.argv.slice(2)

@@ -5,26 +5,31 @@ import { readmeExample } from '../../support/manual/readme.ts'
 import { type Operator, three } from './operator.ts'
 
 const home = '/var/lib/rookery'
+const host = 'kafka-6'
 
 export async function installScript(operator: Operator): Promise<void> {
   const { machines } = operator
-  const host = 'kafka-6'
+  await machines.boot(host)
+  await operator.installGlobally(host, operator.archive)
+  await operator.run(`rookery init --dir single ${host}; cp -r single/${host} first`)
+  await operator.copy('first', host)
+  match(await machines.run(host, 'sudo sh first/install.sh; rookery health'), /The node runs.*^ok$/ms)
+}
+
+/** Runs after `installScript`: a renewal, two wrong folders, a moved metadata log and a typo. */
+export async function installScriptAgain(operator: Operator): Promise<void> {
+  const { machines } = operator
   const run = (script: string) => machines.run(host, script)
   const fails = async (script: string, message: RegExp) => {
     const { exitCode, stderr, output } = await machines.attempt(host, script)
     notEqual(exitCode, 0, output)
     match(stderr, message)
   }
-  await machines.boot(host)
-  await operator.installGlobally(host, operator.archive)
-  await operator.run(
-    `rookery init --dir single ${host}; cp -r single/${host} first; cp -r first other; rookery init --dir single --renew`,
-  )
+  await operator.run('cp -r first other; rookery init --dir single --renew')
   await operator.run('sed -i s/^node.id=1/node.id=2/ other/node.properties')
-  for (const folder of ['first', 'other', `single/${host}`]) await operator.copy(folder, host)
+  for (const folder of ['other', `single/${host}`]) await operator.copy(folder, host)
   await operator.copyExpiredCertificate(host, 'single')
 
-  match(await run('sudo sh first/install.sh; rookery health'), /The node runs.*^ok$/ms)
   const pid = await run(
     `echo num.partitions=3 | sudo tee -a ${home}/node.properties >/dev/null; systemctl show -p MainPID rookery`,
   )

@@ -13,11 +13,10 @@ import { example, type Operator, three } from './operator.ts'
 const shared = 'rookery-cluster/cluster.properties'
 const served = /A record was written and read back/
 
-/** The gate's form: the first deploy, a setting and a typo. */
+/** The gate's form: the first deploy and a setting. */
 export async function short(operator: Operator): Promise<void> {
   const load = await firstDeploy(operator)
   await setting(operator, load)
-  await typo(operator, load)
   await load.verify()
 }
 
@@ -25,6 +24,7 @@ export async function full(operator: Operator): Promise<void> {
   let load = await firstDeploy(operator)
   for (const change of [
     setting,
+    noChange,
     typo,
     failedStart,
     editOnHost,
@@ -108,6 +108,9 @@ async function setting(operator: Operator, load: Load): Promise<void> {
     await operator.run(`${inlineCommand('rookery configs describe broker 3')} | grep -e ^num -e ^log`),
     /log.retention.hours +720/,
   )
+}
+
+async function noChange(operator: Operator): Promise<void> {
   const before = await operator.fingerprint()
   match(await operator.run('rookery deploy'), /Nothing to change.*A record was written/s)
   deepEqual(await operator.fingerprint(), before)
