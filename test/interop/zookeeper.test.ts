@@ -17,7 +17,10 @@ const expectFailure = (request: Promise<unknown>, reason: string, operationIndex
   expect(request).rejects.toMatchObject({ reason, operationIndex })
 
 describe('the client on the in-memory ensemble', () => suite(() => startMemoryEnsemble({ platform, tickMs })))
-describeWithPeer('zookeeper', 'the client on a real ensemble', () => suite(() => startEnsemble({ tickMs })))
+// The gate's case of a real ensemble is in coordination.test.ts.
+describeWithPeer('zookeeper', 'the client on a real ensemble', () => suite(() => startEnsemble({ tickMs })), {
+  tags: 'long',
+})
 
 /** The real network, which a test can take away from one client. */
 function breakableNetwork() {

@@ -92,7 +92,7 @@ test('rookery health exits with 0 only while the node serves', async () => {
   expect(wrong).toMatchObject({ code: 1, stdout: expect.stringContaining(`localhost:${kafkaPort}`) })
 })
 
-test('rookery health without a port finds a node on port 9640, and prefers one on 9644', async () => {
+test('rookery health without a port finds a node on port 9640, and prefers one on 9644', { tags: 'long' }, async () => {
   await using folder = await temporaryFolder()
   // On a loopback address of their own, the default ports are free of other tests.
   const host = `127.96.${randomInt(256)}.${randomInt(1, 255)}`
