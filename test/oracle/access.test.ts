@@ -137,6 +137,7 @@ describeWithPeer('kafka-compiled', 'With the same ACLs and quotas, Rookery answe
       [`ConfigCommand --alter ${both} --add-config producer_byte_rate=1024,consumer_byte_rate=2048`, 'Completed'],
       [`ConfigCommand --alter ${both} --delete-config consumer_byte_rate`, 'Completed'],
       [`ConfigCommand --describe ${both}`, 'are producer_byte_rate=1024'],
+      ['ConfigCommand --alter --user consumer --add-config consumer_byte_rate=1000', 'Completed'],
       ['ConfigCommand --describe --entity-type users', 'consumer_byte_rate=1000'],
       ['ConfigCommand --alter --ip 192.0.2.1 --add-config connection_creation_rate=5', 'Completed'],
       ['ConfigCommand --describe --entity-type ips', 'connection_creation_rate=5'],
