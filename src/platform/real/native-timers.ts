@@ -5,13 +5,16 @@ import { runInThisContext } from 'node:vm'
 /** Jest runs modules in a sandbox with its own globals, and can fake them before the first import. */
 const outsideSandbox: typeof globalThis = runInThisContext('globalThis')
 
+const { clearTimeout } = timers
+
 /**
  * Node's timers, captured at import. An embedded broker keeps running when its test installs fake timers.
  * `Date` is not captured: a test may fake it on purpose.
  */
 export const nativeTimers = {
   setTimeout: timers.setTimeout,
-  clearTimeout: timers.clearTimeout,
+  /** Node keeps a list for each delay. If the list's last timer is cleared while unreferenced, the list stays until it is due. */
+  clearTimeout: (timeout: NodeJS.Timeout | undefined): void => clearTimeout(timeout?.ref()),
   setImmediate: timers.setImmediate,
   nextTick: outsideSandbox.process.nextTick,
   queueMicrotask: outsideSandbox.queueMicrotask,
