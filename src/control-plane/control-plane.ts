@@ -240,7 +240,8 @@ export class LocalControlPlane implements ControlPlane {
         logger.warn({ advice }, 'this node is a voter, but has no controller role and cannot lead the quorum')
       }
       const { mark } = this.#directory
-      if (mark !== undefined) await mark.write(folders.clusterId)
+      const reason = mark && (await mark.write(folders.clusterId))
+      if (reason !== undefined) logger.warn({ reason }, 'node runs without its mark file')
       this.#raft = raft
       this.#options.onRaft?.(raft, directoryId)
       const quorum = new LocalQuorum(this.#quorumOptions(raft, folders), this.#options.commits)

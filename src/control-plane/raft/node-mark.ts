@@ -37,11 +37,23 @@ export class NodeMark {
     return this.#givenClusterId === null || this.#givenClusterId === marked ? marked : undefined
   }
 
-  /** Throws `ConfigError`. */
-  async write(clusterId: string): Promise<void> {
-    if ((await this.#read()) === clusterId) return
+  /**
+   * Returns a warning if the directory takes no file, as on a read-only mount of the settings. The node runs without the
+   * mark then. Throws `ConfigError` if the directory is missing.
+   */
+  async write(clusterId: string): Promise<string | undefined> {
+    if ((await this.#read()) === clusterId) return undefined
     const content = Buffer.from(`cluster.id=${clusterId}\n`)
-    await replaceFile(this.#files, dirname(this.path), basename(this.path), content).catch(this.#refuse)
+    return await replaceFile(this.#files, dirname(this.path), basename(this.path), content).then(
+      () => undefined,
+      (error: unknown) => this.warningOf(error),
+    )
+  }
+
+  /** Judges a failure to write the mark. Throws `ConfigError` if it keeps the node from starting. */
+  warningOf(error: unknown): string {
+    if (!(error instanceof FileError) || ['ENOENT', 'ENOTDIR'].includes(error.systemCode)) return this.#refuse(error)
+    return `${key}=${this.path} cannot be written (${error.systemCode}), so a start without the data volume could form an empty cluster. Choose a directory that the node may write`
   }
 
   /** Throws `ConfigError`. */
