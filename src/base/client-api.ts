@@ -90,7 +90,7 @@ export interface ConsumerStatus {
    * `stopped` also follows a failure. A worker is never `paused` or `rebalancing`.
    */
   readonly state: 'running' | 'paused' | 'rebalancing' | 'disconnected' | 'stopping' | 'stopped'
-  /** The sum of the partitions' lags, as far as they are known. Null while none of them is. */
+  /** The sum of the partitions' lags, as far as they are known. Null in place of 0 while one is unknown, or the state is `disconnected`. */
   readonly lag: number | null
   /** The partitions of this consumer, or all partitions of a worker's topics. */
   readonly partitions: readonly PartitionStatus[]
@@ -103,6 +103,6 @@ export interface PartitionStatus {
   readonly partition: number
   /** The first unfinished record. Null until it is known. */
   readonly offset: number | null
-  /** A consumer's offsets from `offset` to the partition's end, or the unfinished jobs of a worker's group. Null until it is known. */
+  /** A consumer's offsets from `offset` to the partition's end, or the unfinished jobs of a worker's group. Null until it is known, and in place of 0 while the partition cannot be read. */
   readonly lag: number | null
 }

@@ -1,20 +1,21 @@
-import { addressText, nearestOf, partitionName, type TopicPartition, UsageError, unlessAborted } from '../base/index.ts'
+import { addressText, nearestOf, type TopicPartition, UsageError, unlessAborted } from '../base/index.ts'
 import { type ClientSecurity, FrameError, KafkaClientError } from '../network/index.ts'
 import { type ClientPlatform, NetworkError, pause, type Time, within } from '../platform/index.ts'
-import { apis, ErrorCode, errorName, type MetadataResponse } from '../protocol/index.ts'
+import { ErrorCode, type MetadataResponse } from '../protocol/index.ts'
 import { AwakeTime } from './awake-time.ts'
 import { connectToBootstrap } from './bootstrap.ts'
+import { ClusterView, type CoordinatorRole, patienceMs, type Role } from './cluster-view.ts'
 import { type BrokerCalls, BrokerConnection, type ConnectionOptions, defaultClientId } from './connection.ts'
 import {
   AdvertisedAddressError,
   ClusterUnreachableError,
-  connectionFaultText,
   expectNoError,
   RequestRefusedError,
+  type UnconfirmedViewError,
   UnknownTopicError,
 } from './errors.ts'
-import { firstAnswer } from './first-answer.ts'
-import { KnownTopics, type TopicMetadata } from './known-topics.ts'
+import type { Address } from './informants.ts'
+import type { TopicMetadata } from './known-topics.ts'
 import { isConnectionFault, RetryState } from './retry-state.ts'
 import { SecurityError } from './security-faults.ts'
 
@@ -36,18 +37,7 @@ export interface ClusterOptions {
   readonly isPatient?: boolean | undefined
 }
 
-export type { TopicMetadata }
-
-/**
- * The reason for which a broker was called: it leads these partitions, coordinates this group or transactional id, or is
- * just listed in the metadata.
- */
-export type Role = { readonly partitions: readonly TopicPartition[] } | CoordinatorRole | 'listed'
-
-interface CoordinatorRole {
-  readonly kind: 'group' | 'transaction'
-  readonly key: string
-}
+export type { Address, Role, TopicMetadata }
 
 /** A shared connection, from the start of the attempt to open it. */
 interface Link {
@@ -56,10 +46,6 @@ interface Link {
   connection?: BrokerConnection
 }
 
-/** Another broker is asked after this much silence. */
-const patienceMs = 400
-/** Listing all topics of a large cluster takes a while. */
-const listingPatienceMs = 2000
 /** Bounds of the pause between two questions about a silent broker. The pause grows with the silence. */
 const minProbePauseMs = 150
 const maxProbePauseMs = 1000
@@ -92,25 +78,16 @@ export class Cluster {
   readonly #retired = new Set<BrokerConnection>()
   /** Attempts of `connectAlone` that are under way. */
   readonly #attempts = new Set<AbortController>()
-  /** By node id, as the last metadata told. */
-  readonly #brokers = new Map<number, Address>()
-  readonly #topics: KnownTopics
+  readonly #view: ClusterView
   readonly #onWaiting: ((reason: string) => void) | undefined
   readonly #told = new Set<string>()
   /** Addresses at which a broker has answered. */
   readonly #reached = new Set<string>()
   /** Addresses whose last attempt to connect has timed out. The next one gets the whole timeout instead of `attemptMs`. */
   readonly #slow = new Set<string>()
-  /** The rank of each address that has answered with old metadata. The latest has the highest. */
-  readonly #staleRanks = new Map<string, number>()
   readonly #givenUp = new WeakSet<object>()
   readonly #overridesFor: ClusterOptions['overridesFor']
   readonly #options: ClusterOptions
-  /** The broker that answered `any` or `askAny` last. */
-  #lastUsed: { readonly address: Address; readonly connection: BrokerConnection } | undefined
-  #clusterId: string | null = null
-  #metadataAnswers = 0
-  #probeCount = 0
   #waits = true
   #isClosed = false
 
@@ -134,12 +111,23 @@ export class Cluster {
     this.isPatient = options.isPatient === true
     const tickMs = Math.min(250, Math.max(10, options.timeoutMs / 10))
     this.awake = this.isPatient ? new AwakeTime(options.platform, tickMs) : options.platform
-    this.#topics = new KnownTopics(options.platform.clock)
     this.#overridesFor = options.overridesFor
     this.timeoutMs = options.timeoutMs
     this.attemptMs = Math.min(this.timeoutMs, Math.max(minAttemptMs, Math.ceil(this.timeoutMs / 3)))
     this.isolationLevel = options.isolation === 'read_committed' ? 1 : 0
     this.#addresses = parseBootstrapServers(options.bootstrapServers)
+    this.#view = new ClusterView({
+      clock: options.platform.clock,
+      timers: this.awake.timers,
+      bootstrap: this.#addresses,
+      reached: this.#reached,
+      isClosed: () => this.#isClosed,
+      connection: (address) => this.#connection(address),
+      askAt: (address, ask) => this.#askAt(address, ask),
+      retireAll: () => {
+        for (const { connection } of this.#links.values()) if (connection !== undefined) this.#retire(connection)
+      },
+    })
     this.#security = options.security
     this.#onWaiting = options.onWaiting
   }
@@ -147,53 +135,44 @@ export class Cluster {
   /** The same cluster over connections of its own, which the caller must close. */
   sibling(timeoutMs = this.timeoutMs): Cluster {
     const sibling = new Cluster({ ...this.#options, timeoutMs })
-    for (const [nodeId, address] of this.#brokers) sibling.#brokers.set(nodeId, address)
+    for (const [nodeId, address] of this.#view.brokers) sibling.#view.brokers.set(nodeId, address)
+    sibling.#view.informants.inherit(this.#view.informants)
     return sibling
   }
 
   /** As the last metadata told. Null before that, and if the broker has none. */
   get clusterId(): string | null {
-    return this.#clusterId
+    return this.#view.clusterId
   }
 
   /** The number of answers that have entered the cache of topics. */
   get metadataAnswers(): number {
-    return this.#metadataAnswers
+    return this.#view.metadataAnswers
   }
 
   /** A connection to any broker. */
   async any(): Promise<BrokerConnection> {
-    if (this.#lastUsed?.connection.isOpen === true) return this.#lastUsed.connection
+    const { current } = this.#view.informants
+    if (current?.connection.isOpen === true) return current.connection
     return await this.askAny(async (connection) => connection)
   }
 
   /** Runs `ask` on any broker, and on further ones while it gets no answer. So `ask` must be harmless to repeat. */
   async askAny<T>(ask: (connection: BrokerConnection) => Promise<T>, silenceMs = patienceMs): Promise<T> {
-    let callFault: unknown
-    const askOn = async (connection: BrokerConnection) => {
-      try {
-        return { connection, value: await ask(connection) }
-      } catch (error) {
-        callFault ??= error
-        throw error
-      }
-    }
-    const result = await firstAnswer(this.awake.timers, this.#candidates(), silenceMs, (address) =>
-      this.#askAt(address, askOn),
-    )
-    if ('answer' in result) {
-      if (!this.#isClosed) this.#lastUsed = { address: result.candidate, connection: result.answer.connection }
-      return result.answer.value
-    }
-    callFault ??= result.faults.find((fault) => fault instanceof SecurityError)
-    const text = [...new Set(result.faults.map(connectionFaultText))].join('; ')
-    throw callFault ?? new ClusterUnreachableError(text, { retriable: true, faults: result.faults })
+    return (await this.#view.askAny(ask, silenceMs)).value
+  }
+
+  /** Like `askAny`. After a refusal, the next question goes to another broker. */
+  async askWilling<T extends { readonly errorCode: number } | undefined>(
+    ask: (connection: BrokerConnection) => Promise<T>,
+  ): Promise<T> {
+    return (await this.#view.askWilling(ask)).value
   }
 
   /** The broker that accepts topic changes. If the cluster hides its controller, any broker forwards them. */
   async controller(): Promise<BrokerCalls> {
     const { controllerId } = await this.refresh([])
-    if (!this.#brokers.has(controllerId)) return await this.any()
+    if (!this.#view.brokers.has(controllerId)) return await this.any()
     try {
       // A command does not repeat a change, so it gives up early only while it has sent nothing.
       return await (this.isPatient ? this.watched(controllerId) : this.whileListed(controllerId))
@@ -206,15 +185,15 @@ export class Cluster {
 
   /** Every broker's address, by node id, as the last metadata told. */
   get addresses(): ReadonlyMap<number, Address> {
-    return this.#brokers
+    return this.#view.brokers
   }
 
   /** Every broker that the cluster knows. */
   async brokers(): Promise<readonly BrokerConnection[]> {
     await this.refresh([])
-    const connecting = [...this.#brokers.keys()].map((nodeId) =>
+    const connecting = [...this.#view.brokers.keys()].map((nodeId) =>
       this.whileListed(nodeId).catch((error: unknown) => {
-        if (!isConnectionFault(error) || this.#brokers.has(nodeId)) throw error
+        if (!isConnectionFault(error) || this.#view.brokers.has(nodeId)) throw error
         return []
       }),
     )
@@ -224,22 +203,22 @@ export class Cluster {
   /** Metadata of all topics, internal ones included, sorted by name. */
   async allTopics(): Promise<readonly TopicMetadata[]> {
     await this.refresh(null)
-    return this.#topics.all().sort((left, right) => (left.name < right.name ? -1 : 1))
+    return this.#view.topics.all().sort((left, right) => (left.name < right.name ? -1 : 1))
   }
 
   /** Throws `RequestRefusedError` when there is no such topic. `create`: the broker may create it then. */
   async topic(name: string, options: { readonly create?: boolean } = {}): Promise<TopicMetadata> {
-    return this.#topics.get(name) ?? (await this.retrying(() => this.#fetchTopic(name, options.create ?? false)))
+    return this.#view.topics.get(name) ?? (await this.retrying(() => this.#fetchTopic(name, options.create ?? false)))
   }
 
   /** The cached metadata. Undefined after `forgetTopics`, and if the last answer had an error for the topic. */
   cachedTopic(name: string): TopicMetadata | undefined {
-    return this.#topics.get(name)
+    return this.#view.topics.get(name)
   }
 
   /** The last metadata that an answer had, also after `forgetTopics`. */
   lastKnownTopic(name: string): TopicMetadata | undefined {
-    return this.#topics.last(name)
+    return this.#view.topics.last(name)
   }
 
   /** The error for an unknown topic. It suggests the most similar name. */
@@ -249,6 +228,11 @@ export class Cluster {
       (await this.allTopics()).map((topic) => topic.name),
     )
     return new UnknownTopicError(name, nearest)
+  }
+
+  /** The epoch of the leader that `leaderIdOf` last gave, or -1. A read names it, so that a former leader refuses. */
+  leaderEpochOf({ topic, partition }: TopicPartition): number {
+    return this.#view.topics.last(topic)?.partitions[partition]?.leaderEpoch ?? -1
   }
 
   /** The connection to the leader of a partition. */
@@ -310,24 +294,40 @@ export class Cluster {
   }
 
   /** Asks once. Afterwards `broker` and `connectAlone` know the coordinator's address. */
-  async coordinatorIdOf(key: string, kind: CoordinatorRole['kind'] = 'group'): Promise<number> {
-    const answer = await this.askAny((connection) => findCoordinator(connection, { kind, key }))
-    if (answer.errorCode !== 0) this.askOthersFirst()
-    expectNoError(`Coordinator of ${kind} ${key}`, answer.errorCode, answer.errorMessage)
-    this.#brokers.set(answer.nodeId, { host: answer.host, port: answer.port })
-    return answer.nodeId
+  coordinatorIdOf(key: string, kind: CoordinatorRole['kind'] = 'group'): Promise<number> {
+    return this.#view.coordinatorIdOf(key, kind)
   }
 
   /** Asks for metadata again: of these topics, or of all for null. */
   async refresh(names: readonly string[] | null): Promise<MetadataResponse> {
-    return await this.#fetchMetadata(names, false)
+    return await this.#view.fetchMetadata(names, false)
   }
 
   /** Asks one broker for the metadata of these topics. */
-  async refreshAt(connection: BrokerConnection, names: readonly string[]): Promise<MetadataResponse> {
-    const metadata = await askMetadata(connection, names, false)
-    this.#learn(metadata, false)
-    return metadata
+  refreshAt(connection: BrokerConnection, names: readonly string[]): Promise<MetadataResponse> {
+    return this.#view.refreshAt(connection, names)
+  }
+
+  /**
+   * Asks all known brokers for the metadata of these topics, or of all. Later questions go to the broker with the newest.
+   * A command calls this before it deletes something, or calls it complete. Throws `UnconfirmedViewError` if too few
+   * brokers answer until the timeout. It waits because a dead broker stays listed until its session ends.
+   */
+  async confirmView(names: readonly string[] | null = null): Promise<void> {
+    await this.retrying(async () => {
+      const doubt = await this.#view.confirm(names, this.attemptMs)
+      if (doubt !== undefined) throw doubt
+    })
+  }
+
+  /** One short try of `confirmView`, for work that must go on with the last broker that is left. It returns that error. */
+  tryConfirmView(names: readonly string[] | null = null): Promise<UnconfirmedViewError | undefined> {
+    return this.retrying(() => this.#view.confirm(names))
+  }
+
+  /** Call this after a failure at a leader or coordinator. The broker that named it may be cut off, and would name it again. */
+  distrustSourceOf(subject: { readonly topic: string } | CoordinatorRole): void {
+    this.#view.distrustSourceOf(subject)
   }
 
   /**
@@ -337,7 +337,7 @@ export class Cluster {
    */
   unlessReplaced<T>(nodeId: number, role: Role, pending: Promise<T>, expectedMs = 0): Promise<T> {
     const { clock, timers } = this.platform
-    const address = this.#brokers.get(nodeId)
+    const address = this.#view.brokers.get(nodeId)
     const startMs = clock.monotonic()
     return new Promise((resolve, reject) => {
       let isSettled = false
@@ -345,7 +345,7 @@ export class Cluster {
         // The next probe does not wait for this one, because the broker that is asked may be silent too.
         const pauseMs = (clock.monotonic() - startMs - expectedMs) / 20
         timer = timers.set(Math.min(maxProbePauseMs, Math.max(minProbePauseMs, pauseMs)), probe)
-        void this.#findLostRole(nodeId, role).then((lost) => {
+        void this.#view.findLostRole(nodeId, role).then((lost) => {
           if (lost === undefined || isSettled) return
           settle()
           reject(new KafkaClientError(`Broker ${nodeId} has not answered, and no longer ${lost}`))
@@ -372,6 +372,7 @@ export class Cluster {
         return result
       } catch (error) {
         await retryState.wait(error)
+        this.#view.crossCheck('failure')
         this.forgetTopics()
       }
     }
@@ -402,16 +403,9 @@ export class Cluster {
     }
   }
 
-  /** Call this if the broker that answered last may be cut off from the others. */
-  askOthersFirst(): void {
-    if (this.#lastUsed === undefined) return
-    this.#staleRanks.set(addressText(this.#lastUsed.address), Math.max(2, ...this.#staleRanks.values()) + 1)
-    this.#lastUsed = undefined
-  }
-
   /** Drops the cached partition leaders. */
   forgetTopics(): void {
-    this.#topics.forget()
+    this.#view.topics.forget()
   }
 
   /** From now on an unreachable broker fails a call at once, because the caller wants to exit. */
@@ -422,7 +416,7 @@ export class Cluster {
   /** Also stops pending calls from retrying or connecting, which would keep the command from ending. */
   close(): void {
     this.#isClosed = true
-    this.#lastUsed = undefined
+    this.#view.informants.current = undefined
     this.stopWaiting()
     for (const { connection, abort } of this.#links.values()) {
       if (connection === undefined) abort.abort()
@@ -477,7 +471,7 @@ export class Cluster {
   #retire(connection: BrokerConnection): void {
     for (const [key, link] of this.#links) if (link.connection === connection) this.#links.delete(key)
     for (const each of this.#retired) if (!each.isOpen) this.#retired.delete(each)
-    if (this.#lastUsed?.connection === connection) this.#lastUsed = undefined
+    if (this.#view.informants.current?.connection === connection) this.#view.informants.current = undefined
     this.#retired.add(connection)
     connection.closeWhenIdle()
   }
@@ -485,55 +479,6 @@ export class Cluster {
   /** Whatever has dropped one connection has probably dropped the idle ones too. Each would cost its own timeout. */
   #onSilent(silenceMs: number): void {
     for (const { connection } of this.#links.values()) if (connection?.isIdleFor(silenceMs)) connection.close()
-  }
-
-  /**
-   * The addresses in the order in which `askAny` tries them. The one whose connection has just failed may be a dead
-   * machine. Only advertised addresses that never worked are less promising, and brokers with old metadata.
-   */
-  #candidates(): Address[] {
-    const all = [...this.#addresses, ...this.#brokers.values()]
-    const byKey = new Map(all.map((address) => [addressText(address), address]))
-    const bootstrap = new Set(this.#addresses.map(addressText))
-    const last = this.#lastUsed
-    const rank = (key: string): number => {
-      if (last !== undefined && key === addressText(last.address)) return last.connection.isOpen ? -1 : 1
-      return this.#staleRanks.get(key) ?? (bootstrap.has(key) || this.#reached.has(key) ? 0 : 2)
-    }
-    return [...byKey].sort(([left], [right]) => rank(left) - rank(right)).map(([, address]) => address)
-  }
-
-  /** Asks the next one of the other brokers. Returns the end of a sentence if `nodeId` has lost the role. */
-  async #findLostRole(nodeId: number, role: Role): Promise<string | undefined> {
-    const others = [...this.#brokers].filter(([id]) => id !== nodeId)
-    if (others.length === 0) return undefined
-    const [, address] = others[this.#probeCount++ % others.length]!
-    try {
-      const connection = await this.#connection(address)
-      let lost: string | undefined
-      if (role === 'listed') {
-        await this.refreshAt(connection, [])
-        if (!this.#brokers.has(nodeId)) lost = 'serves the cluster'
-      } else if ('key' in role) {
-        const answer = await findCoordinator(connection, role)
-        if (answer.errorCode === 0 && answer.nodeId !== nodeId) lost = `coordinates ${role.kind} ${role.key}`
-      } else {
-        const names = [...new Set(role.partitions.map(({ topic }) => topic))]
-        await this.refreshAt(connection, names)
-        const isListed = this.#brokers.has(nodeId)
-        const leaderOf = ({ topic, partition }: TopicPartition) =>
-          isListed && this.#topics.hasFloatingLeaders(topic)
-            ? nodeId
-            : this.#topics.last(topic)?.partitions[partition]?.leaderId
-        const moved = role.partitions.find((place) => (leaderOf(place) ?? nodeId) !== nodeId)
-        if (moved !== undefined) lost = `leads ${partitionName(moved)}`
-      }
-      // The questions that follow go to the broker that knows of the change.
-      if (lost !== undefined && !this.#isClosed) this.#lastUsed = { address, connection }
-      return lost
-    } catch {
-      return undefined // the pending call has its own timeout
-    }
   }
 
   #dropLinks(address: Address): void {
@@ -545,48 +490,20 @@ export class Cluster {
   }
 
   async #fetchTopic(name: string, create: boolean): Promise<TopicMetadata> {
-    const metadata = await this.#fetchMetadata([name], create)
-    const answer = metadata.topics.find((each) => each.name === name)
+    const answerIn = ({ topics }: MetadataResponse) => topics.find((each) => each.name === name)
+    let answer = answerIn(await this.#view.fetchMetadata([name], create))
+    // The topic may have been created since this broker was cut off.
+    if (answer?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && !create && !this.#view.isSoleBroker)
+      answer = answerIn(await this.#view.learnNewest([name]))
     // A missing topic is reported at once. Only a topic that was just created may take a moment to appear.
     const missing = answer?.errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && !create
     if (missing) throw await this.unknownTopic(name)
     expectNoError(`Topic ${name}`, answer?.errorCode ?? ErrorCode.UNKNOWN_TOPIC_OR_PARTITION)
-    return this.#topics.last(name)!
-  }
-
-  async #fetchMetadata(names: readonly string[] | null, create: boolean): Promise<MetadataResponse> {
-    const silenceMs = names === null ? listingPatienceMs : patienceMs
-    const ask = (connection: BrokerConnection) => askMetadata(connection, names, create)
-    let metadata = await this.askAny(ask, silenceMs)
-    if (metadata.errorCode === ErrorCode.REBOOTSTRAP_REQUIRED) {
-      // KIP-1102: the bootstrap addresses now lead elsewhere.
-      for (const { connection } of this.#links.values()) if (connection !== undefined) this.#retire(connection)
-      this.#brokers.clear()
-      metadata = await this.askAny(ask, silenceMs)
-    }
-    if (!this.#learn(metadata, names === null)) this.askOthersFirst()
-    return metadata
-  }
-
-  /** Returns false if the answer is older than the cache. A refusal of the whole request throws a retriable error. */
-  #learn(metadata: MetadataResponse, isComplete: boolean): boolean {
-    if (metadata.errorCode !== ErrorCode.NONE) {
-      const reason = `The broker answers ${errorName(metadata.errorCode)}`
-      throw new RequestRefusedError('Metadata', ErrorCode.LEADER_NOT_AVAILABLE, reason)
-    }
-    this.#clusterId = metadata.clusterId
-    this.#metadataAnswers++
-    const isFresh = this.#topics.learn(metadata, isComplete)
-    // An old answer may lack a leader that the cache names.
-    if (isFresh) this.#brokers.clear()
-    for (const { nodeId, host, port } of metadata.brokers) {
-      if (!this.#brokers.has(nodeId)) this.#brokers.set(nodeId, { host, port })
-    }
-    return isFresh
+    return this.#view.topics.last(name)!
   }
 
   #addressOf(nodeId: number): Address {
-    const address = this.#brokers.get(nodeId)
+    const address = this.#view.brokers.get(nodeId)
     if (address === undefined) throw new RequestRefusedError(`Broker ${nodeId}`, ErrorCode.LEADER_NOT_AVAILABLE)
     return address
   }
@@ -665,20 +582,6 @@ function isTimeout(error: unknown): boolean {
   return error instanceof NetworkError
     ? error.systemCode === 'ETIMEDOUT'
     : error instanceof KafkaClientError && error.isTimeout
-}
-
-function askMetadata(connection: BrokerConnection, names: readonly string[] | null, create: boolean) {
-  const topics = names?.map((name) => ({ name })) ?? null
-  return connection.call(apis.Metadata, { topics, allowAutoTopicCreation: create })
-}
-
-function findCoordinator(connection: BrokerConnection, { kind, key }: CoordinatorRole) {
-  return connection.call(apis.FindCoordinator, { key, keyType: kind === 'group' ? 0 : 1 })
-}
-
-export interface Address {
-  readonly host: string
-  readonly port: number
 }
 
 /** Throws `UsageError` for a text that names no address. */

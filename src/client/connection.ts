@@ -107,6 +107,10 @@ export class BrokerConnection {
     this.#options = options
   }
 
+  get address(): { readonly host: string; readonly port: number } {
+    return { host: this.#options.host, port: this.#options.port }
+  }
+
   get isOpen(): boolean {
     return this.#client.isOpen
   }

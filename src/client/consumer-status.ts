@@ -3,6 +3,7 @@ import { byTopicAndPartition } from './offsets.ts'
 
 export function statusOf(state: ConsumerStatus['state'], partitions: readonly PartitionStatus[]): ConsumerStatus {
   const lags = partitions.flatMap(({ lag }) => lag ?? [])
-  const lag = lags.length === 0 && partitions.length > 0 ? null : lags.reduce((sum, each) => sum + each, 0)
+  const known = lags.reduce((sum, each) => sum + each, 0)
+  const lag = known === 0 && (lags.length < partitions.length || state === 'disconnected') ? null : known
   return { state, lag, partitions: partitions.toSorted(byTopicAndPartition) }
 }

@@ -193,3 +193,12 @@ function foreignAnswer(length: number): string {
   if (text.toString('latin1') === 'HTTP') return 'it responds in HTTP. Which port does the broker listen on?'
   return 'it responds in another protocol. Which port does the broker listen on?'
 }
+
+/** The broker that answers may be cut off from its cluster, and too few others can be asked. */
+export class UnconfirmedViewError extends ClusterUnreachableError {
+  constructor(address: string, silentIds: readonly number[]) {
+    const silent = silentIds.length === 1 ? `broker ${silentIds} does` : `brokers ${silentIds.join(', ')} do`
+    const cause = silentIds.length === 0 ? 'it names leaders that were replaced' : `${silent} not answer`
+    super(`The broker at ${address} may be cut off and out of date, since ${cause}`, { retriable: true })
+  }
+}

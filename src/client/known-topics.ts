@@ -1,6 +1,7 @@
-import { type Uuid, zeroUuid } from '../base/index.ts'
+import { addressText, type Uuid, zeroUuid } from '../base/index.ts'
 import type { Clock } from '../platform/index.ts'
-import type { MetadataResponse } from '../protocol/index.ts'
+import { ErrorCode, type MetadataResponse } from '../protocol/index.ts'
+import type { Address } from './informants.ts'
 
 export interface TopicMetadata {
   readonly name: string
@@ -23,17 +24,30 @@ interface PartitionMetadata {
   readonly offlineReplicas: readonly number[]
 }
 
+/** The circumstances of a Metadata response. */
+export interface Origin {
+  readonly source: Address
+  /** The response lists all topics. */
+  readonly isComplete: boolean
+  /** The other brokers have nothing newer. */
+  readonly isConfirmed: boolean
+}
+
 interface Entry {
   metadata: TopicMetadata
   /** False after `forget`. The entry then only guards against older epochs. */
   isCurrent: boolean
+  /** The broker that has told the topic's state. */
+  source: Address
+  /** That broker has said that the topic does not exist. */
+  isMissing: boolean
   /** A partition has changed its leader without a new epoch. */
   readonly hasFloatingLeaders: boolean
   /** Start of the current run of answers that are older than `metadata`. */
   staleSinceMs: number | undefined
 }
 
-/** Older epochs are believed after this time: a cluster that was restored from a backup has really gone back. */
+/** After this time, older epochs are believed if the brokers confirm them: a rescued cluster has really gone back. */
 const maxStaleMs = 10_000
 
 /** A client's cache of topics. A broker with old metadata cannot take a partition back to an earlier leader epoch. */
@@ -68,8 +82,48 @@ export class KnownTopics {
     for (const entry of this.#entries.values()) entry.isCurrent = false
   }
 
-  /** `isComplete`: the answer lists all topics. Returns false if the answer is older than the cache. */
-  learn({ topics }: MetadataResponse, isComplete: boolean): boolean {
+  sourceOf(name: string): Address | undefined {
+    return this.#entries.get(name)?.source
+  }
+
+  /**
+   * True if one broker's word is not enough for this answer. Topic ids have no order, so a broker that differs from another
+   * about a topic's id or existence may be ahead or behind. And epochs that stay older may mean that the cluster went back.
+   */
+  isInDoubt({ topics }: MetadataResponse, source: Address, isComplete: boolean): boolean {
+    const told = new Map(topics.map((topic) => [topic.name ?? '', topic]))
+    return [...(isComplete ? this.#entries : told).keys()].some((name) => {
+      const entry = this.#entries.get(name)
+      if (entry === undefined) return false
+      if (this.#isOverdue(entry)) return true
+      const { errorCode = ErrorCode.UNKNOWN_TOPIC_OR_PARTITION, topicId } = told.get(name) ?? {}
+      const differs =
+        errorCode === ErrorCode.NONE
+          ? entry.isMissing || topicId !== entry.metadata.topicId
+          : errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION && !entry.isMissing
+      return differs && addressText(entry.source) !== addressText(source)
+    })
+  }
+
+  /** The topics of an answer that `learn` has found old, with the newest partitions that are known. */
+  corrected(topics: MetadataResponse['topics']): MetadataResponse['topics'] {
+    return topics.map((topic) => {
+      const partitions = this.get(topic.name ?? '')?.partitions.map((each) => ({
+        errorCode: each.leaderId < 0 ? ErrorCode.LEADER_NOT_AVAILABLE : ErrorCode.NONE,
+        partitionIndex: each.partition,
+        leaderId: each.leaderId,
+        leaderEpoch: each.leaderEpoch,
+        replicaNodes: [...each.replicas],
+        isrNodes: [...each.isr],
+        offlineReplicas: [...each.offlineReplicas],
+      }))
+      return { ...topic, partitions: partitions ?? topic.partitions }
+    })
+  }
+
+  /** Returns false if the answer is older than the cache. */
+  learn({ topics }: MetadataResponse, origin: Origin): boolean {
+    const { source, isComplete } = origin
     const listed = new Set(topics.map(({ name }) => name))
     if (isComplete) for (const name of this.#entries.keys()) if (!listed.has(name)) this.#entries.delete(name)
     let isFresh = true
@@ -77,7 +131,11 @@ export class KnownTopics {
       if (name === null) continue
       if (errorCode !== 0) {
         const entry = this.#entries.get(name)
-        if (entry !== undefined) entry.isCurrent = false
+        if (entry === undefined) continue
+        entry.isCurrent = false
+        entry.isMissing = errorCode === ErrorCode.UNKNOWN_TOPIC_OR_PARTITION
+        entry.source = source
+        entry.staleSinceMs = undefined
         continue
       }
       const partitions = answers.map((each) => ({
@@ -89,12 +147,16 @@ export class KnownTopics {
         offlineReplicas: each.offlineReplicas,
       }))
       partitions.sort((left, right) => left.partition - right.partition)
-      if (!this.#merge({ name, topicId, isInternal, partitions })) isFresh = false
+      if (!this.#merge({ name, topicId, isInternal, partitions }, origin)) isFresh = false
     }
     return isFresh
   }
 
-  #merge(told: TopicMetadata): boolean {
+  #isOverdue({ staleSinceMs }: Entry): boolean {
+    return staleSinceMs !== undefined && this.#clock.monotonic() - staleSinceMs >= maxStaleMs
+  }
+
+  #merge(told: TopicMetadata, { source, isConfirmed }: Origin): boolean {
     const entry = this.#entries.get(told.name)
     const known = told.topicId !== zeroUuid && entry?.metadata.topicId === told.topicId ? entry.metadata.partitions : []
     const isNewer = ({ partition, leaderEpoch }: PartitionMetadata) => {
@@ -103,10 +165,11 @@ export class KnownTopics {
     }
     if (entry !== undefined && known.some(isNewer)) {
       entry.staleSinceMs ??= this.#clock.monotonic()
-      if (this.#clock.monotonic() - entry.staleSinceMs < maxStaleMs) {
+      if (!isConfirmed || !this.#isOverdue(entry)) {
         const newest = known.map((each) => (isNewer(each) ? each : told.partitions[each.partition]!))
         entry.metadata = { ...told, partitions: [...newest, ...told.partitions.slice(known.length)] }
         entry.isCurrent = true
+        entry.isMissing = false
         return false
       }
     }
@@ -116,7 +179,14 @@ export class KnownTopics {
     }
     const hasFloatingLeaders =
       entry?.metadata.topicId === told.topicId && (entry.hasFloatingLeaders || told.partitions.some(floats))
-    this.#entries.set(told.name, { metadata: told, isCurrent: true, hasFloatingLeaders, staleSinceMs: undefined })
+    this.#entries.set(told.name, {
+      metadata: told,
+      source,
+      isCurrent: true,
+      isMissing: false,
+      hasFloatingLeaders,
+      staleSinceMs: undefined,
+    })
     return true
   }
 }

@@ -100,7 +100,11 @@ async function askLeaders(
     [...byLeader].map(async ([leaderId, led]) => {
       const topics = groupByTopic(led).map(([name, partitions]) => ({
         name,
-        partitions: partitions.map((partitionIndex) => ({ partitionIndex, timestamp })),
+        partitions: partitions.map((partitionIndex) => ({
+          partitionIndex,
+          timestamp,
+          currentLeaderEpoch: cluster.leaderEpochOf({ topic: name, partition: partitionIndex }),
+        })),
       }))
       try {
         const connection = await cluster.watched(leaderId, { partitions: led })
@@ -119,6 +123,8 @@ async function askLeaders(
         if (!isConnectionFault(error) && !(error instanceof RequestRefusedError)) throw error
         for (const place of led) answers.set(partitionName(place), error)
       }
+      const failed = led.find((place) => mayHeal(answers.get(partitionName(place))))
+      if (failed !== undefined) cluster.distrustSourceOf(failed)
     }),
   )
   return answers

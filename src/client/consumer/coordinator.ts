@@ -35,11 +35,12 @@ export class Coordinator {
     const attachment = this.#attachment ?? (await this.#attach())
     const { nodeId, connection, controller } = attachment
     const pending = unlessAborted(connection.then(request), controller.signal)
+    if (!this.#cluster.addresses.has(nodeId)) void this.#checkUnlisted(attachment)
     this.#pendingCount++
     try {
       return await this.#cluster.unlessReplaced(nodeId, { kind: 'group', key: this.groupId }, pending)
     } catch (error) {
-      if (attachment === this.#attachment) this.#detach()
+      if (attachment === this.#attachment) this.#onFailure()
       throw error
     } finally {
       this.#pendingCount--
@@ -48,7 +49,7 @@ export class Coordinator {
 
   /** Throws `RequestRefusedError` for every code but NONE. */
   check(what: string, errorCode: number, brokerMessage?: string | null): void {
-    if (movedCodes.includes(errorCode)) this.#detach()
+    if (movedCodes.includes(errorCode)) this.#onFailure()
     if (errorCode !== ErrorCode.NONE) throw refusalOfRead(`${what} in group ${this.groupId}`, errorCode, brokerMessage)
   }
 
@@ -71,6 +72,17 @@ export class Coordinator {
     if (this.#isClosed) throw new ClusterUnreachableError('The consumer has stopped', { retriable: false })
     this.#attachment ??= { nodeId, connection: this.#cluster.connectAlone(nodeId), controller: new AbortController() }
     return this.#attachment
+  }
+
+  /** A coordinator that the cluster has dropped may go on answering heartbeats. */
+  async #checkUnlisted(attachment: Attachment): Promise<void> {
+    const nodeId = await this.#cluster.coordinatorIdOf(this.groupId).catch(() => attachment.nodeId)
+    if (nodeId !== attachment.nodeId && attachment === this.#attachment) this.#detach()
+  }
+
+  #onFailure(): void {
+    this.#cluster.distrustSourceOf({ kind: 'group', key: this.groupId })
+    this.#detach()
   }
 
   #detach(): void {

@@ -58,6 +58,10 @@ export class Feed implements TopicPartition {
   leaderEpoch = -1
   /** The end of the readable records, as a broker last told it. -1 until then. */
   knownEndOffset = -1
+  /** The monotonic time until which `knownEndOffset` counts as current. */
+  endKnownUntilMs = 0
+  /** The broker may be cut off: such a one answers a single fetch on each connection. */
+  hasJustFailed = false
   /** The size of the last record from `nextRecord`. */
   recordBytes = 0
   /** The position comes from outside, and nothing was read behind it yet. A tool may have committed any epoch with it. */

@@ -163,9 +163,10 @@ export class GroupConsumer {
 
   status(): ConsumerStatus {
     const kept = [...this.#partitions.values()].filter(({ isLost }) => !isLost)
+    const nowMs = this.#options.cluster.platform.clock.monotonic()
     return statusOf(
       this.#state,
-      kept.map(({ status }) => status),
+      kept.map((each) => each.statusAt(nowMs)),
     )
   }
 

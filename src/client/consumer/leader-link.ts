@@ -6,6 +6,7 @@ import type { BrokerConnection } from '../connection.ts'
 import { fetchRaw, type RawPartition } from '../fetch-request.ts'
 import { FetchSession } from '../fetch-session.ts'
 import { latest } from '../offsets.ts'
+import { maxSilenceMs } from '../outage.ts'
 import { PassingRefusal, refusalOfRead } from '../passing-refusal.ts'
 import { type Feed, LostPositionError, type Position, positionAt } from './feed.ts'
 import { judgePosition } from './position-verdict.ts'
@@ -165,6 +166,12 @@ export class LeaderLink {
       rackId: rackId(),
     }
     const answers = await fetchRaw(connection, positions, limits, isLasting ? this.#session : undefined)
+    const untilMs = cluster.platform.clock.monotonic() + maxSilenceMs
+    for (const feed of feeds) {
+      if (!this.feeds.has(feed)) continue
+      if (!feed.hasJustFailed) feed.endKnownUntilMs = untilMs
+      feed.hasJustFailed = false
+    }
     if (answers.size === 0) return
     for (const { feed, from, currentLeaderEpoch } of positions) {
       const answer = answers.get(partitionName(feed))
@@ -181,7 +188,6 @@ export class LeaderLink {
       // Only a leader can tell that a position is lost.
       const verdict = isFollowerOf(feed) ? 'ask again' : judgePosition(feed, from, this.feeds.get(feed)!, answer)
       if (verdict instanceof LostPositionError) feed.fault = verdict
-      if (verdict === 'ask again') cluster.askOthersFirst()
       if (verdict === 'ask again') onFault(feed, new PassingRefusal(what, errorCode || ErrorCode.OFFSET_NOT_AVAILABLE))
       else if (verdict === 'no matter of the position') onFault(feed, refusalOfRead(what, errorCode))
       else onAnswer(feed, true)

@@ -125,12 +125,14 @@ export class OwnedPartition {
     this.window = new Window({ ...limits, onPassed: (_, entry) => this.#keep(entry) })
   }
 
-  get status(): PartitionStatus {
+  statusAt(nowMs: number): PartitionStatus {
     const { topic, partition } = this.place
     const { offset } = this.window.finished
     const endOffset = this.feed?.knownEndOffset ?? -1
     const lag = offset < 0 || endOffset < 0 ? null : Math.max(0, endOffset - offset)
-    return { topic, partition, offset: offset < 0 ? null : offset, lag }
+    // An old end still shows a backlog, but cannot show that there is none.
+    const isOutdated = lag === 0 && nowMs >= this.feed!.endKnownUntilMs
+    return { topic, partition, offset: offset < 0 ? null : offset, lag: isOutdated ? null : lag }
   }
 
   /** The old position must not be committed again, least of all to a new topic. Outputs wait for the next position. */

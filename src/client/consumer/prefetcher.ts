@@ -176,6 +176,9 @@ export class Prefetcher {
     this.#routes.get(feed)?.feeds.delete(feed)
     this.#routes.set(feed, undefined)
     this.#faults.set(feed, error)
+    feed.endKnownUntilMs = 0
+    feed.hasJustFailed = true
+    this.#options.cluster.distrustSourceOf(feed)
     this.#nearest.onFault(feed, this.#nowMs)
     this.#alarm.wake()
   }

@@ -232,8 +232,7 @@ export class CoordinatorSession implements ProducerTransaction {
         const errorCode = error instanceof RequestRefusedError ? error.errorCode : undefined
         if (errorCode === undefined || !noEffectCodes.has(errorCode)) {
           this.hasUnclearRequest = true
-          // The broker that named this coordinator may be cut off, and would name it again.
-          if (this.#coordinators.delete(name)) cluster.askOthersFirst()
+          if (this.#coordinators.delete(name)) cluster.distrustSourceOf(role)
         }
         const quickMs = errorCode === ErrorCode.CONCURRENT_TRANSACTIONS ? quickRetriesMs[busyCount++] : undefined
         // A transaction names only topics that the metadata has listed.

@@ -440,8 +440,7 @@ export class Producer {
     queue.isPaused = true
     try {
       topic.adoptCached()
-      // The broker that told the leader may be cut off, and would tell the same again.
-      if (isRepeated && !topic.isLoading) this.#cluster.askOthersFirst()
+      if (isRepeated && !topic.isLoading) this.#cluster.distrustSourceOf(queue)
       if (!hasMoved()) {
         await topic.load().catch((loadError: unknown) => {
           outage.error = loadError
@@ -511,12 +510,10 @@ export class Producer {
 async function requestIdentity(cluster: Cluster): Promise<ProducerIdentity> {
   const request = { transactionalId: null, transactionTimeoutMs: 60_000 }
   return await cluster.retrying(async () => {
-    const answer = await cluster.askAny(async (connection) =>
+    const answer = await cluster.askWilling(async (connection) =>
       connection.serves(apis.InitProducerId) ? await connection.call(apis.InitProducerId, request) : undefined,
     )
     if (answer === undefined) return notIdempotent
-    // A broker that is cut off from the controller has no ids to give.
-    if (answer.errorCode !== ErrorCode.NONE) cluster.askOthersFirst()
     expectNoError('Producer id', answer.errorCode)
     return { producerId: answer.producerId, producerEpoch: answer.producerEpoch }
   })

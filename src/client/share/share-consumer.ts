@@ -218,10 +218,15 @@ export class ShareConsumer {
         outage.clear()
       } catch (error) {
         if (this.#isStopping) return
+        this.#distrustRoutes()
         delayMs = outage.failed(error)
       }
       await this.#routingAlarm.sleep(delayMs)
     }
+  }
+
+  #distrustRoutes(): void {
+    for (const topic of this.#options.topics) this.#cluster.distrustSourceOf({ topic })
   }
 
   /** Gives each session the assigned partitions that its broker leads. Throws afterwards if any is left over. */
@@ -272,7 +277,10 @@ export class ShareConsumer {
         this.#readsAll = true
         this.#routingAlarm.wake()
       },
-      onStaleMetadata: () => this.#routingAlarm.wake(),
+      onStaleMetadata: () => {
+        this.#distrustRoutes()
+        this.#routingAlarm.wake()
+      },
     })
     this.#sessions.set(brokerId, { session, ended: session.run().catch((error: unknown) => this.#fail(error)) })
   }

@@ -80,6 +80,7 @@ export class ShareMember {
         delayMs = this.#intervalMs
       } catch (error) {
         if (this.#hasLeft) return
+        this.#options.cluster.distrustSourceOf({ kind: 'group', key: this.#options.groupId })
         delayMs = outage.failed(error)
       }
     }
@@ -122,7 +123,9 @@ export class ShareMember {
     this.#isInSync = false
     if (this.#isForgotten) await this.#options.beforeRejoin()
     this.#isForgotten = false
-    if (!wasInSync || this.#coordinator?.isOpen !== true) this.#coordinator = await this.#findCoordinator()
+    // A coordinator that the cluster has dropped may go on answering heartbeats.
+    const isListed = this.#options.cluster.addresses.has(this.#coordinatorId)
+    if (!wasInSync || !isListed || this.#coordinator?.isOpen !== true) this.#coordinator = await this.#findCoordinator()
     if (this.#hasLeft) return
     const memberEpoch = this.#epoch
     const request = { groupId, memberId: this.memberId, memberEpoch, subscribedTopicNames: wasInSync ? null : topics }
