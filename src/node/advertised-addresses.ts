@@ -12,6 +12,12 @@ const connectTimeoutMs = 2000
 const askTimeoutMs = 3 * connectTimeoutMs
 const maxAskedPeers = 2
 
+export interface AddressFault {
+  readonly text: string
+  /** The address is that of the broker that checks. */
+  readonly isOwn: boolean
+}
+
 interface ReachOptions {
   readonly hidesNames?: boolean
   /** Whether another broker reaches this one. Undefined if none can tell. */
@@ -27,7 +33,7 @@ export async function unreachableBrokers(
   { nodeId, interBrokerListenerName }: ParsedConfig,
   { cluster }: MetadataImage,
   { hidesNames, askPeers }: ReachOptions,
-): Promise<string[]> {
+): Promise<AddressFault[]> {
   const brokers = [...cluster.brokers()].filter(({ fenced }) => !fenced)
   if (brokers.length < 2) return []
   const owners = new Map<string, BrokerId>()
@@ -36,7 +42,9 @@ export async function unreachableBrokers(
     if (endpoint === undefined || isEveryAddress(endpoint.host)) return []
     const address = addressText(endpoint)
     const shown = hidesNames ? 'the advertised address' : address
-    if (owners.has(address)) return [`Brokers ${owners.get(address)} and ${brokerId} share ${shown}`]
+    const owner = owners.get(address)
+    const fault = (text: string) => [{ text, isOwn: brokerId === nodeId || owner === nodeId }]
+    if (owner !== undefined) return fault(`Brokers ${owner} and ${brokerId} share ${shown}`)
     owners.set(address, brokerId)
     try {
       const socket = await network.connect({ host: endpoint.host, port: endpoint.port, timeoutMs: connectTimeoutMs })
@@ -47,7 +55,9 @@ export async function unreachableBrokers(
       if (!(error instanceof NetworkError)) throw error
       // Behind NAT, a machine often cannot use its own public address. A peer before release 0.10 cannot be asked.
       if (brokerId === nodeId && ((await askPeers()) ?? error.systemCode === 'ETIMEDOUT')) return []
-      return [`Broker ${brokerId} cannot be reached at ${shown} (${error.systemCode}): check its advertised.listeners`]
+      return fault(
+        `Broker ${brokerId} cannot be reached at ${shown} (${error.systemCode}): check its advertised.listeners`,
+      )
     }
   })
   return (await Promise.all(findings)).flat()

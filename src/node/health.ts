@@ -11,6 +11,7 @@ import type { ParsedConfig } from '../config/index.ts'
 import { type Coordination, CoordinationError, type QuorumFacts, type QuorumMember } from '../control-plane/index.ts'
 import type { RecoveryProgress } from '../log/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
+import type { AddressFault } from './advertised-addresses.ts'
 import type { ThreadsWatch } from './node-threads.ts'
 
 /**
@@ -20,6 +21,21 @@ import type { ThreadsWatch } from './node-threads.ts'
 export type HealthCheck = 'live' | 'ready' | 'rolling'
 
 export type NodeState = 'starting' | 'recovering' | 'joining' | 'running' | 'stopping'
+
+/** The kinds of problem, for programs. docs/reference/deployment.md explains each. */
+export type HealthCode =
+  | 'not-ready'
+  | 'unusable-certificate'
+  | 'no-controller'
+  | 'voter-unfit'
+  | 'voter-behind'
+  | 'replicas-behind'
+  | 'own-address-unreachable'
+  | 'peer-unreachable'
+  | 'needed-by-quorum'
+  | 'needed-by-partitions'
+  | 'only-in-sync-replica'
+  | 'below-min-isr'
 
 export interface HealthReport extends Findings {
   readonly ok: boolean
@@ -32,6 +48,8 @@ export interface HealthReport extends Findings {
 interface Findings {
   /** Each of these fails the check. */
   readonly problems: readonly string[]
+  /** The kinds of the problems, each once. */
+  readonly codes: readonly HealthCode[]
   /** They don't fail the check: conditions under which the broker still serves, and outages that a stop would cause anyway. */
   readonly warnings: readonly string[]
 }
@@ -56,7 +74,7 @@ export interface HealthSubject extends HealthOptions {
   readonly fullDirectories?: readonly string[] | undefined
   readonly threads: Pick<ThreadsWatch, 'unresponsive'>
   /** See `advertised-addresses.ts`. */
-  unreachableBrokers(image: MetadataImage): Promise<readonly string[]>
+  unreachableBrokers(image: MetadataImage): Promise<readonly AddressFault[]>
   minInSyncReplicas(topic: string, image: MetadataImage): number
 }
 
@@ -81,23 +99,29 @@ export async function checkHealth(check: HealthCheck, node: HealthSubject): Prom
   // A node that is ready all the same serves reads, or has other disks.
   if (check !== 'live') (problem === undefined ? warnings : problems).push(...fullDiskFindings(node))
   if (problem !== undefined) problems.push(problem)
+  const codes = new Set<HealthCode>(problems.length > 0 ? ['not-ready'] : [])
   if (check !== 'live' && state === 'running') {
     for (const condition of node.conditions ?? node.certificateProblems ?? []) {
       // All nodes' certificates expire together, so a failed `ready` would take every pod out of service at once.
       const forbidsRestart = check === 'rolling' && condition.kind === 'unusable-certificate'
       const findings = condition.isCritical || forbidsRestart ? problems : warnings
+      if (findings === problems) codes.add(forbidsRestart ? 'unusable-certificate' : 'not-ready')
       findings.push(conditionText(condition, node.hidesNames !== true))
     }
     if (problem === undefined && membership?.coordination.state.controllerId === null) warnings.push(noController)
   }
-  if (check === 'rolling' && problems.length === 0 && membership !== undefined) {
-    for (const found of [await askQuorum(node, membership), partitionFindings(node, membership.coordination.image)]) {
+  if (check === 'rolling' && !codes.has('not-ready') && membership !== undefined) {
+    for (const found of [
+      await askQuorum(node, membership),
+      partitionFindings(node, membership.coordination.image),
+      await addressFindings(node, membership.coordination.image),
+    ]) {
       problems.push(...found.problems)
       warnings.push(...found.warnings)
+      for (const code of found.codes) codes.add(code)
     }
-    if (config.roles.broker) problems.push(...(await node.unreachableBrokers(membership.coordination.image)))
   }
-  const report = { ok: problems.length === 0, nodeId: config.nodeId, state, problems, warnings }
+  const report = { ok: problems.length === 0, nodeId: config.nodeId, state, problems, warnings, codes: [...codes] }
   return state === 'recovering' ? { ...report, recovery } : report
 }
 
@@ -127,11 +151,18 @@ function readinessProblem({ config, state, recovery, membership }: HealthSubject
   return broker.fenced ? 'The broker is fenced' : undefined
 }
 
+async function addressFindings(node: HealthSubject, image: MetadataImage): Promise<Findings> {
+  const faults = node.config.roles.broker ? await node.unreachableBrokers(image) : []
+  const codes = faults.map(({ isOwn }) => (isOwn ? 'own-address-unreachable' : 'peer-unreachable'))
+  return { problems: faults.map(({ text }) => text), codes, warnings: [] }
+}
+
 function partitionFindings(node: HealthSubject, image: MetadataImage): Findings {
   const { nodeId } = node.config
   const behind: string[] = []
   const needed: string[] = []
   const withoutSpare: string[] = []
+  const codes = new Set<HealthCode>()
   for (const topic of image.topics.onBroker(nodeId)) {
     const minIsr = node.minInSyncReplicas(topic.name, image)
     for (const { partition, replicas, isr, addingReplicas } of topic.partitions) {
@@ -142,11 +173,16 @@ function partitionFindings(node: HealthSubject, image: MetadataImage): Findings 
       const othersInSync = isr.length - 1
       if (!isr.includes(nodeId)) {
         if (!addingReplicas.includes(nodeId)) behind.push(name)
-      } else if (othersInSync < Math.min(minIsr, otherReplicas)) needed.push(name)
-      else if (othersInSync < minIsr) withoutSpare.push(name)
+      } else if (othersInSync < Math.min(minIsr, otherReplicas)) {
+        needed.push(name)
+        if (isr.length < minIsr) codes.add('below-min-isr')
+        else codes.add(othersInSync === 0 ? 'only-in-sync-replica' : 'needed-by-partitions')
+      } else if (othersInSync < minIsr) withoutSpare.push(name)
     }
   }
+  if (behind.length > 0) codes.add('replicas-behind')
   return {
+    codes: [...codes],
     problems: [
       ...listed('Replicas on this node are not in sync', behind, node),
       ...listed('Without this node, partitions would fall below min.insync.replicas', needed, node),
@@ -169,35 +205,44 @@ async function askQuorum(node: HealthSubject, { coordination, metadataDirectoryI
     return quorumFindings(node, metadataDirectoryId, quorum)
   } catch (error) {
     if (!(error instanceof CoordinationError)) throw error
-    return failed(`The controller does not respond: ${error.message}`)
+    return failed('no-controller', `The controller does not respond: ${error.message}`)
   }
 }
 
-function quorumFindings(node: HealthSubject, directoryId: Uuid, { voters, highWatermark }: QuorumFacts): Findings {
+function quorumFindings(node: HealthSubject, directoryId: Uuid, quorum: QuorumFacts): Findings {
   const { nodeId, roles, values } = node.config
-  const own = voters.find(({ id }) => id === nodeId)
+  const own = quorum.voters.find(({ id }) => id === nodeId)
   if (own?.directoryId !== directoryId) {
-    if (roles.controller && values.controllerQuorumAutoJoinEnable) return failed('The node is not a voter yet')
-    if (own === undefined) return { problems: [], warnings: [] }
+    if (roles.controller && values.controllerQuorumAutoJoinEnable)
+      return failed('voter-unfit', 'The node is not a voter yet')
+    if (own === undefined) return passed()
     return failed(
+      'voter-unfit',
       `The node is no longer a voter, because its data directory was replaced: run ${suggested`rookery quorum add-voter ${nodeId} --replace`}`,
     )
   }
   const setupProblem = voterSetupProblem(node, own)
-  if (setupProblem !== undefined) return failed(setupProblem)
+  const found = majorityFindings(node, own, quorum)
+  if (setupProblem === undefined) return found
+  return { ...found, problems: [setupProblem, ...found.problems], codes: ['voter-unfit', ...found.codes] }
+}
+
+function majorityFindings(node: HealthSubject, own: QuorumMember, { voters, highWatermark }: QuorumFacts): Findings {
+  const { values } = node.config
   // Half of the fetch timeout spans several heartbeats.
   const isRecent = (agoMs: number | null) => agoMs !== null && agoMs <= values.controllerQuorumFetchTimeoutMs / 2
   const isCurrent = ({ lastContactMs, lastCaughtUpMs, logEndOffset }: QuorumMember) =>
     isRecent(lastContactMs) && (logEndOffset >= highWatermark || isRecent(lastCaughtUpMs))
-  if (!isCurrent(own)) return failed('The node is catching up with the metadata log')
+  if (!isCurrent(own)) return failed('voter-behind', 'The node is catching up with the metadata log')
   const missing = voters.filter((voter) => !isCurrent(voter)).map(({ id }) => id)
-  if ((voters.length - missing.length - 1) * 2 > voters.length) return { problems: [], warnings: [] }
+  if ((voters.length - missing.length - 1) * 2 > voters.length) return passed()
   if (missing.length > 0) {
     return failed(
+      'needed-by-quorum',
       `Without this node, the quorum would lose its majority (voters down or behind: ${missing.join(', ')})`,
     )
   }
-  return { problems: [], warnings: [`A quorum of ${voters.length} has no controller while this node is down`] }
+  return passed(`A quorum of ${voters.length} has no controller while this node is down`)
 }
 
 /** Such a voter follows and votes, so nothing else shows that it could not lead. A rollout must not make more of them. */
@@ -215,6 +260,10 @@ function voterSetupProblem({ config, hidesNames }: HealthSubject, { endpoint }: 
   return `The quorum's leader has not reached this node at ${address}: check advertised.listeners`
 }
 
-function failed(problem: string): Findings {
-  return { problems: [problem], warnings: [] }
+function failed(code: HealthCode, problem: string): Findings {
+  return { problems: [problem], codes: [code], warnings: [] }
+}
+
+function passed(...warnings: readonly string[]): Findings {
+  return { problems: [], codes: [], warnings }
 }

@@ -39,7 +39,7 @@ export { memoryRaftStorage, type RaftStorageRequest, raftStorageOnDisk } from '.
 export { brokerClientOptions } from './broker-client.ts'
 export { BrokerLinks } from './broker-links.ts'
 export { credentialOf, parseUser, parseUserLines } from './first-users.ts'
-export type { HealthCheck, HealthReport } from './health.ts'
+export type { HealthCheck, HealthCode, HealthReport } from './health.ts'
 export { checkCertificates } from './listener-certificates.ts'
 export type { ThreadReport } from './node-threads.ts'
 export type { NodeTime } from './node-time.ts'

@@ -32,7 +32,7 @@ export function clusterView(cluster: LocalCluster): NodeView {
     health: async (check, options) => {
       if (cluster.isServing) return await current().health(check, options)
       const problems = ['No broker of the cluster is running']
-      return { ok: false, nodeId: last.brokerId, state: 'stopping', problems, warnings: [] }
+      return { ok: false, nodeId: last.brokerId, state: 'stopping', problems, warnings: [], codes: ['not-ready'] }
     },
   }
 }

@@ -85,7 +85,14 @@ describe('the HTTP listener', () => {
 test('rookery health exits with 0 only while the node serves', async () => {
   const { port, running } = await nodeWithConsole()
   const ready = await rookery(['health', '--json'], { env: { ROOKERY_HTTP_PORT: port } })
-  expect(JSON.parse(ready.stdout)).toEqual({ ok: true, nodeId: 1, state: 'running', problems: [], warnings: [] })
+  expect(JSON.parse(ready.stdout)).toEqual({
+    ok: true,
+    nodeId: 1,
+    state: 'running',
+    problems: [],
+    warnings: [],
+    codes: [],
+  })
   expect(ready.code).toBe(0)
   const kafkaPort = running.bootstrapServers.split(':')[1]!
   const wrong = await rookery(['health', '--http-port', kafkaPort])

@@ -23,7 +23,9 @@ function findingsFor(
     endpoints: [{ name: 'PLAINTEXT', host, port: 9092 }],
   }))
   const image = { cluster: { brokers: () => brokers } } as unknown as MetadataImage
-  return unreachableBrokers(network, parseConfig(), image, { hidesNames, askPeers: async () => isReachedByPeers })
+  return unreachableBrokers(network, parseConfig(), image, { hidesNames, askPeers: async () => isReachedByPeers }).then(
+    (faults) => faults.map(({ text }) => text),
+  )
 }
 
 test('names each unfenced broker that cannot be reached, its own included', async () => {

@@ -9,6 +9,7 @@ import { checkHealth, type HealthCheck, type NodeState } from '../../../src/node
 interface Situation {
   readonly state?: NodeState
   readonly controllerId?: null
+  readonly minIsr?: number
   readonly isBroker?: boolean
   readonly isController?: boolean
   readonly unreachable?: readonly string[]
@@ -49,8 +50,8 @@ function check(kind: HealthCheck, situation: Situation) {
     membership: { coordination, metadataDirectoryId: 'folder' as Uuid },
     threads: { unresponsive: async () => [] },
     conditions: situation.conditions,
-    unreachableBrokers: async () => situation.unreachable ?? [],
-    minInSyncReplicas: () => 2,
+    unreachableBrokers: async () => situation.unreachable?.map((text) => ({ text, isOwn: false })) ?? [],
+    minInSyncReplicas: () => situation.minIsr ?? 2,
   })
 }
 
@@ -151,4 +152,19 @@ test('an unusable certificate fails the rolling check, and only warns in the rea
   const conditions = [{ kind: 'unusable-certificate', message, isCritical: false }] as const
   expect(await check('rolling', { conditions })).toMatchObject(failure(message))
   expect(await check('ready', { conditions })).toMatchObject({ ok: true, warnings: [message] })
+})
+
+test.each<[string, Situation]>([
+  ['not-ready', { broker: { fenced: true } }],
+  ['no-controller', { voters: 'no answer' }],
+  ['voter-unfit', { voters: [voter(1, { directoryId: 'lost' as Uuid }), voter(2), voter(3)] }],
+  ['voter-behind', { voters: [voter(1, behind), voter(2), voter(3)] }],
+  ['replicas-behind', { partition: { isr: [2, 3] } }],
+  ['peer-unreachable', { unreachable: ['Broker 3 cannot be reached'] }],
+  ['needed-by-quorum', { voters: [voter(1), voter(2), voter(3, silent)] }],
+  ['needed-by-partitions', { partition: { isr: [1, 2] } }],
+  ['only-in-sync-replica', { partition: { isr: [1] }, minIsr: 1 }],
+  ['below-min-isr', { partition: { isr: [1] } }],
+])('the rolling check has the code %s', async (code, situation) => {
+  expect((await check('rolling', situation)).codes).toEqual([code])
 })
