@@ -3,6 +3,7 @@ import {
   type BrokerImage,
   controllerRemovalFault,
   directoryOf,
+  generationOf,
   isTrusted,
   type MetadataImage,
   type MetadataRecord,
@@ -330,6 +331,16 @@ function registrationRefusal(
   if (new Set(names).size < names.length) return refuse('invalid-registration', 'A listener is registered twice')
   if (new Set(logDirs).size < logDirs.length) {
     return refuse('invalid-registration', 'Two log directories have the same directory id')
+  }
+  const successor = image.cluster.broker(brokerId)
+  const generation = generationOf(successor?.features ?? [])
+  // The successor itself may come without its number, after a downgrade or from an older settings file.
+  if (generationOf(features) < generation && !logDirs.some((id) => successor?.logDirs.includes(id))) {
+    return refuse(
+      'invalid-registration',
+      `Another machine has replaced this one as broker ${brokerId}, and would lack the records written here. ` +
+        `To readmit this machine, stop the other for good, and set node.generation=${generation + 1} here`,
+    )
   }
   for (const other of image.cluster.brokers()) {
     const shared = other.brokerId === brokerId ? undefined : logDirs.find((id) => other.logDirs.includes(id))

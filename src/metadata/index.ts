@@ -87,6 +87,7 @@ export {
   leavingAfterTiering,
   skippedEpochs,
 } from './lagging-leaders.ts'
+export { generationFeatures, generationOf } from './node-generation.ts'
 export { emptyImage } from './persistent-image.ts'
 export { type QuotaEntity, quotaEntityKey, quotaEntityTypes, quotaKeys } from './quotas.ts'
 export { decodeRecords, encodeRecords, MetadataFormatError } from './record-codec.ts'

@@ -25,6 +25,12 @@ export const quorumKeys = {
     default: false,
     doc: 'A controller that is not a voter adds itself to the quorum, replacing any voter with its node id and another directory id. Requires controller.quorum.bootstrap.servers',
   }),
+  nodeGeneration: int('node.generation', {
+    default: 0,
+    min: 0,
+    max: 32_767,
+    doc: 'Counts the replacements of the machine that has this node.id; rookery init --replace raises it. The cluster refuses a broker with a lower number and other directories than the registered one',
+  }),
   nodeMarkFile: string('node.mark.file', {
     default: null,
     doc: 'A file outside the data directories, which the node writes once it has run. With that file, a node whose directories are empty joins its cluster, but forms no new one',

@@ -4,6 +4,7 @@ import { ConfigError } from '../../config/index.ts'
 import { readMetaProperties } from '../../log/index.ts'
 import {
   epochJumpFeature,
+  generationFeatures,
   logReportsFeature,
   type MetadataImage,
   type SupportedFeature,
@@ -27,12 +28,14 @@ const pollsBeforeWarning = 10
 export function registeredFeatures(config: {
   readonly controllerLogin: unknown
   readonly zookeeper?: unknown
+  readonly values?: { readonly nodeGeneration: number }
 }): readonly SupportedFeature[] {
   return [
     ...supportedFeatures,
     ...(config.controllerLogin === undefined ? [] : [loginFeature]),
     ...(config.zookeeper === undefined ? [] : [logReportsFeature]),
     epochJumpFeature,
+    ...generationFeatures(config.values?.nodeGeneration ?? 0),
   ]
 }
 

@@ -92,6 +92,7 @@ describe('the declared keys', () => {
         'log.journal.mode',
         'log.scrub.interval.ms',
         'log.scrub.io.max.bytes.per.second',
+        'node.generation',
         'node.mark.file',
         'node.memory.bytes',
         'producer.id.retry.window.ms',
