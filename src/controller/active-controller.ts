@@ -15,7 +15,13 @@ import { type ControllerAnswer, ControllerLoop, type Decide } from './loop/contr
 import { ControllerProbe } from './loop/probe.ts'
 import type { RecordSink } from './loop/record-sink.ts'
 import { keepsElr } from './partition-change.ts'
-import { type DecisionContext, type MetadataRequestKind, metadataRequests, type RequestTypes } from './request-table.ts'
+import {
+  type DecisionContext,
+  type MetadataRequestKind,
+  metadataRequests,
+  type RequestTypes,
+  reliesOnCurrentState,
+} from './request-table.ts'
 import type { BrokerRegistration, BrokerRun } from './requests.ts'
 import { StepBacks } from './step-backs.ts'
 
@@ -135,7 +141,9 @@ export class ActiveController {
   ): Promise<ControllerAnswer<MetadataRequests[Kind]['response']>> {
     // The compiler cannot tell that a row's request and response belong to the same kind.
     const decide = metadataRequests[kind].decide(request as never, this.#context())
-    return this.loop.submit(decide as Decide<MetadataRequests[Kind]['response']>)
+    // A sole voter has no successor.
+    const needsProof = reliesOnCurrentState(kind, request) && this.#options.voterIds?.().length !== 1
+    return this.loop.submit(decide as Decide<MetadataRequests[Kind]['response']>, { needsProof })
   }
 
   /** The records that `ask` would store if `head` stayed the head, but for random ids and placements. Changes nothing. */

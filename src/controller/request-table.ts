@@ -414,6 +414,16 @@ export const metadataRequests = {
 
 export type MetadataRequestKind = keyof typeof metadataRequests
 
+/**
+ * True if only the current controller may answer, even when there is nothing to change. That holds for every change by an
+ * admin. It also holds for an AlterPartition without changes, with which a broker catches up: every release accepts that request.
+ */
+export function reliesOnCurrentState(kind: MetadataRequestKind, request: object): boolean {
+  if (kind === 'alterPartition') return (request as AlterPartitionRequest).changes.length === 0
+  const { admin, isIdempotent }: RequestRow = metadataRequests[kind]
+  return admin !== undefined && !isIdempotent && !('validateOnly' in request && request.validateOnly === true)
+}
+
 function otherActiveBrokers(image: MetadataImage, brokerId: BrokerId): BrokerImage[] {
   return [...image.cluster.brokers()].filter((other) => other.brokerId !== brokerId && isActive(image, other.brokerId))
 }

@@ -48,7 +48,10 @@ export class ZnodeSink implements RecordSink {
     this.#isWriting = true
     while (this.#queue.length > 0 && !this.#isClosed) {
       const entries = this.#queue.splice(0)
-      await this.#options.writer.write(entries.flatMap((records) => this.#advance(records)))
+      const { writer } = this.#options
+      const groups = entries.flatMap((records) => this.#advance(records))
+      // An entry that changes no znode must still fail on a controller that has been replaced.
+      await writer.write(groups.some((group) => group.length > 0) ? groups : [[writer.fence]])
       if (!this.#isClosed) this.#options.onStored(entries.flat(), this.#image)
     }
     this.#isWriting = false

@@ -47,6 +47,9 @@ const maxUnsharedRecords = 20_000
  * when it changes nothing, for the highest entry decided before it: what it saw might still be lost. Losing leadership
  * discards the head and fails all waiting requests at once.
  *
+ * A replaced controller may not know that it is replaced, and finds nothing to change where its successor would. So a decision
+ * that `needsProof` and has no records gets a NoOp record, which only the current controller can store.
+ *
  * A decision that throws has a bug; its request is rejected with the error, nothing of it is in the head, and the
  * others go on.
  */
@@ -95,19 +98,19 @@ export class ControllerLoop {
     const waiting = this.#waiting
     const queue = this.#queue.splice(0)
     this.#waiting = []
-    for (const answer of waiting) answer.fail(answer.recordCount > 0)
+    for (const answer of waiting) answer.fail()
     for (const request of queue) request.fail()
   }
 
   /** Decides at once, or queues the request while too many records are unstored. */
-  submit<Response>(decide: Decide<Response>): Promise<ControllerAnswer<Response>> {
+  submit<Response>(decide: Decide<Response>, { needsProof = false } = {}): Promise<ControllerAnswer<Response>> {
     const answer = deferred<ControllerAnswer<Response>>()
     if (this.#head === undefined) {
       answer.resolve(notController(false))
     } else if (this.#queue.length >= this.#maxQueuedRequests) {
       answer.resolve({ ok: false, reason: 'overloaded', mayBeStored: false })
     } else {
-      const run = () => this.#run(decide, answer)
+      const run = () => this.#run(decide, needsProof, answer)
       this.#queue.push({ run: this.#probe?.timed(run) ?? run, fail: () => answer.resolve(notController(false)) })
       this.#drain()
     }
@@ -162,16 +165,16 @@ export class ControllerLoop {
     return true
   }
 
-  #run<Response>(decide: Decide<Response>, answer: Deferred<ControllerAnswer<Response>>): void {
+  #run<Response>(decide: Decide<Response>, needsProof: boolean, answer: Deferred<ControllerAnswer<Response>>): void {
     assert(this.#head !== undefined, 'an inactive loop has no queue')
     let step: Step<Response>
     try {
-      step = plan(this.#head, this.#sink.nextIndex(), decide)
+      step = plan(this.#head, this.#sink.nextIndex(), decide, needsProof)
     } catch (error) {
       answer.reject(error)
       return
     }
-    const { response, entries, head } = step
+    const { response, entries, head, isChange } = step
     this.#unsent = entries.slice()
     if (!this.#sendUnsent() && this.head === undefined) {
       answer.resolve(notController(entries.length > 1))
@@ -191,7 +194,7 @@ export class ControllerLoop {
       entries,
       recordCount,
       succeed: () => answer.resolve({ ok: true, response, index }),
-      fail: (mayBeStored) => answer.resolve(notController(mayBeStored)),
+      fail: () => answer.resolve(notController(isChange)),
     })
   }
 }
@@ -208,19 +211,28 @@ interface WaitingAnswer {
   /** 0 for a read-only request. */
   readonly recordCount: number
   succeed(): void
-  fail(mayBeStored: boolean): void
+  fail(): void
 }
 
 interface Step<Response> {
   readonly response: Response
   readonly entries: readonly (readonly MetadataRecord[])[]
+  /** False if the decision itself had no records. Its request may then be repeated. */
+  readonly isChange: boolean
   /** With the entries replayed. */
   readonly head: MetadataImage
 }
 
 /** Decides, and replays before anything is appended, so that a decision with a bug leaves no trace. */
-function plan<Response>(head: MetadataImage, nextIndex: number, decide: Decide<Response>): Step<Response> {
-  const { records, response } = decide(head, nextIndex)
+function plan<Response>(
+  head: MetadataImage,
+  nextIndex: number,
+  decide: Decide<Response>,
+  needsProof: boolean,
+): Step<Response> {
+  const { records: changes, response } = decide(head, nextIndex)
+  const isChange = changes.length > 0
+  const records: readonly MetadataRecord[] = isChange || !needsProof ? changes : [{ type: 'NoOp' }]
   const entries = []
   let image = head
   for (let start = 0; start < records.length; start += maxRecordsPerEntry) {
@@ -232,7 +244,7 @@ function plan<Response>(head: MetadataImage, nextIndex: number, decide: Decide<R
     image = builder.finish(nextIndex + entries.length, head.term).image
     entries.push(entry)
   }
-  return { response, entries, head: image }
+  return { response, entries, isChange, head: image }
 }
 
 function notController(mayBeStored: boolean): { ok: false; reason: 'not-controller'; mayBeStored: boolean } {
