@@ -36,7 +36,7 @@ const maxRefusingMs = 2000
 const maxClientIdLength = 200
 const brokerClientId = /^broker-\d+(-fetcher)?$/
 /** They get metadata from a broker that is cut off: an operator needs it to find the cause. */
-const toolClientIds: ReadonlySet<string> = new Set(['rookery-cli', 'rookery-console'])
+export const toolClientIds: ReadonlySet<string> = new Set(['rookery-cli', 'rookery-console'])
 
 type Handled = ReturnType<ServedApi['handle']>
 

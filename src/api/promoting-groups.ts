@@ -14,7 +14,7 @@ export function awaitsPromotion(groupId: string, services: ApiServices): Promise
   const topics = promotingIn(services.coordination.image)
   if (topics.size === 0) return undefined
   return services.groups
-    .offsetFetch([{ groupId, topics: null }])
+    .offsetFetch([{ groupId, topics: null, mayBeStale: true }])
     .then(([fetched]) => fetched?.ok === true && fetched.topics.some(({ topic }) => topics.has(topic)))
 }
 

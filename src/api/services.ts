@@ -1,4 +1,12 @@
-import type { BrokerCondition, BrokerId, BrokerLoad, RateCounters, RateWindows } from '../base/index.ts'
+import type {
+  BrokerCondition,
+  BrokerId,
+  BrokerLoad,
+  LeaderEpoch,
+  RateCounters,
+  RateWindows,
+  TopicPartition,
+} from '../base/index.ts'
 import type { DynamicConfig, GroupSettingsOf, ParsedConfig } from '../config/index.ts'
 import type { Coordination, VoterReach } from '../control-plane/index.ts'
 import type { GroupCoordinator } from '../group/index.ts'
@@ -127,6 +135,8 @@ export interface ApiServicesOptions {
   /** Connects to that broker's inter-broker address. False if it does not respond there. */
   readonly reachBroker?: (brokerId: number) => Promise<boolean>
   readonly load?: () => Promise<BrokerLoad>
+  /** False if this broker knows that it is cut off, and cannot prove that it still leads a coordinator's partition. */
+  readonly mayCoordinate: (partition: TopicPartition, leaderEpoch: LeaderEpoch) => Promise<boolean>
   readonly groups: GroupService
   readonly shareGroups: Pick<
     GroupCoordinator['shareGroups'],

@@ -76,6 +76,7 @@ export {
 export { hasKeyMaterial, splitSetting, withoutKeyMaterial } from './secrets.ts'
 export { isObject, type Shape, shapes } from './shapes.ts'
 export { SharedArena } from './shared-arena.ts'
+export { sharedRuns } from './shared-runs.ts'
 export { Slots } from './slots.ts'
 export { nameText, noSafeCommand, suggested } from './suggested-command/index.ts'
 export { counted, dashed, isBase64, isTrue, listText, sizeText, someOf } from './text.ts'

@@ -50,6 +50,11 @@ export interface Coordination {
   /** Undefined until this run is registered. */
   readonly brokerEpoch: BrokerEpoch | undefined
   readonly standing: Standing
+  /**
+   * Resolves with true once `image` has every change that the cluster had confirmed before the call. Resolves with false if no
+   * controller shows that in time. Callers share an entry of the metadata log.
+   */
+  catchUp(): Promise<boolean>
   /** Requests ISR changes for partitions that this broker leads. Safe to retry after a `CoordinationError`. */
   alterPartitions(changes: readonly IsrChange[]): Promise<AlterPartitionResult>
   /** Reports the log directories of this broker's replicas. Safe to retry after a `CoordinationError`. */

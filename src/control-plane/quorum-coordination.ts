@@ -6,6 +6,7 @@ import {
   errorOf,
   maxTimerMs,
   type ProducerId,
+  sharedRuns,
 } from '../base/index.ts'
 import {
   type AlterPartitionResult,
@@ -75,6 +76,8 @@ const shutdownControllerMs = 2_000
 const alterPartitionTimeoutMs = 30_000
 /** Short, because newer reports wait for the response. */
 const reportTimeoutMs = 5_000
+/** Longer than an election, and short because later callers of `catchUp` wait for the response. */
+const catchUpTimeoutMs = 2_000
 /** How long a block of producer ids may take. */
 const producerIdsTimeoutMs = 30_000
 /** A longer time without a controller is an outage. */
@@ -260,6 +263,17 @@ class QuorumCoordination implements Coordination {
     if (result.ok) return result
     throw new CoordinationError('not-registered', 'The controller does not know this broker epoch')
   }
+
+  readonly catchUp = sharedRuns(async (): Promise<boolean> => {
+    if (this.#lifecycle?.brokerEpoch === undefined || this.outage !== undefined) return false
+    const deadlineMs = this.#options.platform.clock.monotonic() + catchUpTimeoutMs
+    try {
+      return (await this.#client.ask('alterPartition', { ...this.#lifecycle.run, changes: [] }, deadlineMs)).ok
+    } catch (error) {
+      this.#logger.debug({ error }, 'metadata has not caught up')
+      return false
+    }
+  })
 
   async alterPartitions(changes: readonly IsrChange[]): Promise<AlterPartitionResult> {
     if (this.#lifecycle?.brokerEpoch === undefined) return { ok: false, reason: 'stale-broker-epoch' }

@@ -18,6 +18,8 @@
  * - No answer reveals a record that may yet be lost. A decision without records that may have seen uncommitted ones about the
  *   same key is answered after them. (The newest state is read, and the answer waits; no second, committed copy of the
  *   state is kept. Kafka keeps one, and its reads don't wait.)
+ * - No answer comes from a replaced leader. Committed records prove the leadership, and any other answer waits for the store's
+ *   proof. A caller must ask for an exception, with a rule of `staleness.ts`.
  * - State never diverges from the log: a write that fails after its append drops the state and loads it anew. A write
  *   that only takes long is answered 'coordinator-not-available' and stays, as its records are still in the log.
  * - Load and unload are fenced by leader epoch: late news of an older epoch changes nothing, and a store call names the
@@ -43,6 +45,7 @@ export { partitionFor } from './partition-for.ts'
 export type { PartitionStore, ProducerRefusal, StoreAppendResult, StoreBounds, StoreFailure } from './ports.ts'
 export { CoordinatorRuntime } from './runtime.ts'
 export type { Leadership, RuntimeFailure, RuntimeResult } from './shard.ts'
+export { alwaysMayBeStale, heartbeatMayBeStale, type MayBeStale } from './staleness.ts'
 export {
   type Answer,
   answer,

@@ -33,6 +33,10 @@ export interface PartitionStore {
   ): Promise<readonly Buffer[] | 'not-leader'>
   /** The log's current offsets; undefined when not leading. */
   bounds(partition: TopicPartition, leaderEpoch: LeaderEpoch): StoreBounds | undefined
+  /** True if no other replica had taken over at the time of the call. False if that cannot be shown in time. Never rejects. */
+  proveLeadership(partition: TopicPartition, leaderEpoch: LeaderEpoch): boolean | Promise<boolean>
+  /** True while this broker knows that it is cut off from the cluster. */
+  readonly isCutOff: () => boolean
   /** Largest batch that an append takes. */
   maxBatchBytes(partition: TopicPartition): number
 }

@@ -21,7 +21,9 @@ import {
   type RuntimeResult,
   type Settlement,
   Shard,
+  type Waiter,
 } from './shard.ts'
+import type { MayBeStale } from './staleness.ts'
 import {
   answer,
   type News,
@@ -142,7 +144,8 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
   /**
    * Runs a decision on the partition's machine. Resolves with the ticket's answer once all records that it may reveal are
    * committed. `key` is the group or transactional id concerned; null means all keys. A decision without records is a read:
-   * it sees the newest state, and is answered no earlier than the writes about its key that it may have seen.
+   * it sees the newest state, and is answered no earlier than the writes about its key that it may have seen. Unless its
+   * answer `mayBeStale`, a read also waits for a proof of leadership, and is answered 'not-coordinator' without one.
    *
    * The machine may keep the ticket and answer with a later outcome; there is no timeout then.
    */
@@ -150,10 +153,15 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     partition: number,
     key: string | null,
     decide: (machine: M, now: Now, ticket: Ticket<T>) => Outcome<R, E, K>,
+    mayBeStale?: MayBeStale<T>,
   ): Promise<RuntimeResult<T>> {
     const shard = this.#shards.get(partition)
     if (shard?.isActive !== true) return Promise.resolve(unavailable(shard))
-    return this.#withTicket(shard, (ticket) => this.#execute(shard, key, decide(shard.machine, this.#now(), ticket)))
+    return this.#withTicket(
+      shard,
+      (ticket) => this.#execute(shard, key, decide(shard.machine, this.#now(), ticket)),
+      mayBeStale,
+    )
   }
 
   /**
@@ -207,12 +215,34 @@ export class CoordinatorRuntime<M extends StateMachine<R, E, K>, R, E, K = never
     })
   }
 
-  #withTicket<T>(shard: Shard<M, R, E, K>, begin: (ticket: Ticket<T>) => void): Promise<RuntimeResult<T>> {
+  #withTicket<T>(
+    shard: Shard<M, R, E, K>,
+    begin: (ticket: Ticket<T>) => void,
+    mayBeStale?: MayBeStale<T>,
+  ): Promise<RuntimeResult<T>> {
     return new Promise((resolve) => {
       const ticket = ++this.#lastTicket
-      shard.wait(ticket, resolve as (result: Settlement) => void)
+      const waiter: Waiter = {
+        hasWritten: false,
+        resolve: (result: RuntimeResult<T>) =>
+          resolve(waiter.hasWritten ? result : this.#proven(shard, result, mayBeStale)),
+      }
+      shard.wait(ticket, waiter)
       begin(ticket)
     })
+  }
+
+  /** The commit of another request's write is no proof: the followers may have acknowledged it before this request arrived. */
+  #proven<T>(
+    { partition, leaderEpoch }: Shard<M, R, E, K>,
+    result: RuntimeResult<T>,
+    mayBeStale: MayBeStale<T> | undefined,
+  ): RuntimeResult<T> | Promise<RuntimeResult<T>> {
+    const { store } = this.#options
+    if (!result.ok || mayBeStale?.(result.value, store.isCutOff()) === true) return result
+    const resultIf = (leads: boolean) => (leads ? result : unavailable(undefined))
+    const proof = store.proveLeadership(partition, leaderEpoch)
+    return typeof proof === 'boolean' ? resultIf(proof) : proof.then(resultIf)
   }
 
   #execute(shard: Shard<M, R, E, K>, key: string | null, outcome: Outcome<R, E, K>, producer?: ProducerRef): void {

@@ -29,6 +29,13 @@ interface MarkerWatch {
   sawMarker: boolean
 }
 
+/** A request that waits for its answer. */
+export interface Waiter {
+  /** The decision that answers it has appended records. */
+  hasWritten: boolean
+  resolve(result: Settlement): void
+}
+
 /** An append that the high watermark has not passed yet. */
 export interface PendingWrite<K> {
   readonly keys: ReadonlySet<string>
@@ -57,7 +64,7 @@ export class Shard<M extends StateMachine<R, E, K>, R, E, K> implements Leadersh
   lastWrite: PendingWrite<K> | undefined
   readonly timers = new Map<string, Timer>()
   readonly markerWatches = new Set<MarkerWatch>()
-  readonly #waiting = new Map<number, (result: Settlement) => void>()
+  readonly #waiting = new Map<number, Waiter>()
   readonly #account: HeapAccount | undefined
   readonly #idleAccount: HeapAccount | undefined
   readonly #outsideAccount: HeapAccount | undefined
@@ -94,19 +101,22 @@ export class Shard<M extends StateMachine<R, E, K>, R, E, K> implements Leadersh
     this.#outsideAccount?.set(outsideBytes)
   }
 
-  wait(ticket: number, resolve: (result: Settlement) => void): void {
-    this.#waiting.set(ticket, resolve)
+  wait(ticket: number, waiter: Waiter): void {
+    this.#waiting.set(ticket, waiter)
   }
 
   /** A ticket that was answered already (its write timed out before it was committed) is passed over. */
   settle(ticket: number, result: Settlement): void {
-    const resolve = this.#waiting.get(ticket)
-    if (resolve === undefined) return
+    const waiter = this.#waiting.get(ticket)
     this.#waiting.delete(ticket)
-    resolve(result)
+    waiter?.resolve(result)
   }
 
   addPending(write: PendingWrite<K>): void {
+    for (const { ticket } of write.answers) {
+      const waiter = this.#waiting.get(ticket)
+      if (waiter !== undefined) waiter.hasWritten = true
+    }
     this.pending.add(write)
     this.lastWrite = write
     for (const key of write.keys) this.lastWriteOf.set(key, write)
@@ -133,6 +143,6 @@ export class Shard<M extends StateMachine<R, E, K>, R, E, K> implements Leadersh
     this.lastWrite = undefined
     const waiting = [...this.#waiting.values()]
     this.#waiting.clear()
-    for (const resolve of waiting) resolve({ ok: false, reason })
+    for (const waiter of waiting) waiter.resolve({ ok: false, reason })
   }
 }

@@ -1,7 +1,10 @@
 import type { LeaderEpoch, Uuid } from '../base/index.ts'
 import { offsetsTopic } from '../config/index.ts'
 import {
+  alwaysMayBeStale,
   CoordinatorRuntime,
+  heartbeatMayBeStale,
+  type MayBeStale,
   type Now,
   type Outcome,
   type PartitionStore,
@@ -116,14 +119,15 @@ export class GroupCoordinator {
     this.shareGroups = new ShareGroupCoordinator(options.share ?? noShareState, {
       platform,
       logger,
-      run: (groupId, decide) => this.#run(groupId, decide),
+      run: (...input) => this.#run(...input),
     })
     this.#consumers = new ConsumerCoordinator({
       config: config.consumer ?? consumerProtocolOff,
       context: options.context ?? classicOnly,
       time: platform,
       account: options.heap?.open('groups'),
-      run: (groupId, decide) => this.#run(groupId, (machine, now, ticket) => decide(machine.consumers, now, ticket)),
+      run: (groupId, decide, mayBeStale) =>
+        this.#run(groupId, (machine, now, ticket) => decide(machine.consumers, now, ticket), mayBeStale),
       newMemberId: () => platform.random.bytes(16).toString('base64url'),
       fencesUnknownMembers: () => ruleTime !== undefined || this.#hasForgotten,
     })
@@ -220,12 +224,15 @@ export class GroupCoordinator {
 
   async heartbeat(request: HeartbeatRequest): Promise<HeartbeatResponse> {
     if (request.groupId === '') return { ok: false, reason: 'invalid-group-id' }
-    const result = await this.#run<HeartbeatResponse>(request.groupId, (machine, now, ticket) =>
-      machine.classicProtocolOf(request.groupId).heartbeat(request, ticket, now),
+    const result = await this.#run<HeartbeatResponse>(
+      request.groupId,
+      (machine, now, ticket) => machine.classicProtocolOf(request.groupId).heartbeat(request, ticket, now),
+      heartbeatMayBeStale,
     )
     if (result.ok) return result.value
     // As Kafka does: a client that is told of the load would ask again at once, and its session is fresh after it anyway.
-    if (result.reason === 'coordinator-load-in-progress') return { ok: true }
+    if (result.reason === 'coordinator-load-in-progress')
+      return this.#options.store.isCutOff() ? { ok: false, reason: 'not-coordinator' } : { ok: true }
     return { ok: false, reason: orNotAvailable(result.reason) }
   }
 
@@ -290,8 +297,10 @@ export class GroupCoordinator {
     turn: NextTurn = this.#nextTurn,
   ): Promise<readonly OffsetFetchResponse[]> {
     return this.#inTurns(requests, fetchesPerTurn, turn, async (request): Promise<OffsetFetchResponse> => {
-      const result = await this.#run<OffsetFetchResponse>(request.groupId, (machine, now, ticket) =>
-        machine.offsets.fetch(request, ticket, now),
+      const result = await this.#run<OffsetFetchResponse>(
+        request.groupId,
+        (machine, now, ticket) => machine.offsets.fetch(request, ticket, now),
+        () => request.mayBeStale === true,
       )
       if (result.ok) return result.value
       return { ok: false, groupId: request.groupId, reason: orNotAvailable(result.reason) }
@@ -305,8 +314,10 @@ export class GroupCoordinator {
       describedPerTurn,
       this.#nextTurn,
       async (groupId): Promise<DescribeGroupResponse> => {
-        const result = await this.#run<DescribeGroupResponse>(groupId, (machine, now, ticket) =>
-          machine.describe(groupId, ticket, now),
+        const result = await this.#run<DescribeGroupResponse>(
+          groupId,
+          (machine, now, ticket) => machine.describe(groupId, ticket, now),
+          alwaysMayBeStale,
         )
         return result.ok ? result.value : { ok: false, groupId, reason: orNotAvailable(result.reason) }
       },
@@ -318,8 +329,11 @@ export class GroupCoordinator {
     const groups: ListedGroup[] = []
     let listedInTurn = 0
     for (const partition of this.#runtime.partitions) {
-      const list = await this.#runtime.run<readonly ListedGroup[]>(partition, null, (machine, now, ticket) =>
-        machine.list(request, ticket, now),
+      const list = await this.#runtime.run<readonly ListedGroup[]>(
+        partition,
+        null,
+        (machine, now, ticket) => machine.list(request, ticket, now),
+        alwaysMayBeStale,
       )
       if (!list.ok) {
         if (list.reason === 'not-coordinator') continue
@@ -377,8 +391,11 @@ export class GroupCoordinator {
     const { timers } = this.#options.platform
     for (;;) {
       if (this.#deletionPacer.isSpent) await this.#deletionPacer.nextTurn()
-      const result = await this.#runtime.run<'done' | 'more'>(partition, null, (machine, now, ticket) =>
-        machine.offsets.deleteTopics(deletion, ticket, now),
+      const result = await this.#runtime.run<'done' | 'more'>(
+        partition,
+        null,
+        (machine, now, ticket) => machine.offsets.deleteTopics(deletion, ticket, now),
+        alwaysMayBeStale,
       )
       if (result.ok && result.value === 'done') return
       if (result.ok) await nextTurn(this.#options.platform.timers)
@@ -407,10 +424,11 @@ export class GroupCoordinator {
   #run<T>(
     groupId: string,
     decide: (machine: GroupMachine, now: Now, ticket: Ticket<T>) => Outcome<GroupRecord, GroupTimer>,
+    mayBeStale?: MayBeStale<T>,
   ): Promise<RuntimeResult<T>> {
     const partitionCount = this.#options.partitionCount()
     if (partitionCount === undefined) return Promise.resolve({ ok: false, reason: 'not-coordinator' })
-    return this.#runtime.run(partitionFor(groupId, partitionCount), groupId, decide)
+    return this.#runtime.run(partitionFor(groupId, partitionCount), groupId, decide, mayBeStale)
   }
 
   #maxRecordBytes(groupId: string): number {

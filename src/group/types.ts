@@ -204,6 +204,8 @@ export type TxnOffsetCommitResponse =
 export interface OffsetFetchRequest {
   /** True: a partition with an offset in an open transaction is reported as unstable (KIP-447). */
   readonly requireStable?: boolean
+  /** True: the offsets are only shown, so a coordinator that may have been replaced answers too. */
+  readonly mayBeStale?: boolean
   /** Version 9 on: a member of a consumer group names itself. */
   readonly memberId?: string | null
   readonly memberEpoch?: number

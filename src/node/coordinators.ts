@@ -1,4 +1,4 @@
-import { ProducerIds, writeMarker } from '../api/index.ts'
+import { type ApiServices, ProducerIds, writeMarker } from '../api/index.ts'
 import {
   type GroupSettingsOf,
   offsetsTopic,
@@ -11,7 +11,8 @@ import { GroupCoordinator } from '../group/index.ts'
 import { wasDeleted } from '../metadata/index.ts'
 import type { ClientSecurity } from '../network/index.ts'
 import type { HeapBudget, Platform, Time } from '../platform/index.ts'
-import type { LedReplicas, ReplicaManager, ReplicaService } from '../replication/index.ts'
+import { apis } from '../protocol/index.ts'
+import { LeadershipProofs, type LedReplicas, type ReplicaManager, type ReplicaService } from '../replication/index.ts'
 import type { ScheduleCall } from '../schedule/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
@@ -45,6 +46,8 @@ interface CoordinatorsOptions extends CurrentSettings {
   readonly service: ReplicaService
   /** The leading replicas of all threads. */
   readonly leaders: LedReplicas
+  /** See `CutOff`. */
+  readonly isCutOff: () => boolean
   /** Called after a coordinator's state has changed. */
   readonly onChange: () => void
 }
@@ -60,16 +63,26 @@ interface Coordinators {
   readonly scheduleCall: ScheduleCall
   /** Sends a request that another broker relays through this one. */
   readonly askDirectly: Brokers['ask']
+  readonly mayCoordinate: ApiServices['mayCoordinate']
   stop(): void
 }
 
 /** Creates a broker's coordinators. Each follows the leadership of its internal topic. */
 export function createCoordinators(options: CoordinatorsOptions): Coordinators {
   const { platform, ruleTime, logger, metrics, coordination, replicas, service, topicConfig, onChange } = options
-  const { config } = options
+  const { config, isCutOff } = options
   const { values, nodeId: localId } = config
-  const maxBatchBytes = (topic: string) => topicConfig(topic).maxMessageBytes
-  const store = new LedPartitionStore(replicas, cachedUntilConfigsChange(coordination, maxBatchBytes))
+  const maxBatchBytes = cachedUntilConfigsChange(coordination, (topic) => topicConfig(topic).maxMessageBytes)
+  const proofs = new LeadershipProofs({
+    localId,
+    time: platform,
+    hosted: (topic, partition) => replicas.hosted(topic, partition),
+    ask: (brokerId, request) => links.ask(brokerId, apis.OffsetForLeaderEpoch, 4, request),
+    catchUp: () => coordination.catchUp(),
+    isCutOff,
+    timeoutMs: values.offsetsCommitTimeoutMs,
+  })
+  const store = new LedPartitionStore({ replicas, proofs, maxBatchBytes, isCutOff })
   const producerIds = new ProducerIds(coordination, platform.timers, logger)
   const links = new BrokerLinks({
     platform,
@@ -192,7 +205,9 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     producerIds,
     scheduleCall: scheduleCallOf({ ...options, brokers, transactions }),
     askDirectly: (...request) => links.ask(...request),
+    mayCoordinate: async (partition, leaderEpoch) => !isCutOff() || (await proofs.prove(partition, leaderEpoch)),
     stop() {
+      proofs.stop()
       for (const coordinator of byTopic.values()) coordinator.stop()
       links.stop()
     },

@@ -121,6 +121,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     waitTime: waitPlatform,
     brokerValues: () => dynamicConfig.at(coordination.image.configs).values,
     topicConfig: (topic) => topicConfigAt(dynamicConfig, topic, coordination.image),
+    isCutOff: () => failover.isCutOff,
     onChange,
   })
   addStop(async () => coordinators.stop())
@@ -210,6 +211,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     surveySchedule: async (...input) =>
       (await parts.schedules.survey(...input)) ?? (await threads.surveySchedule(...input)),
     producerIds,
+    mayCoordinate: coordinators.mayCoordinate,
     askBroker: coordinators.askDirectly,
     platform: waitPlatform,
     log: logger,

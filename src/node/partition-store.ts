@@ -7,16 +7,27 @@ import type {
   StoreFailure,
 } from '../coordinator-runtime/index.ts'
 import type { AppendRefusal } from '../log/index.ts'
-import type { Partition, ReplicaManager } from '../replication/index.ts'
+import type { LeadershipProofs, Partition, ReplicaManager } from '../replication/index.ts'
+
+interface LedPartitionStoreOptions {
+  readonly replicas: ReplicaManager
+  readonly proofs: LeadershipProofs
+  readonly maxBatchBytes: (topic: string) => number
+  readonly isCutOff: () => boolean
+}
 
 /** The coordinators' view of the partitions that this broker leads. */
 export class LedPartitionStore implements PartitionStore {
+  readonly isCutOff: () => boolean
   readonly #replicas: ReplicaManager
+  readonly #proofs: LeadershipProofs
   readonly #maxBatchBytes: (topic: string) => number
 
-  constructor(replicas: ReplicaManager, maxBatchBytes: (topic: string) => number) {
+  constructor({ replicas, proofs, maxBatchBytes, isCutOff }: LedPartitionStoreOptions) {
     this.#replicas = replicas
+    this.#proofs = proofs
     this.#maxBatchBytes = maxBatchBytes
+    this.isCutOff = isCutOff
   }
 
   append(
@@ -68,6 +79,10 @@ export class LedPartitionStore implements PartitionStore {
     if (partition === undefined) return undefined
     const { highWatermark, log } = partition
     return { startOffset: log.logStartOffset, highWatermark, logEndOffset: log.logEndOffset }
+  }
+
+  proveLeadership(target: TopicPartition, leaderEpoch: LeaderEpoch): boolean | Promise<boolean> {
+    return this.#proofs.prove(target, leaderEpoch)
   }
 
   maxBatchBytes(target: TopicPartition): number {

@@ -9,6 +9,7 @@
  * `Leadership` for each epoch, with the waiting requests and `InSyncReplicas` (progress of followers, and the ISR).
  * `IsrChanges` sends its requests to the controller. `SlowFollowers` waits for a lagging follower, removes it from the ISR, or
  * slows producers for it. `FollowerWatch` knows which in-sync followers have stopped fetching from this broker.
+ * `LeadershipProofs` shows without a write that this broker still leads.
  *
  * `reads/` answers fetches: `ReplicaReads` and `FetchAttempt`, `longPoll` and `DelayedFetch` (their wait), `FetchSessions`
  * (state of incremental fetches), and `PartitionChanges` (the feed that wakes all readers).
@@ -61,6 +62,7 @@ export { FollowerWatch } from './leader/follower-watch.ts'
 export { FullFollowers } from './leader/full-followers.ts'
 export type { IsrAnswer } from './leader/in-sync-replicas.ts'
 export type { AskForIsrs, IsrChangeRequest } from './leader/isr-changes.ts'
+export { LeadershipProofs } from './leader/leadership-proofs.ts'
 export type { LedReplica, LedReplicas } from './leader/led-replica.ts'
 export type {
   MembershipOutcome,

@@ -1,6 +1,12 @@
 import type { LeaderEpoch, Uuid } from '../base/index.ts'
 import { shareStateTopic } from '../config/index.ts'
-import { answer, CoordinatorRuntime, partitionFor, type RuntimeFailure } from '../coordinator-runtime/index.ts'
+import {
+  alwaysMayBeStale,
+  answer,
+  CoordinatorRuntime,
+  partitionFor,
+  type RuntimeFailure,
+} from '../coordinator-runtime/index.ts'
 import { wasDeleted } from '../metadata/index.ts'
 import { Pacer } from '../platform/index.ts'
 import type { ErrorName } from '../protocol/index.ts'
@@ -61,6 +67,8 @@ export class ShareCoordinator {
         const { result, records } = machine.decide(call, key, input, now)
         return { records, answers: [answer(ticket, result)] }
       },
+      // Summaries are shown. A leader that keeps its state because of an old one is fenced at its next write.
+      () => call === 'summary',
     )
     return ran.ok ? ran.value : refused(errorsOfFailures[ran.reason])
   }
@@ -99,10 +107,15 @@ export class ShareCoordinator {
   async #removeDeletedTopics(partition: number, seenIds?: ReadonlySet<Uuid>): Promise<void> {
     const isKept = (topicId: Uuid) => !seenIds?.has(topicId) && !wasDeleted(this.#options.brokers.image(), topicId)
     for (;;) {
-      const removed = await this.#runtime.run<number>(partition, null, (machine, _now, ticket) => {
-        const records = machine.tombstones(isKept)
-        return { records, answers: [answer(ticket, records.length)] }
-      })
+      const removed = await this.#runtime.run<number>(
+        partition,
+        null,
+        (machine, _now, ticket) => {
+          const records = machine.tombstones(isKept)
+          return { records, answers: [answer(ticket, records.length)] }
+        },
+        alwaysMayBeStale,
+      )
       if (!removed.ok || removed.value === 0) return
     }
   }

@@ -1,9 +1,11 @@
 import type { LeaderEpoch, ProducerId } from '../base/index.ts'
 import { transactionsTopic } from '../config/index.ts'
 import {
+  alwaysMayBeStale,
   answer,
   CoordinatorRuntime,
   type Leadership,
+  type MayBeStale,
   type PartitionStore,
   type ProducerRef,
   partitionFor,
@@ -146,7 +148,7 @@ export class TransactionCoordinator {
 
   /** The value is undefined for an unknown id. */
   describe(transactionalId: string): Promise<Result<Transaction | undefined>> {
-    return this.#run(transactionalId, (machine, call) => machine.describe(transactionalId, call))
+    return this.#run(transactionalId, (machine, call) => machine.describe(transactionalId, call), alwaysMayBeStale)
   }
 
   /** The ids that this broker coordinates, and the coordinator's time. There may be millions, so read them in several turns. */
@@ -162,9 +164,14 @@ export class TransactionCoordinator {
   async #collect<T>(read: (machine: TransactionMachine) => Iterable<T>): Promise<Result<Iterable<T>>> {
     const parts: Iterable<T>[] = []
     for (const partition of this.#runtime.partitions) {
-      const part = await this.#runtime.run<Iterable<T>>(partition, null, (machine, _now, ticket) => ({
-        answers: [answer(ticket, read(machine))],
-      }))
+      const part = await this.#runtime.run<Iterable<T>>(
+        partition,
+        null,
+        (machine, _now, ticket) => ({
+          answers: [answer(ticket, read(machine))],
+        }),
+        alwaysMayBeStale,
+      )
       if (part.ok) parts.push(part.value)
       else if (part.reason !== 'not-coordinator') return refusalOf(part.reason)
       await nextTurn(this.#options.platform.timers)
@@ -231,21 +238,34 @@ export class TransactionCoordinator {
     })
   }
 
-  async #run<T>(transactionalId: string, decide: Decide<T>, unusedId?: ProducerId): Promise<Result<T>> {
+  async #run<T>(
+    transactionalId: string,
+    decide: Decide<T>,
+    mayBeStale: MayBeStale<Reply<T>> = isRetried,
+    unusedId?: ProducerId,
+  ): Promise<Result<T>> {
     if (transactionalId === '' || !isStorable(transactionalId)) return { ok: false, reason: 'invalid-request' }
     const { partitionCount, nextProducerId } = this.#options
     const count = partitionCount()
     if (count === undefined) return { ok: false, reason: 'not-coordinator' }
     const partition = partitionFor(transactionalId, count)
-    const reply = await this.#runtime.run<Reply<T>>(partition, transactionalId, (machine, now, ticket) =>
-      decide(machine, { now, ticket, unusedId }),
+    const reply = await this.#runtime.run<Reply<T>>(
+      partition,
+      transactionalId,
+      (machine, now, ticket) => decide(machine, { now, ticket, unusedId }),
+      mayBeStale,
     )
     if (!reply.ok) return refusalOf(reply.reason)
     if (reply.value !== 'needs-producer-id') return reply.value
     const producerId = await nextProducerId()
     if (producerId === undefined) return refusalOf('coordinator-load-in-progress')
-    return await this.#run(transactionalId, decide, producerId)
+    return await this.#run(transactionalId, decide, mayBeStale, producerId)
   }
+}
+
+/** The request is repeated after such a reply, so nothing builds on it. */
+function isRetried(reply: Reply<unknown>, isCutOff: boolean): boolean {
+  return !isCutOff && (reply === 'needs-producer-id' || (!reply.ok && reply.reason === 'concurrent-transactions'))
 }
 
 function* joined<T>(parts: readonly Iterable<T>[]): Generator<T> {

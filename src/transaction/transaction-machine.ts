@@ -118,7 +118,7 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
       if (isPrepared(current)) return refuse(call, 'concurrent-transactions')
       const isRetry = current.state !== 'Ongoing' && isSame(producer, current.previous)
       if (producer !== undefined && !isRetry && faultOf(producer, current) !== undefined)
-        return this.#refuseProducer({ transactionalId, producer }, 'producer-fenced', call)
+        return refuse(call, 'producer-fenced')
       if (current.state === 'Ongoing')
         return { ...this.#fence(current, call.now), ...refuse(call, 'concurrent-transactions') }
       next = isRetry ? current.producer : raised(current.producer)
@@ -144,12 +144,12 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
   /** Answers with the state if the producer is the current one. */
   verify(request: ProducerRequest, call: Call<Transaction>): Effects {
     const current = this.#ownedBy(request)
-    return typeof current === 'string' ? this.#refuseProducer(request, current, call) : accept(call, current)
+    return typeof current === 'string' ? refuse(call, current) : accept(call, current)
   }
 
   add(request: AddRequest, call: Call<void>): Effects {
     const current = this.#ownedBy(request)
-    if (typeof current === 'string') return this.#refuseProducer(request, current, call)
+    if (typeof current === 'string') return refuse(call, current)
     const isOpen = current.state === 'Ongoing'
     if (isOpen && request.partitions.every((each) => hasPartition(current, each))) return accept(call, undefined)
     const partitions = groupPartitions([...listPartitions(current), ...request.partitions])
@@ -169,9 +169,9 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
       return this.#endAgain(known, result, call)
     // As in Kafka, the older protocol reports a wrong producer before an unfinished transaction.
     const fault = version < 2 && known !== undefined ? faultOf(producer, known) : undefined
-    if (fault !== undefined) return this.#refuseProducer(request, fault, call)
+    if (fault !== undefined) return refuse(call, fault)
     const current = this.#ownedBy(request)
-    if (typeof current === 'string') return this.#refuseProducer(request, current, call)
+    if (typeof current === 'string') return refuse(call, current)
     const isOpen = current.state === 'Ongoing'
     const state = result === 'commit' ? 'PrepareCommit' : 'PrepareAbort'
     if (version < 2) {
@@ -225,23 +225,6 @@ export class TransactionMachine implements StateMachine<TransactionRecord, Trans
     // Checked before the producer: the client may already use the id that it gets at completion.
     if (isPrepared(current)) return 'concurrent-transactions'
     return faultOf(producer, current) ?? current
-  }
-
-  /**
-   * These errors stop a producer, but an id or epoch that is unknown here may come from this coordinator's successor. So the
-   * refusal waits for a record that changes nothing, which a replaced leader cannot commit.
-   */
-  #refuseProducer<T>(
-    { transactionalId, producer }: ProducerRequest,
-    reason: TransactionRefusal,
-    call: Call<T>,
-  ): Effects {
-    const value = this.#transactions.get(transactionalId) ?? null
-    const isKnown =
-      producer.producerId === value?.producer.producerId && producer.producerEpoch <= value.producer.producerEpoch
-    // Rewriting a prepared transaction would hide it from the task that completes it.
-    if (isKnown || (value !== null && isPrepared(value))) return refuse(call, reason)
-    return { records: [{ transactionalId, value }], ...refuse(call, reason) }
   }
 
   #fence(open: Transaction, now: Now): Effects {

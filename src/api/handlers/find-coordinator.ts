@@ -1,7 +1,7 @@
 import { type BrokerId, isUuid } from '../../base/index.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../config/index.ts'
 import { partitionFor } from '../../coordinator-runtime/index.ts'
-import { hasTransactions, noLeader } from '../../metadata/index.ts'
+import { hasTransactions, noLeader, type PartitionImage } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
 import {
   apis,
@@ -12,6 +12,7 @@ import {
   type MessageInput,
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
+import { toolClientIds } from '../client-steering.ts'
 import { endpointOf, type NodeEndpoint } from '../endpoints.ts'
 import { errorMessageOf } from '../errors.ts'
 import { inTurns } from '../in-turns.ts'
@@ -120,6 +121,7 @@ async function findLeader(topic: string, key: string, context: RequestContext): 
   const deadlineMs = clock.monotonic() + patienceMs
   if (!(await hasTopic(topic, context))) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
   for (;;) {
+    if (await mayBeReplaced(topic, key, context)) return refused(ErrorCode.COORDINATOR_NOT_AVAILABLE)
     const leader = leaderFor(topic, key, context)
     const isOver = clock.monotonic() >= deadlineMs || context.connection.signal.aborted
     if (leader !== undefined && (isOver || (await isReady(topic, key, leader.nodeId, context)))) {
@@ -147,13 +149,22 @@ async function hasTopic(topic: string, context: RequestContext): Promise<boolean
   return false
 }
 
+function partitionOf(topic: string, key: string, { services }: RequestContext): PartitionImage | undefined {
+  const partitions = services.coordination.image.topics.byName(topic)?.partitions
+  return partitions?.[partitionFor(key, partitions.length)]
+}
+
+/** A cut-off broker names itself only to an operator's tools, which show what the last node of a cluster knows. */
+async function mayBeReplaced(topic: string, key: string, context: RequestContext): Promise<boolean> {
+  const { brokerId, mayCoordinate } = context.services
+  const found = partitionOf(topic, key, context)
+  if (found?.leader !== brokerId || toolClientIds.has(context.clientId ?? '')) return false
+  return !(await mayCoordinate({ topic, partition: found.partition }, found.leaderEpoch))
+}
+
 /** The live leader of the key's partition, where this client reaches it. */
 function leaderFor(name: string, key: string, context: RequestContext): NodeEndpoint | undefined {
-  const { topics, cluster } = context.services.coordination.image
-  const topic = topics.byName(name)
-  if (topic === undefined) return undefined
-  const { leader } = topic.partitions[partitionFor(key, topic.partitions.length)]!
-  const broker = cluster.broker(leader)
+  const broker = context.services.coordination.image.cluster.broker(partitionOf(name, key, context)?.leader ?? noLeader)
   return broker === undefined || broker.fenced ? undefined : endpointOf(broker, context)
 }
 

@@ -32,8 +32,15 @@ export const offsetFetch = defineApi({
   async handle(request, context) {
     const asked = groupsOf(request, context)
     const stability = request.requireStable ? { requireStable: true } : {}
+    const staleness = request.mayBeStale ? { mayBeStale: true } : {}
     const fetched = await context.services.groups.offsetFetch(
-      asked.map(({ groupId, topics, member }) => ({ groupId, topics: known(topics), ...member, ...stability })),
+      asked.map(({ groupId, topics, member }) => ({
+        groupId,
+        topics: known(topics),
+        ...member,
+        ...stability,
+        ...staleness,
+      })),
       () => context.connection.loop.nextReadTurn(),
     )
     const { apiVersion } = context

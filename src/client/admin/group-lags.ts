@@ -161,7 +161,7 @@ async function fetchCommits(
   for (let start = 0; start < rows.length; start += groupsPerRequest) {
     const asked = rows.slice(start, start + groupsPerRequest)
     const groups = asked.map(({ groupId }) => ({ groupId, topics: null }))
-    const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups })
+    const answer = await connection.callVersion(apis.OffsetFetch, 8, { groups, mayBeStale: true })
     const byId = new Map(asked.map((row) => [row.groupId, row]))
     for (const { groupId, topics } of answer.groups) {
       const row = byId.get(groupId)

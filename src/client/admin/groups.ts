@@ -98,13 +98,14 @@ export async function describeGroup(cluster: Cluster, groupId: string): Promise<
     groupId,
     ...membership,
     coordinator: await coordinatorAddress(cluster, groupId),
-    ...(await groupOffsets(cluster, groupId, membership)),
+    ...(await groupOffsets(cluster, groupId, membership, { mayBeStale: true })),
   }
 }
 
 /** A group's offsets beside the high watermarks. It does not wait for open transactions. */
 export async function describeOffsets(cluster: Cluster, groupId: string): Promise<readonly GroupOffset[]> {
-  return (await groupOffsets(cluster, groupId, await describeMembership(cluster, groupId), 0)).offsets
+  return (await groupOffsets(cluster, groupId, await describeMembership(cluster, groupId), { isolationLevel: 0 }))
+    .offsets
 }
 
 /** Deletes a group and its offsets. Throws `RequestRefusedError` if it has members or does not exist. */
@@ -116,18 +117,20 @@ export async function deleteGroup(cluster: Cluster, groupId: string): Promise<vo
   })
 }
 
-/** The group's committed offsets, in `topics` or in all. */
+/** The group's committed offsets, in `topics` or in all. Offsets that are only shown `mayBeStale`: a cut-off node has them too. */
 export async function fetchCommitted(
   cluster: Cluster,
   groupId: string,
   requireStable = cluster.isolationLevel === 1,
   topics?: ReadonlySet<string>,
+  mayBeStale = false,
 ): Promise<readonly CommittedOffset[]> {
   return await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)
     const answer = await coordinator.call(apis.OffsetFetch, {
       groupId,
       topics: null,
+      mayBeStale,
       // As in Java's client, a broker from before Kafka 2.5 answers without waiting for transactions.
       requireStable: requireStable && coordinator.serves(apis.OffsetFetch, versionWithStableOffsets),
     })
@@ -161,12 +164,12 @@ async function groupOffsets(
   cluster: Cluster,
   groupId: string,
   { type, members }: Membership,
-  isolationLevel = cluster.isolationLevel,
+  { isolationLevel = cluster.isolationLevel, mayBeStale = false },
 ): Promise<Pick<GroupDescription, 'offsets' | 'uncommittedPartitions'>> {
   const shared = type === 'share' ? await fetchShareOffsets(cluster, groupId) : undefined
   const committed =
     shared?.map((each) => ({ ...each, committedOffset: each.startOffset })) ??
-    (await fetchCommitted(cluster, groupId, isolationLevel === 1))
+    (await fetchCommitted(cluster, groupId, isolationLevel === 1, undefined, mayBeStale))
   const shareLags = new Map(shared?.map((each) => [partitionName(each), each.lag]))
   const committedBy = new Map(committed.map((each) => [partitionName(each), each.committedOffset]))
   const memberBy = new Map(

@@ -127,7 +127,9 @@ async function committedOffsets(
   const coordinator = await coordinatorOf(observation, groupId)
   if (coordinator === undefined) return undefined
   if (coordinator === 'none') return new Map()
-  const [fetched] = await coordinator.unlessHalted(coordinator.parts.groups.offsetFetch([{ groupId, topics: null }]))
+  const [fetched] = await coordinator.unlessHalted(
+    coordinator.parts.groups.offsetFetch([{ groupId, topics: null, mayBeStale: true }]),
+  )
   if (!fetched?.ok) return undefined
   return new Map(
     fetched.topics.map(({ topic, partitions }) => [

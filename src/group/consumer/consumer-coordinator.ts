@@ -1,5 +1,12 @@
 import { suggested } from '../../base/index.ts'
-import type { Now, RuntimeResult, Ticket } from '../../coordinator-runtime/index.ts'
+import {
+  alwaysMayBeStale,
+  heartbeatMayBeStale,
+  type MayBeStale,
+  type Now,
+  type RuntimeResult,
+  type Ticket,
+} from '../../coordinator-runtime/index.ts'
 import { groupVersion } from '../../metadata/index.ts'
 import type { HeapAccount, Time } from '../../platform/index.ts'
 import { isStorable } from '../../protocol/index.ts'
@@ -30,6 +37,7 @@ interface ConsumerCoordinatorOptions {
   readonly run: <T>(
     groupId: string,
     decide: (groups: ConsumerGroups, now: Now, ticket: Ticket<T>) => Effects,
+    mayBeStale: MayBeStale<T>,
   ) => Promise<RuntimeResult<T>>
   readonly newMemberId: () => string
   /** True if members may be gone because of a test's reset or manual clock. */
@@ -105,8 +113,10 @@ export class ConsumerCoordinator {
         return { ok: false, reason: 'invalid-regular-expression', message }
       }
     }
-    const result = await run<ConsumerHeartbeatResult>(groupId, (groups, now, ticket) =>
-      groups.heartbeat(request, this.#viewOf(viewer), ticket, now),
+    const result = await run<ConsumerHeartbeatResult>(
+      groupId,
+      (groups, now, ticket) => groups.heartbeat(request, this.#viewOf(viewer), ticket, now),
+      heartbeatMayBeStale,
     )
     if (!result.ok) {
       if (result.reason !== 'record-too-large') return { ok: false, reason: result.reason }
@@ -131,8 +141,10 @@ export class ConsumerCoordinator {
     const { unsupportedMessage: message } = this
     if (message !== undefined) return { ok: false, groupId, reason: 'unsupported-version', message }
     if (groupId === '') return { ok: false, groupId, reason: 'invalid-group-id' }
-    const result = await this.#options.run<DescribeConsumerGroupResponse>(groupId, (groups, now, ticket) =>
-      groups.describe(groupId, ticket, now),
+    const result = await this.#options.run<DescribeConsumerGroupResponse>(
+      groupId,
+      (groups, now, ticket) => groups.describe(groupId, ticket, now),
+      alwaysMayBeStale,
     )
     if (result.ok) return result.value
     return {

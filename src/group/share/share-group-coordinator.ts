@@ -1,5 +1,12 @@
 import type { Uuid } from '../../base/index.ts'
-import type { Now, RuntimeResult, Ticket } from '../../coordinator-runtime/index.ts'
+import {
+  alwaysMayBeStale,
+  heartbeatMayBeStale,
+  type MayBeStale,
+  type Now,
+  type RuntimeResult,
+  type Ticket,
+} from '../../coordinator-runtime/index.ts'
 import { type Platform, pauseUnlessAborted } from '../../platform/index.ts'
 import type { ErrorName } from '../../protocol/index.ts'
 import { isStorable } from '../../protocol/index.ts'
@@ -48,7 +55,7 @@ type Decide<T> = (machine: GroupMachine, now: Now, ticket: Ticket<T>) => Effects
 interface Host {
   readonly platform: Pick<Platform, 'timers'>
   readonly logger: Logger
-  run<T>(groupId: string, decide: Decide<T>): Promise<RuntimeResult<T>>
+  run<T>(groupId: string, decide: Decide<T>, mayBeStale?: MayBeStale<T>): Promise<RuntimeResult<T>>
 }
 
 /** The result for each topic that a change touched: its error, or undefined for success. */
@@ -89,8 +96,11 @@ export class ShareGroupCoordinator {
     if (message !== undefined) return { ok: false, reason: 'invalid-request', message }
     const { groupId } = request
     const clientId = request.clientId.slice(0, maxClientIdLength)
-    const response = await this.#decide<ShareHeartbeatResponse>(groupId, (machine, now, ticket) =>
-      machine.shareMembers.heartbeat({ ...request, clientId }, this.#options.maxSize, ticket, now),
+    const response = await this.#decide<ShareHeartbeatResponse>(
+      groupId,
+      (machine, now, ticket) =>
+        machine.shareMembers.heartbeat({ ...request, clientId }, this.#options.maxSize, ticket, now),
+      heartbeatMayBeStale,
     )
     if (response.ok && response.lacksState && !this.#changes.has(groupId)) {
       void this.#inOrder(groupId, () => this.#initializeSubscribed(request))
@@ -99,8 +109,10 @@ export class ShareGroupCoordinator {
   }
 
   describe(groupId: string): Promise<ShareGroupDescription> {
-    return this.#decide<ShareGroupDescription>(groupId, (machine, now, ticket) =>
-      machine.shareMembers.describe(groupId, ticket, now),
+    return this.#decide<ShareGroupDescription>(
+      groupId,
+      (machine, now, ticket) => machine.shareMembers.describe(groupId, ticket, now),
+      alwaysMayBeStale,
     )
   }
 
@@ -109,8 +121,10 @@ export class ShareGroupCoordinator {
     groupId: string,
     asked: readonly TopicIdPartition[] | null,
   ): Promise<ShareResult<{ readonly partitions: readonly PartitionProgress[] }>> {
-    const counts = await this.#host.run<PartitionCounts>(groupId, (machine, now, ticket) =>
-      machine.shareState.initialized(groupId, ticket, now),
+    const counts = await this.#host.run<PartitionCounts>(
+      groupId,
+      (machine, now, ticket) => machine.shareState.initialized(groupId, ticket, now),
+      alwaysMayBeStale,
     )
     if (!counts.ok) return refusedFor(counts.reason)
     const wanted =
@@ -223,8 +237,8 @@ export class ShareGroupCoordinator {
     return done
   }
 
-  async #decide<T>(groupId: string, decide: Decide<T>): Promise<T | ShareRefused> {
-    const result = await this.#host.run(groupId, decide)
+  async #decide<T>(groupId: string, decide: Decide<T>, mayBeStale?: MayBeStale<T>): Promise<T | ShareRefused> {
+    const result = await this.#host.run(groupId, decide, mayBeStale)
     return result.ok ? result.value : refusedFor(result.reason)
   }
 

@@ -97,6 +97,10 @@ export class ClientFailover {
     })
   }
 
+  get isCutOff(): boolean {
+    return this.#cutOff.isCutOff
+  }
+
   stop(): void {
     this.#notices.stop()
     this.#cutOff.stop()

@@ -32,6 +32,8 @@ export const OffsetFetchRequest = request({
       { versions: '8+' },
     ),
     requireStable: boolean({ versions: '7+' }),
+    /** Rookery's own: the offsets are only shown, so the coordinator need not prove its leadership. */
+    mayBeStale: boolean({ versions: '6+', ignorable: true, tag: 10_000 }),
   },
 })
 export type OffsetFetchRequest = MessageType<typeof OffsetFetchRequest>

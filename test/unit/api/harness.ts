@@ -175,6 +175,8 @@ class FakeCoordination implements Coordination {
     throw new Error('not asked by the APIs')
   }
 
+  catchUp = async () => true
+
   alterPartitions(): Promise<never> {
     throw new Error('No API changes ISRs')
   }
@@ -541,6 +543,7 @@ export function harness(options: { readonly overrides?: Readonly<Record<string, 
     brokerId,
     clusterId: 'CLUSTERCLUSTERCLUSTERC',
     config,
+    mayCoordinate: async () => true,
     voterReach: async () => ({ voterCount: 1, unreachedIds: [] }),
     dynamicConfig: new DynamicConfig(config),
     groupSettings: groupSettingsFrom(

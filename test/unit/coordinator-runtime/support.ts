@@ -183,6 +183,9 @@ export class MemoryStore implements PartitionStore {
     return { startOffset: 0, highWatermark, logEndOffset: this.#endOffset(partition) }
   }
 
+  proveLeadership = (): boolean | Promise<boolean> => true
+  isCutOff = () => false
+
   maxBatchBytes(): number {
     return this.maxBytes
   }

@@ -1,0 +1,131 @@
+import {
+  type BrokerId,
+  deferred,
+  type LeaderEpoch,
+  partitionName,
+  sharedRuns,
+  type TopicPartition,
+} from '../../base/index.ts'
+import { pause, type Time, within } from '../../platform/index.ts'
+import {
+  ErrorCode,
+  type MessageInput,
+  type OffsetForLeaderEpochRequest,
+  type OffsetForLeaderEpochResponse,
+} from '../../protocol/index.ts'
+import type { HostedReplica } from '../replica-manager-types.ts'
+
+interface LeadershipProofsOptions {
+  readonly localId: BrokerId
+  readonly time: Time
+  readonly hosted: (topic: string, partition: number) => HostedReplica | undefined
+  /** Rejects if the broker does not respond. */
+  readonly ask: (
+    brokerId: BrokerId,
+    request: MessageInput<typeof OffsetForLeaderEpochRequest>,
+  ) => Promise<OffsetForLeaderEpochResponse>
+  /** See `Coordination.catchUp`. */
+  readonly catchUp: () => Promise<boolean>
+  /** A broker that knows it is cut off gives up early, so that its clients go elsewhere. */
+  readonly isCutOff: () => boolean
+  readonly timeoutMs: number
+}
+
+/** The quorum is asked too if a replica has been silent for this long. */
+const patienceMs = 250
+const cutOffTimeoutMs = 500
+const retryMs = 100
+
+/**
+ * Proves without a write that this broker still leads a partition. docs/internals/invariants.md has the argument.
+ *
+ * Either every replica that could be elected says that it has not reached the next leader epoch, or this broker catches up
+ * with the quorum and still leads. Both questions are sent after the call.
+ */
+export class LeadershipProofs {
+  readonly #options: LeadershipProofsOptions
+  /** By partition. Only the coordinators' partitions need proofs, so there are few. */
+  readonly #rounds = new Map<string, { readonly epoch: LeaderEpoch; readonly join: () => Promise<boolean> }>()
+  /** Brokers that have left a question unanswered. The quorum is asked at once until they respond. */
+  readonly #silent = new Set<BrokerId>()
+  #isStopped = false
+
+  constructor(options: LeadershipProofsOptions) {
+    this.#options = options
+  }
+
+  /** True if no other replica had taken over at the time of the call. False if that cannot be shown in time. Never rejects. */
+  prove(target: TopicPartition, epoch: LeaderEpoch): boolean | Promise<boolean> {
+    const successors = this.#possibleSuccessors(target, epoch)
+    if (successors === undefined || successors.length === 0) return successors !== undefined
+    const name = partitionName(target)
+    let rounds = this.#rounds.get(name)
+    if (rounds?.epoch !== epoch) {
+      rounds = { epoch, join: sharedRuns(() => this.#round(target, epoch)) }
+      this.#rounds.set(name, rounds)
+    }
+    return this.#repeat(target, epoch, rounds.join)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  async #repeat(target: TopicPartition, epoch: LeaderEpoch, join: () => Promise<boolean>): Promise<boolean> {
+    const { time, isCutOff, timeoutMs } = this.#options
+    const deadlineMs = time.clock.monotonic() + timeoutMs
+    for (;;) {
+      const isProven = await join()
+      if (this.#possibleSuccessors(target, epoch) === undefined) return false
+      if (isProven) return true
+      if (isCutOff() || time.clock.monotonic() >= deadlineMs) return false
+      await pause(time.timers, retryMs)
+    }
+  }
+
+  async #round(target: TopicPartition, epoch: LeaderEpoch): Promise<boolean> {
+    const { time, catchUp, isCutOff, timeoutMs } = this.#options
+    const successors = this.#possibleSuccessors(target, epoch)
+    if (successors === undefined || successors.length === 0) return successors !== undefined
+    const waiting = new Set(successors)
+    const byReplicas = deferred<boolean>()
+    for (const brokerId of successors) {
+      void this.#isBelow(brokerId, target, epoch + 1).then((isBelow) => {
+        waiting.delete(brokerId)
+        if (!isBelow || waiting.size === 0) byReplicas.resolve(isBelow)
+      })
+    }
+    if (!successors.some((brokerId) => this.#silent.has(brokerId))) {
+      const early = await within(time.timers, patienceMs, byReplicas.promise)
+      if (early === true) return true
+      if (early === 'overdue') for (const brokerId of waiting) this.#silent.add(brokerId)
+    }
+    // A round ends before the callers' timeout, so that they can ask again after an election.
+    const limitMs = isCutOff() ? cutOffTimeoutMs : timeoutMs / 2
+    const byQuorum = catchUp()
+    const byEither = Promise.race([
+      byReplicas.promise.then((ok) => ok || byQuorum),
+      byQuorum.then((ok) => ok || byReplicas.promise),
+    ])
+    return (await within(time.timers, limitMs, byEither)) === true
+  }
+
+  /** The other members of the maximal ISR and of the ELR. Undefined unless this broker leads in `epoch`. */
+  #possibleSuccessors({ topic, partition }: TopicPartition, epoch: LeaderEpoch): BrokerId[] | undefined {
+    const { localId, hosted } = this.#options
+    const replica = hosted(topic, partition)
+    if (this.#isStopped || replica?.image.leader !== localId || replica.image.leaderEpoch !== epoch) return undefined
+    // While the log is opened again, any replica may be a pending member.
+    const inSync = replica.partition?.leadership?.inSync
+    return replica.image.replicas.filter((id) => id !== localId && (inSync?.mayLead(id) ?? true))
+  }
+
+  /** A broker of any release responds with UNKNOWN_LEADER_EPOCH only if it has the replica, in an earlier epoch (KIP-320). */
+  async #isBelow(brokerId: BrokerId, { topic, partition }: TopicPartition, epoch: number): Promise<boolean> {
+    const { localId, ask } = this.#options
+    const topics = [{ topic, partitions: [{ partition, currentLeaderEpoch: epoch, leaderEpoch: epoch }] }]
+    const response = await ask(brokerId, { replicaId: localId, topics }).catch(() => undefined)
+    if (response !== undefined) this.#silent.delete(brokerId)
+    return response?.topics[0]?.partitions[0]?.errorCode === ErrorCode.UNKNOWN_LEADER_EPOCH
+  }
+}
