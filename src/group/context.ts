@@ -17,6 +17,8 @@ export interface GroupTopics {
 /** The cluster's current metadata, for groups that the broker assigns. Each call is cheap. */
 export interface GroupContext {
   topics(): GroupTopics
+  /** 'lost': the metadata lacks the topic, and shows no deletion. Without this method, every topic counts as existing. */
+  fateOf?(topicId: Uuid): 'exists' | 'deleted' | 'lost'
   /** 0 if the feature is off. */
   featureLevel(feature: string): number
   readonly settingsOf: GroupSettingsOf

@@ -50,7 +50,7 @@ export class GroupMachine implements StateMachine<GroupRecord, GroupTimer> {
     const consumer = config.consumer ?? consumerProtocolOff
     this.consumers = new ConsumerGroups(consumer, context, this.#groups)
     this.#hostedMembers = new HostedClassicMembers(consumer, context, this.#groups, this.members)
-    this.offsets = new OffsetRules(config, this.#groups, this.members)
+    this.offsets = new OffsetRules(config, this.#groups, this.members, context)
   }
 
   get groups(): Iterable<Group> {

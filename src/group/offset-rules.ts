@@ -2,6 +2,7 @@ import { maxTimerMs, type Uuid, zeroUuid } from '../base/index.ts'
 import { type Now, type Ticket, tombstoneBatchBytes } from '../coordinator-runtime/index.ts'
 import { isStorable } from '../protocol/index.ts'
 import type { GroupConfig } from './config.ts'
+import type { GroupContext } from './context.ts'
 import { Effects } from './effects.ts'
 import type { Group } from './group.ts'
 import type { GroupTable } from './group-table.ts'
@@ -138,10 +139,12 @@ export class OffsetRules {
   readonly #config: GroupConfig
   readonly #groups: Groups
   readonly #members: Sessions
+  readonly #context: GroupContext
   /** The expiry in progress. */
   #sweep: Sweep | undefined
 
-  constructor(config: GroupConfig, groups: Groups, members: Sessions) {
+  constructor(config: GroupConfig, groups: Groups, members: Sessions, context: GroupContext) {
+    this.#context = context
     this.#config = config
     this.#groups = groups
     this.#members = members
@@ -166,9 +169,12 @@ export class OffsetRules {
       if (reason !== null) return effects.answer(ticket, { ok: false, reason })
       if (!isTransactional) this.#members.renewSession(groupId, request.memberId, effects)
     }
-    const topics = request.topics.map(({ topic, topicId, partitions }) => ({
+    // The request may have waited since its topics were looked up, and their deletion has removed its offsets already.
+    const exists = request.topics.map(({ topicId }) => (this.#context.fateOf?.(topicId) ?? 'exists') === 'exists')
+    const topics = request.topics.map(({ topic, topicId, partitions }, index) => ({
       topic,
       partitions: partitions.map(({ partition, offset, leaderEpoch, metadata }) => {
+        if (!exists[index]) return { partition, reason: 'unknown-topic-or-partition' as const }
         const length = metadata?.length ?? 0
         if (metadata !== null && (length > this.#config.offsetMetadataMaxBytes || !isStorable(metadata))) {
           return { partition, reason: 'offset-metadata-too-large' as const }
@@ -194,6 +200,7 @@ export class OffsetRules {
     const group = this.#groups.get(groupId)
     const reason = group?.refusalOfFetch?.(request) ?? null
     if (reason !== null) return new Effects(now).answer(ticket, { ok: false, groupId, reason })
+    const isDeleted = this.#deletionCheck()
     const answerOf = (
       topic: string,
       partition: number,
@@ -201,7 +208,7 @@ export class OffsetRules {
     ): FetchedOffset =>
       requireStable === true && group?.pendingOffsets.has(topic, partition) === true
         ? { partition, ...nothingCommitted, isUnstable: true }
-        : fetched(partition, committed)
+        : fetched(partition, committed && isDeleted(committed) ? undefined : committed)
     const answered = (topics ?? []).map(({ topic, partitions }) => ({
       topic,
       partitions: partitions.map((partition) => answerOf(topic, partition)),
@@ -210,11 +217,23 @@ export class OffsetRules {
       // Monitoring asks this for every group, so the maps are walked once and not copied.
       for (const [topic, offsets] of group.offsets.byTopic) {
         const partitions: FetchedOffset[] = []
-        for (const [partition, committed] of offsets) partitions.push(answerOf(topic, partition, committed))
-        answered.push({ topic, partitions })
+        for (const [partition, committed] of offsets) if (!isDeleted(committed)) partitions.push(answerOf(topic, partition, committed))
+        if (partitions.length > 0) answered.push({ topic, partitions })
       }
     }
     return new Effects(now).answer(ticket, { ok: true, groupId, topics: answered })
+  }
+
+  /**
+   * Finds the offsets of deleted topics, whose tombstones may not be written yet. Another topic id alone says nothing: a topic
+   * that the metadata has lost is refilled under a new id, and keeps its offsets.
+   */
+  #deletionCheck(): (committed: CommittedOffset) => boolean {
+    let last = { topicId: zeroUuid, isDeleted: false }
+    return ({ topicId }) => {
+      if (topicId !== last.topicId) last = { topicId, isDeleted: this.#context.fateOf?.(topicId) === 'deleted' }
+      return last.isDeleted
+    }
   }
 
   deleteOffsets(request: OffsetDeleteRequest, ticket: Ticket<OffsetDeleteResponse>, now: Now): Effects {

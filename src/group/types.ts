@@ -187,7 +187,7 @@ export type OffsetCommitResponse =
         readonly topic: string
         readonly partitions: readonly {
           readonly partition: number
-          readonly reason: 'offset-metadata-too-large' | 'offset-out-of-range' | null
+          readonly reason: 'offset-metadata-too-large' | 'offset-out-of-range' | 'unknown-topic-or-partition' | null
         }[]
       }[]
     }

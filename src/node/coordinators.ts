@@ -159,6 +159,10 @@ export function createCoordinators(options: CoordinatorsOptions): Coordinators {
     },
     context: {
       topics: () => coordination.image.topics,
+      fateOf: (topicId) => {
+        if (coordination.image.topics.byId(topicId) !== undefined) return 'exists'
+        return wasDeleted(coordination.image, topicId) ? 'deleted' : 'lost'
+      },
       featureLevel: (feature) => coordination.image.features.get(feature) ?? 0,
       settingsOf: options.groupSettings,
       platformMs: () => platform.clock.monotonic(),

@@ -200,10 +200,11 @@ export class ConsumerGroup implements Group {
     if (epoch < 0 && isTransactional && memberId === '' && groupInstanceId === null) return null
     const member = this.members.get(memberId)
     if (member === undefined) return 'unknown-member-id'
-    const { memberEpoch, assignedPartitions, partitionsPendingRevocation } = member.assignment
+    const { memberEpoch, state, assignedPartitions, partitionsPendingRevocation } = member.assignment
     if (member.isClassic) return epoch === memberEpoch ? null : 'illegal-generation'
     if (!isTransactional && !knowsMemberEpochs) return 'unsupported-version'
-    if (epoch === memberEpoch) return null
+    // A member that releases partitions in two steps keeps its epoch, while those of the first step have a new owner.
+    if (epoch === memberEpoch && state !== memberStates.revoking) return null
     const stale = knowsMemberEpochs ? 'stale-member-epoch' : 'illegal-generation'
     if (epoch > memberEpoch) return stale
     const epochs = PartitionMap.ofEpochs([...assignedPartitions, ...partitionsPendingRevocation], memberEpoch)

@@ -27,6 +27,8 @@ import { classicProfile, commonProtocols, downgrade } from './migration.ts'
 import { memberStates, reconcile } from './reconciliation.ts'
 import type { ConsumerGroupConfig } from './types.ts'
 
+const maxExpectedIds = 256
+
 /**
  * Serves the classic protocol to members of a consumer group, while a group migrates. No member leads and no request waits:
  * JoinGroup reports the owned partitions and reconciles, SyncGroup returns the assignment, and Heartbeat asks for another
@@ -39,6 +41,8 @@ export class HostedClassicMembers {
   readonly #context: GroupContext
   readonly #groups: GroupTable
   readonly #classic: ClassicGroups
+  /** The ids that were given to new members who name their former partitions, as sticky assignors do. */
+  readonly #expectedIds = new Set<string>()
 
   constructor(config: ConsumerGroupConfig, context: GroupContext, groups: GroupTable, classic: ClassicGroups) {
     this.#config = config
@@ -69,10 +73,16 @@ export class HostedClassicMembers {
     if (protocolType !== 'consumer' || protocol === undefined || !isAllowed) {
       return refuse('inconsistent-group-protocol')
     }
-    if (isFirstJoin && groupInstanceId === null && request.requireKnownMemberId)
-      return refuse('member-id-required', newMemberId)
     const subscriptions = protocols.map(({ metadata }) => readSubscription(metadata))
+    const claimsPartitions = subscriptions[0]?.ownedPartitions.some(({ partitions }) => partitions.length > 0) === true
+    if (isFirstJoin && groupInstanceId === null && request.requireKnownMemberId) {
+      if (claimsPartitions) this.#expect(newMemberId)
+      return refuse('member-id-required', newMemberId)
+    }
     if (subscriptions.includes(undefined)) return refuse('inconsistent-group-protocol')
+    // A member that has expired must learn that its partitions are lost, or it would commit for them as it releases them.
+    if (old === undefined && !isFirstJoin && claimsPartitions && !this.#expectedIds.delete(request.memberId))
+      return refuse('unknown-member-id')
 
     const change = this.#change(group, effects)
     const memberId = isFirstJoin ? newMemberId : request.memberId
@@ -98,6 +108,11 @@ export class HostedClassicMembers {
       skipAssignment: false,
       members: [],
     })
+  }
+
+  #expect(memberId: string): void {
+    const ids = this.#expectedIds.add(memberId)
+    if (ids.size > maxExpectedIds) ids.delete(ids.values().next().value!)
   }
 
   /** An empty group takes the type of its next member. */
@@ -164,12 +179,16 @@ export class HostedClassicMembers {
     return effects.answer(ticket, mustJoin ? { ok: false, reason: 'rebalance-in-progress' } : { ok: true })
   }
 
-  /** A member between its join and its sync has been told a protocol name, which the classic group might not choose. */
+  /**
+   * A member between its join and its sync has been told a protocol name, which the classic group might not choose. And a classic
+   * group cannot record that a member has yet to release a partition.
+   */
   #mayDowngrade(group: ConsumerGroup): boolean {
     const { migrationPolicy } = this.#config
     if (migrationPolicy !== 'bidirectional' && migrationPolicy !== 'downgrade') return false
     if (!group.hasOnlyClassicMembers || group.isTooLargeForClassic) return false
-    return ![...group.members.values()].some(({ awaitsSync }) => awaitsSync) && commonProtocols(group)!.length > 0
+    const isBusy = ({ awaitsSync, assignment }: ConsumerMember) => awaitsSync || assignment.partitionsPendingRevocation.length > 0
+    return ![...group.members.values()].some(isBusy) && commonProtocols(group)!.length > 0
   }
 
   /** Administrators also remove members of the consumer protocol with this request. */

@@ -42,6 +42,8 @@ interface AdoptedMember {
   readonly memberId: string
   readonly profile: MemberProfile
   readonly held: HeldPartitions
+  /** Partitions of its last join that the leader has taken away. A cooperative member holds them until it joins again. */
+  readonly revoked: HeldPartitions
 }
 
 /** The members that a classic group would bring into a consumer group, or the reason why it cannot be converted. */
@@ -80,7 +82,9 @@ export function planUpgrade(
       )
     }
     const held = partitionsByName(assignment.assignedPartitions, topics, group.generation).toHeld()
-    adopted.push({ memberId, profile: classicProfile(member, subscription), held })
+    const revoked = partitionsByName(subscription.ownedPartitions, topics, group.generation)
+    for (const { topicId, partitions } of held) for (const partition of partitions) revoked.delete(topicId, partition)
+    adopted.push({ memberId, profile: classicProfile(member, subscription), held, revoked: revoked.toHeld() })
   }
   return adopted
 }
@@ -104,15 +108,15 @@ export function adoptClassicMembers(
   if (adopted.length === 0) return
   change.makeAtomic()
   const epoch = classic.generation
-  for (const { memberId, profile, held } of adopted) {
+  for (const { memberId, profile, held, revoked } of adopted) {
     change.write('member', memberId, profile)
     change.write('target', memberId, { topicPartitions: held })
     change.write('assignment', memberId, {
       memberEpoch: epoch,
       previousMemberEpoch: epoch,
-      state: memberStates.stable,
+      state: revoked.length > 0 ? memberStates.revoking : memberStates.stable,
       assignedPartitions: held,
-      partitionsPendingRevocation: [],
+      partitionsPendingRevocation: revoked,
     })
     const member = group.members.get(memberId)!
     member.sessionEndMs = effects.now.monotonicMs + profile.classicMemberMetadata!.sessionTimeoutMs
