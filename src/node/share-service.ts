@@ -20,6 +20,7 @@ interface ShareServiceOptions
   readonly coordination: Coordination
   readonly ruleTime: Time | undefined
   readonly waitTime: Time
+  readonly isCutOff: () => boolean
 }
 
 const createTimeoutMs = 10_000
@@ -34,6 +35,7 @@ export function createShareService(options: ShareServiceOptions): ShareService {
     logger: logger.child({ part: 'share' }),
     maxSessions: config.values.groupShareMaxShareSessions,
     writeTimeoutMs: config.values.shareCoordinatorWriteTimeoutMs,
+    refreshSettings: async () => (await coordination.catchUp()) || isQuorumLost(options),
     ensureStateTopic: async () => {
       const created = await topicCreator.ensure(shareStateTopic)
       if (!('reason' in created)) return await topicCreator.ensureCompacted(shareStateTopic)
@@ -42,6 +44,12 @@ export function createShareService(options: ShareServiceOptions): ShareService {
     },
     ensureDeadLetterTopic: (topic) => ensureDeadLetterTopic(topic, options),
   })
+}
+
+/** No setting can change then. A working quorum would have fenced this broker by now, and taken its followers away. */
+function isQuorumLost({ config, coordination: { outage }, platform, isCutOff }: ShareServiceOptions): boolean {
+  if (outage === undefined || isCutOff()) return false
+  return outage.cause === 'disk-full' || platform.clock.now() - outage.sinceMs > 2 * config.values.brokerSessionTimeoutMs
 }
 
 /** Dead letters are written without a client's permissions. So the name and the topic's setting must allow them. */

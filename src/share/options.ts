@@ -32,6 +32,8 @@ export interface ShareOptions {
   readonly replicas: LedReplicas
   readonly store: PartitionStore
   readonly groupSettings: GroupSettingsOf
+  /** Resolves with true once `groupSettings` has all changes that were confirmed before the call. Never rejects. */
+  readonly refreshSettings: () => Promise<boolean>
   /** Creates `__share_group_state` if it is missing. Resolves with false while it is on its way; rejects on a refusal. */
   readonly ensureStateTopic: () => Promise<boolean>
   /** Creates the topic if that is allowed. Resolves with its batch limit, or with the reason why it must not be written. */

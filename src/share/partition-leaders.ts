@@ -1,7 +1,7 @@
 import { type Offset, RepeatedLines } from '../base/index.ts'
 import { type HeapAccount, nextTurn, pause, type Timer } from '../platform/index.ts'
 import type { ErrorName, JobSurvey } from '../protocol/index.ts'
-import type { LedReplica } from '../replication/index.ts'
+import type { LedReplica, ListOffsetRequest } from '../replication/index.ts'
 import { clocksOf } from './delays.ts'
 import { type SurveyBudget, surveyJobs } from './job-survey.ts'
 import { type LeaderParts, PartitionLeader } from './partition-leader.ts'
@@ -156,17 +156,29 @@ export class PartitionLeaders {
     return this.#add(new PartitionLeader(this.#parts, key, replica, stateEpoch, state))
   }
 
-  /** Applies `share.auto.offset.reset`. Undefined while a new leader does not know the end of its log. */
+  /**
+   * Applies `share.auto.offset.reset`, which the worker may have set a moment ago through another broker. Undefined while a
+   * new leader does not know the end of its log.
+   */
   async #firstOffset({ groupId }: SharePartitionKey, replica: LedReplica): Promise<Offset | undefined> {
-    const { replicas, groupSettings, ruleTime } = this.#parts
-    const { shareAutoOffsetReset: reset, shareIsolationLevel } = groupSettings(groupId)
+    const { replicas, groupSettings, refreshSettings, ruleTime, platform } = this.#parts
     const { topic, partition, leaderEpoch: currentLeaderEpoch } = replica
+    const generation = this.#generation
+    const find = (target: ListOffsetRequest['target'], isolation: 'read-committed' | 'read-uncommitted') =>
+      replicas.listOffset({ topic, partition, currentLeaderEpoch, isolation, target })
+    // Taken first, so that a record that arrives during the wait or the search is not passed.
+    const nowMs = ruleTime.clock.now()
+    const [stable, committed] = await Promise.all([find('latest', 'read-committed'), find('latest', 'read-uncommitted')])
+    while (!(await refreshSettings())) {
+      if (generation !== this.#generation || !replicas.leads(replica, currentLeaderEpoch)) return undefined
+      await pause(platform.timers, loadRetryMs)
+    }
+    const { shareAutoOffsetReset: reset, shareIsolationLevel } = groupSettings(groupId)
     const isolation = shareIsolationLevel === 'read_committed' ? 'read-committed' : 'read-uncommitted'
-    const target =
-      typeof reset === 'string' ? reset : { timestampMs: Math.max(0, ruleTime.clock.now() - reset.byDurationMs) }
-    // Taken first, so that a record that arrives during the search is not passed.
-    const endOffset = replica.endOffsetFor(isolation === 'read-committed' ? 'stable' : 'committed')
-    const found = await replicas.listOffset({ topic, partition, currentLeaderEpoch, isolation, target })
+    const end = isolation === 'read-committed' ? stable : committed
+    const endOffset = end.ok ? end.offset : undefined
+    if (reset === 'latest') return endOffset
+    const found = await find(reset === 'earliest' ? reset : { timestampMs: Math.max(0, nowMs - reset.byDurationMs) }, isolation)
     if (!found.ok) return undefined
     return found.offset < 0 ? endOffset : found.offset
   }
