@@ -101,7 +101,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     },
     openAuthenticators: () => openAuthenticators(config.saslListeners, logins),
     applyDelta(delta, next) {
-      sessions?.apply(next)
+      sessions?.apply(delta, next)
       account.applyDelta(delta, next)
       replicas.manager.applyDelta(delta, next)
       replicas.applyConfig(next)

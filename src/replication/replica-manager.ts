@@ -67,6 +67,8 @@ import type {
 import { TieredReplicas, tierReplica } from './tiering/tiered-replicas.ts'
 import { UnassignedLogs } from './unassigned-logs.ts'
 
+type TopicConfigs = ReadonlyMap<TopicImage, TopicConfig>
+
 export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly probe: ReplicaProbe = new ReplicaProbe()
   readonly #options: ReplicaManagerOptions
@@ -161,6 +163,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     for (const id of fenced) this.#slowFollowers.forget(id)
     const isSeen = isContinuation(delta, image)
     if (isSeen) this.#noteTakenAway(delta)
+    const configs = this.#changedConfigs(delta, image)
+    const withNewMinimum = this.#takeMinimums(configs)
     if (delta.isSnapshot) this.#applySnapshot(image, isNew)
     const gone = [...delta.deletedTopics.values()]
     for (const topic of gone) this.#deleteTopic(topic)
@@ -169,9 +173,9 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     }
     // DeleteRecords does not wait for a fenced broker, even if its fence leaves the partition as it is.
     if (fenced.length > 0) for (const { partition } of this.#hosted.values()) partition?.leadership?.checkProgress()
-    const { brokers, topics } = delta.changedConfigs
-    if (![...brokers].every(isHistoryResource)) this.#updateConfigs(image.topics.all(), image)
-    else if (topics.size > 0) this.#updateConfigs(topicsNamed(topics, image), image)
+    if (configs.size > 0) this.#updateConfigs(configs)
+    // A lower minimum may commit records, and followers report nothing about an idle partition.
+    for (const { topic, image } of withNewMinimum) this.hosted(topic, image.partition)?.partition?.leadership?.maybeCommit()
     const deleted = gone.filter(({ topicId }) => isSeen || wasDeleted(image, topicId))
     if (gone.length > 0) for (const listener of this.#listeners) listener.onTopicsDeleted(deleted, gone)
     this.#assignments.maybeRenew(this.#hosted.values())
@@ -260,13 +264,15 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   async #openLog(name: string, topic: string, hosted: Hosted, before?: Promise<void>): Promise<void> {
     const { logs, logger, localId } = this.#options
-    const { topicId, config, image, isNew } = hosted
+    const { topicId, image, isNew } = hosted
     try {
       await before
       if (this.#hosted.get(name) !== hosted) return // deleted or moved away before its turn came
       const replica = { isNew, directoryId: directoryOf(image, localId), isOnlyCopy: isOnlyCopy(image, localId) }
       const { partition, leaderEpoch } = image
-      const log = await logs.getOrCreate({ topic, topicId, partition, leaderEpoch, config, ...replica })
+      const log = await logs.getOrCreate({ topic, topicId, partition, leaderEpoch, ...replica,
+        // The settings may change while the log opens.
+        get config() { return hosted.config } })
       this.#onOpened(name, hosted, log)
     } catch (error) {
       hosted.failure = error as Error
@@ -435,24 +441,40 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (partition !== undefined) this.#fetchers.unfollow(partition)
   }
 
-  #updateConfigs(topics: Iterable<TopicImage>, image: MetadataImage): void {
-    const configs = new Map<string, TopicConfig>()
+  /** The new settings of the topics whose settings may have changed. Every registered broker has a vote on retention. */
+  #changedConfigs({ base, changedBrokers, changedConfigs }: MetadataDelta, image: MetadataImage): TopicConfigs {
+    const isVoterChange = (id: BrokerId) => (base.cluster.broker(id) === undefined) !== (image.cluster.broker(id) === undefined)
+    const concernsAll = ![...changedConfigs.brokers].every(isHistoryResource) || [...changedBrokers].some(isVoterChange)
+    const topics = concernsAll ? [...image.topics.all()] : topicsNamed(changedConfigs.topics, image)
+    return new Map(topics.map((topic) => [topic, this.#options.topicConfig(topic.name, image)]))
+  }
+
+  /**
+   * Sets min.insync.replicas, and commits nothing yet. The high watermark must see a step's minimum and its ISR together: either
+   * one, with the old value of the other, could commit records that an eligible replica lacks.
+   */
+  #takeMinimums(configs: TopicConfigs): Hosted[] {
+    return [...configs].flatMap(([topic, { minInSyncReplicas }]) => {
+      const changed = this.#hostedOf(topic).filter(({ config }) => config.minInSyncReplicas !== minInSyncReplicas)
+      for (const hosted of changed) hosted.config = { ...hosted.config, minInSyncReplicas }
+      return changed
+    })
+  }
+
+  #updateConfigs(configs: TopicConfigs): void {
     const partitions: TopicPartition[] = []
-    for (const topic of topics) {
-      const config = this.#options.topicConfig(topic.name, image)
-      configs.set(topic.name, config)
-      for (const { partition } of topic.partitions) {
-        const hosted = this.#hosted.get(partitionName(topic.name, partition))
-        if (hosted === undefined) continue
-        partitions.push({ topic: topic.name, partition })
-        const { minInSyncReplicas } = hosted.config
+    for (const [topic, config] of configs) {
+      for (const hosted of this.#hostedOf(topic)) {
+        partitions.push({ topic: topic.name, partition: hosted.image.partition })
         hosted.config = config
         if (hosted.partition !== undefined) this.#configure(hosted.partition, hosted)
-        // A lower minimum may commit records, and followers report nothing about an idle partition.
-        if (config.minInSyncReplicas !== minInSyncReplicas) hosted.partition?.leadership?.maybeCommit()
       }
     }
-    this.#options.logs.updateTopicConfigs(configs, partitions)
+    this.#options.logs.updateTopicConfigs(new Map([...configs].map(([{ name }, config]) => [name, config])), partitions)
+  }
+
+  #hostedOf({ name, partitions }: TopicImage): Hosted[] {
+    return partitions.flatMap(({ partition }) => this.#hostedByTopic.get(name, partition) ?? [])
   }
 
   /** Reopens failed and unopened logs once their directory works again. No acknowledged record is lost. */

@@ -1,4 +1,4 @@
-import { findCredential, type MetadataImage } from '../metadata/index.ts'
+import { findCredential, type MetadataDelta, type MetadataImage } from '../metadata/index.ts'
 import { scramMechanisms } from '../protocol/index.ts'
 
 interface ScramSession {
@@ -27,15 +27,35 @@ export class ScramSessions {
     return () => void this.#sessions.delete(session)
   }
 
-  apply(image: MetadataImage): void {
+  apply(delta: MetadataDelta, image: MetadataImage): void {
     if (image.security.credentials === this.#credentials) return
     this.#credentials = image.security.credentials
-    for (const session of this.#sessions) this.#check(session, image)
+    const wasDeleted = deletionsIn(delta, image)
+    for (const session of this.#sessions) {
+      if (wasDeleted(session)) this.#end(session)
+      else this.#check(session, image)
+    }
   }
 
   #check(session: ScramSession, { security }: MetadataImage): void {
-    if (findCredential(security, session.user, session.mechanismId) !== undefined) return
+    if (findCredential(security, session.user, session.mechanismId) === undefined) this.#end(session)
+  }
+
+  #end(session: ScramSession): void {
     this.#sessions.delete(session)
     session.end()
   }
+}
+
+/** A user may be deleted and created again in one step. A snapshot cannot tell that from a new password, so both count. */
+function deletionsIn({ base, records }: MetadataDelta, image: MetadataImage): (session: ScramSession) => boolean {
+  if (records === undefined) {
+    return ({ user, mechanismId }) => {
+      const [before, after] = [base, image].map(({ security }) => findCredential(security, user, mechanismId))
+      return before !== undefined && before.storedKey !== after?.storedKey
+    }
+  }
+  const removed = records.filter((record) => record.type === 'RemoveUserScramCredential')
+  const keys = new Set(removed.map(({ mechanism, name }) => `${mechanism} ${name}`))
+  return ({ user, mechanismId }) => keys.has(`${mechanismId} ${user}`)
 }
