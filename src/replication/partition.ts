@@ -287,6 +287,7 @@ export class Partition implements LogListener {
 
   /** Appends to the log. The caller has checked that this replica may. Throws `StorageError`. */
   append(records: Buffer, settings: LogSettings, confirmation?: Confirmation): AppendResult | Promise<AppendResult> {
+    assert(this.leadership !== undefined, 'only a leader appends batches of its own')
     const { origin, produceVersion, transactionVersion, expectedEndOffset, mirrorSource, client, payer } = settings
     // Options of one shape keep the log's code fast.
     const result = this.log.appendAsLeader(records, {
@@ -400,6 +401,8 @@ export class Partition implements LogListener {
   }
 
   moveHighWatermark(offset: Offset): void {
+    assert(offset > this.#highWatermark, 'only a truncation lowers the high watermark')
+    assert(offset <= this.log.logEndOffset || this.isTruncating, 'the high watermark stays within the log')
     this.#highWatermark = offset
     this.log.setHighWatermark(offset)
     this.changes.onCommitted(offset, this.lastStableOffset)

@@ -225,7 +225,6 @@ export class InSyncReplicas {
     if (this.#wanted !== undefined) return false
     const isr = this.#committed.filter((replica) => !this.#lags(replica, leaderEndOffset, nowMs, maxLagMs))
     if (isr.length === this.#committed.length) return false
-    assert(isr.includes(this.#localId), 'a leader is in its own ISR')
     this.#want(isr)
     return true
   }
@@ -273,6 +272,8 @@ export class InSyncReplicas {
   }
 
   #want(isr: readonly BrokerId[]): void {
+    assert(this.#wanted === undefined, 'one change of the ISR is pending at a time')
+    assert(isr.includes(this.#localId), 'a leader is in its own ISR')
     this.#wanted = { isr, partitionEpoch: this.#partitionEpoch }
   }
 

@@ -1,10 +1,11 @@
-import type { BrokerEpoch, BrokerId, LeaderEpoch, Offset } from '../../base/index.ts'
+import { assert, type BrokerEpoch, type BrokerId, type LeaderEpoch, type Offset } from '../../base/index.ts'
 import type { PartitionLog } from '../../log/index.ts'
 import type { PartitionImage } from '../../metadata/index.ts'
 import type { Platform } from '../../platform/index.ts'
 import { MissedDeletions } from '../follower/missed-deletions.ts'
 import { effectiveMinIsr, highWatermarkAfter } from '../partition-state.ts'
 import type { PartitionChanges } from '../reads/partition-changes.ts'
+import { EpochEnds } from './epoch-ends.ts'
 import { FollowerStarts } from './follower-starts.ts'
 import { type FollowerFetch, InSyncReplicas, type IsrAnswer, type WantedIsr } from './in-sync-replicas.ts'
 import { OffsetWaiters, type WaitOutcome } from './offset-waiters.ts'
@@ -54,6 +55,7 @@ export class Leadership {
   readonly epoch: LeaderEpoch
   readonly inSync: InSyncReplicas
   readonly deletionWatch: MissedDeletions
+  readonly epochEnds: EpochEnds
   /** The LEO when this replica took over. No earlier leader had a higher high watermark. */
   readonly takeoverOffset: Offset
   readonly commitWaiters: OffsetWaiters = new OffsetWaiters()
@@ -82,6 +84,7 @@ export class Leadership {
     // In a skipped epoch another replica may have led.
     const continued = previous?.epoch === image.leaderEpoch - 1 ? previous : undefined
     this.takeoverOffset = continued?.takeoverOffset ?? logEndOffset
+    this.epochEnds = new EpochEnds(leader.log, this.takeoverOffset)
     const removedBelow = options.hasMirroredGaps?.() === true ? 0 : logEndOffset
     this.deletionWatch = continued?.deletionWatch ?? new MissedDeletions(clock, removedBelow)
     this.#starts = new FollowerStarts(leader.log, () => leader.changes.onStateChanged())
@@ -96,6 +99,7 @@ export class Leadership {
 
   /** Applies metadata of this leader epoch. */
   applyImage(image: PartitionImage): void {
+    assert(image.leaderEpoch === this.epoch, 'a leadership lasts for one leader epoch')
     this.inSync.applyImage(image)
     if (this.inSync.recover()) this.#leader.requestIsr(this.inSync)
     this.maybeCommit()
@@ -205,6 +209,7 @@ export class Leadership {
       minInSyncReplicas: leader.minInSyncReplicas(),
       replicaCount: inSync.replicaCount,
     })
+    assert(offset <= localOffset, 'a leader commits only what it has stored')
     if (offset > leader.highWatermark) leader.moveHighWatermark(offset)
     if (offset < localOffset && inSync.replicaCount > 1) this.#options.onUncommitted?.()
   }

@@ -196,7 +196,7 @@ export class PushSender implements PushStream, Subscriber {
     if (earlier !== undefined) this.#end(earlier, 'fenced-leader-epoch')
     found.traffic?.countFetch()
     const epoch = Math.max(0, asked.currentLeaderEpoch) as LeaderEpoch
-    const position = { fetchOffset: asked.fetchOffset, lastFetchedEpoch: asked.lastFetchedEpoch as LeaderEpoch }
+    const position = { ...asked, lastFetchedEpoch: asked.lastFetchedEpoch as LeaderEpoch }
     const mismatch = this.#refusalOf(found, epoch) ?? checkPosition(found, position, this.follower)
     if (mismatch !== undefined) {
       this.#tellEnded(id, 'reason' in mismatch ? mismatch.reason : mismatch, found)

@@ -420,16 +420,24 @@ export function checkFollower(
 /** Undefined if the reader's position is in this log. Otherwise a refusal, or the point at which the two logs diverge. */
 export function checkPosition(
   partition: Partition,
-  { fetchOffset, lastFetchedEpoch = -1 }: Pick<FetchPartition, 'fetchOffset' | 'lastFetchedEpoch'>,
+  { fetchOffset, lastFetchedEpoch = -1, logStartOffset = 0 }: Pick<FetchPartition, 'fetchOffset' | 'lastFetchedEpoch' | 'logStartOffset'>,
   follower: FetchRequest['follower'],
 ): ReplicaRefused | FetchedPartition['divergingEpoch'] {
-  const { log, wasEmptied } = partition
+  const { log, wasEmptied, leadership } = partition
   // Out of range for an emptied log: all clients handle that, while some take a diverging epoch for an empty answer.
   if (lastFetchedEpoch >= 0 && !(wasEmptied && fetchOffset > log.logEndOffset)) {
     const { leaderEpoch: epoch, endOffset } = log.endOffsetForEpoch(lastFetchedEpoch as LeaderEpoch)
     // This log has never seen the reader's epoch, so it lost records that the reader has.
     if (epoch < 0) return outOfRange
     if (epoch < lastFetchedEpoch || endOffset < fetchOffset) return { epoch, endOffset }
+    // A follower below an inexact end meets a gap, which `MissedDeletions` finds. A member of ISR or ELR has the committed
+    // records, and only those are ever removed.
+    const isAtEnd = endOffset === fetchOffset && epoch < log.latestEpoch && fetchOffset > logStartOffset
+    if (isAtEnd && follower !== undefined && leadership?.inSync.mayLead(follower.replica) === false) {
+      const isExact = leadership.epochEnds.isExact(endOffset)
+      if (isExact === undefined) return { ok: false, reason: 'offset-not-available' }
+      if (!isExact) return startOverEpoch(epoch)
+    }
   }
   if (fetchOffset < log.logStartOffset || fetchOffset > log.logEndOffset) return outOfRange
   return follower !== undefined && fetchOffset < log.localStartOffset
