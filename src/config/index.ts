@@ -93,6 +93,7 @@ export {
   mirrorTopicKeys,
   refillSourceOf,
   refillSourceText,
+  sourceDeletedEntry,
 } from './keys/mirror-keys.ts'
 export { saslKeys } from './keys/sasl-keys.ts'
 export {

@@ -1,7 +1,7 @@
 import { assert, nearestOf } from '../base/index.ts'
 import { shortened } from './config-error.ts'
 import { allowedText } from './keys/allowed-text.ts'
-import { closingWriterOf, isFinishedCopy, isUnpromotedCopy } from './keys/mirror-keys.ts'
+import { closingWriterOf, isFinishedCopy, isUnpromotedCopy, sourceDeletedEntry } from './keys/mirror-keys.ts'
 import { scheduleTargetOf } from './keys/schedule-keys.ts'
 import { tieringGenerationOf } from './keys/tiering-keys.ts'
 import { type TopicValues, topicKeys } from './keys/topic-keys.ts'
@@ -97,6 +97,8 @@ export interface MirrorRule {
   readonly writer: string
   /** Producers may write soon, so they get a retriable error. */
   readonly isPromoting: boolean
+  /** False once the mirror has noted that the original topic is deleted. */
+  readonly hasSource: boolean
 }
 
 /** The rules of the schema registry and of schedule topics for the batches of clients. */
@@ -294,10 +296,14 @@ function scheduleRuleOf(values: TopicValues): ScheduleRule | undefined {
   return target === '' ? undefined : Object.freeze({ target, isPaused, isPausedByCopy, maxPending })
 }
 
-function mirrorRuleOf({ mirrorSource: source, mirrorState: state }: TopicValues): MirrorRule | undefined {
+function mirrorRuleOf({ mirrorSource: source, mirrorState: state, mirrorCopied }: TopicValues): MirrorRule | undefined {
   if (source === '' || state === 'promoted') return undefined
   const writer = state === 'closing' ? closingWriterOf(source) : source
-  return Object.freeze({ writer, isPromoting: state !== 'following' })
+  return Object.freeze({
+    writer,
+    isPromoting: state !== 'following',
+    hasSource: !mirrorCopied.includes(sourceDeletedEntry),
+  })
 }
 
 function appendRulesOf(values: TopicValues): AppendRules | undefined {

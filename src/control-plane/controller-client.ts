@@ -19,6 +19,8 @@ export interface AskOptions {
   readonly waitsForImage?: boolean
   /** The limit of the wait for the image, if it is not that of the request. */
   readonly imageDeadlineMs?: number
+  /** Gets the index of the last entry that the controller had when it responded. */
+  readonly onIndex?: (index: number) => void
 }
 
 /** Delay before a retry when the controller has moved or is unreachable. */
@@ -55,7 +57,7 @@ export class ControllerClient {
     kind: Kind,
     request: ControllerRequests[Kind]['request'],
     deadlineMs: number,
-    { waitsForImage = true, imageDeadlineMs = deadlineMs }: AskOptions = {},
+    { waitsForImage = true, imageDeadlineMs = deadlineMs, onIndex }: AskOptions = {},
   ): Promise<ControllerRequests[Kind]['response']> {
     const { quorum, gate, platform } = this.#options
     for (;;) {
@@ -66,6 +68,7 @@ export class ControllerClient {
       const asked = quorum.ask(controller, kind, request, leftMs)
       const answer = await this.#answerOf(asked, controller, kind, deadlineMs)
       if (answer.ok) {
+        onIndex?.(answer.index)
         const isApplied = () => !waitsForImage || quorum.image.index >= answer.index
         await gate.until(isApplied, imageDeadlineMs, `metadata entry ${answer.index}`)
         return answer.response

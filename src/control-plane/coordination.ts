@@ -44,6 +44,11 @@ export interface Coordination {
    * added before `start`. One that throws is a fault.
    */
   onMetadata(listener: MetadataListener): void
+  /**
+   * Called for each heartbeat, once `image` has all that the controller had at its response. `atMs` is the monotonic time at
+   * which the heartbeat was sent. Unlike `catchUp` this is no proof, because the controller answers from memory.
+   */
+  onCurrent(listener: (atMs: number) => void): void
   /** Quorum or storage is broken beyond repair in this process: the node must stop. */
   onFault(listener: (error: Error) => void): void
 

@@ -103,6 +103,9 @@ class QuorumCoordination implements Coordination {
   readonly #client: ControllerClient
   readonly #listeners: MetadataListener[] = []
   readonly #faultListeners: ((error: Error) => void)[] = []
+  readonly #currentListeners: ((atMs: number) => void)[] = []
+  /** The first heartbeat response whose entry the image lacks. A newer one does not replace it, or a busy image would never have it. */
+  #awaitedHead: { readonly index: number; readonly sentAtMs: number } | undefined
   #published: MetadataImage = emptyImage
   #isPublishing: boolean = false
   #lifecycle: BrokerLifecycle | undefined
@@ -177,6 +180,10 @@ class QuorumCoordination implements Coordination {
     this.#listeners.push(listener)
   }
 
+  onCurrent(listener: (atMs: number) => void): void {
+    this.#currentListeners.push(listener)
+  }
+
   onFault(listener: (error: Error) => void): void {
     this.#faultListeners.push(listener)
   }
@@ -198,6 +205,10 @@ class QuorumCoordination implements Coordination {
       isFenced: () => this.#published.cluster.broker(registration.brokerId)?.fenced !== false,
       hungThreads: this.#options.hungThreads,
       findTrouble: (lateMs) => detector.judge(lateMs, platform.clock.monotonic()),
+      onHead: (index, sentAtMs) => {
+        if (index <= (this.#awaitedHead?.index ?? index)) this.#awaitedHead = { index, sentAtMs }
+        this.#maybeTellCurrent()
+      },
       onTimes: onClocks && ((timesMs) => onClocks({ timesMs, isOnlyBroker: this.#published.cluster.size === 1 })),
       onFault: (error) => this.#onFault(error),
     })
@@ -323,6 +334,14 @@ class QuorumCoordination implements Coordination {
     this.#published = image
     for (const listener of this.#listeners) listener(delta, image)
     if (this.#someoneLeaves(delta, image)) this.#lifecycle?.beatNow()
+    this.#maybeTellCurrent()
+  }
+
+  #maybeTellCurrent(): void {
+    const awaited = this.#awaitedHead
+    if (awaited === undefined || this.#published.index < awaited.index) return
+    this.#awaitedHead = undefined
+    for (const listener of this.#currentListeners) listener(awaited.sentAtMs)
   }
 
   /** A broker that shuts down waits until all others have said that they know. */

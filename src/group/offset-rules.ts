@@ -217,7 +217,8 @@ export class OffsetRules {
       // Monitoring asks this for every group, so the maps are walked once and not copied.
       for (const [topic, offsets] of group.offsets.byTopic) {
         const partitions: FetchedOffset[] = []
-        for (const [partition, committed] of offsets) if (!isDeleted(committed)) partitions.push(answerOf(topic, partition, committed))
+        for (const [partition, committed] of offsets)
+          if (!isDeleted(committed)) partitions.push(answerOf(topic, partition, committed))
         if (partitions.length > 0) answered.push({ topic, partitions })
       }
     }

@@ -4,6 +4,7 @@ import type { HeapBudget, HeapClient, Platform } from '../platform/index.ts'
 import type { KafkaRecord } from '../protocol/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import type { FlushScheduler } from './appends/flush-scheduler.ts'
+import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
 import type { DiskScheduler } from './disk/disk-scheduler.ts'
 import type { PageCache } from './disk/page-cache.ts'
 import type { DamagedSegmentError, StorageError } from './errors.ts'
@@ -18,7 +19,7 @@ import type { DeletionJudge } from './removal/removal.ts'
 import type { HandlePool } from './segments/handle-pool.ts'
 import type { IndexCache } from './segments/index-cache.ts'
 import type { ReadBuffers } from './segments/read-buffers.ts'
-import type { Refused, RetentionHolds } from './types.ts'
+import type { Refused } from './types.ts'
 
 /** Resources shared by all logs of a thread. */
 export interface LogEnvironment {
@@ -53,10 +54,7 @@ export interface LogEnvironment {
   readonly checkSchemas?: SchemaCheckCall | undefined
   /** See `LogManager.setScheduleCheck`. */
   checkScheduled?: ScheduleCheck
-  /** See `LogManager.setRetentionHolds`. */
-  retentionHolds?: RetentionHolds
-  /** See `LogManager.setRetentionPause`. */
-  isRetentionPaused?: (topic: string) => boolean
+  retentionKeeper?: RetentionKeeper
   /** See `LogManager.setDeletionJudge`. */
   deletionJudge?: DeletionJudge
   /** Called with the directory of records that were cut, once it is complete. */

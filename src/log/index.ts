@@ -79,6 +79,7 @@ export { schemaRefusalOf } from './appends/append-rules.ts'
 export { startsWithin } from './appends/batch-validator.ts'
 export { firstCopiedProducerId } from './appends/copied-batches.ts'
 export { FlushScheduler } from './appends/flush-scheduler.ts'
+export type { KeptLog, RetentionHold, RetentionKeeper, RetentionPause } from './cleaning/retention-keeper.ts'
 export { Coalesced } from './coalesced.ts'
 export {
   highWatermarkFile,
@@ -149,6 +150,7 @@ export { cutRecordsFolder, isStrayName } from './own-files.ts'
 export { type RecoveryProgress, recoveryProgress } from './probe.ts'
 export { AbortedRanges } from './producers/aborted-ranges.ts'
 export { decodeProducerSnapshot, encodeProducerSnapshot } from './producers/producer-snapshot.ts'
+export { RefusedProducers } from './producers/refused-producers.ts'
 export { inReadingOrder } from './reads/committed-reads.ts'
 export { findInBatch } from './reads/timestamp-search.ts'
 export { listCutCopies } from './removal/cut-copies.ts'
@@ -189,6 +191,5 @@ export type {
   ReadOptions,
   ReadResult,
   Refused,
-  RetentionHolds,
   TimestampAndOffset,
 } from './types.ts'

@@ -10,6 +10,7 @@ import { LogWriter } from './appends/log-writer.ts'
 import { CleaningTurn } from './cleaning/cleaning-turn.ts'
 import type { LogInCleaning } from './cleaning/compaction.ts'
 import { checkExpiring, hasExpiredBelow, removeExpired } from './cleaning/retention.ts'
+import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
 import type { DiskScheduler } from './disk/disk-scheduler.ts'
 import { RecentAppends } from './disk/page-cache.ts'
 import type { LogEnvironment, LogHost } from './environment.ts'
@@ -33,7 +34,7 @@ import type { Segment } from './segments/segment.ts'
 import { SegmentStore } from './segments/segment-store.ts'
 import { LogTiering } from './tiering/log-tiering.ts'
 import type { LoadedTiering } from './tiering/tiering-marker.ts'
-import type { ActiveProducer, AppendOptions, AppendResult, LogListener, PartitionLog, RetentionHolds } from './types.ts'
+import type { ActiveProducer, AppendOptions, AppendResult, LogListener, PartitionLog } from './types.ts'
 
 /** The heap of a `Segment` with its parts, and of an `EpochEntry`. */
 const segmentBytes = 700
@@ -301,9 +302,11 @@ export class LocalLog implements PartitionLog {
   }
 
   updateConfig(config: TopicConfig): void {
+    const { minCompactionLagMs, deleteRetentionMs } = this.#config
     this.#config = config
     this.#writer.updateConfig(config)
-    if (!config.cleanupPolicy.compact) this.#cleaning.abort()
+    const keepsMore = config.minCompactionLagMs > minCompactionLagMs || config.deleteRetentionMs > deleteRetentionMs
+    if (!config.cleanupPolicy.compact || keepsMore) this.#cleaning.abort()
   }
 
   // Appending
@@ -392,6 +395,10 @@ export class LocalLog implements PartitionLog {
     return this.#logState.producers.active()
   }
 
+  hasProducer(producerId: ProducerId): boolean {
+    return this.#logState.producers.has(producerId)
+  }
+
   hasOpenTransaction(producerId: ProducerId, producerEpoch: ProducerEpoch): boolean {
     return this.#logState.producers.hasOpenTransaction(producerId, producerEpoch)
   }
@@ -470,6 +477,7 @@ export class LocalLog implements PartitionLog {
       stableOffset: () => Math.min(this.#highWatermark, this.flushedOffset),
       roll: () => this.rollDurably(),
       remove: (offset: Offset) => this.#remover.removeExpired(offset, this.#config.fileDeleteDelayMs),
+      areSettingsSame: () => this.#config === config,
       onMovingStart,
     }
     if (config.cleanupPolicy.delete) await checkExpiring(this, nowMs, config.retentionMs)
@@ -479,22 +487,24 @@ export class LocalLog implements PartitionLog {
     if (!this.hasFiles || !this.isReadable || this.#cleaning.isTaken || this.#config !== config) return
     const remove = async () => {
       if (hold === undefined) return await removeExpired(this, steps, nowMs)
-      await removeExpired(this, { ...steps, stableOffset: () => Math.min(steps.stableOffset(), hold.offset) }, nowMs)
+      // A hold keeps no record that is deleted already.
+      const heldOffset = Math.max(hold.offset, this.logStartOffset)
+      await removeExpired(this, { ...steps, stableOffset: () => Math.min(steps.stableOffset(), heldOffset) }, nowMs)
       await removeExpired(this, steps, nowMs - hold.extensionMs)
     }
     await this.#cleaning.without(() => this.exclusive(remove, !this.isOnline))
   }
 
-  get isRetentionPaused(): boolean {
-    return this.isOnline && this.#environment.isRetentionPaused?.(this.topic) === true
+  get retentionPause(): ReturnType<RetentionKeeper['pauseOf']> {
+    return this.#environment.retentionKeeper?.pauseOf(this)
   }
 
-  retentionHold(): ReturnType<RetentionHolds> {
-    const { cleanupPolicy, retentionMs, mirror } = this.#config
-    if (!this.isOnline || !cleanupPolicy.delete || !Number.isFinite(retentionMs)) return undefined
-    // A copy gets its share groups after its records, and until then any record may be an open job.
-    if (mirror !== undefined) return Promise.resolve({ offset: 0, extensionMs: Number.POSITIVE_INFINITY })
-    return this.#environment.retentionHolds?.(this.topicId, this.partition)
+  get isRetentionPaused(): boolean {
+    return this.retentionPause !== undefined
+  }
+
+  retentionHold(): ReturnType<RetentionKeeper['holdOf']> {
+    return this.#environment.retentionKeeper?.holdOf(this)
   }
 
   /** Begins a new segment, durably. Only under the mutex. */
@@ -546,6 +556,7 @@ export class LocalLog implements PartitionLog {
           if (signal.aborted) return
           // The cleaned segment takes the file name of an old one.
           await this.#journaled.fenced(async () => {
+            if (this.isRetentionPaused) this.#cleaning.abort()
             if (signal.aborted) return
             const onRemoving = () => this.#listener?.leadership?.deletionWatch.onRemoved(deletionsEnd)
             const isReplaced = await this.#remover.compact(old, cleaned, this.#config.fileDeleteDelayMs, onRemoving)

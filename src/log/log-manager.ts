@@ -12,6 +12,7 @@ import { schemaRefusalOf } from './appends/append-rules.ts'
 import { CleanerPace } from './cleaning/cleaner-pace.ts'
 import { LogCleaner } from './cleaning/log-cleaner.ts'
 import { enforceRetention, enforceRetentionOfAll } from './cleaning/retention.ts'
+import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
 import { CutCopyCount } from './directory/cut-copy-count.ts'
 import { DamageResponse } from './directory/damage.ts'
 import type { Claims, NewIdentity } from './directory/directory-claims.ts'
@@ -43,7 +44,7 @@ import { parsePartitionName } from './own-files.ts'
 import type { DeletionJudge } from './removal/removal.ts'
 import type { StrayReason } from './removal/stray-logs.ts'
 import { freeUploaded } from './tiering/free-space.ts'
-import type { PartitionLog, RetentionHolds } from './types.ts'
+import type { PartitionLog } from './types.ts'
 
 /** Interval of the checks for busy disks, and for set-aside logs that were removed. */
 const reportMs = 5000
@@ -249,12 +250,8 @@ export class DirectoryLogManager implements LogManager {
     this.#listener = listener
   }
 
-  setRetentionPause(isPaused: (topic: string) => boolean): void {
-    this.#environment.isRetentionPaused = isPaused
-  }
-
-  setRetentionHolds(holds: RetentionHolds): void {
-    this.#environment.retentionHolds = holds
+  setRetentionKeeper(keeper: RetentionKeeper): void {
+    this.#environment.retentionKeeper = keeper
   }
 
   setDeletionJudge(judge: DeletionJudge): void {
@@ -354,14 +351,20 @@ export class DirectoryLogManager implements LogManager {
   }
 
   updateTopicConfigs(configs: ReadonlyMap<string, TopicConfig>, partitions: readonly TopicPartition[]): void {
+    let losesSource = false
     for (const { topic, partition } of partitions) {
       const config = configs.get(topic)
       if (config === undefined) continue
       for (const { replicas } of this.#directories) {
         const replica = replicas.opened(partitionName(topic, partition))
-        if (replica !== undefined) void this.#integrity.configure(replica, config)
+        if (replica === undefined) continue
+        losesSource ||= replica.log.config.mirror?.hasSource === true && config.mirror?.hasSource === false
+        void this.#integrity.configure(replica, config)
       }
     }
+    // Such a copy may have held expired records through many checks.
+    if (losesSource)
+      this.enforceRetention().catch((error: unknown) => this.#environment.logger.warn({ error }, 'retention failed'))
   }
 
   updateBrokerConfig(values: ParsedConfig['values']): void {

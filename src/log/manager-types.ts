@@ -1,5 +1,6 @@
 import type { BrokerCondition, BrokerEpoch, LeaderEpoch, Offset, TopicPartition, Uuid } from '../base/index.ts'
 import type { AppendRules, ParsedConfig, TopicConfig } from '../config/index.ts'
+import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
 import type { PartitionCopy } from './directory/moving/log-moves.ts'
 import type { Assignment } from './directory/replica-marks.ts'
 import type { ScheduleCheck } from './environment.ts'
@@ -9,7 +10,7 @@ import type { BatchSource } from './integrity/patch.ts'
 import type { PacedIo } from './log-share.ts'
 import type { DeletionJudge } from './removal/removal.ts'
 import type { StrayReason } from './removal/stray-logs.ts'
-import type { PartitionLog, Refused, RetentionHolds } from './types.ts'
+import type { PartitionLog, Refused } from './types.ts'
 
 /** Events of whole directories. The logs notify their own listeners first. */
 export interface LogManagerListener {
@@ -116,9 +117,7 @@ export interface LogManager {
   /** Call it before a schedule topic takes appends. */
   setScheduleCheck(check: ScheduleCheck): void
   /** Call it before a log gets its topic's settings. */
-  setRetentionHolds(holds: RetentionHolds): void
-  /** While `isPaused` is true for a topic, none of its records expire or are compacted, except on a full disk. */
-  setRetentionPause(isPaused: (topic: string) => boolean): void
+  setRetentionKeeper(keeper: RetentionKeeper): void
   /** Without a judge, only empty logs are deleted. */
   setDeletionJudge(judge: DeletionJudge): void
   /** Validates the schema ids of a valid batch, as an append to `topic` would. */

@@ -1,5 +1,6 @@
 import type { LeaderEpoch, Offset, ProducerEpoch, ProducerId, Uuid } from '../base/index.ts'
 import type { HeapClient, Payer } from '../platform/index.ts'
+import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
 import type { LogDisk } from './disk/disk-types.ts'
 import type { OffsetOutOfRange, ReadOptions, ReadResult, TimestampAndOffset } from './reads/read-types.ts'
 import type { LogRemoval } from './removal/removal.ts'
@@ -220,25 +221,15 @@ export interface PartitionLog {
    */
   startWithin(records: Buffer): Promise<void>
   /** Undefined on a full disk too, which retention must be able to free. */
-  retentionHold(): ReturnType<RetentionHolds>
-  /** See `LogManager.setRetentionPause`. */
+  retentionHold(): ReturnType<RetentionKeeper['holdOf']>
+  /** See `RetentionKeeper.pauseOf`. */
   readonly isRetentionPaused?: boolean
   /** Retention doesn't delete segments at or above the high watermark, and the checkpoint remembers it. */
   setHighWatermark(offset: Offset): void
 
   /** The producers at the time of the call. There may be millions, so read them in several turns. */
   activeProducers(): Iterable<ActiveProducer>
+  hasProducer(producerId: ProducerId): boolean
   readonly hasOpenTransactions: boolean
   hasOpenTransaction(producerId: ProducerId, producerEpoch: ProducerEpoch): boolean
 }
-
-/** The records from `offset` on outlive `retention.ms` by `extensionMs`. */
-interface RetentionHold {
-  readonly offset: Offset
-  readonly extensionMs: number
-  /** A coordinator has not answered, so all records are held. */
-  readonly isGuess?: boolean
-}
-
-/** Gives the hold of a partition, if it has one. Never rejects. */
-export type RetentionHolds = (topicId: Uuid, partition: number) => Promise<RetentionHold | undefined> | undefined

@@ -5,6 +5,7 @@ import type { ControlPlane, Coordination } from '../control-plane/index.ts'
 import { type LogManager, StrayLogAccess } from '../log/index.ts'
 import { directoryOf } from '../metadata/index.ts'
 import type { FollowerWatch } from '../replication/index.ts'
+import { heldRetention, PauseWatch, RetentionNotes } from '../retention/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
 import { reachBroker } from './advertised-addresses.ts'
 import { createCoordinators } from './coordinators.ts'
@@ -20,9 +21,6 @@ import type { NodeClock } from './node-clock.ts'
 import type { NodeThreads } from './node-threads.ts'
 import type { OutboundWatch } from './outbound-watch.ts'
 import { type ReplicaPorts, topicConfigAt } from './replicas.ts'
-import { RetentionNotes } from './retention-defaults.ts'
-import { heldRetention } from './retention-holds.ts'
-import { RetentionPauseWatch } from './retention-pause.ts'
 import type { DataPlane, NodeOptions } from './running-node.ts'
 import { assembleThread } from './thread-parts.ts'
 import type { ThreadTiering } from './tiering/thread-tiering.ts'
@@ -152,7 +150,17 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
   })
   addStop(async () => retention.stop())
   coordination.onMetadata(() => retention.onMetadata())
-  const pauseWatch = new RetentionPauseWatch({ coordination, platform: waitPlatform, logDirs: config.logDirs, logger })
+  const pauseWatch = new PauseWatch({
+    config,
+    coordination,
+    platform,
+    logger,
+    publish: (facts) => {
+      parts.keepReasons.facts = facts
+      threads.setRetentionFacts(facts)
+    },
+  })
+  coordination.onCurrent((atMs) => pauseWatch.onCurrent(atMs))
   addStop(async () => pauseWatch.stop())
   coordination.onMetadata(() => pauseWatch.onMetadata())
   const conditions = () => [
@@ -163,6 +171,7 @@ export async function openDataPlane(options: DataPlaneOptions): Promise<DataPlan
     ...logs.conditions(),
     ...parts.lookups.conditions(),
     ...certificates.startProblems(),
+    ...pauseWatch.conditions(),
     ...heldRetention(coordination.image, config.values.logRetentionShareExtensionMs),
   ]
   instruments.conditions = conditions

@@ -5,6 +5,7 @@ import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import type { LoopScheduler } from '../network/index.ts'
 import type { Clock } from '../platform/index.ts'
 import type { LedReplicas, ReplicaService, ReplicaView } from '../replication/index.ts'
+import type { BrokerFacts } from '../retention/index.ts'
 import type { MetricValues } from '../telemetry/index.ts'
 import type { ListenerThreads } from './listeners.ts'
 import type { LoopReport } from './load/load-watch.ts'
@@ -42,6 +43,8 @@ export interface NodeThreads {
   publish(delta: MetadataDelta, image: MetadataImage): void
   /** This method and the next six concern the other threads only. */
   compareClocks(comparison: ClockComparison): void
+  /** The facts arrive after the metadata that was published before. */
+  setRetentionFacts(facts: BrokerFacts): void
   steerClients(order: SteeringOrder): void
   describeTieredReplicas(): Promise<readonly TieredReplicaInfo[]>
   readonly surveySchedule: ScheduleHost['survey']

@@ -14,12 +14,12 @@ import {
   type ReportReplicas,
   type TransactionMembership,
 } from '../replication/index.ts'
+import { withAgreedRetention } from '../retention/index.ts'
 import type { ScheduleCall } from '../schedule/index.ts'
 import type { ShareService } from '../share/index.ts'
 import type { Logger, Metrics } from '../telemetry/index.ts'
 import type { TieredStorage } from '../tiered/index.ts'
 import { interBrokerSecurity, type ListenerCertificates } from './listener-certificates.ts'
-import { withAgreedRetention } from './retention-defaults.ts'
 
 /** The parts that replicas need of the thread with the coordinators and the quorum. */
 export interface ReplicaPorts {

@@ -49,7 +49,9 @@ export function createShareService(options: ShareServiceOptions): ShareService {
 /** No setting can change then. A working quorum would have fenced this broker by now, and taken its followers away. */
 function isQuorumLost({ config, coordination: { outage }, platform, isCutOff }: ShareServiceOptions): boolean {
   if (outage === undefined || isCutOff()) return false
-  return outage.cause === 'disk-full' || platform.clock.now() - outage.sinceMs > 2 * config.values.brokerSessionTimeoutMs
+  return (
+    outage.cause === 'disk-full' || platform.clock.now() - outage.sinceMs > 2 * config.values.brokerSessionTimeoutMs
+  )
 }
 
 /** Dead letters are written without a client's permissions. So the name and the topic's setting must allow them. */

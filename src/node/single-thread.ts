@@ -51,6 +51,7 @@ export class SingleThread implements NodeThreads {
   }
 
   readonly publish = (): void => undefined
+  readonly setRetentionFacts = (): void => undefined
   readonly compareClocks = (): void => undefined
   readonly steerClients = (): void => undefined
   readonly describeTieredReplicas = async () => []

@@ -10,14 +10,13 @@ import {
 import type { MetadataDelta, MetadataImage } from '../metadata/index.ts'
 import { LoopScheduler, type WorkKind } from '../network/index.ts'
 import { type Platform, readUrl } from '../platform/index.ts'
+import { KeepReasons } from '../retention/index.ts'
 import { openAuthenticators, ScramSessions } from '../security/index.ts'
 import { Listeners, type ListenersOptions } from './listeners.ts'
 import { LookupWatch } from './lookup-watch.ts'
 import { MetadataAccount } from './metadata-account.ts'
 import { type NodeTime, waitPlatformOf } from './node-time.ts'
 import { createReplicas, type ReplicaPorts, type Replicas, type ReplicasOptions } from './replicas.ts'
-import { retentionHoldsOf } from './retention-holds.ts'
-import { retentionPauseOf } from './retention-pause.ts'
 import { ScheduleHost } from './schedule-host.ts'
 import type { ThreadTiering } from './tiering/thread-tiering.ts'
 
@@ -40,6 +39,7 @@ export interface ThreadParts {
   readonly replicas: Replicas
   readonly scheduler: LoopScheduler
   readonly schedules: ScheduleHost
+  readonly keepReasons: KeepReasons
   readonly lookups: LookupWatch
   /** Undefined with `client.steering.enable=false`. */
   readonly steering: ClientSteering | undefined
@@ -67,9 +67,8 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     ? new ClientSteering({ brokerId: config.nodeId, clock: platform.clock, image })
     : undefined
   const schedules = new ScheduleHost({ ...options, replicas: replicas.manager, call: options.scheduleCall })
-  const extensionMs = config.values.logRetentionShareExtensionMs
-  options.logs.setRetentionHolds(retentionHoldsOf({ ...options, clock: (time?.rules ?? platform).clock, extensionMs }))
-  options.logs.setRetentionPause(retentionPauseOf(image, (time?.rules ?? platform).clock))
+  const keepReasons = new KeepReasons({ ...options, clock: (time?.rules ?? platform).clock })
+  options.logs.setRetentionKeeper(keepReasons)
   const account = new MetadataAccount(options.heap, config.nodeId, options.threadCount)
   const lookups = new LookupWatch({ platform, config, image })
   const keyRefreshes = new AbortController()
@@ -87,6 +86,7 @@ export function assembleThread(options: ThreadOptions): ThreadParts {
     replicas,
     scheduler,
     schedules,
+    keepReasons,
     lookups,
     steering,
     waitPlatform,

@@ -168,7 +168,10 @@ export class PartitionLeaders {
       replicas.listOffset({ topic, partition, currentLeaderEpoch, isolation, target })
     // Taken first, so that a record that arrives during the wait or the search is not passed.
     const nowMs = ruleTime.clock.now()
-    const [stable, committed] = await Promise.all([find('latest', 'read-committed'), find('latest', 'read-uncommitted')])
+    const [stable, committed] = await Promise.all([
+      find('latest', 'read-committed'),
+      find('latest', 'read-uncommitted'),
+    ])
     while (!(await refreshSettings())) {
       if (generation !== this.#generation || !replicas.leads(replica, currentLeaderEpoch)) return undefined
       await pause(platform.timers, loadRetryMs)
@@ -178,7 +181,10 @@ export class PartitionLeaders {
     const end = isolation === 'read-committed' ? stable : committed
     const endOffset = end.ok ? end.offset : undefined
     if (reset === 'latest') return endOffset
-    const found = await find(reset === 'earliest' ? reset : { timestampMs: Math.max(0, nowMs - reset.byDurationMs) }, isolation)
+    const found = await find(
+      reset === 'earliest' ? reset : { timestampMs: Math.max(0, nowMs - reset.byDurationMs) },
+      isolation,
+    )
     if (!found.ok) return undefined
     return found.offset < 0 ? endOffset : found.offset
   }

@@ -46,13 +46,15 @@ export class Expiry {
         await replica.expireBefore(offset)
     }
     const nowMs = trustedNow(this.#environment.platform.clock)
+    const policy = replica.policy()
     const asking = log.retentionHold()
     const hold = asking && (await asking)
     const unlessHeld = async (expiredOffsetAt: (nowMs: number) => Promise<Offset>) => {
       if (log.isRetentionPaused === true) return log.logStartOffset
       const offset = await expiredOffsetAt(nowMs)
-      if (hold === undefined || offset <= hold.offset) return offset
-      return Math.max(hold.offset, await expiredOffsetAt(nowMs - hold.extensionMs))
+      const isHeld = hold !== undefined && offset > hold.offset
+      const freeOffset = isHeld ? Math.max(hold.offset, await expiredOffsetAt(nowMs - hold.extensionMs)) : offset
+      return this.#isStillDue(policy) ? freeOffset : log.logStartOffset
     }
     if (this.#catalog.isListed)
       await expireBefore(Math.max(this.#deletedEndOffset(), await unlessHeld((atMs) => this.#expiredEndOffset(atMs))))
@@ -62,6 +64,13 @@ export class Expiry {
     const expiredOffset = await unlessHeld((atMs) => log.tiering.expiredOffset(atMs))
     // Local retention may have removed uploaded segments meanwhile.
     if (isDueOnDisk()) await expireBefore(expiredOffset)
+  }
+
+  /** A check reads the disk and the store. Meanwhile the settings may have changed, or become doubtful. */
+  #isStillDue(judged: ReturnType<TieredReplica['policy']>): boolean {
+    const { retentionMs, retentionBytes } = this.#replica.policy()
+    const areSame = retentionMs === judged.retentionMs && retentionBytes === judged.retentionBytes
+    return areSame && this.#replica.log.isRetentionPaused !== true
   }
 
   /** Deletes some of the objects that no replica needs. True if more are left. */

@@ -90,3 +90,9 @@ export function isFinishedCopy(own: ReadonlyMap<string, string>): boolean {
 
 /** The first letter of an entry of `mirror.copied`. */
 export const copiedLetters = { topicSettings: 't', groups: 'o', groupSettings: 'g', acls: 'a', quotas: 'q' } as const
+
+/**
+ * An entry of `mirror.copied`: the source has deleted the original topic. It has the letter of a topic's settings, so a mirror of
+ * any release leaves it on its topic, and drops it if the original turns up again.
+ */
+export const sourceDeletedEntry = 'topic-deleted'

@@ -51,6 +51,8 @@ export interface BrokerLifecycleOptions {
   readonly findTrouble: (lateMs: number) => TroubleReport
   /** Gets the `timesMs` of a heartbeat response. Without it, heartbeats carry no clock. */
   readonly onTimes?: ((timesMs: readonly number[]) => void) | undefined
+  /** The controller had entry `index` when it answered the heartbeat of the monotonic time `sentAtMs`. */
+  readonly onHead?: (index: number, sentAtMs: number) => void
   /** The broker can't be part of the cluster any more. */
   readonly onFault: (error: Error) => void
 }
@@ -290,7 +292,7 @@ export class BrokerLifecycle {
   }
 
   async #heartbeat(deadlineMs: number, options?: AskOptions): Promise<BrokerHeartbeatResult> {
-    const { ask, appliedIndex, logDirectories, platform, onTimes } = this.#options
+    const { ask, appliedIndex, logDirectories, platform, onTimes, onHead } = this.#options
     const wantShutdown = this.#wantShutdown
     const wantFence = this.#hasHungThread
     const { offline } = logDirectories()
@@ -298,7 +300,11 @@ export class BrokerLifecycle {
     const heartbeat = { ...this.run, appliedIndex: appliedIndex(), wantFence, wantShutdown, ...reported }
     const time = onTimes && { wallMs: platform.clock.now() }
     const sentAtMs = platform.clock.monotonic()
-    const result = await ask('heartbeat', { ...heartbeat, ...this.#report, ...time }, deadlineMs, options)
+    const onIndex = (index: number) => onHead?.(index, sentAtMs)
+    const result = await ask('heartbeat', { ...heartbeat, ...this.#report, ...time }, deadlineMs, {
+      ...options,
+      onIndex,
+    })
     if (!result.ok) return result
     this.#reportedOffline = [...new Set([...this.#reportedOffline, ...offline])]
     this.#noteStanding(result)

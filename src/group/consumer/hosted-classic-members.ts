@@ -187,7 +187,8 @@ export class HostedClassicMembers {
     const { migrationPolicy } = this.#config
     if (migrationPolicy !== 'bidirectional' && migrationPolicy !== 'downgrade') return false
     if (!group.hasOnlyClassicMembers || group.isTooLargeForClassic) return false
-    const isBusy = ({ awaitsSync, assignment }: ConsumerMember) => awaitsSync || assignment.partitionsPendingRevocation.length > 0
+    const isBusy = ({ awaitsSync, assignment }: ConsumerMember) =>
+      awaitsSync || assignment.partitionsPendingRevocation.length > 0
     return ![...group.members.values()].some(isBusy) && commonProtocols(group)!.length > 0
   }
 

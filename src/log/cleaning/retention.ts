@@ -1,4 +1,4 @@
-import { assert, deferred, forEachBounded, type Offset } from '../../base/index.ts'
+import { deferred, forEachBounded, type Offset } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import { nextTurn, type Time, trustedNow } from '../../platform/index.ts'
 import { BatchView } from '../../protocol/index.ts'
@@ -8,6 +8,7 @@ import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 import { checkStepBytes } from '../segments/timestamp-check.ts'
 import type { PartitionLog } from '../types.ts'
+import type { RetentionPause } from './retention-keeper.ts'
 
 /** The log that retention looks at. */
 interface RetainedLog {
@@ -20,7 +21,7 @@ interface RetainedLog {
   readonly isOnline: boolean
   /** See `LogListener.followsLogStart`. */
   readonly followsLogStart?: boolean | undefined
-  /** See `LogManager.setRetentionPause`. */
+  /** See `RetentionKeeper.pauseOf`. */
   readonly isRetentionPaused?: boolean | undefined
   /** True if the records outlive the segments, in tiered storage. A timestamp in the future then keeps no segment. */
   readonly isTiered?: boolean | undefined
@@ -34,6 +35,8 @@ interface RetentionSteps {
   roll(): Promise<void>
   /** Removes the segments below `offset`. */
   remove(offset: Offset): Promise<void>
+  /** False once the log has other settings than at the start of this pass. */
+  areSettingsSame(): boolean
   readonly onMovingStart?: (() => void) | undefined
 }
 
@@ -75,13 +78,14 @@ export async function enforceRetention(log: ExpiringLog, nowMs: number, onMoving
   }
 }
 
-/** Drops the segments at the start that have expired. The caller holds the log's mutex. */
+/**
+ * Drops the segments at the start that have expired. The caller holds the log's mutex, but appends and new settings do not wait
+ * for that. So the check judges the log as it is now, and the deletion ends within those records.
+ */
 export async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: number): Promise<void> {
-  const { config, segments, sizeBytes, logStartOffset, logEndOffset, isOnline, followsLogStart, isRetentionPaused } =
-    log
-  // A full log syncs no more, and records below its start need no sync.
-  const stableOffset = () => Math.max(steps.stableOffset(), log.isOnline ? 0 : log.logStartOffset)
-  const before = {
+  const { config, sizeBytes, logStartOffset, logEndOffset, isOnline, followsLogStart, isRetentionPaused } = log
+  const segments = [...log.segments]
+  const judged = {
     config,
     segments,
     sizeBytes,
@@ -91,19 +95,21 @@ export async function removeExpired(log: RetainedLog, steps: RetentionSteps, now
     followsLogStart,
     isRetentionPaused,
   }
-  let count = await countExpired(before, stableOffset(), nowMs)
+  // A full log syncs no more, and records below its start need no sync.
+  let count = await countExpired(judged, Math.max(steps.stableOffset(), isOnline ? 0 : logStartOffset), nowMs)
   // A roll writes, so on a full disk the closed segments go first.
-  if (!log.isOnline && count > 1) count = Math.min(count, log.segments.length - 1)
-  if (count === log.segments.length) {
+  if (!log.isOnline && count > 1) count = Math.min(count, segments.length - 1)
+  if (count === segments.length) {
     // The active one too, unless something was appended meanwhile.
-    if (log.logEndOffset > stableOffset()) count--
+    if (log.logEndOffset > logEndOffset) count--
     else await steps.roll()
   }
   if (count === 0) return
-  const next = log.segments[count]
-  assert(next !== undefined, 'a segment stays')
+  const endOffset = segments[count]?.baseOffset ?? logEndOffset
+  const isStillDue = steps.areSettingsSame() && log.isRetentionPaused !== true && log.followsLogStart !== true
+  if (!isStillDue && endOffset > log.logStartOffset) return
   steps.onMovingStart?.()
-  await steps.remove(next.baseOffset)
+  await steps.remove(endOffset)
 }
 
 /** Counts the oldest segments that may be deleted: too old, above the size limit, or below the log start. */
@@ -136,6 +142,7 @@ export async function countExpired(log: RetainedLog, stableOffset: Offset, nowMs
 }
 
 interface SearchedLog extends RetainedLog, Pick<PartitionLog, 'read' | 'offsetForTimestamp' | 'retentionHold'> {
+  readonly retentionPause: RetentionPause | undefined
   withFiles<T>(work: (store: SegmentStore) => Promise<T>): Promise<T>
 }
 
@@ -147,7 +154,7 @@ export async function hasExpiredBelow(log: SearchedLog, offset: Offset, nowMs: n
   if ('outOfRange' in first) return await hasExpiredBelow(log, offset, nowMs)
   const isEmpty = first.sizeBytes === 0 || new BatchView(first.chunks[0]!).baseOffset >= endOffset
   first.release()
-  if (isEmpty || !cleanupPolicy.delete || log.isRetentionPaused === true) return isEmpty
+  if (isEmpty || !cleanupPolicy.delete || log.retentionPause === 'rescue') return isEmpty
   if (
     Number.isFinite(retentionBytes) &&
     (await log.withFiles((store) => bytesFrom(store, endOffset))) >= retentionBytes

@@ -429,8 +429,9 @@ export class Segment {
     return Math.max((await this.largestTimestamp()).timestamp, this.timestampCheck.largestTimestamp)
   }
 
-  /** The time of the last write to the file. */
+  /** The time of the last write to the file. Bytes that are only in the journal count as written now. */
   async modifiedMs(): Promise<number> {
+    if (this.log.behindBytes > 0) return this.#files.platform.clock.now()
     return (await this.#files.platform.files.stat(this.log.path))?.modifiedMs ?? this.createdMs
   }
 

@@ -123,6 +123,9 @@ class DataThread {
       openDataPlane: () => this.#openDataPlane(),
       applyStep: (step) => this.#applyStep(step),
       compareClocks: (comparison) => this.#base.clock.compare(comparison),
+      setRetentionFacts: (facts) => {
+        this.#opened.parts.keepReasons.facts = facts
+      },
       whenOpened: () => this.#opened.parts.replicas.manager.whenOpened(),
       releaseUnassigned: async () => {
         await this.#opened.parts.replicas.manager.releaseUnassigned()

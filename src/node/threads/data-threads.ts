@@ -12,6 +12,7 @@
  *   shared-usage.ts        quotas and throttles over all threads
  *   thread-watch.ts        metrics and health of all threads; `polled.ts` limits the wait for one
  */
+
 import type { Dispatcher, LogDirectoryFacts, SteeringOrder, TieredReplicaInfo } from '../../api/index.ts'
 import { allFinished, asBuffer, assert, messageOf, type Remote, RookeryError, type Uuid } from '../../base/index.ts'
 import { type ParsedConfig, sentConfig } from '../../config/index.ts'
@@ -31,6 +32,7 @@ import type { LoopScheduler } from '../../network/index.ts'
 import type { Clock, GroupThread, Platform, ThreadGroups } from '../../platform/index.ts'
 import type { LedReplicas, ReplicaService } from '../../replication/index.ts'
 import { type LeaderCalls, SpreadLeaders } from '../../replication/spread/index.ts'
+import type { BrokerFacts } from '../../retention/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 import type { ListenerThreads } from '../listeners.ts'
 import type { NodeThreads } from '../node-threads.ts'
@@ -204,6 +206,10 @@ export class DataThreads implements NodeThreads {
 
   compareClocks(comparison: ClockComparison): void {
     for (const other of this.#others) other.tell('compareClocks', comparison)
+  }
+
+  setRetentionFacts(facts: BrokerFacts): void {
+    for (const other of this.#others) other.tell('setRetentionFacts', facts)
   }
 
   steerClients(order: SteeringOrder): void {

@@ -22,6 +22,7 @@ import type { CloseAnswer, ConnectionFacts, Entrance } from '../../network/index
 import type { MemoryLimits, TopClient } from '../../platform/index.ts'
 import type { AskForIsrs, ReplicaManager, TransactionMembership } from '../../replication/index.ts'
 import type { LeaderEvents, SentSurvey } from '../../replication/spread/index.ts'
+import type { BrokerFacts } from '../../retention/index.ts'
 import type { MetricValues } from '../../telemetry/index.ts'
 import type { LoopReport } from '../load/load-watch.ts'
 import type { NodeTime } from '../node-time.ts'
@@ -106,6 +107,7 @@ export interface DataThreadCalls extends Pick<ReplicaManager, 'whenOpened' | 're
   openDataPlane(): Promise<void>
   applyStep(step: Step): void
   compareClocks(comparison: ClockComparison): void
+  setRetentionFacts(facts: BrokerFacts): void
   describeDirectories(): readonly Omit<LogDirectoryFacts, 'error'>[]
   describeTieredReplicas(): readonly TieredReplicaInfo[]
   readonly surveySchedule: ScheduleHost['survey']

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import type { Cluster } from '../../client/index.ts'
-import { copiedLetters as letters } from '../../config/index.ts'
+import { copiedLetters as letters, sourceDeletedEntry } from '../../config/index.ts'
 import type { DescribedTopic } from '../copy/index.ts'
 import { isOfTopic, mirrorKeys, setTopicSettings } from '../copy/index.ts'
 
@@ -105,6 +105,16 @@ export class Ledger {
     const settings = [...changes].map(([name, text]) => [name, new Map([[mirrorKeys.copied, text || null]])] as const)
     await setTopicSettings(this.#target, new Map(settings))
     for (const [name, text] of changes) this.#stored.set(name, text)
+  }
+
+  /** Notes that no more records or groups will come for these copies. The brokers then let `retention.ms` apply to them again. */
+  async noteDeletedSources(copies: readonly DescribedTopic[]): Promise<void> {
+    const changes = copies.flatMap(({ name, own }) => {
+      const entries = (own.get(mirrorKeys.copied) ?? '').split(',').filter(Boolean)
+      if (entries.includes(sourceDeletedEntry)) return []
+      return [[name, new Map([[mirrorKeys.copied, [...entries, sourceDeletedEntry].join()]])] as const]
+    })
+    if (this.#isStored) await setTopicSettings(this.#target, new Map(changes))
   }
 
   #others(scope: Scope, ids: Iterable<string>): string[] {

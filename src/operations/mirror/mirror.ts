@@ -1,4 +1,4 @@
-import { partitionName, type TopicPartition } from '../../base/index.ts'
+import { messageOf, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import { connectionFaultText, RequestRefusedError } from '../../client/index.ts'
 import { topicStateKeys } from '../../config/index.ts'
@@ -252,6 +252,12 @@ export class Mirror {
     this.#ledger.load(found.sourceClusterId, copies, new Set(following.map(({ name }) => name)))
     await this.#finishSettings(following.filter(({ name }) => !blocked.has(name)))
     await syncPermissions?.()
+    const replaced = current.flatMap((pair) => (pair.relation === 'recreated' ? pair.target! : []))
+    await this.#ledger
+      .noteDeletedSources([...this.#orphans, ...replaced])
+      .catch((error: unknown) =>
+        this.#notices.once(`The copies of deleted topics keep their expired records: ${messageOf(error)}`),
+      )
     for (const reason of blocked.values()) this.#notices.once(reason)
     for (const { name } of found.orphans) this.#notices.once(`The source has no topic ${name} any more. Its copy stays`)
     this.report(unselectedFindings(found.unselected, topics))

@@ -161,6 +161,7 @@ export class FakeLog implements PartitionLog {
     this.highWatermark = offset
   }
 
+  readonly hasProducer = () => false
   readonly hasOpenTransactions = false
 
   hasOpenTransaction(): boolean {

@@ -25,6 +25,7 @@ const rows: Readonly<Record<string, number>> = {
   share: 7,
   transaction: 7,
   'coordinator-runtime': 6,
+  retention: 6,
   replication: 5,
   queue: 5,
   'public-client': 5,

@@ -175,6 +175,8 @@ class FakeCoordination implements Coordination {
     throw new Error('not asked by the APIs')
   }
 
+  onCurrent() {}
+
   catchUp = async () => true
 
   alterPartitions(): Promise<never> {

@@ -19,9 +19,15 @@ const policies = ['compact', 'delete']
 const limitOf = (text: string) => (Number(text) < 0 ? Number.MAX_VALUE : Number(text))
 
 /** The majority's value. Of two brokers, the longer limit counts. A policy needs most brokers. */
-export function agreedValue(key: string, votes: readonly string[]): string {
+function agreedValue(key: string, votes: readonly string[]): string {
   if (key !== policyKey) return votes.toSorted((a, b) => limitOf(a) - limitOf(b))[votes.length >> 1]!
   return policies.filter((policy) => votes.filter((text) => text.includes(policy)).length * 2 > votes.length).join()
+}
+
+/** A broker without a note votes for the built-in default, but only where that keeps more records than the `votes` alone. */
+export function agreedAmong(brokerCount: number, key: string, votes: readonly string[]): string {
+  const implied = new Array<string>(brokerCount - votes.length).fill(builtInRetention.get(key)!)
+  return saferValue(key, agreedValue(key, votes), agreedValue(key, [...votes, ...implied]))
 }
 
 /** True if `value` removes records that `other` keeps. */

@@ -1,7 +1,7 @@
 /**
  * A leader's retention deletes on all replicas, so one broker's settings file must not shorten it. The brokers note their static
  * limits in the metadata, and each uses the majority's if its own is shorter. They note `log.cleanup.policy` too, since a broker
- * that alone compacts or deletes would lose records. Dynamic settings are obeyed as they are. `retention-votes.ts` has the rules.
+ * that alone compacts or deletes would lose records. Dynamic settings are obeyed as they are. `votes.ts` has the rules.
  */
 import { type BrokerCondition, messageOf } from '../base/index.ts'
 import type { ParsedConfig } from '../config/index.ts'
@@ -10,14 +10,14 @@ import { type MetadataImage, retentionResource } from '../metadata/index.ts'
 import type { Timer, Timers } from '../platform/index.ts'
 import type { Logger } from '../telemetry/index.ts'
 import {
-  agreedValue,
+  agreedAmong,
   builtInRetention,
   noteChanges,
   overruledValue,
   removesMore,
   saferValue,
   votesOf,
-} from './retention-votes.ts'
+} from './votes.ts'
 
 /** A controller of release 0.4 refuses the notes. */
 const retryMs = 10_000
@@ -25,18 +25,21 @@ const nextNoteMs = 200
 
 const notesOf = ({ configs }: MetadataImage) => configs.of('broker', retentionResource.resourceName)
 const brokerIdsOf = ({ cluster }: MetadataImage) => [...cluster.brokers()].map(({ brokerId }) => brokerId)
+const hasDefaults = (file: ReadonlyMap<string, string>) =>
+  [...builtInRetention].every(([key, text]) => text === file.get(key))
 
 /** The settings in which this broker's file differs from the majority, with the value that the broker uses. */
 function differences({ nodeId, entries, topicDefaultTexts }: ParsedConfig, image: MetadataImage) {
   const notes = notesOf(image)
-  if (notes.size === 0) return []
+  if (notes.size === 0 && hasDefaults(topicDefaultTexts)) return []
   const otherIds = brokerIdsOf(image).filter((id) => id !== nodeId)
   return [...builtInRetention.keys()].flatMap((key) => {
     const entry = entries.get(`log.${key}`)
     if ((entry?.dynamicText ?? entry?.clusterDefaultText ?? null) !== null) return []
     const own = topicDefaultTexts.get(key)!
     // A changed file counts once it is noted, since only then is it known that the disk is not new.
-    const agreed = agreedValue(key, [notes.get(`${nodeId}.${key}`) ?? own, ...votesOf(notes, key, otherIds)])
+    const votes = [notes.get(`${nodeId}.${key}`) ?? own, ...votesOf(notes, key, otherIds)]
+    const agreed = agreedAmong(otherIds.length + 1, key, votes)
     if (!removesMore(key, own, agreed) && !removesMore(key, agreed, own)) return []
     const isOverruled = overruledValue(notes, key, nodeId) !== undefined
     return { key, own, agreed, used: saferValue(key, own, agreed), isOverruled }
@@ -98,14 +101,15 @@ export class RetentionNotes {
     // Before this run's registration, the image may be an old one.
     if (brokerEpoch === undefined || image.cluster.broker(brokerId)?.brokerEpoch !== brokerEpoch) return
     this.#isArriving ??= logs.isEmpty && [...image.topics.all()].length > 0
-    const hasDefaults = [...builtInRetention].every(([key, text]) => text === file.get(key))
     // The first broker of a cluster that will grow notes its values too, since it may be down when others arrive.
-    if (notes.size === 0 && (hasDefaults || config.isAlone)) return
+    if (notes.size === 0 && (hasDefaults(file) || config.isAlone)) return
     const brokerIds = brokerIdsOf(image)
     const voter = { brokerId, file, directoryIds: logs.directoryIds, isArriving: this.#isArriving }
     const changes = noteChanges(notes, voter, brokerIds)
     if (changes.size > 0 && !this.#isBusy && !this.#isStopped) void this.#note(changes)
-    const warning = changes.size === 0 ? this.conditions()[0]?.message : this.#warning
+    // The brokers of a new cluster note their values one after the other.
+    const haveAllVoted = votesOf(notes, 'retention.ms', brokerIds).length === brokerIds.length
+    const warning = changes.size === 0 && haveAllVoted ? this.conditions()[0]?.message : this.#warning
     if (warning !== undefined && warning !== this.#warning)
       logger.warn({ reason: warning }, 'retention settings differ')
     this.#warning = warning

@@ -1,14 +1,22 @@
-import { type BrokerCondition, type Offset, partitionName } from '../base/index.ts'
+import { type BrokerCondition, type Offset, partitionName, type Uuid } from '../base/index.ts'
 import { shareStateTopic } from '../config/index.ts'
-import type { RetentionHolds } from '../log/index.ts'
+import type { RetentionHold } from '../log/index.ts'
 import { type MetadataImage, noLeader } from '../metadata/index.ts'
 import type { Clock } from '../platform/index.ts'
-import type { ShareService } from '../share/index.ts'
 
-interface HoldOptions {
+interface ShareStart {
+  readonly topicId: Uuid
+  readonly partition: number
+  readonly startOffset: Offset
+}
+
+type QueueHolds = (topicId: Uuid, partition: number) => Promise<RetentionHold | undefined> | undefined
+
+export interface HoldOptions {
   readonly image: () => MetadataImage
   readonly clock: Clock
-  readonly shareStarts: ShareService['allStarts']
+  /** The start offsets of all share groups. Undefined unless every coordinator has answered. */
+  readonly shareStarts: () => Promise<readonly ShareStart[] | undefined>
   /** `log.retention.share.extension.ms`. */
   readonly extensionMs: number
 }
@@ -24,7 +32,7 @@ interface Answer {
 const maxAgeMs = 1000
 
 /** Holds the records that a share group has not finished. While a coordinator does not answer, it holds all records. */
-export function retentionHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOptions): RetentionHolds {
+export function queueHoldsOf({ image, clock, shareStarts, extensionMs }: HoldOptions): QueueHolds {
   let known: Answer | undefined
   const read = async (onAnswered: () => void) => {
     const starts = await shareStarts().catch(() => undefined)
