@@ -13,7 +13,7 @@ import type { GroupCoordinator } from '../group/index.ts'
 import type { DamagedPartition, LogManager, PartitionCopy, PartitionLog, StrayLogAccess } from '../log/index.ts'
 import type { HeapBudget, Platform } from '../platform/index.ts'
 import type { JobSurvey } from '../protocol/index.ts'
-import { FetchSessions, type ReplicaService, type TopicTraffic } from '../replication/index.ts'
+import { FetchSessions, FirstBatches, type ReplicaService, type TopicTraffic } from '../replication/index.ts'
 import type { Authenticator } from '../security/index.ts'
 import type { ShareService } from '../share/index.ts'
 import { AuditLog, type Logger, type Metrics } from '../telemetry/index.ts'
@@ -195,6 +195,8 @@ export type DataServicesOptions = Pick<
 /** The services that the dispatcher, ApiVersions, Produce and Fetch call. */
 export interface DataServices extends DataServicesOptions, AccessServices {
   readonly fetchSessions: FetchSessions
+  /** The batches that were refused with UNKNOWN_TOPIC_ID, with the id in place of the topic's name. */
+  readonly batchesOfUnknownIds: FirstBatches
 }
 
 /** The services that handlers call. */
@@ -202,6 +204,7 @@ export interface ApiServices extends ApiServicesOptions, AccessServices {
   readonly topicCreator: TopicCreator
   readonly audit: AuditLog
   readonly fetchSessions: FetchSessions
+  readonly batchesOfUnknownIds: FirstBatches
 }
 
 export function createDataServices(options: DataServicesOptions): DataServices {
@@ -212,6 +215,7 @@ export function createDataServices(options: DataServicesOptions): DataServices {
   return {
     ...options,
     ...createAccessServices(config, platform.clock, options.log, metrics, countersFor),
+    batchesOfUnknownIds: new FirstBatches(platform.clock),
     fetchSessions: new FetchSessions({
       maxSessions: config.values.maxIncrementalFetchSessionCacheSlots,
       threadCount: threads?.count ?? 1,

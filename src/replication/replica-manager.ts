@@ -31,6 +31,7 @@ import { encodeProducers } from './active-producers.ts'
 import { AssignmentNotes } from './assignment-notes.ts'
 import { BackgroundWork } from './background-work.ts'
 import { Fetchers } from './follower/fetchers.ts'
+import { FirstBatches } from './leader/first-batches.ts'
 import type { IsrAnswer, WantedIsr } from './leader/in-sync-replicas.ts'
 import { IsrChanges } from './leader/isr-changes.ts'
 import { deleteRecords } from './leader/leader-writes.ts'
@@ -79,6 +80,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly #isrChanges: IsrChanges
   readonly #fetchers: Fetchers
   readonly #appendTimers: SharedTimers
+  readonly #firstBatches: FirstBatches
   readonly #slowFollowers: SlowFollowers
   readonly #reads: ReplicaReads
   readonly #background: BackgroundWork
@@ -93,6 +95,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const { platform, logger, localId, brokerEpoch, quotas } = options
     this.#options = options
     this.#appendTimers = new SharedTimers(options.platform)
+    this.#firstBatches = new FirstBatches(platform.clock)
     this.#isrChanges = new IsrChanges(options.askForIsrs, platform.timers, logger)
     this.#fetchers = new Fetchers({
       platform,
@@ -175,7 +178,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (fenced.length > 0) for (const { partition } of this.#hosted.values()) partition?.leadership?.checkProgress()
     if (configs.size > 0) this.#updateConfigs(configs)
     // A lower minimum may commit records, and followers report nothing about an idle partition.
-    for (const { topic, image } of withNewMinimum) this.hosted(topic, image.partition)?.partition?.leadership?.maybeCommit()
+    for (const { topic, image } of withNewMinimum)
+      this.hosted(topic, image.partition)?.partition?.leadership?.maybeCommit()
     const deleted = gone.filter(({ topicId }) => isSeen || wasDeleted(image, topicId))
     if (gone.length > 0) for (const listener of this.#listeners) listener.onTopicsDeleted(deleted, gone)
     this.#assignments.maybeRenew(this.#hosted.values())
@@ -270,9 +274,17 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       if (this.#hosted.get(name) !== hosted) return // deleted or moved away before its turn came
       const replica = { isNew, directoryId: directoryOf(image, localId), isOnlyCopy: isOnlyCopy(image, localId) }
       const { partition, leaderEpoch } = image
-      const log = await logs.getOrCreate({ topic, topicId, partition, leaderEpoch, ...replica,
+      const log = await logs.getOrCreate({
+        topic,
+        topicId,
+        partition,
+        leaderEpoch,
+        ...replica,
         // The settings may change while the log opens.
-        get config() { return hosted.config } })
+        get config() {
+          return hosted.config
+        },
+      })
       this.#onOpened(name, hosted, log)
     } catch (error) {
       hosted.failure = error as Error
@@ -443,7 +455,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   /** The new settings of the topics whose settings may have changed. Every registered broker has a vote on retention. */
   #changedConfigs({ base, changedBrokers, changedConfigs }: MetadataDelta, image: MetadataImage): TopicConfigs {
-    const isVoterChange = (id: BrokerId) => (base.cluster.broker(id) === undefined) !== (image.cluster.broker(id) === undefined)
+    const isVoterChange = (id: BrokerId) =>
+      (base.cluster.broker(id) === undefined) !== (image.cluster.broker(id) === undefined)
     const concernsAll = ![...changedConfigs.brokers].every(isHistoryResource) || [...changedBrokers].some(isVoterChange)
     const topics = concernsAll ? [...image.topics.all()] : topicsNamed(changedConfigs.topics, image)
     return new Map(topics.map((topic) => [topic, this.#options.topicConfig(topic.name, image)]))
@@ -587,14 +600,15 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
 
   appendAll(request: AppendAllRequest): Promise<readonly AppendOutcome[]> {
     const batchCount = request.topics.reduce((count, { batches }) => count + batches.length, 0)
-    const pending = new PendingAppends(request, batchCount, this.#appendTimers)
+    const pending = new PendingAppends(request, batchCount, this.#appendTimers, this.#firstBatches)
     let sizeBytes = 0
     for (const { topic, batches } of request.topics) {
       for (const { index, records, expectedEndOffset = -1, mirrorSource = null } of batches) {
         sizeBytes += records?.length ?? 0
-        const found = this.#find({ topic, partition: index })
+        const target = { topic, partition: index }
+        const found = this.#find(target)
         if (expectedEndOffset === -1 && mirrorSource === null) {
-          pending.add(found, records)
+          pending.add(found, records, request, target)
           continue
         }
         pending.add(this.#conditionRefusal(mirrorSource !== null) ?? found, records, {

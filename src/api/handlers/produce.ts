@@ -7,7 +7,12 @@ import {
   type ProduceRequest,
   type ProduceResponse,
 } from '../../protocol/index.ts'
-import { type AppendOutcome, addingProduceVersion, type TopicBatches } from '../../replication/index.ts'
+import {
+  type AppendOutcome,
+  addingProduceVersion,
+  overtakingRefusal,
+  type TopicBatches,
+} from '../../replication/index.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { LeaderHints } from '../endpoints.ts'
 import { errorCodeOf, type Refusal } from '../errors.ts'
@@ -69,7 +74,8 @@ function answer(
   const { clientId, apiVersion, services } = context
   const topics = request.topicData.map((topic): TopicBatches | Refused => {
     const name = topicNameOf(topic, context)
-    if (name === undefined) return { ok: false, reason: 'unknown-topic-id' }
+    if (name === undefined) return refuseUnknownId(topic, context)
+    if (apiVersion >= 13 && overtakesRefused(topic, context)) return overtakingRefusal
     if (isInternalTopic(name) && clientId !== '__admin_client') return { ok: false, reason: 'internal-topic' }
     if (isForbidden(name, topic, context)) return { ok: false, reason: 'topic-authorization-failed' }
     return { topic: name, batches: topic.partitionData }
@@ -113,6 +119,33 @@ function replyOf(
   }
   if (acks === 0) return 'none'
   return { body: apiVersion >= 10 ? { responses, nodeEndpoints: hints.nodeEndpoints } : { responses } }
+}
+
+/** The replicas never see these batches, so they cannot keep the next ones from overtaking. */
+function refuseUnknownId(
+  { topicId, partitionData }: ProduceRequest['topicData'][number],
+  context: DataContext,
+): Refused {
+  const client = heapClientOf(context)
+  for (const { index: partition, records } of partitionData)
+    context.services.batchesOfUnknownIds.onRefused({ topic: topicId, partition, records, client })
+  return { ok: false, reason: 'unknown-topic-id' }
+}
+
+/** If one batch of the topic must wait, all are refused. */
+function overtakesRefused(topic: ProduceRequest['topicData'][number], context: DataContext): boolean {
+  const { batchesOfUnknownIds: refused } = context.services
+  if (refused.isEmpty) return false
+  const client = heapClientOf(context)
+  const batches = topic.partitionData.map(({ index, records }) => ({
+    topic: topic.topicId,
+    partition: index,
+    records,
+    client,
+  }))
+  if (!batches.some((batch) => refused.mustWait(batch))) return false
+  for (const batch of batches) refused.onRefused(batch)
+  return true
 }
 
 /** Undefined if the request names the topic by an unknown id. */
@@ -161,8 +194,8 @@ function invalidAcks(request: ProduceRequest, context: DataContext): MessageInpu
 
 type Refused = {
   readonly ok: false
-  readonly reason: 'internal-topic' | 'unknown-topic-id' | 'topic-authorization-failed'
-  readonly message?: undefined
+  readonly reason: 'internal-topic' | 'unknown-topic-id' | 'topic-authorization-failed' | 'not-enough-replicas'
+  readonly message?: string
 }
 
 function partitionAnswer(

@@ -68,7 +68,8 @@ interface ProducerSettings {
 /**
  * Bounds the producers of all logs of a thread, led or followed, in three steps:
  *
- * 1. A producer expires by the timestamp of its last batch, as in Kafka.
+ * 1. A producer expires by the timestamp of its last batch, as in Kafka. That timestamp may be old on arrival, so the producer
+ *    must also have been idle for the retry window, or for the expiration time if that is shorter.
  * 2. When memory is short, the longest idle producers are forgotten early. This goes by arrival, and spares producers
  *    within the retry window. A forgotten producer that returns may go on with any sequence, so it notices nothing.
  * 3. If that frees too little, the budget refuses the new producers of the client that floods.
@@ -85,6 +86,10 @@ export class ProducerMemory {
   /** The logs whose oldest arrival was below `#idleBefore`, the oldest last. An entry's arrival may be outdated. */
   #idleLogs: { readonly log: HeldProducers; readonly arrival: number }[] = []
   #idleBefore = Number.NEGATIVE_INFINITY
+  /** The wall clock minus the monotonic one, at the last expiry. */
+  #wallLeadMs: number
+  /** The wall time and the arrival of the recent expiries, the oldest first. */
+  readonly #expiries: { readonly wallMs: number; readonly arrival: number }[] = []
   #nextNumber = 0
   #replayedUntilCheck = 0
   #warnedMs = Number.NEGATIVE_INFINITY
@@ -92,6 +97,7 @@ export class ProducerMemory {
   constructor(options: ProducerMemoryOptions, settings: ProducerSettings) {
     this.#options = options
     this.settings = settings
+    this.#wallLeadMs = options.clock.now() - options.clock.monotonic()
     this.#account = options.heap.open('producers')
     this.#refused = new RefusedProducers(options.clock)
   }
@@ -154,14 +160,35 @@ export class ProducerMemory {
     while (this.makeRoom(producersPerTurn)) await nextTurn(this.#options.timers)
   }
 
-  /** Forgets the expired producers of `logs`. */
-  async expire(logs: Iterable<HeldProducers> = [...this.#logs]): Promise<void> {
+  /** Forgets the expired producers of all logs. */
+  expire(): Promise<void> {
+    const untilArrival = this.#lastIdleArrival()
+    // A log that was replayed since then has only estimates of its arrivals.
+    return this.expireIn(
+      [...this.#logs].filter((log) => log.oldestArrival <= untilArrival),
+      untilArrival,
+    )
+  }
+
+  /** A test's manual clock moves only the wall time, and that counts as idle time too. */
+  #lastIdleArrival(): number {
+    const { clock } = this.#options
+    const idleMs = Math.min(this.settings.producerIdRetryWindowMs, this.settings.producerIdExpirationMs)
+    const [wallMs, monotonicMs] = [clock.now(), clock.monotonic()]
+    this.#expiries.push({ wallMs: monotonicMs + this.#wallLeadMs, arrival: this.arrival })
+    this.#wallLeadMs = wallMs - monotonicMs
+    const passed = this.#expiries.splice(0, this.#expiries.findLastIndex((each) => each.wallMs <= wallMs - idleMs) + 1)
+    return Math.max(Math.floor((monotonicMs - idleMs) / 1000), passed.at(-1)?.arrival ?? earliestArrival)
+  }
+
+  /** Forgets the producers of `logs` whose timestamps have expired, and whose arrival is at most `untilArrival`. */
+  async expireIn(logs: Iterable<HeldProducers>, untilArrival?: number): Promise<void> {
     const { clock, timers } = this.#options
     let room = producersPerTurn
     for (const log of logs) {
       for (let left = log.count; left > 0; ) {
         const count = Math.min(left, room)
-        log.expireSome(count, trustedNow(clock) - this.settings.producerIdExpirationMs)
+        log.expireSome(count, trustedNow(clock) - this.settings.producerIdExpirationMs, untilArrival)
         left -= count
         room -= count
         if (room > 0) continue

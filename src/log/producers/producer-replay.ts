@@ -45,7 +45,7 @@ export async function replayProducers(log: ReplayedLog): Promise<ReplayedProduce
   try {
     await replaySegments(log, loaded.producers, loaded.snapshotOffset)
     if (loaded.producers.count > 0 && !(await mayGetRetries(log)))
-      await log.environment.producers.expire([loaded.producers])
+      await log.environment.producers.expireIn([loaded.producers])
   } catch (error) {
     loaded.producers.release()
     throw error
@@ -55,10 +55,12 @@ export async function replayProducers(log: ReplayedLog): Promise<ReplayedProduce
 
 /** True if the log was written within the retry window. A producer may then retry, however old its timestamps are. */
 async function mayGetRetries({ environment, segments }: ReplayedLog): Promise<boolean> {
-  const { files, clock } = environment.platform
+  const { clock } = environment.platform
   const last = segments.at(-1)
-  const stat = last && (await files.stat(last.log.path))
-  return stat !== undefined && clock.now() - stat.modifiedMs < environment.producers.settings.producerIdRetryWindowMs
+  return (
+    last !== undefined &&
+    clock.now() - (await last.modifiedMs()) < environment.producers.settings.producerIdRetryWindowMs
+  )
 }
 
 async function replaySegments(log: ReplayedLog, producers: ProducerState, snapshotOffset: Offset): Promise<void> {

@@ -64,6 +64,10 @@ export class ProducerState implements HeldProducers {
     return this.#table.count
   }
 
+  has(producerId: ProducerId): boolean {
+    return this.#table.find(producerId) !== none
+  }
+
   hasOpenTransaction(producerId: ProducerId, producerEpoch: number): boolean {
     const row = this.#isInTransaction(producerId) ? this.#table.find(producerId) : none
     return row !== none && this.#table.epoch(row) === producerEpoch

@@ -25,9 +25,20 @@ export class RefusedProducers {
   readonly #refusals = new Map<string, Refusal>()
   /** By client name: the time of the last refusal that was dropped for room. */
   readonly #droppedMs = new Map<string, number>()
+  #lastAddedMs: number | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
+  }
+
+  /** True if no batch can overtake another. It is cheap enough for every batch. */
+  get isEmpty(): boolean {
+    if (this.#lastAddedMs !== undefined && !this.#isRecent(this.#lastAddedMs)) {
+      this.#lastAddedMs = undefined
+      this.#refusals.clear()
+      this.#droppedMs.clear()
+    }
+    return this.#refusals.size === 0 && this.#droppedMs.size === 0
   }
 
   /** True if the batch may have been sent after a refused one. */
@@ -41,11 +52,12 @@ export class RefusedProducers {
   add(key: string, view: BatchView, client: HeapClient): void {
     const { producerEpoch, baseSequence } = view
     if (baseSequence > (this.#firstOf(key, view)?.baseSequence ?? baseSequence)) return
+    this.#lastAddedMs = this.#clock.monotonic()
     const dropped = setNewest(this.#refusals, key, {
       client,
       producerEpoch,
       baseSequence,
-      atMs: this.#clock.monotonic(),
+      atMs: this.#lastAddedMs,
     })
     if (dropped !== undefined) setNewest(this.#droppedMs, clientNameOf(dropped.client), dropped.atMs)
   }

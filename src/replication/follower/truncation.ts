@@ -28,7 +28,8 @@ export function divergenceOf(log: PartitionLog, diverging: DivergingEpoch, leade
   const { logStartOffset, latestEpoch } = log
   if (diverging.endOffset === 0) {
     const divergesAt = diverging.epoch > latestEpoch ? Number.POSITIVE_INFINITY : logStartOffset
-    if (divergesAt === Number.POSITIVE_INFINITY && leaderStartOffset >= log.logEndOffset) return { divergesAt, restartOffset: leaderStartOffset }
+    if (divergesAt === Number.POSITIVE_INFINITY && leaderStartOffset >= log.logEndOffset)
+      return { divergesAt, restartOffset: leaderStartOffset }
     // Batches and open transactions below the log start have to go too.
     return {
       divergesAt,

@@ -1,10 +1,21 @@
+import type { TopicPartition } from '../../base/index.ts'
 import type { Timer, Timers } from '../../platform/index.ts'
 import { type Found, Partition } from '../partition.ts'
 import type { AppendOutcome, AppendRequest, AppendSettings, ReplicaRefused } from '../service.ts'
+import { type FirstBatches, overtakingRefusal } from './first-batches.ts'
 import { appendBatch } from './leader-writes.ts'
 import type { OffsetWaiter, WaitOutcome } from './offset-waiters.ts'
 
 const noRecords: AppendOutcome = { ok: false, reason: 'invalid-record', message: 'A partition needs one record batch' }
+/** The refusals that a change of this broker's metadata ends. */
+const passingRefusals: ReadonlySet<string> = new Set<Extract<AppendOutcome, { ok: false }>['reason']>([
+  'unknown-topic-or-partition',
+  'not-leader-or-follower',
+  'fenced-leader-epoch',
+  'not-enough-replicas',
+  'storage-error',
+  'topic-promoting',
+])
 
 /**
  * The appends of one request, from the first batch to the response. They share one promise and one timer, because a
@@ -13,6 +24,7 @@ const noRecords: AppendOutcome = { ok: false, reason: 'invalid-record', message:
 export class PendingAppends implements OffsetWaiter {
   readonly #settings: AppendSettings
   readonly #timers: Pick<Timers, 'set'>
+  readonly #firstBatches: FirstBatches | undefined
   /** By slot: the position of a batch in the request. */
   readonly #outcomes: AppendOutcome[]
   /** By slot: the partition that appended the batch. */
@@ -25,7 +37,8 @@ export class PendingAppends implements OffsetWaiter {
   #resolve: (() => void) | undefined
 
   /** `add` must be called `batchCount` times, in one turn. */
-  constructor(settings: AppendSettings, batchCount: number, timers: Pick<Timers, 'set'>) {
+  constructor(settings: AppendSettings, batchCount: number, timers: Pick<Timers, 'set'>, firstBatches?: FirstBatches) {
+    this.#firstBatches = firstBatches
     this.#settings = settings
     this.#timers = timers
     this.#outcomes = new Array(batchCount)
@@ -34,12 +47,12 @@ export class PendingAppends implements OffsetWaiter {
     this.#unansweredCount = batchCount
   }
 
-  /** Appends the next batch of the request. A batch with a condition has settings of its own. */
-  add(found: Found, records: Buffer | null, settings: AppendSettings = this.#settings): void {
+  /** Appends the next batch of the request. A batch with a condition has settings of its own. `FirstBatches` needs `target`. */
+  add(found: Found, records: Buffer | null, settings: AppendSettings = this.#settings, target?: TopicPartition): void {
     const slot = this.#nextSlot++
     if (records === null) this.#answer(slot, noRecords)
-    else if (found instanceof Promise) this.#appendLater(slot, found, records, settings)
-    else this.#append(slot, found, records, settings)
+    else if (found instanceof Promise) this.#appendLater(slot, found, records, settings, target)
+    else this.#append(slot, found, records, settings, target)
   }
 
   /** Resolves with an outcome for each batch, in order. */
@@ -74,26 +87,59 @@ export class PendingAppends implements OffsetWaiter {
     found: Promise<Partition | ReplicaRefused>,
     records: Buffer,
     settings: AppendSettings,
+    target: TopicPartition | undefined,
   ): void {
-    void found.then((partition) => this.#append(slot, partition, records, settings))
+    void found.then((partition) => this.#append(slot, partition, records, settings, target))
   }
 
-  #waitLater(slot: number, partition: Partition, outcome: Promise<AppendOutcome>): void {
-    void outcome.then((appended) => this.#wait(slot, partition, appended))
+  #waitLater(
+    slot: number,
+    partition: Partition,
+    outcome: Promise<AppendOutcome>,
+    records: Buffer,
+    target: TopicPartition | undefined,
+  ): void {
+    void outcome.then((appended) => this.#wait(slot, partition, this.#noted(appended, records, target, partition)))
   }
 
   #startTimer(): Timer {
     return this.#timers.set(Math.max(1, this.#settings.timeoutMs), () => this.#expire())
   }
 
-  #append(slot: number, partition: Partition | ReplicaRefused, records: Buffer, settings: AppendSettings): void {
+  #append(
+    slot: number,
+    partition: Partition | ReplicaRefused,
+    records: Buffer,
+    settings: AppendSettings,
+    target: TopicPartition | undefined,
+  ): void {
     if (!(partition instanceof Partition)) {
-      this.#answer(slot, partition)
+      this.#answer(slot, this.#noted(partition, records, target))
       return
     }
-    const outcome = appendBatch(partition, records, settings)
-    if (outcome instanceof Promise) this.#waitLater(slot, partition, outcome)
-    else this.#wait(slot, partition, outcome)
+    const outcome = this.#overtakes(partition, records, target)
+      ? overtakingRefusal
+      : appendBatch(partition, records, settings)
+    if (outcome instanceof Promise) this.#waitLater(slot, partition, outcome, records, target)
+    else this.#wait(slot, partition, this.#noted(outcome, records, target, partition))
+  }
+
+  #overtakes(partition: Partition, records: Buffer, target: TopicPartition | undefined): boolean {
+    const { client } = this.#settings
+    if (this.#firstBatches?.isEmpty !== false || target === undefined || client === undefined) return false
+    return partition.isLeader && this.#firstBatches.mustWait({ ...target, records, client, log: partition.log })
+  }
+
+  #noted(
+    outcome: AppendOutcome,
+    records: Buffer,
+    target: TopicPartition | undefined,
+    partition?: Partition,
+  ): AppendOutcome {
+    const { client } = this.#settings
+    if (!outcome.ok && passingRefusals.has(outcome.reason) && target !== undefined && client !== undefined)
+      this.#firstBatches?.onRefused({ ...target, records, client, log: partition?.log })
+    return outcome
   }
 
   #wait(slot: number, partition: Partition, outcome: AppendOutcome): void {

@@ -420,7 +420,11 @@ export function checkFollower(
 /** Undefined if the reader's position is in this log. Otherwise a refusal, or the point at which the two logs diverge. */
 export function checkPosition(
   partition: Partition,
-  { fetchOffset, lastFetchedEpoch = -1, logStartOffset = 0 }: Pick<FetchPartition, 'fetchOffset' | 'lastFetchedEpoch' | 'logStartOffset'>,
+  {
+    fetchOffset,
+    lastFetchedEpoch = -1,
+    logStartOffset = 0,
+  }: Pick<FetchPartition, 'fetchOffset' | 'lastFetchedEpoch' | 'logStartOffset'>,
   follower: FetchRequest['follower'],
 ): ReplicaRefused | FetchedPartition['divergingEpoch'] {
   const { log, wasEmptied, leadership } = partition
