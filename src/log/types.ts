@@ -19,6 +19,8 @@ export type AppendOrigin = 'client' | 'coordinator' | 'replication'
 
 export interface AppendOptions {
   readonly leaderEpoch: LeaderEpoch
+  /** Is asked in the turn of the write, because a batch may wait for a worker or a file beyond its leader epoch. */
+  readonly replica?: { leads(leaderEpoch: LeaderEpoch): boolean }
   /** 'client': every producer rule is checked. 'coordinator': control batches and internal topics are allowed. */
   readonly origin: AppendOrigin
   /** The version of the Produce request, for rules that depend on it (zstd before 7 is refused). */
@@ -71,6 +73,7 @@ export type AppendRefusal =
   | 'invalid-producer-epoch'
   | 'invalid-txn-state' // the batch doesn't fit the producer's transaction in this log
   | 'transaction-coordinator-fenced' // a newer coordinator has written a marker for the producer
+  | 'not-leader-or-follower' // `leaderEpoch` ended while the batch waited
   | 'fenced-leader-epoch' // `leaderEpoch` is older than one the log already holds
   | 'unexpected-end-offset' // the log does not end at `expectedEndOffset`
   | 'policy-violation' // the topic takes only conditional appends, or only those of its mirror

@@ -268,6 +268,10 @@ export class Partition implements LogListener {
 
   // ---- as a leader ----
 
+  leads(leaderEpoch: LeaderEpoch): boolean {
+    return this.leadership !== undefined && this.#leaderEpoch === leaderEpoch
+  }
+
   /** Undefined if this broker accepts no transactional batches of clients. They may wait beyond a leader epoch. */
   get transactional(): TransactionalAppends | undefined {
     const { membership } = this.#options
@@ -292,6 +296,7 @@ export class Partition implements LogListener {
     // Options of one shape keep the log's code fast.
     const result = this.log.appendAsLeader(records, {
       leaderEpoch: this.#leaderEpoch,
+      replica: this,
       origin,
       produceVersion,
       transactionVersion,

@@ -101,7 +101,10 @@ export class LeaderAppends {
     return { ok: true, baseOffset, lastOffset: logEndOffset - 1, logAppendTimeMs: -1, logStartOffset, duplicate }
   }
 
-  #epochRefusal({ leaderEpoch }: AppendOptions): Refused | undefined {
+  #epochRefusal({ leaderEpoch, replica }: AppendOptions): Refused | undefined {
+    if (replica?.leads(leaderEpoch) === false) {
+      return { ok: false, reason: 'not-leader-or-follower', message: `Leader epoch ${leaderEpoch} has ended` }
+    }
     const { latestEpoch } = this.#log
     if (leaderEpoch >= latestEpoch) return undefined
     const message = `Leader epoch ${leaderEpoch} is older than ${latestEpoch}, which the log holds`

@@ -7,10 +7,12 @@ import type { WantedIsr } from '../../../src/replication/leader/in-sync-replicas
 import { deleteRecords } from '../../../src/replication/leader/leader-writes.ts'
 import { appendOne } from '../../../src/replication/leader/pending-appends.ts'
 import { Partition } from '../../../src/replication/partition.ts'
+import { createSimulation } from '../../simulation/platform/index.ts'
 import { turn } from '../../support/condition.ts'
 import { FakeLog } from '../../support/fakes/fake-log.ts'
 import { ManualTime } from '../../support/fakes/manual-time.ts'
 import { settledReplicas } from '../../support/fakes/partition-image.ts'
+import { batchOf, openLog, openLogs } from '../log/support.ts'
 
 const self = 1 as BrokerId
 const other = 2 as BrokerId
@@ -277,3 +279,30 @@ test('deleteRecords() waits for a live follower outside the ISR, and a follower 
     expect(refused).toMatchObject({ reason: 'not-leader-or-follower' })
   expect(log.logStartOffset).toBe(2)
 })
+
+test.each([
+  ['still leads', {}, { ok: true }, 1],
+  ['follows', { leader: other, leaderEpoch: 4 as LeaderEpoch }, { reason: 'not-leader-or-follower' }, 0],
+  ['leads in a later epoch', { leaderEpoch: 4 as LeaderEpoch }, { reason: 'not-leader-or-follower' }, 0],
+])(
+  'a batch that waits for a codec is appended only in its leader epoch: the replica %s',
+  async (_, changes, outcome, endOffset) => {
+    const simulation = createSimulation({ seed: 1 })
+    const { platform } = simulation.host('a')
+    const log = await simulation.run(openLogs(platform).then((logs) => openLog(logs, { 'compression.type': 'gzip' })))
+    const place = { topic: 'orders', partition: 0 }
+    const ports = { minInSyncReplicas: () => 1, mayJoinIsr: () => true, onIsrWanted() {}, onFault() {} }
+    const partition = new Partition({ ...place, ...ports, localId: self, platform, log, wasEmptied: false })
+    partition.applyImage(image())
+    const request = {
+      ...place,
+      records: batchOf(1, 'tea'),
+      requiredAcks: 1,
+      timeoutMs: 1000,
+      origin: 'client',
+    } as const
+    const answer = appendOne(partition, request, platform.timers)
+    partition.applyImage(image(changes))
+    expect([await simulation.run(answer), log.logEndOffset]).toMatchObject([outcome, endOffset])
+  },
+)
