@@ -38,6 +38,13 @@ export function alterPartition(
       return refuse('unknown-partition', `${topic.name} has no partition ${change.partition}`)
     if (isRepeated(request.brokerId, partition, change)) return stateOf(partition)
     const refusal = epochRefusal(request.brokerId, partition, change) ?? isrRefusal(image, partition, change)
+    if (refusal?.reason === 'ineligible-replica' && addsInactiveBroker(image, partition, change)) {
+      // The leader now commits without the new member. A copy of this request may still be on its way, and would be
+      // accepted once that broker is back. The next partition epoch fences the copy.
+      const fence = { type: 'PartitionChange', topicId: topic.topicId, partition: change.partition } as const
+      records.push(fence)
+      changed.set(key, afterChange(partition, fence))
+    }
     if (refusal !== undefined) return refusal
     const record = recordOf(rules, topic, partition, change)
     if (record === undefined) return stateOf(partition)
@@ -120,6 +127,13 @@ function isrRefusal(image: MetadataImage, partition: PartitionImage, change: Isr
     if (fault !== undefined) return refuse('ineligible-replica', `Broker ${member.brokerId} ${fault}`)
   }
   return undefined
+}
+
+/** True if a new member is ineligible only for the present. A broker epoch that has ended never returns. */
+function addsInactiveBroker(image: MetadataImage, { isr }: PartitionImage, change: IsrChange): boolean {
+  return change.isr.some(
+    ({ brokerId }) => !isr.includes(brokerId) && memberFault(image, { brokerId, brokerEpoch: null }) !== undefined,
+  )
 }
 
 function memberFault(image: MetadataImage, { brokerId, brokerEpoch }: IsrChange['isr'][number]): string | undefined {

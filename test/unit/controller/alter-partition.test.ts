@@ -51,7 +51,10 @@ function alter(changes: readonly IsrChange[], from: MetadataImage = image, asker
 
 const reason = (changed: IsrChange, from = image, asker = 1) => {
   const { records, results } = alter([changed], from, asker)
-  if (results[0]?.ok === false) expect(records).toEqual([])
+  if (results[0]?.ok === false) {
+    const fences = results[0].reason === 'ineligible-replica' ? [[ordersChange(0, {})]] : []
+    expect([[], ...fences]).toContainEqual(records)
+  }
   return results[0]?.ok === false ? results[0].reason : results[0]?.ok
 }
 
@@ -115,6 +118,15 @@ describe('alterPartition()', () => {
     const again = step(image, [registration(3, { epoch: 7 })]).image
     expect(reason(change([1, 2, 3]), again)).toBe('ineligible-replica')
     expect(reason(change([], { isr: [member(1), member(3, null)] }), again)).toBe(true)
+  })
+
+  test('a delayed copy of a refused change adds no replica, because the leader has committed without it since', () => {
+    const refused = alter([change([1, 2, 4])])
+    expect(refused.results).toMatchObject([{ reason: 'ineligible-replica' }])
+    const unfenced = step(refused.after, [fencing(4, false)]).image
+    expect(orders(alter([change([1, 2, 4])], unfenced).after).isr).toEqual([1, 2])
+    const { partitionEpoch } = orders(unfenced)
+    expect(orders(alter([change([1, 2, 4], { partitionEpoch })], unfenced).after).isr).toEqual([1, 2, 4])
   })
 
   test('a change that is repeated because its answer was lost is answered again', () => {
