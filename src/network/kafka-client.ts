@@ -335,8 +335,11 @@ export class KafkaClient {
     if (this.#fault !== undefined) return
     const { host, port } = this.#options
     this.#fault = new KafkaClientError(`${host}:${port}: ${message}`, details)
+    // A commit has no sequence number. If it arrived after a later one on the next connection, it would undo that one.
+    const hasCommit = this.#pending.some(({ api }) => api === apis.OffsetCommit)
     this.#rejectAll(this.#fault)
-    this.#socket.destroy()
+    if (hasCommit && this.#socket.discard !== undefined) this.#socket.discard()
+    else this.#socket.destroy()
   }
 
   #rejectAll(fault: KafkaClientError): void {

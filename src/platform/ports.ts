@@ -295,8 +295,10 @@ export interface Socket {
   resume(): void
   /** Closes after what is queued was written. */
   end(): void
-  /** Closes at once. */
+  /** Closes at once. The system goes on sending the bytes that it has taken, if need be for minutes. */
   destroy(): void
+  /** As `destroy`, but the system drops the bytes that have not reached the peer. Only for a socket from `connect`. */
+  discard?(): void
 }
 
 export interface SocketHandlers {

@@ -5,7 +5,7 @@ import type { ConnectOptions, Listener, ListenOptions, Network, Socket, SocketHa
 import type { Resolver } from '../resolver.ts'
 import { lookUpInSystem } from './look-up.ts'
 import { nativeTimers } from './native-timers.ts'
-import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
+import { endAndLinger, firstReadBytes, maybeReset, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
 
 /** Tries to find one port that is free on both addresses of localhost. */
 const portAttempts = 20
@@ -60,8 +60,9 @@ export class RealNetwork implements Network {
       return await whenConnected(socket, 'connect', options, () => new RealSocket(socket, reading))
     }
     const { connectTls, SecureSocket } = await import('./tls-sockets.ts')
-    const socket = connectTls(net.connect({ ...this.#options, host: ipAddress, port }), host, tls)
-    return await whenConnected(socket, 'secureConnect', options, () => SecureSocket.connected(socket))
+    const tcp = net.connect({ ...this.#options, host: ipAddress, port })
+    const socket = connectTls(tcp, host, tls)
+    return await whenConnected(socket, 'secureConnect', options, () => SecureSocket.connected(socket, tcp))
   }
 
   async addressesOf(host: string): Promise<readonly string[]> {
@@ -350,6 +351,11 @@ class RealSocket implements Socket {
     endAndLinger(socket)
     // Keep reading and discard the data, or the peer's end would never be seen.
     socket.resume()
+  }
+
+  discard(): void {
+    maybeReset(this.#socket)
+    this.destroy()
   }
 
   destroy(): void {

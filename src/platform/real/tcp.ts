@@ -28,3 +28,9 @@ export function endAndLinger(socket: Socket): void {
 export function plainAddress(address: string | undefined): string {
   return address?.startsWith('::ffff:') === true ? address.slice(7) : (address ?? '')
 }
+
+/** Closes with a TCP reset, which drops the system's unsent bytes. Other runtimes than Node may lack the call. */
+export function maybeReset(socket: Socket): void {
+  const isNode = process.versions.bun === undefined && process.versions.deno === undefined
+  if (isNode && socket.writable) socket.resetAndDestroy()
+}

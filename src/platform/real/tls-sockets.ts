@@ -6,7 +6,7 @@ import { NetworkError, systemCodeOf } from '../errors.ts'
 import type { Socket, SocketHandlers } from '../ports.ts'
 import type { TlsIdentity } from '../tls.ts'
 import { nativeTimers } from './native-timers.ts'
-import { endAndLinger, firstReadBytes, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
+import { endAndLinger, firstReadBytes, maybeReset, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
 import { ReadBursts } from './tls-bursts.ts'
 import { acceptTls } from './tls-handshakes.ts'
 import { maybeReadInto } from './tls-internals.ts'
@@ -40,6 +40,8 @@ export class SecureSocket implements Socket {
   queuedBytes = 0
   /** The TCP socket until the handshake is done, then the TLS socket. */
   #stream: net.Socket
+  /** The TCP socket under a client's TLS socket. */
+  #tcp: net.Socket | undefined
   /** Set until the handshake of an accepted socket is done. */
   #identity: (() => TlsIdentity) | undefined
   #handlers: SocketHandlers | undefined
@@ -65,8 +67,9 @@ export class SecureSocket implements Socket {
     return socket
   }
 
-  static connected(stream: TLSSocket): SecureSocket {
+  static connected(stream: TLSSocket, tcp: net.Socket): SecureSocket {
     const socket = new SecureSocket(stream)
+    socket.#tcp = tcp
     socket.#readFrom(stream)
     return socket
   }
@@ -232,6 +235,11 @@ export class SecureSocket implements Socket {
     if (!this.#isWriting) endAndLinger(this.#stream)
     // Keep reading and discard the data, or the peer's end would never be seen.
     this.#stream.resume()
+  }
+
+  discard(): void {
+    if (this.#tcp !== undefined && !this.#isEnded && this.#stream.writable) maybeReset(this.#tcp)
+    this.destroy()
   }
 
   destroy(): void {

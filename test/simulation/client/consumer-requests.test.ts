@@ -3,6 +3,7 @@ import { BrokerConnection } from '../../../src/client/index.ts'
 import { type ApiMessage, apis, ErrorCode, type FetchRequest, type FetchResponse } from '../../../src/protocol/index.ts'
 import { collect } from '../../support/collect.ts'
 import { replacing } from '../cluster/replacing.ts'
+import { SimulatedSocket } from '../platform/socket.ts'
 import { consumerStage, numbers, protocols, sorted } from './consumer-stage.ts'
 import { intercept } from './producer-scene.ts'
 
@@ -123,4 +124,29 @@ describe.each(protocols)('a leave with the %s protocol', (protocol) => {
     await run(consumer.stop())
     expect((await group()).members).toEqual([])
   })
+})
+
+test.each(protocols)('a commit on a connection that was given up does not undo a later one (%s)', async (protocol) => {
+  const { simulation, until, send, start, committed } = await consumerStage({ protocol })
+  let first: BrokerConnection | undefined
+  intercept(apis.OffsetCommit, (_request, pass, connection) => {
+    if (first === undefined) simulation.network.cut('a', 's1')
+    first ??= connection
+    return pass()
+  })
+  await send(1)
+  const { seen } = await start('a')
+  await until(() => first?.isOpen === false, 60_000)
+  await simulation.runFor(100)
+  // TCP backs off, so new connections work long before an old one sends its bytes again.
+  const resends: (() => void)[] = []
+  onTestFinished(replacing(SimulatedSocket, 'resend', (resend) => void resends.push(resend)))
+  simulation.network.heal('a', 's1')
+  await send(4)
+  await until(() => seen.includes(4), 60_000)
+  await simulation.runFor(5000)
+  expect(await committed()).toEqual([5])
+  for (const resend of resends) resend()
+  await simulation.runFor(5000)
+  expect(await committed()).toEqual([5])
 })

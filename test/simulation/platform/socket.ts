@@ -190,6 +190,12 @@ export class SimulatedSocket implements Socket {
     this.#close(undefined)
   }
 
+  /** Segments that a cut link has lost are not sent again. */
+  discard(): void {
+    if (!this.#isClosed && this.#stalledCount > 0) this.#onTheWay.fill('reset')
+    this.destroy()
+  }
+
   /** The process died: the peer gets a reset, and this end does nothing any more. */
   abort(): void {
     if (!this.#isClosed) this.#send('reset')

@@ -108,6 +108,22 @@ describeWithPeer('openssl', 'sockets with TLS', () => {
     return { reader, writer: await accepted.promise }
   }
 
+  test.each([true, false])('discard() resets the connection (TLS: %s)', async (isSecure) => {
+    const [received, closed, closedHere] = [deferred<unknown>(), deferred<unknown>(), deferred<unknown>()]
+    const listener = await network.listen({ host, port: 0, ...(isSecure && { tls: () => of.server }) }, (socket) => {
+      socket.start({ onData: () => socket.write([Buffer.from('pong')]), onClose: closed.resolve })
+    })
+    onTestFinished(() => listener.close())
+    const tls = isSecure && { tls: of.client }
+    const client = await network.connect({ host, port: listener.port, timeoutMs: 30_000, ...tls })
+    client.start({ onData: received.resolve, onClose: closedHere.resolve })
+    client.write([Buffer.from('ping')])
+    await received.promise
+    client.discard!()
+    expect(await closed.promise).toMatchObject({ systemCode: 'ECONNRESET' })
+    expect(await closedHere.promise).toBeUndefined()
+  })
+
   test('reads obey their size limit and every pause, and lose nothing at the end of the stream', async () => {
     const { reader, writer } = await startPair()
     const bytes = random.bytes(60_000)
