@@ -13,7 +13,7 @@ import { SharePartition } from './share-partition.ts'
 type Opened = PartitionLeader | ErrorName | undefined
 
 const loadRetryMs = 100
-/** Time between two checks of a share partition that nobody fetches from. */
+/** Time between two checks of a loaded share partition. */
 const idleCheckMs = 10_000
 const checksPerTurn = 500
 
@@ -110,23 +110,24 @@ export class PartitionLeaders {
 
   async #open(key: SharePartitionKey): Promise<Opened> {
     const generation = this.#generation
-    await this.check(key)
+    const isChecked = await this.check(key)
     const loaded = this.get(key)
-    if (loaded !== undefined) return loaded
-    const opened = generation === this.#generation ? await this.#load(key) : undefined
+    if (isChecked && loaded !== undefined) return loaded
+    const opened = isChecked && generation === this.#generation ? await this.#load(key) : undefined
     if (opened === undefined) await pause(this.#parts.platform.timers, loadRetryMs)
     return opened
   }
 
-  /** Closes a loaded share partition if its stored state was replaced or deleted. */
-  async check(key: SharePartitionKey): Promise<void> {
+  /** Closes a loaded share partition if its stored state was replaced or deleted. False if that could not be read. */
+  async check(key: SharePartitionKey): Promise<boolean> {
     const leader = this.get(key)
-    if (leader === undefined) return
+    if (leader === undefined) return true
     const { stateEpoch, leaderEpoch } = leader
     const summary = await this.#parts.states.call('summary', key, { leaderEpoch })
-    if (!summary.ok) return
+    if (!summary.ok) return false
     if (summary.startOffset < 0 || summary.stateEpoch !== stateEpoch || summary.leaderEpoch !== leaderEpoch)
       leader.close()
+    return true
   }
 
   async #load(key: SharePartitionKey): Promise<Opened> {
@@ -237,8 +238,8 @@ export class PartitionLeaders {
         continue
       }
       this.#count(leader)
-      if (leader.takers.size > 0) continue
-      leader.skipDeleted()
+      if (leader.takers.size === 0) leader.skipDeleted()
+      // A fetch that finds no records writes nothing, so it would never notice a reset.
       void this.check(leader.key)
     }
     if (generation !== this.#generation) return
