@@ -79,6 +79,8 @@ export class ShareGroupCoordinator {
   readonly #host: Host
   /** The end of each group's queue of state changes. */
   readonly #changes = new Map<string, Promise<unknown>>()
+  /** The groups whose offsets are being reset. */
+  readonly #resetting = new Set<string>()
   readonly #stopping = new AbortController()
 
   constructor(options: ShareGroupOptions, host: Host) {
@@ -95,6 +97,8 @@ export class ShareGroupCoordinator {
     const message = faultOf(request)
     if (message !== undefined) return { ok: false, reason: 'invalid-request', message }
     const { groupId } = request
+    // The member would get records by the old offsets, and the reset would then discard its progress.
+    if (request.memberEpoch === 0 && this.#resetting.has(groupId)) return refusedFor('coordinator-load-in-progress')
     const clientId = request.clientId.slice(0, maxClientIdLength)
     const response = await this.#decide<ShareHeartbeatResponse>(
       groupId,
@@ -155,9 +159,12 @@ export class ShareGroupCoordinator {
   /** Sets start offsets and forgets all deliveries of these partitions, which must exist. */
   async resetOffsets(groupId: string, offsets: readonly StartOffset[]): Promise<TopicResults> {
     if (!isValidGroupId(groupId)) return { ok: false, reason: 'invalid-group-id' }
-    return await this.#inOrder(groupId, () =>
-      this.#initialize(groupId, (machine, now, ticket) => machine.shareState.beginReset(groupId, offsets, ticket, now)),
-    )
+    return await this.#inOrder(groupId, () => {
+      this.#resetting.add(groupId)
+      return this.#initialize(groupId, (machine, now, ticket) =>
+        machine.shareState.beginReset(groupId, offsets, ticket, now),
+      ).finally(() => this.#resetting.delete(groupId))
+    })
   }
 
   /** A topic for which the group has no state is missing from the result. */

@@ -180,6 +180,20 @@ describe('the offsets of a share group', () => {
     expect(a.partitions.map((key) => world.states.get(key)?.startOffset)).toEqual([40, -1])
   })
 
+  test('are reset before a member that joins meanwhile gets its partitions', async () => {
+    const { world, topicId } = await stopped()
+    const gate = deferred<void>()
+    world.stateGate = gate.promise
+    const reset = world.shares.resetOffsets('g', [{ topicId, partition: 1, startOffset: 40 }])
+    await world.time.settle()
+    const a = await world.member('a', ['jobs']).join()
+    expect(a.partitions).toEqual([])
+    gate.resolve()
+    expect(await reset).toMatchObject({ ok: true })
+    await a.beat()
+    expect(a.partitions).toHaveLength(2)
+  })
+
   test('are deleted by topic', async () => {
     const { world, topicId } = await stopped()
     expect(await world.shares.deleteOffsets('g', [topicId])).toEqual({
