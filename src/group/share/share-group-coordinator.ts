@@ -15,7 +15,7 @@ import { type Effects, shown } from '../effects.ts'
 import type { GroupMachine } from '../group-machine.ts'
 import type { DeleteGroupResponse } from '../types.ts'
 import type { PartitionCounts } from './share-group.ts'
-import { type Initialization, indexes } from './state-changes.ts'
+import { type Deletion, type Initialization, indexes } from './state-changes.ts'
 import type {
   EndOffsets,
   PartitionProgress,
@@ -209,12 +209,14 @@ export class ShareGroupCoordinator {
   }
 
   async #deleteState(groupId: string, topicIds: readonly Uuid[] | null): Promise<TopicResults> {
-    const begun = await this.#decide<ShareResult<{ readonly partitions: readonly TopicIdPartition[] }>>(
-      groupId,
-      (machine, now, ticket) => machine.shareState.beginDeletion(groupId, topicIds, ticket, now),
+    const begun = await this.#decide<ShareResult<Deletion>>(groupId, (machine, now, ticket) =>
+      machine.shareState.beginDeletion(groupId, topicIds, ticket, now),
     )
     if (!begun.ok) return begun
     const results = await this.#options.state.delete(begun.partitions.map((each) => ({ ...each, groupId })))
+    // The finish removes the note that makes an initialization wait for the retries of a former coordinator.
+    if (begun.followsDeletion && results.some(({ ok }) => ok)) await this.#pause(this.#options.stateTimeoutMs)
+    if (this.#stopping.signal.aborted) return { ok: false, reason: 'not-coordinator' }
     return await this.#finish(groupId, 'finishDeletion', begun.partitions, results)
   }
 

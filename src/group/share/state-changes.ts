@@ -16,6 +16,11 @@ export interface Initialization {
   readonly followsDeletion: boolean
 }
 
+/** A deletion whose intent is stored. */
+export interface Deletion extends Pick<Initialization, 'followsDeletion'> {
+  readonly partitions: readonly TopicIdPartition[]
+}
+
 /**
  * The rules for a share group's state in `__share_group_state`. A change has three steps: `begin…` stores the intent, the
  * host calls the share coordinators, and `finish…` stores the result. So the group's record always covers all state that
@@ -112,7 +117,7 @@ export class StateChanges {
   beginDeletion(
     groupId: string,
     topicIds: readonly Uuid[] | null,
-    ticket: Ticket<ShareResult<{ readonly partitions: readonly TopicIdPartition[] }>>,
+    ticket: Ticket<ShareResult<Deletion>>,
     now: Now,
   ): Effects {
     const effects = new Effects(now)
@@ -131,7 +136,8 @@ export class StateChanges {
     const partitions = topics.flatMap(({ topicId, partitions: { length } }) =>
       indexes(length).map((partition) => ({ topicId, partition })),
     )
-    return effects.answer(ticket, { ok: true, partitions })
+    const followsDeletion = topics.some(({ topicId }) => group.stateful.deleting.has(topicId))
+    return effects.answer(ticket, { ok: true, partitions, followsDeletion })
   }
 
   /** `topicIds` names the topics whose state is gone. */

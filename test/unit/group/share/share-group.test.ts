@@ -210,7 +210,10 @@ describe('the offsets of a share group', () => {
     expect(await world.coordinator.deleteGroups(['g'])).toMatchObject([{ reason: 'coordinator-not-available' }])
     world.isStateDown = false
     await world.reload()
-    expect(await world.coordinator.deleteGroups(['g'])).toMatchObject([{ reason: null }])
+    const repeated = world.coordinator.deleteGroups(['g'])
+    await world.time.settle()
+    await world.time.advance(5000)
+    expect(await repeated).toMatchObject([{ reason: null }])
     expect(world.states.size).toBe(0)
     await world.reload()
     expect([...world.coordinator.groups()]).toEqual([])
@@ -226,6 +229,25 @@ describe('the offsets of a share group', () => {
     await world.time.advance(5000)
     await a.beat()
     expect(a.partitions).toHaveLength(2)
+  })
+
+  test("survive a former coordinator's late deletion, also if the deletion was repeated since", async () => {
+    const { world } = await stopped()
+    const gate = deferred<void>()
+    world.stateGate = gate.promise
+    void world.coordinator.deleteGroups(['g'])
+    await world.time.settle()
+    world.stateGate = undefined
+    await world.reload()
+    const a = world.member('a', ['jobs'])
+    const joined = world.coordinator.deleteGroups(['g']).then(() => a.join())
+    for (let second = 0; second < 6; second++) {
+      if (second === 4) gate.resolve()
+      await world.time.settle()
+      await world.time.advance(1000)
+    }
+    await joined
+    expect(a.partitions.map((key) => world.states.has(key))).toEqual([true, true])
   })
 
   test('do not expire', async () => {
