@@ -98,8 +98,9 @@ export class LocalLog implements PartitionLog {
     this.partition = options.partition
     this.#config = options.config
     this.#logState = new LogState(loaded.epochs, loaded.producers)
-    this.#cleanedOffset = options.cleanedOffset
     const endOffset = loaded.segments.at(-1)?.endOffset ?? loaded.logStartOffset
+    // A crash in a truncation leaves the checkpoint above the log end. The next records would pass for compacted.
+    this.#cleanedOffset = Math.min(options.cleanedOffset, endOffset)
     this.#highWatermark =
       loaded.highWatermark < 0 ? 0 : Math.max(loaded.logStartOffset, Math.min(loaded.highWatermark, endOffset))
     const { environment, host, directory, topicId } = options

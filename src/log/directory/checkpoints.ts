@@ -49,8 +49,11 @@ export class Checkpoints {
     const isUnknown = (name: string) => !replicas.has(name) && ownsEntry(environment.share, name)
     for (const kind of ['recoveryPoints', 'logStarts', 'highWatermarks', 'cleanedOffsets'] as const) {
       // An older release stores too high a start for a tiered log, and only the load can recognize it.
+      // A crash in a truncation leaves too high a cleaned offset, which shows only until the log has grown again.
       const isWrong = ([name, offset]: [string, Offset]) =>
-        isUnknown(name) || (kind === 'logStarts' && offset > (replicas.log(name)?.logStartOffset ?? offset))
+        isUnknown(name) ||
+        (kind === 'logStarts' && offset > (replicas.log(name)?.logStartOffset ?? offset)) ||
+        (kind === 'cleanedOffsets' && offset > (replicas.log(name)?.cleanedOffset ?? offset))
       if ([...stored[kind]].some(isWrong)) await this[kind].run()
     }
   }

@@ -416,6 +416,9 @@ export class LogDirectory implements LogHost {
       this.#journal = this.#newJournal()
       await this.#loader.reopen(before)
       this.#error = undefined
+      // The fault may have come between a truncation and its checkpoint.
+      if (this.#replicas.logs().some((log) => log.cleanedOffset >= log.logEndOffset))
+        await this.checkpoints.cleanedOffsets.run()
       this.#logger.info({ partitions: this.#replicas.logs().length }, 'log directory is online again')
     } catch (error) {
       if (undo !== undefined) for (const log of this.#replicas.logs()) await log.abandon()

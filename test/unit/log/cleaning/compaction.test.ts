@@ -112,6 +112,52 @@ describe('compaction', () => {
     expect(await contents()).toEqual(['2:c=1', '4:b=2', '5:a=3', '6:filler=xxxx', '7:last=x'])
   })
 
+  test.each([false, true])(
+    'brings no deleted key back after a crash in a truncation (another restart: %s)',
+    async (restarts) => {
+      const keys = { ...compacted, 'delete.retention.ms': 1000 }
+      await start(keys)
+      await put(['a=1'])
+      await roll()
+      await roll()
+      await clean()
+      // The truncation ends between the cut and the checkpoint.
+      host.disk.failNext({ operation: 'write', code: 'EIO', path: /cleaner-offset-checkpoint/ })
+      await expect(simulation.run(truncateTo(log, 1))).rejects.toThrow('EIO')
+      host.kill()
+      host.restart()
+      await start(keys)
+      expect(await contents()).toEqual(['0:a=1'])
+      await put(['a'])
+      await roll()
+      if (restarts) {
+        host.crash()
+        host.restart()
+        await start(keys)
+      }
+      for (let pass = 0; pass < 2; pass++) {
+        await roll()
+        await clean()
+        await simulation.runFor(2000)
+      }
+      expect((await contents()).filter((record) => record.includes(':a'))).toEqual([])
+    },
+  )
+
+  test('stores the lowered cleaned offset when a disk that filled up in a truncation has room again', async () => {
+    await start()
+    await put(['a=1'])
+    await roll()
+    await roll()
+    await clean()
+    host.disk.failNext({ operation: 'write', code: 'ENOSPC', path: /cleaner-offset-checkpoint/ })
+    await expect(simulation.run(truncateTo(log, 1))).rejects.toThrow()
+    await simulation.runFor(60_000)
+    expect((await simulation.run(openLog(logs, compacted))).isOnline).toBe(true)
+    const stored = await simulation.run(host.platform.files.readFile(`${directory}/cleaner-offset-checkpoint`, 1000))
+    expect(String(stored)).toContain('orders 0 1\n')
+  })
+
   test('leaves the active segment alone, and what is not committed', async () => {
     await start()
     await put(['a=1'])
