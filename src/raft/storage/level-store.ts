@@ -1,5 +1,12 @@
 import { messageOf } from '../../base/index.ts'
-import { checkLockedPath, type FileError, fileErrorOfLevel, isDiskFull, loadLevel } from '../../platform/index.ts'
+import {
+  checkLockedPath,
+  type FileError,
+  type Files,
+  fileErrorOfLevel,
+  isDiskFull,
+  loadLevel,
+} from '../../platform/index.ts'
 import { RaftStorageError } from './errors.ts'
 import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts'
 
@@ -89,6 +96,22 @@ export async function openLevelStore(directory: string): Promise<KeyValueStore> 
       await inTurn(() => level.close())
     },
   }
+}
+
+/**
+ * Lets LevelDB create a store again if its first opening never ended. It does not sync its first MANIFEST, so after a power
+ * loss CURRENT may name an empty file. Every opening moves on to a later MANIFEST before it takes a write.
+ */
+export async function forgetUnfinishedStore(files: Files, directory: string): Promise<void> {
+  const first = 'MANIFEST-000001\n'
+  const current = `${directory}/CURRENT`
+  if ((await files.stat(current))?.sizeBytes !== first.length) return
+  if ((await files.readFile(current, first.length))?.toString() !== first) return
+  // A damaged CURRENT may name that file too.
+  for (const { name } of (await files.list(directory)) ?? []) {
+    if (/\.(?:log|ldb|sst)$/.test(name) && (await files.stat(`${directory}/${name}`))?.sizeBytes !== 0) return
+  }
+  await files.remove(current)
 }
 
 function fullDiskError(error: unknown, operation: string, directory: string): FileError | undefined {

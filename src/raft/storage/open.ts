@@ -2,7 +2,7 @@ import { dirname } from 'node:path'
 import { type Files, hasRoomFor, type Timers } from '../../platform/index.ts'
 import type { Membership } from '../core/types.ts'
 import type { KeyValueStore } from './key-value-store.ts'
-import { openLevelStore } from './level-store.ts'
+import { forgetUnfinishedStore, openLevelStore } from './level-store.ts'
 import { MemoryStore } from './memory-store.ts'
 import { quorumStateFile } from './quorum-state.ts'
 import { RaftStorage } from './raft-storage.ts'
@@ -44,6 +44,7 @@ export async function openDurableStorage(
       if (openStore === openLevelStore && process.platform === 'darwin') await files.syncDirectory(`${directory}/log`)
     })
   const open = async () => withScheduledSyncs(await openStore(`${directory}/log`), sync)
+  if (openStore === openLevelStore) await forgetUnfinishedStore(files, `${directory}/log`)
   const store = await open()
   await files.syncDirectory(directory)
   const recovery = { hasRoom: () => hasRoomFor(files, directory, bytesToOpen), reopenStore: open }

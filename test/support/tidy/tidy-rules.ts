@@ -206,7 +206,7 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
     'a removal or rename',
     /\b#?[fF]iles\s*\.\s*(?:remove|removeDirectory|rename|renameSync)\b/,
     // The others remove a temporary file or marker of their own, under a fixed name. `operations/backup/format/` names a backup's files.
-    /^src\/(?:log\/(?:own-files|journal\/.*)|platform\/(?:replace-file|disk-room|directory-store)|control-plane\/raft\/(?:metadata-directory|node-mark))\.ts$/,
+    /^src\/(?:log\/(?:own-files|journal\/.*)|platform\/(?:replace-file|disk-room|directory-store)|control-plane\/raft\/(?:metadata-directory|node-mark)|raft\/storage\/level-store)\.ts$/,
   ],
   // The embedding removes directories from `makeTemporaryDirectory`.
   ['a recursive removal', /\.\s*removeTree\b/, /^src\/(?:index\.ts|embedding\/|platform\/memory\/)/],

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -60,6 +60,34 @@ describe('openDurableStorage()', () => {
     })
     await storage.persist(ready({ hardState: hardState(1, 2) }))
     expect(syncs.mock.calls[0]).toEqual([join(directory, 'darwin/log')])
+  })
+
+  /** LevelDB syncs its first CURRENT, but not the MANIFEST that CURRENT names. */
+  function loseFirstManifest(folder: string, manifest: Buffer | undefined): void {
+    const log = join(directory, folder, 'log')
+    mkdirSync(log, { recursive: true })
+    writeFileSync(join(log, 'CURRENT'), 'MANIFEST-000001\n')
+    writeFileSync(join(log, '000003.log'), '', { flag: 'a' })
+    if (manifest !== undefined) writeFileSync(join(log, 'MANIFEST-000001'), manifest)
+  }
+
+  test.each([
+    ['empty', Buffer.alloc(0)],
+    ['zeroed', Buffer.alloc(41)],
+    ['missing', undefined],
+  ])('starts after a power loss in the first start has left the MANIFEST %s', async (name, manifest) => {
+    loseFirstManifest(`first-${name}`, manifest)
+    const content = await fill(`first-${name}`)
+    const storage = await open(`first-${name}`)
+    onTestFinished(() => storage.close())
+    expect(contentOf(storage)).toEqual(content)
+  })
+
+  test('does not create a store anew if it has entries and has lost its MANIFEST', async () => {
+    await fill('first-used')
+    loseFirstManifest('first-used', Buffer.alloc(0))
+    await expect(open('first-used')).rejects.toThrow(RaftStorageError)
+    expect(readFileSync(join(directory, 'first-used/log/CURRENT'), 'utf8')).toBe('MANIFEST-000001\n')
   })
 
   test('finds everything again', async () => {
