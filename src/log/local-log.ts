@@ -9,7 +9,7 @@ import { LeaderAppends } from './appends/leader-appends.ts'
 import { LogWriter } from './appends/log-writer.ts'
 import { CleaningTurn } from './cleaning/cleaning-turn.ts'
 import type { LogInCleaning } from './cleaning/compaction.ts'
-import { checkExpiring, hasExpiredBelow, removeExpired } from './cleaning/retention.ts'
+import { checkExpiring, hasExpiredBelow, removeUnlessHeld } from './cleaning/retention.ts'
 import type { RetentionKeeper } from './cleaning/retention-keeper.ts'
 import type { DiskScheduler } from './disk/disk-scheduler.ts'
 import { RecentAppends } from './disk/page-cache.ts'
@@ -486,13 +486,7 @@ export class LocalLog implements PartitionLog {
     const hold = asking && (await asking)
     // The log may have changed during the wait.
     if (!this.hasFiles || !this.isReadable || this.#cleaning.isTaken || this.#config !== config) return
-    const remove = async () => {
-      if (hold === undefined) return await removeExpired(this, steps, nowMs)
-      // A hold keeps no record that is deleted already.
-      const heldOffset = Math.max(hold.offset, this.logStartOffset)
-      await removeExpired(this, { ...steps, stableOffset: () => Math.min(steps.stableOffset(), heldOffset) }, nowMs)
-      await removeExpired(this, steps, nowMs - hold.extensionMs)
-    }
+    const remove = () => removeUnlessHeld(this, steps, hold, nowMs)
     await this.#cleaning.without(() => this.exclusive(remove, !this.isOnline))
   }
 

@@ -8,14 +8,13 @@ import {
   type TopicPartition,
   type Uuid,
 } from '../base/index.ts'
-import { isThrottledReplica, type TopicConfig } from '../config/index.ts'
+import { isThrottledReplica } from '../config/index.ts'
 import type { PartitionLog } from '../log/index.ts'
 import {
   conditionalAppendFault,
   copiedAppendFault,
   directoryOf,
   isContinuation,
-  isHistoryResource,
   leaderMayLackSuffix,
   leaderMayLag,
   type MetadataDelta,
@@ -30,6 +29,7 @@ import { buildMarkerBatch } from '../protocol/index.ts'
 import { encodeProducers } from './active-producers.ts'
 import { AssignmentNotes } from './assignment-notes.ts'
 import { BackgroundWork } from './background-work.ts'
+import { ConfigStep } from './config-step.ts'
 import { Fetchers } from './follower/fetchers.ts'
 import { FirstBatches } from './leader/first-batches.ts'
 import type { IsrAnswer, WantedIsr } from './leader/in-sync-replicas.ts'
@@ -67,8 +67,6 @@ import type {
 } from './service.ts'
 import { TieredReplicas, tierReplica } from './tiering/tiered-replicas.ts'
 import { UnassignedLogs } from './unassigned-logs.ts'
-
-type TopicConfigs = ReadonlyMap<TopicImage, TopicConfig>
 
 export class ReplicaManager implements ReplicaService, LedReplicas {
   readonly probe: ReplicaProbe = new ReplicaProbe()
@@ -166,8 +164,8 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     for (const id of fenced) this.#slowFollowers.forget(id)
     const isSeen = isContinuation(delta, image)
     if (isSeen) this.#noteTakenAway(delta)
-    const configs = this.#changedConfigs(delta, image)
-    const withNewMinimum = this.#takeMinimums(configs)
+    const configStep = new ConfigStep(this.#options, this.#hostedByTopic, delta, image)
+    configStep.setMinimums()
     if (delta.isSnapshot) this.#applySnapshot(image, isNew)
     const gone = [...delta.deletedTopics.values()]
     for (const topic of gone) this.#deleteTopic(topic)
@@ -176,10 +174,7 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     }
     // DeleteRecords does not wait for a fenced broker, even if its fence leaves the partition as it is.
     if (fenced.length > 0) for (const { partition } of this.#hosted.values()) partition?.leadership?.checkProgress()
-    if (configs.size > 0) this.#updateConfigs(configs)
-    // A lower minimum may commit records, and followers report nothing about an idle partition.
-    for (const { topic, image } of withNewMinimum)
-      this.hosted(topic, image.partition)?.partition?.leadership?.maybeCommit()
+    configStep.finish((partition, hosted) => this.#configure(partition, hosted))
     const deleted = gone.filter(({ topicId }) => isSeen || wasDeleted(image, topicId))
     if (gone.length > 0) for (const listener of this.#listeners) listener.onTopicsDeleted(deleted, gone)
     this.#assignments.maybeRenew(this.#hosted.values())
@@ -453,43 +448,6 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     if (partition !== undefined) this.#fetchers.unfollow(partition)
   }
 
-  /** The new settings of the topics whose settings may have changed. Every registered broker has a vote on retention. */
-  #changedConfigs({ base, changedBrokers, changedConfigs }: MetadataDelta, image: MetadataImage): TopicConfigs {
-    const isVoterChange = (id: BrokerId) =>
-      (base.cluster.broker(id) === undefined) !== (image.cluster.broker(id) === undefined)
-    const concernsAll = ![...changedConfigs.brokers].every(isHistoryResource) || [...changedBrokers].some(isVoterChange)
-    const topics = concernsAll ? [...image.topics.all()] : topicsNamed(changedConfigs.topics, image)
-    return new Map(topics.map((topic) => [topic, this.#options.topicConfig(topic.name, image)]))
-  }
-
-  /**
-   * Sets min.insync.replicas, and commits nothing yet. The high watermark must see a step's minimum and its ISR together: either
-   * one, with the old value of the other, could commit records that an eligible replica lacks.
-   */
-  #takeMinimums(configs: TopicConfigs): Hosted[] {
-    return [...configs].flatMap(([topic, { minInSyncReplicas }]) => {
-      const changed = this.#hostedOf(topic).filter(({ config }) => config.minInSyncReplicas !== minInSyncReplicas)
-      for (const hosted of changed) hosted.config = { ...hosted.config, minInSyncReplicas }
-      return changed
-    })
-  }
-
-  #updateConfigs(configs: TopicConfigs): void {
-    const partitions: TopicPartition[] = []
-    for (const [topic, config] of configs) {
-      for (const hosted of this.#hostedOf(topic)) {
-        partitions.push({ topic: topic.name, partition: hosted.image.partition })
-        hosted.config = config
-        if (hosted.partition !== undefined) this.#configure(hosted.partition, hosted)
-      }
-    }
-    this.#options.logs.updateTopicConfigs(new Map([...configs].map(([{ name }, config]) => [name, config])), partitions)
-  }
-
-  #hostedOf({ name, partitions }: TopicImage): Hosted[] {
-    return partitions.flatMap(({ partition }) => this.#hostedByTopic.get(name, partition) ?? [])
-  }
-
   /** Reopens failed and unopened logs once their directory works again. No acknowledged record is lost. */
   reopenFailed(image: MetadataImage): void {
     for (const hosted of [...this.#hosted.values()]) this.reopen(hosted.topic, hosted.image.partition, image)
@@ -713,9 +671,4 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
       producers: await encodeProducers(partition.log.activeProducers(), this.#options.platform.timers),
     }
   }
-}
-
-/** The named topics that exist. Config changes also name deleted topics. */
-function topicsNamed(names: Iterable<string>, image: MetadataImage): TopicImage[] {
-  return [...names].flatMap((name) => image.topics.byName(name) ?? [])
 }

@@ -8,7 +8,7 @@ import type { Segment } from '../segments/segment.ts'
 import type { SegmentStore } from '../segments/segment-store.ts'
 import { checkStepBytes } from '../segments/timestamp-check.ts'
 import type { PartitionLog } from '../types.ts'
-import type { RetentionPause } from './retention-keeper.ts'
+import type { RetentionHold, RetentionPause } from './retention-keeper.ts'
 
 /** The log that retention looks at. */
 interface RetainedLog {
@@ -78,11 +78,25 @@ export async function enforceRetention(log: ExpiringLog, nowMs: number, onMoving
   }
 }
 
+/** As `removeExpired`, but the held records expire later. */
+export async function removeUnlessHeld(
+  log: RetainedLog,
+  steps: RetentionSteps,
+  hold: RetentionHold | undefined,
+  nowMs: number,
+): Promise<void> {
+  if (hold === undefined) return await removeExpired(log, steps, nowMs)
+  // A hold keeps no record that is deleted already.
+  const heldOffset = Math.max(hold.offset, log.logStartOffset)
+  await removeExpired(log, { ...steps, stableOffset: () => Math.min(steps.stableOffset(), heldOffset) }, nowMs)
+  await removeExpired(log, steps, nowMs - hold.extensionMs)
+}
+
 /**
  * Drops the segments at the start that have expired. The caller holds the log's mutex, but appends and new settings do not wait
  * for that. So the check judges the log as it is now, and the deletion ends within those records.
  */
-export async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: number): Promise<void> {
+async function removeExpired(log: RetainedLog, steps: RetentionSteps, nowMs: number): Promise<void> {
   const { config, sizeBytes, logStartOffset, logEndOffset, isOnline, followsLogStart, isRetentionPaused } = log
   const segments = [...log.segments]
   const judged = {

@@ -31,6 +31,9 @@ interface LeadershipProofsOptions {
   readonly timeoutMs: number
 }
 
+/** The state of a leader epoch, as other nodes report it. */
+type Finding = 'confirmed' | 'ended' | 'unknown'
+
 /** The quorum is asked too if a replica has been silent for this long. */
 const patienceMs = 250
 const cutOffTimeoutMs = 500
@@ -45,7 +48,7 @@ const retryMs = 100
 export class LeadershipProofs {
   readonly #options: LeadershipProofsOptions
   /** By partition. Only the coordinators' partitions need proofs, so there are few. */
-  readonly #rounds = new Map<string, { readonly epoch: LeaderEpoch; readonly join: () => Promise<boolean> }>()
+  readonly #rounds = new Map<string, { readonly epoch: LeaderEpoch; readonly join: () => Promise<Finding> }>()
   /** Brokers that have left a question unanswered. The quorum is asked at once until they respond. */
   readonly #silent = new Set<BrokerId>()
   #isStopped = false
@@ -71,43 +74,43 @@ export class LeadershipProofs {
     this.#isStopped = true
   }
 
-  async #repeat(target: TopicPartition, epoch: LeaderEpoch, join: () => Promise<boolean>): Promise<boolean> {
+  async #repeat(target: TopicPartition, epoch: LeaderEpoch, join: () => Promise<Finding>): Promise<boolean> {
     const { time, isCutOff, timeoutMs } = this.#options
     const deadlineMs = time.clock.monotonic() + timeoutMs
     for (;;) {
-      const isProven = await join()
+      const finding = await join()
       if (this.#possibleSuccessors(target, epoch) === undefined) return false
-      if (isProven) return true
+      if (finding !== 'unknown') return finding === 'confirmed'
       if (isCutOff() || time.clock.monotonic() >= deadlineMs) return false
       await pause(time.timers, retryMs)
     }
   }
 
-  async #round(target: TopicPartition, epoch: LeaderEpoch): Promise<boolean> {
+  async #round(target: TopicPartition, epoch: LeaderEpoch): Promise<Finding> {
     const { time, catchUp, isCutOff, timeoutMs } = this.#options
     const successors = this.#possibleSuccessors(target, epoch)
-    if (successors === undefined || successors.length === 0) return successors !== undefined
+    if (successors === undefined) return 'ended'
     const waiting = new Set(successors)
-    const byReplicas = deferred<boolean>()
-    for (const brokerId of successors) {
-      void this.#isBelow(brokerId, target, epoch + 1).then((isBelow) => {
-        waiting.delete(brokerId)
-        if (!isBelow || waiting.size === 0) byReplicas.resolve(isBelow)
-      })
+    const byReplicas = deferred<Finding>()
+    const ask = async (brokerId: BrokerId) => {
+      const finding = await this.#askReplica(brokerId, target, epoch)
+      waiting.delete(brokerId)
+      if (finding === 'ended') byReplicas.resolve(finding)
+      return finding
     }
+    void Promise.all(successors.map(ask)).then((all) =>
+      byReplicas.resolve(all.includes('unknown') ? 'unknown' : 'confirmed'),
+    )
     if (!successors.some((brokerId) => this.#silent.has(brokerId))) {
       const early = await within(time.timers, patienceMs, byReplicas.promise)
-      if (early === true) return true
       if (early === 'overdue') for (const brokerId of waiting) this.#silent.add(brokerId)
+      else if (early !== 'unknown') return early
     }
+    const byQuorum = catchUp().then((hasCaughtUp): Finding => (hasCaughtUp ? 'confirmed' : 'unknown'))
     // A round ends before the callers' timeout, so that they can ask again after an election.
     const limitMs = isCutOff() ? cutOffTimeoutMs : timeoutMs / 2
-    const byQuorum = catchUp()
-    const byEither = Promise.race([
-      byReplicas.promise.then((ok) => ok || byQuorum),
-      byQuorum.then((ok) => ok || byReplicas.promise),
-    ])
-    return (await within(time.timers, limitMs, byEither)) === true
+    const finding = await within(time.timers, limitMs, firstKnown(byReplicas.promise, byQuorum))
+    return finding === 'overdue' ? 'unknown' : finding
   }
 
   /** The other members of the maximal ISR and of the ELR. Undefined unless this broker leads in `epoch`. */
@@ -120,12 +123,26 @@ export class LeadershipProofs {
     return replica.image.replicas.filter((id) => id !== localId && (inSync?.mayLead(id) ?? true))
   }
 
-  /** A broker of any release responds with UNKNOWN_LEADER_EPOCH only if it has the replica, in an earlier epoch (KIP-320). */
-  async #isBelow(brokerId: BrokerId, { topic, partition }: TopicPartition, epoch: number): Promise<boolean> {
+  /**
+   * Asks in the next leader epoch. A broker of any release responds with UNKNOWN_LEADER_EPOCH only if it has the replica, in an
+   * earlier epoch (KIP-320).
+   */
+  async #askReplica(
+    brokerId: BrokerId,
+    { topic, partition }: TopicPartition,
+    leaderEpoch: LeaderEpoch,
+  ): Promise<Finding> {
     const { localId, ask } = this.#options
-    const topics = [{ topic, partitions: [{ partition, currentLeaderEpoch: epoch, leaderEpoch: epoch }] }]
+    const topics = [{ topic, partitions: [{ partition, currentLeaderEpoch: leaderEpoch + 1, leaderEpoch }] }]
     const response = await ask(brokerId, { replicaId: localId, topics }).catch(() => undefined)
     if (response !== undefined) this.#silent.delete(brokerId)
-    return response?.topics[0]?.partitions[0]?.errorCode === ErrorCode.UNKNOWN_LEADER_EPOCH
+    const errorCode = response?.topics[0]?.partitions[0]?.errorCode
+    if (errorCode === ErrorCode.UNKNOWN_LEADER_EPOCH) return 'confirmed'
+    return errorCode === ErrorCode.NONE || errorCode === ErrorCode.FENCED_LEADER_EPOCH ? 'ended' : 'unknown'
   }
+}
+
+function firstKnown(one: Promise<Finding>, other: Promise<Finding>): Promise<Finding> {
+  const orElse = (next: Promise<Finding>) => (finding: Finding) => (finding === 'unknown' ? next : finding)
+  return Promise.race([one.then(orElse(other)), other.then(orElse(one))])
 }

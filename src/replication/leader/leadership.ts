@@ -99,7 +99,6 @@ export class Leadership {
 
   /** Applies metadata of this leader epoch. */
   applyImage(image: PartitionImage): void {
-    assert(image.leaderEpoch === this.epoch, 'a leadership lasts for one leader epoch')
     this.inSync.applyImage(image)
     if (this.inSync.recover()) this.#leader.requestIsr(this.inSync)
     this.maybeCommit()

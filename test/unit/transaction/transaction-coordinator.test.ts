@@ -186,10 +186,8 @@ test.each([
   const node = await TestCoordinator.start()
   const verify = () => node.coordinator.verify({ transactionalId, producer: claimed })
   expect(await verify()).toEqual({ ok: false, reason })
-  node.store.commitsAtOnce = false
-  const unconfirmed = verify()
-  await node.time.advance(5000)
-  expect(await unconfirmed).toEqual({ ok: false, reason: 'coordinator-not-available' })
+  node.store.proveLeadership = async () => false
+  expect(await verify()).toEqual({ ok: false, reason: 'not-coordinator' })
 })
 
 describe('the last epoch', () => {

@@ -29,7 +29,7 @@ test.each([
   ['commit', 0, 6, 'PrepareCommit', 'producer-fenced'],
   ['commit', 2, 4, 'PrepareCommit', 'concurrent-transactions'],
   ['commit', 0, 4, 'Ongoing', 'producer-fenced'],
-  ['commit', 0, 6, 'Ongoing', 'producer-fenced Ongoing'],
+  ['commit', 0, 6, 'Ongoing', 'producer-fenced'],
   ['commit', 0, 5, 'CompleteCommit', 'ok'],
   ['commit', 0, 5, 'CompleteAbort', 'invalid-txn-state'],
   ['abort', 0, 5, 'CompleteCommit', 'invalid-txn-state'],
