@@ -6,6 +6,7 @@ import {
   checkNoWorkers,
   checkTarget,
   checkWritable,
+  closeTopics,
   type DescribedTopic,
   describeTopics,
   endOffsets,
@@ -298,5 +299,7 @@ async function createCopies(
     } else onNotice(`The restore of ${name} goes on`)
     return { name, partitionCount: partitions.length, settings }
   })
+  const emptyEnds = placesOf([...existing.values()]).map((place) => ({ ...place, endOffset: 0 }))
+  await closeTopics(target, wanted, existing, emptyEnds)
   return await ensureCopies(target, wanted, existing)
 }

@@ -5,6 +5,7 @@
  *   follower.ts         fetches a source's batches for a `BatchSink`; resume-point.ts decides where it goes on
  *   target-log.ts       the sink that appends them to a target at their offsets; partition-writer.ts feeds it from files
  *   source-topics.ts    describes topics; target-topics.ts creates their copies, with the `mirror.*` settings
+ *   close-topics.ts     stops the producers of a topic that exists already, and proves that none has written since its check
  *   open-copies.ts      ends a copy, and lets clients write; outdated-offsets.ts renews the offsets that groups had in it
  *   group-offsets.ts    consumer groups; share-groups.ts and share-states.ts have the jobs; saved-groups.ts restores both
  *   position-map.ts     old positions to new ones; dead-letters.ts passes the letters through it
@@ -32,6 +33,7 @@
  * - A command names whatever it must leave out. docs/guarantees.md has what each procedure may repeat or lose.
  */
 export type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
+export { type CheckedEnd, closeTopics } from './close-topics.ts'
 export {
   clusterState,
   readBrokerSettingKeys,

@@ -15,6 +15,7 @@ import { BatchView } from '../../protocol/index.ts'
 import type { SavedGroups } from '../copy/index.ts'
 import {
   batchAt,
+  type CheckedEnd,
   type DescribedTopic,
   describeTopics,
   isSameBatch,
@@ -63,6 +64,8 @@ export interface TopicPlan {
   /** 'present': the cluster has all of the records. 'refused': see `reason`. */
   readonly state: 'missing' | 'present' | 'refused'
   readonly reason?: string
+  /** The partitions of `existing` that lack records. */
+  readonly checkedEnds?: readonly CheckedEnd[]
 }
 
 export interface RefillPlan {
@@ -227,7 +230,8 @@ async function planTopic(
     const reason = `The mirror.source of ${name} says that it is a refill of ${formerName}. To refill ${formerName} itself, run \`${way(formerName)}\`. Only if you began that other refill, run \`${way(name)}\``
     return { ...plan, state: 'refused', reason }
   }
-  if (verdict === 'missing' || verdict === 'present') return { ...plan, state: verdict }
+  if (verdict === 'present') return { ...plan, state: verdict }
+  if ('checkedEnds' in verdict) return { ...plan, ...verdict, state: 'missing' }
   const way = suggested`rookery strays refill ${formerName} --into NEW-NAME`
   return { ...plan, state: 'refused', reason: `${verdict.obstacle}. To keep both, run: ${way}` }
 }
@@ -238,21 +242,22 @@ async function compare(
   existing: DescribedTopic,
   replicas: TopicPlan['replicas'],
   isRelated: boolean,
-): Promise<'missing' | 'present' | { readonly obstacle: string }> {
+): Promise<'present' | { readonly checkedEnds: readonly CheckedEnd[] } | { readonly obstacle: string }> {
   const { name } = existing
   const isClosed = (mirrorSettingsOf(existing)?.state ?? 'promoted') !== 'promoted'
   if (isClosed && !isRelated)
     return { obstacle: `Topic ${name} is being filled by a mirror, a restore or another refill` }
   const places = placesOf([existing])
   const positions = await new TargetLog(target, () => undefined).locate(places)
-  let isMissing = isClosed || !isRelated || [...replicas.keys()].some((index) => index >= existing.partitionCount)
+  const checkedEnds: CheckedEnd[] = []
+  const isMissing = isClosed || !isRelated || [...replicas.keys()].some((index) => index >= existing.partitionCount)
   for (const place of places) {
     const position = positions.get(partitionName(place))!
     if (position instanceof Error) throw position
     if (!isRelated && position.endOffset > 0) return { obstacle: `Topic ${name} exists, and has other records` }
     const replica = replicas.get(place.partition)
     if (replica === undefined) continue
-    isMissing ||= position.endOffset < replica.endOffset
+    if (position.endOffset < replica.endOffset) checkedEnds.push({ ...place, endOffset: position.endOffset })
     // A refill ends by deleting the records below its first one. Only a whole log that overlaps the partition shows
     // that retention has deleted those same records.
     const hasEarlier = position.startOffset < Math.min(replica.startOffset, position.endOffset)
@@ -271,10 +276,10 @@ async function compare(
       }
     }
   }
-  if (!isMissing) return 'present'
+  if (!isMissing && checkedEnds.length === 0) return 'present'
   // The end of a refill aborts them, behind the back of their producers.
   const [open] = isClosed ? [] : await openTransactions(target, places)
-  return open === undefined ? 'missing' : { obstacle: `${partitionName(open)} has an open transaction` }
+  return open === undefined ? { checkedEnds } : { obstacle: `${partitionName(open)} has an open transaction` }
 }
 
 /** Spares a refill that resumes the comparison of all records. A gap on either side proves nothing. */

@@ -9,6 +9,7 @@ import {
   checkNoWorkers,
   checkTarget,
   checkWritable,
+  closeTopics,
   type DescribedTopic,
   describeTopics,
   endOffsets,
@@ -85,6 +86,8 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
   const wanted = topics.map((topic) =>
     wantedTopicOf(topic, readPlaces.get(topic.name) ?? [], options.settings, onLeftOut),
   )
+  const checkedEnds = topics.flatMap((topic) => topic.checkedEnds ?? [])
+  await closeTopics(target, wanted, existing, checkedEnds)
   const copies = new Map((await ensureCopies(target, wanted, existing)).map((copy) => [copy.name, copy]))
   const log = new TargetLog(target, (name) => {
     const { own, effective } = copies.get(name)!
