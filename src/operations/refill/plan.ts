@@ -167,7 +167,11 @@ function withFormerIds(
 }
 
 /** In the topics that are in use, an offset that a group has is newer than the former one. */
-async function withoutKnown(target: Cluster, former: SavedGroups, topics: ReadonlySet<string>): Promise<SavedGroups> {
+export async function withoutKnown(
+  target: Cluster,
+  former: SavedGroups,
+  topics: ReadonlySet<string>,
+): Promise<SavedGroups> {
   const keyOf = (groupId: string, place: TopicPartition) => `${partitionName(place)} ${groupId}`
   const consumers = former.groups.length === 0 ? [] : await readGroups(target, topics)
   const shared = former.shareGroups.length === 0 ? [] : await readShareGroups(target, topics)

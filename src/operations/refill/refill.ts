@@ -27,7 +27,7 @@ import {
 } from '../copy/index.ts'
 import { type BestReplica, type Loss, maxConcurrentPartitions } from './best-replica.ts'
 import { type DecidedCommits, placesReadBy } from './coordinator-state.ts'
-import type { RefillPlan, TopicPlan } from './plan.ts'
+import { type RefillPlan, type TopicPlan, withoutKnown } from './plan.ts'
 
 export interface RefillOptions {
   readonly target: Cluster
@@ -111,8 +111,11 @@ export async function refill(plan: RefillPlan, options: RefillOptions): Promise<
     const counts = byPartition.map((own) => new Set(own.map(({ brokerId }) => brokerId)).size)
     leftOut.push(...weakeningsOf({ settings: new Map(), replicationFactor: Math.min(...counts) }, copies.get(name)!))
   }
-  // The plan has only offsets that a group lacks, so it may have had members here.
-  const groups = await restoreGroups(target, former, ends, onLeftOut, { adopts: true })
+  // Consumers may have committed in the open topics since the plan. A share group may have skipped its open jobs there.
+  const openTopics = new Set([...readPlaces.keys()].filter((name) => !copies.has(name)))
+  const { groups: lacking } = await withoutKnown(target, { ...former, shareGroups: [] }, openTopics)
+  // These are only offsets that a group lacks, so it may have had members here.
+  const groups = await restoreGroups(target, { ...former, groups: lacking }, ends, onLeftOut, { adopts: true })
   const { abortedTransactions } = await openCopies(target, opened, 'pause-schedules')
   return {
     topics: complete.map(({ name, replicas }) => ({

@@ -1,6 +1,6 @@
 /** Applications use the target after a restore or a refill has looked at it. */
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { type Cluster, describeTopicSettings } from '../../../src/client/index.ts'
+import { type Cluster, commitOffsets, describeTopicSettings, fetchCommitted } from '../../../src/client/index.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { restore } from '../../../src/operations/backup/index.ts'
 import { logsInDirectories, planRefill, refill } from '../../../src/operations/refill/index.ts'
@@ -83,4 +83,23 @@ test('a refill goes on beside a producer whose partition lacks nothing', async (
   await using broker = await startBroker({ topics: ['orders:2'] })
   await commands.refill(await overtakenClient(broker, () => write(broker, 'X', 1)), await formerCluster())
   expect([await contents(broker), await contents(broker, 1)]).toEqual(['abc', 'X'])
+})
+
+test('a refill keeps an offset that a group has committed since the plan', async () => {
+  const commit = (client: Cluster, groupId: string, offset: number) =>
+    commitOffsets(client, groupId, [{ topic: 'orders', partition: 0, offset, metadata: '' }])
+  const path = await formerCluster()
+  await using broker = await startBroker()
+  const target = await clientOf(broker)
+  await commands.refill(target, path)
+  {
+    await using former = await startBroker({ storage: `${path}/data` })
+    for (const groupId of ['billing', 'shipping']) await commit(await clientOf(former), groupId, 1)
+  }
+  const logs = await logsInDirectories(createRealPlatform(), [`${path}/data`])
+  const plan = await planRefill({ target, logs, topics: [] })
+  await commit(target, 'billing', 3)
+  await refill(plan, { target })
+  expect(await fetchCommitted(target, 'billing')).toMatchObject([{ committedOffset: 3 }])
+  expect(await fetchCommitted(target, 'shipping')).toMatchObject([{ committedOffset: 1 }])
 })
