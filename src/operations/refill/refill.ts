@@ -250,7 +250,7 @@ async function commitDecided(
   if (found.length === 0) return found
   await target.retrying(async () => {
     const open = await findDecided()
-    const ends = await endOffsets(target, open)
+    const ends = await endOffsets(target, placesOf(copies))
     const byPartition = [...Map.groupBy(open, partitionName)]
     await log.appendOrThrow(byPartition.map(([name, own]) => markerChunk('commit', own, ends.get(name)!)))
   })

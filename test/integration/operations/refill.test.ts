@@ -205,31 +205,36 @@ test('a copy of a broker that did not stop has the records of its journal', asyn
 
 test('a transaction without a marker ends as its coordinator had decided, or is aborted', async () => {
   const directory = await newFolder()
-  const inTransaction = (value: string, producerId: number) =>
+  const inTransaction = (value: string, producerId: number, producerEpoch = 0) =>
     buildBatch({
-      ...{ producerId, producerEpoch: 0, baseSequence: 0, transactional: true },
+      ...{ producerId, producerEpoch, baseSequence: 0, transactional: true },
       records: [{ timestamp: 1, value: Buffer.from(value) }],
     })
-  const state = (producerId: number, transactionStatus: number) => {
+  const state = (producerId: number, transactionStatus: number, clientTransactionVersion = 2) => {
     const key = encodeRecordKey(TransactionLogKey, { transactionalId: `writer-${producerId}` })
     const value = encodeVersioned(TransactionLogValue, 1, {
-      ...{ producerId, producerEpoch: 1, transactionStatus, transactionTimeoutMs: 1000 },
+      ...{ producerId, producerEpoch: 1, transactionStatus, clientTransactionVersion, transactionTimeoutMs: 1000 },
       ...{ transactionLastUpdateTimestampMs: 1, transactionStartTimestampMs: 1 },
       transactionPartitions: [{ topic: 'orders', partitionIds: [0] }],
     })
     return buildBatch({ records: [{ timestamp: 1, key, value }] })
   }
   const [ongoing, prepareCommit] = [1, 2]
-  await writePartition(directory, 'orders-0', [inTransaction('open', 7), inTransaction('decided', 8)])
+  await writePartition(directory, 'orders-0', [
+    inTransaction('open', 7),
+    inTransaction('decided', 8),
+    inTransaction('decided in version 1', 9, 1),
+  ])
   await writePartition(directory, '__transaction_state-3', [
     state(7, prepareCommit),
     state(7, ongoing),
     state(8, prepareCommit),
+    state(9, prepareCommit, 1),
   ])
   const target = await started()
   const output = await succeeds(target, `strays refill --dir ${directory} --execute`)
-  expect(output).toMatch(/Committed a .* from offset 1\nAborted a .* from offset 0\n/)
-  expect(await contents(target)).toBe('1decided,')
+  expect(await contents(target)).toBe('1decided,2decided in version 1,')
+  expect(output).toMatch(/Committed a .* from offset 1\nCommitted a .* from offset 2\nAborted a .* from offset 0\n/)
 })
 
 test('damage keeps a topic closed until another copy has the records, or they are given up', async () => {
