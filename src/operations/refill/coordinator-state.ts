@@ -45,8 +45,8 @@ export function groupIdsOf({ groups, shareGroups }: SavedGroups): string[] {
 
 /** Transactions whose producers may have been told that they are committed, although partitions still lack the marker. */
 export class DecidedCommits {
-  /** Partition names by producer id. */
-  readonly #partitions = new Map<number, ReadonlySet<string>>()
+  /** Partition names, by the producer id and epoch of the transaction's records. */
+  readonly #partitions = new Map<string, ReadonlySet<string>>()
 
   static async read(logs: readonly FoundLog[], onLeftOut: OnLeftOut): Promise<DecidedCommits> {
     const decided = new DecidedCommits()
@@ -62,13 +62,16 @@ export class DecidedCommits {
       const names = (transaction.transactionPartitions ?? []).flatMap(({ topic, partitionIds }) =>
         partitionIds.map((partition) => partitionName(topic, partition)),
       )
-      decided.#partitions.set(transaction.producerId, new Set(names))
+      // In version 2 the decision has raised the epoch by one.
+      const producerEpoch = transaction.producerEpoch - Number(transaction.clientTransactionVersion >= 2)
+      decided.#partitions.set(`${transaction.producerId} ${producerEpoch}`, new Set(names))
     }
     return decided
   }
 
-  has(producerId: number, place: TopicPartition): boolean {
-    return this.#partitions.get(producerId)?.has(partitionName(place)) === true
+  /** The copies of the two logs may be from different times, so the decision may be about another transaction of the producer. */
+  has(producerId: number, producerEpoch: number, place: TopicPartition): boolean {
+    return this.#partitions.get(`${producerId} ${producerEpoch}`)?.has(partitionName(place)) === true
   }
 }
 
@@ -189,11 +192,12 @@ async function lastValues(
   logs: readonly InternalLog[],
   recordTypes: readonly number[],
   onLeftOut: OnLeftOut,
-  isCommitted: (producerId: number, place: TopicPartition) => boolean,
+  isCommitted: DecidedCommits['has'],
 ): Promise<KeyAndValue[]> {
   const newest = new Map<string, Entry>()
   for (const { topic, partition, batches } of logs) {
     const last = new Map<string, Entry & { readonly offset: number }>()
+    const producerEpochs = new Map<number, number>()
     const open = new Map<number, (Entry & { readonly offset: number })[]>()
     const apply = (entries: readonly (Entry & { readonly offset: number })[] = []) => {
       for (const entry of entries) {
@@ -223,10 +227,12 @@ async function lastValues(
             ? { key: Buffer.from(key), value: value && Buffer.from(value), offset, timestamp }
             : [],
       )
+      producerEpochs.set(producerId, view.producerEpoch)
       if (view.isTransactional) open.set(producerId, [...(open.get(producerId) ?? []), ...entries])
       else apply(entries)
     }
-    for (const [producerId, entries] of open) if (isCommitted(producerId, { topic, partition })) apply(entries)
+    for (const [producerId, entries] of open)
+      if (isCommitted(producerId, producerEpochs.get(producerId)!, { topic, partition })) apply(entries)
     for (const [name, entry] of last)
       if (entry.timestamp >= (newest.get(name)?.timestamp ?? -1)) newest.set(name, entry)
   }

@@ -243,8 +243,8 @@ async function commitDecided(
 ): Promise<OpenTransaction[]> {
   const formerNames = new Map(topics.map(({ name, formerName }) => [name, formerName]))
   const findDecided = async () =>
-    (await openTransactions(target, placesOf(copies))).filter(({ topic, partition, producerId }) =>
-      decided.has(producerId % firstCopiedProducerId, { topic: formerNames.get(topic)!, partition }),
+    (await openTransactions(target, placesOf(copies))).filter(({ topic, partition, producerId, producerEpoch }) =>
+      decided.has(producerId % firstCopiedProducerId, producerEpoch, { topic: formerNames.get(topic)!, partition }),
     )
   const found = await findDecided()
   if (found.length === 0) return found

@@ -224,12 +224,17 @@ test('a transaction without a marker ends as its coordinator had decided, or is 
     inTransaction('open', 7),
     inTransaction('decided', 8),
     inTransaction('decided in version 1', 9, 1),
+    // The copy of the coordinator's log is older than these two, and ends with their producers' previous commits.
+    inTransaction('next', 10, 1),
+    inTransaction('next in version 1', 11, 2),
   ])
   await writePartition(directory, '__transaction_state-3', [
     state(7, prepareCommit),
     state(7, ongoing),
     state(8, prepareCommit),
     state(9, prepareCommit, 1),
+    state(10, prepareCommit),
+    state(11, prepareCommit, 1),
   ])
   const target = await started()
   const output = await succeeds(target, `strays refill --dir ${directory} --execute`)
