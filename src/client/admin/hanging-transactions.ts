@@ -106,25 +106,43 @@ async function coordinatorStates(
   cluster: Cluster,
   producerIds: readonly number[],
 ): Promise<ReadonlyMap<number, TransactionDescription>> {
+  // Nobody lists the transactions of a coordinator that is down or moving. Aborting one of them could tear a commit.
+  return await cluster.retrying(async () => {
+    const before = await agreedCoordinators(cluster)
+    const coordinated = new Map<number, TransactionDescription>()
+    for (const { transactionalId, producerId } of await listTransactions(cluster, producerIds)) {
+      const described = await describeTransaction(cluster, transactionalId)
+      if (described !== undefined) coordinated.set(producerId, described)
+    }
+    if ((await agreedCoordinators(cluster)) !== before) throw noCoordinatorError()
+    return coordinated
+  })
+}
+
+/**
+ * The coordinators with their leader epochs, as a text to compare. Throws a retriable error unless all brokers name the same ones:
+ * a broker lists nothing before it hears of its election, and old transactions until it hears of its successor.
+ */
+async function agreedCoordinators(cluster: Cluster): Promise<string> {
   // A static import would load config/ for every command.
   const { transactionsTopic } = await import('../../config/index.ts')
-  const leaders = async () => {
-    const { partitions } = (await cluster.refresh([transactionsTopic])).topics[0]!
-    return new Map(partitions.map((each) => [`${each.partitionIndex} ${each.leaderEpoch}`, each.leaderId]))
+  const request = { topics: [{ name: transactionsTopic }], allowAutoTopicCreation: false }
+  const brokerIds = (await cluster.refresh([])).brokers.map(({ nodeId }) => nodeId)
+  const viewOf = async (brokerId: number) => {
+    const { partitions } = (await (await cluster.watched(brokerId)).call(apis.Metadata, request)).topics[0]!
+    if (partitions.some(({ leaderId }) => !brokerIds.includes(leaderId))) throw noCoordinatorError()
+    return partitions
+      .map((each) => `${each.partitionIndex} ${each.leaderEpoch} ${each.leaderId}`)
+      .sort()
+      .join()
   }
-  // Nobody lists the transactions of a coordinator that is down or moving. Aborting one of them could tear a commit.
-  const listed = await cluster.retrying(async () => {
-    const before = await leaders()
-    const found = await listTransactions(cluster, producerIds)
-    if ([...(await leaders())].every(([term, id]) => id >= 0 && before.get(term) === id)) return found
-    throw new RequestRefusedError('Search for hanging transactions', ErrorCode.COORDINATOR_NOT_AVAILABLE)
-  })
-  const coordinated = new Map<number, TransactionDescription>()
-  for (const { transactionalId, producerId } of listed) {
-    const described = await describeTransaction(cluster, transactionalId)
-    if (described !== undefined) coordinated.set(producerId, described)
-  }
-  return coordinated
+  const [view, ...others] = new Set(await Promise.all(brokerIds.map(viewOf)))
+  if (view === undefined || others.length > 0) throw noCoordinatorError()
+  return view
+}
+
+function noCoordinatorError(): RequestRefusedError {
+  return new RequestRefusedError('Search for hanging transactions', ErrorCode.COORDINATOR_NOT_AVAILABLE)
 }
 
 async function stillOpen(cluster: Cluster, known: readonly OpenTransaction[]): Promise<readonly OpenTransaction[]> {
