@@ -71,6 +71,8 @@ export class SchemaStore {
   #shortage: { readonly message: string; readonly untilMs: number } | undefined
   #copy = emptyCopy(undefined)
   #updatedMs = 0
+  /** The partition's leader epoch at the start of the last complete read. */
+  #leaderEpoch = -1
   #reading: Promise<void> | undefined
   #nextReading: Promise<void> | undefined
   #lastWrite: Promise<unknown> = Promise.resolve()
@@ -215,9 +217,12 @@ export class SchemaStore {
       confirmLeader(client, topic.partitions[0]!, config.nodeId),
     ])
     const endOffset = endOffsets.get(partitionName(place))!
+    const { leaderEpoch } = topic.partitions[0]!
+    // After an unclean election the log may be as long as the copy, with other records. Later metadata shows only its epoch.
     const isUsable =
       this.#copy.topicId === topic.topicId &&
-      knownEndOffset <= endOffset && // false after an unclean election
+      this.#leaderEpoch === leaderEpoch &&
+      knownEndOffset <= endOffset &&
       platform.clock.monotonic() - this.#updatedMs < maxCopyAgeMs
     const copy = isUsable ? this.#copy : emptyCopy(topic.topicId)
     // The old copy serves during a reload, if there is room for both.
@@ -235,6 +240,7 @@ export class SchemaStore {
     await fetcher.run().finally(() => this.#report())
     copy.nextOffset = Math.max(copy.nextOffset, endOffset)
     this.#copy = copy
+    this.#leaderEpoch = leaderEpoch
     this.#updatedMs = platform.clock.monotonic()
     this.#report()
   }

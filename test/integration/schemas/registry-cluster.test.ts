@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
+import { electLeaders } from '../../../src/client/index.ts'
 import { type Cluster, startCluster } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
 import { scaled } from '../../support/scale.ts'
 import { avroRecord, RegistryClient, withSchemaId } from '../../support/schemas/registry.ts'
+import { clientOf } from '../../support/storage/mirrors.ts'
 
 /** docs/internals/testing.md has the command for a longer series. */
 const killCount = scaled(2, 'ROOKERY_TEST_REGISTRY_KILLS')
@@ -115,4 +117,26 @@ test('a leader that was paused and replaced does not answer from its old state',
   for (let count = 0; count < 10; count++) await own.call(`GET /schemas/ids/${id}`)
   cluster.healLinks()
   expect(await versions).toEqual([1, 2])
+})
+
+test('a broker that missed an unclean election drops the lost schemas, although the log is as long as before', async () => {
+  await using cluster = await startCluster({ brokers: 2, controllers: 1, schemaRegistry: true })
+  const registries = registriesOf(cluster)
+  await patiently(registries[0]!, 'POST /subjects/first/versions', avroRecord('a'))
+  await cluster.waitForInSync(patience)
+  const leader = await cluster.waitForLeader('_schemas', 0, patience)
+  const follower = cluster.nodes[2 - leader.id]!
+  const [own, other] = [registries[leader.id - 1]!, registries[follower.id - 1]!]
+  await follower.stop()
+  await patiently(own, 'POST /subjects/lost/versions', avroRecord('b'))
+  cluster.isolate(leader.id)
+  await follower.start()
+  await until(() => cluster.leaderOf('_schemas', 0) === undefined, 'the partition has no leader')
+  const client = await clientOf({ bootstrapServers: cluster.brokers[follower.id - 1]! })
+  await electLeaders(client, 'unclean', [{ topic: '_schemas', partition: 0 }])
+  const { id } = await patiently(other, 'POST /subjects/new/versions', avroRecord('c'))
+  cluster.healLinks()
+  await cluster.waitForInSync(patience)
+  const found = [await patiently(own, 'GET /subjects'), await patiently(own, `GET /schemas/ids/${id}`)]
+  expect(found).toMatchObject([['first', 'new'], avroRecord('c')])
 })
