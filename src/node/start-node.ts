@@ -435,6 +435,9 @@ class Node implements RunningNode {
     await createFirstUsers(coordination, this.#options)
     await createDeclaredTopics(coordination.admin, topics, logger)
     await whenOpened()
+    // The stores of the dynamic settings may still be loading, and those of the file may trust a CA that was removed since.
+    if (this.#config.listenerTls.size > 0)
+      await Promise.all([this.#certificates.reload(), this.#threads.reloadCertificates()])
     if (this.#hasSchemaRegistry) await this.#openSchemaRegistry(dataPlane, coordination)
     else await maybeReleaseSchemaStore(coordination, logger)
     const parts = { ...dataPlane, coordination, logs: ownLogs, schemaRegistry: this.#schemaRegistry }

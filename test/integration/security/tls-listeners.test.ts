@@ -4,8 +4,8 @@ import { connect as connectTcp } from 'node:net'
 import { join } from 'node:path'
 import { Duplex } from 'node:stream'
 import { type ConnectionOptions, connect as connectTls } from 'node:tls'
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { createRealPlatform, type TlsIdentity } from '../../../src/platform/index.ts'
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
+import { createRealPlatform, machineFiles, pause, type TlsIdentity } from '../../../src/platform/index.ts'
 import { apis, ErrorCode, resourceTypes } from '../../../src/protocol/index.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
@@ -30,14 +30,15 @@ describeWithPeer('openssl', 'a listener with TLS', () => {
   })
   afterAll(() => folder[Symbol.asyncDispose]())
 
-  async function start(settings: Record<string, string | number> = {}) {
+  async function start(settings: Record<string, string | number> = {}, storage = 'memory') {
     const stores = { 'ssl.keystore.location': server.keyStoreFile, 'ssl.truststore.location': ca.file }
     const config = { listeners: `SSL://${host}:0`, ...stores, ...settings }
-    const logged = await startLoggedBroker({ storage: 'memory', topics: ['orders'], config })
+    const logged = await startLoggedBroker({ storage, topics: ['orders'], config })
     onTestFinished(async () => await logged[Symbol.asyncDispose]())
     const port = Number(logged.bootstrapServers.split(':')[1])
     return {
       port,
+      stop: () => logged[Symbol.asyncDispose](),
       reasons: () => logged.complaints().map(({ fields, message }) => fields.reason ?? message),
       /** Resolves once a request was answered. */
       async open(identity: TlsIdentity | undefined) {
@@ -139,6 +140,27 @@ describeWithPeer('openssl', 'a listener with TLS', () => {
     publish('new')
     await expect.poll(() => handshake(), { timeout: 30_000, interval: 200 }).toMatchObject({ subject: 'CN=new' })
     expect(reasons()).toEqual([])
+  })
+
+  test('serves no client after a restart before its dynamic trust store is loaded', async () => {
+    const restart = () => start({ 'ssl.client.auth': 'required' }, join(folder.path, 'data'))
+    const next = createAuthority(folder.path, 'next')
+    const before = await restart()
+    const configs = [{ name: 'listener.name.ssl.ssl.truststore.location', value: next.file, configOperation: 0 }]
+    const resources = [{ resourceType: resourceTypes.broker, resourceName: '1', configs }]
+    await (await before.open(app)).request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
+    await expect(before.open(app)).rejects.toThrow()
+    await before.stop()
+
+    const readFile = machineFiles.readFile.bind(machineFiles)
+    const slowVolume = vi.spyOn(machineFiles, 'readFile').mockImplementation(async (path, maxBytes) => {
+      if (path === next.file) await pause(createRealPlatform().timers, 500)
+      return await readFile(path, maxBytes)
+    })
+    onTestFinished(() => slowVolume.mockRestore())
+    const after = await restart()
+    await expect(after.open(app).then(() => 'served')).rejects.toThrow()
+    await after.open(await tlsOf(ca, next.issue('successor')))
   })
 
   test('changes and reloads its key store by IncrementalAlterConfigs, after checking it', async () => {
