@@ -146,7 +146,7 @@ export {
   offlineTopics,
   unreadableAdvice,
 } from './admin/trouble.ts'
-export { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from './admin/users.ts'
+export { deleteCredential, deleteUser, listUsers, type ScramName, type ScramUser, setPassword } from './admin/users.ts'
 export { findWaits, type Wait, type WaitingPartition } from './admin/waiting-partitions.ts'
 export { backoffLimits, backoffMs } from './backoff.ts'
 export { ClientError, clientErrorOf, closedError, describeForPrograms } from './client-error.ts'

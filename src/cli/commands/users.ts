@@ -1,4 +1,4 @@
-import { deleteCredential, listUsers, type ScramName, type ScramUser, setPassword } from '../../client/index.ts'
+import { deleteUser, listUsers, type ScramName, type ScramUser, setPassword } from '../../client/index.ts'
 import { canLogIn } from '../can-log-in.ts'
 import { prepareClientFiles } from '../client-files.ts'
 import type { Target } from '../client-settings.ts'
@@ -118,9 +118,7 @@ export async function remove(names: readonly string[], options: DeleteOptions): 
     }
     await noteSchedulesOfUsers(cluster, found)
     if (users.length > 0 && !options.yes && !(await confirmed(printable(`Delete ${found.join(', ')}?`)))) return
-    for (const { name, credentials } of users) {
-      for (const { mechanism } of credentials) await deleteCredential(cluster, name, mechanism)
-    }
+    for (const user of users) await deleteUser(cluster, user)
     await show(options, users, () => found.map((name) => `User ${printable(name)} deleted\n`).join(''))
   })
 }

@@ -7,7 +7,7 @@ import {
   scramMechanisms,
 } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { expectNoError } from '../errors.ts'
+import { expectNoError, RequestRefusedError } from '../errors.ts'
 
 export type ScramName = ScramMechanism['name']
 
@@ -57,6 +57,18 @@ export async function setPassword(
 /** Throws `RequestRefusedError`. */
 export async function deleteCredential(cluster: Cluster, name: string, mechanism: ScramName): Promise<void> {
   await alter(cluster, { deletions: [{ name, mechanism: mechanismNamed(mechanism).id }], upsertions: [] })
+}
+
+/** Deletes the passwords of all mechanisms, since the listing that `user` is from may be old. Throws `RequestRefusedError`. */
+export async function deleteUser(cluster: Cluster, user: ScramUser): Promise<void> {
+  const listed = user.credentials.map(({ mechanism }) => mechanism)
+  const unlisted = scramMechanisms.map(({ name }) => name).filter((name) => !listed.includes(name))
+  // The listed ones come last, because a user who deletes itself may lose its connection with them.
+  for (const mechanism of [...unlisted, ...listed]) {
+    await deleteCredential(cluster, user.name, mechanism).catch((error: unknown) => {
+      if (!(error instanceof RequestRefusedError && error.errorCode === ErrorCode.RESOURCE_NOT_FOUND)) throw error
+    })
+  }
 }
 
 /** Kafka refuses two changes of one user in a request, so callers send one at a time. */

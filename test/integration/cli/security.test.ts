@@ -4,6 +4,7 @@ import { afterAll, afterEach, describe, expect, test, vi } from 'vitest'
 import type { DoctorFinding } from '../../../src/cli/doctor/finding.ts'
 import { startBroker } from '../../../src/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
+import { withTerminal } from '../../support/in-process/terminal.ts'
 import { describeWithPeer } from '../../support/processes/peers.ts'
 import { rookery } from '../../support/processes/rookery-process.ts'
 import { createAuthority } from '../../support/security/certificates.ts'
@@ -83,6 +84,17 @@ test('a user is added, gets a new password and is deleted', async () => {
   expect((await run(settingsOf('eve'), 'topics list')).code).toBe(1)
   expect(await run(ops, 'users delete eve nobody')).toMatchObject({ code: 1, stdout: 'User eve deleted\n' })
   expect(await outputOf(ops, 'users list')).not.toContain('eve')
+})
+
+test('a deleted user also loses a password that the listing did not have yet', async () => {
+  await outputOf(ops, 'users add eve --password old --mechanism SCRAM-SHA-256')
+  const answer = async () => {
+    const added = await rookery(['users', 'add', 'eve', '--password', 'eve-secret', '--command-config', ops])
+    return added.code === 0 ? 'y' : 'n'
+  }
+  const deletion = await withTerminal(answer, () => run(ops, 'users delete eve'))
+  expect(deletion).toMatchObject({ code: 0, stdout: 'User eve deleted\n' })
+  expect((await run(settingsOf('eve'), 'topics list')).code).toBe(1)
 })
 
 test('ACLs let a user write and read until they are deleted', async () => {
