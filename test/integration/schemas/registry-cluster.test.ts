@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { electLeaders } from '../../../src/client/index.ts'
 import { type Cluster, startCluster } from '../../../src/index.ts'
 import { until } from '../../support/condition.ts'
+import { callConsole } from '../../support/http/console.ts'
 import { scaled } from '../../support/scale.ts'
 import { avroRecord, RegistryClient, withSchemaId } from '../../support/schemas/registry.ts'
 import { clientOf } from '../../support/storage/mirrors.ts'
@@ -129,6 +130,9 @@ test('a broker that missed an unclean election drops the lost schemas, although 
   const [own, other] = [registries[leader.id - 1]!, registries[follower.id - 1]!]
   await follower.stop()
   await patiently(own, 'POST /subjects/lost/versions', avroRecord('b'))
+  const consoleUrl = await cluster.console()
+  const shownSubjects = async () => (await callConsole(consoleUrl, 'subjects')).list.rows.map(({ subject }) => subject)
+  expect(await shownSubjects()).toEqual(['first', 'lost'])
   cluster.isolate(leader.id)
   await follower.start()
   await until(() => cluster.leaderOf('_schemas', 0) === undefined, 'the partition has no leader')
@@ -139,4 +143,5 @@ test('a broker that missed an unclean election drops the lost schemas, although 
   await cluster.waitForInSync(patience)
   const found = [await patiently(own, 'GET /subjects'), await patiently(own, `GET /schemas/ids/${id}`)]
   expect(found).toMatchObject([['first', 'new'], avroRecord('c')])
+  expect(await shownSubjects()).toEqual(['first', 'new'])
 })

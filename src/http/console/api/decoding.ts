@@ -20,7 +20,10 @@ const maxLongTasks = 16
 const maxStepMs = 1500
 
 /** Each console's copy of `_schemas`. It is read when a record first names a schema, or a screen shows schemas. */
-const decoders = new WeakMap<NodeView, { readonly topicId: Uuid; readonly decoder: RecordDecoder }>()
+const decoders = new WeakMap<
+  NodeView,
+  { readonly topicId: Uuid; readonly leaderEpoch: number; readonly decoder: RecordDecoder }
+>()
 
 /** Returns the function that decodes the records of one call, or undefined if the cluster has no schemas. */
 export async function decodingFor(context: CallContext, cluster: Cluster): Promise<Decode | undefined> {
@@ -68,11 +71,15 @@ export async function currentSchemas(context: CallContext): Promise<SchemasCopy>
 }
 
 async function decoderOf({ node, platform }: CallContext): Promise<RecordDecoder | undefined> {
-  const topicId = node.image?.topics.byName(schemasTopic)?.topicId
-  if (topicId === undefined) return undefined
+  const topic = node.image?.topics.byName(schemasTopic)
+  if (topic === undefined) return undefined
+  const { topicId } = topic
+  const { leader, leaderEpoch } = topic.partitions[0]!
   const { createSchemaEngine, RecordDecoder } = await import('../../../schemas/index.ts')
-  if (decoders.get(node)?.topicId !== topicId) {
-    decoders.set(node, { topicId, decoder: new RecordDecoder(createSchemaEngine(platform.offload)) })
+  const known = decoders.get(node)
+  // A new leader may have been elected uncleanly, and have other schemas at the same offsets.
+  if (known?.topicId !== topicId || (leader >= 0 && known.leaderEpoch !== leaderEpoch)) {
+    decoders.set(node, { topicId, leaderEpoch, decoder: new RecordDecoder(createSchemaEngine(platform.offload)) })
   }
   return decoders.get(node)!.decoder
 }
