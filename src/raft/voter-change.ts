@@ -10,8 +10,9 @@ export type MembershipResult =
       readonly ok: false
       /**
        * 'not-leader', 'busy' (another change of voters runs), 'duplicate-voter' (the id has a vote: remove it first),
-       * 'voter-not-found', 'last-voter', 'no-transport', and 'timeout' or 'stopped' before it was appended: it will not
-       * happen. 'leadership-lost', and 'timeout' or 'stopped' afterwards: it may or may not be committed, by the next
+       * 'voter-not-found', 'last-voter', 'too-few-heard', 'no-transport', and 'timeout' or 'stopped' before it was
+       * appended: it will not happen.
+       * 'leadership-lost', and 'timeout' or 'stopped' afterwards: it may or may not be committed, by the next
        * leader.
        */
       readonly reason:
@@ -21,6 +22,7 @@ export type MembershipResult =
         | 'voter-not-found'
         | 'last-voter'
         | 'too-many'
+        | 'too-few-heard'
         | 'no-transport'
         | 'timeout'
         | 'leadership-lost'
@@ -54,6 +56,8 @@ export class VoterChange {
   readonly #joining: Voter | undefined
   readonly #result: Deferred<MembershipResult> = deferred()
   #round: { readonly target: LogIndex; readonly startTick: number } | undefined
+  /** A removal counts the voters that have answered after this tick. */
+  #askedTick: number
   #isAppended: boolean = false
   #isDone: boolean = false
 
@@ -69,6 +73,7 @@ export class VoterChange {
     this.#electionTicks = electionTicks
     this.#deadlineTick = deadlineTick
     this.#next = next
+    this.#askedTick = core.ticks
     this.#joining = joining
   }
 
@@ -98,6 +103,11 @@ export class VoterChange {
       return undefined
     }
     if (this.#joining !== undefined && !this.#isCaughtUp(this.#joining)) return undefined
+    if (next.voters.length < this.#core.membership.voters.length && !this.#hasMajority(next)) {
+      if (this.#core.ticks - this.#askedTick > this.#electionTicks) this.finish({ ok: false, reason: 'too-few-heard' })
+      return undefined
+    }
+    this.#askedTick = this.#core.ticks
     const outcome = this.#core.changeMembership(next)
     if (outcome.ok) {
       this.#isAppended = true
@@ -105,6 +115,20 @@ export class VoterChange {
     }
     if (!isPassing(outcome.reason)) this.finish({ ok: false, reason: outcome.reason })
     return undefined
+  }
+
+  /**
+   * A removal takes effect at its append, and only a majority of the remaining voters can commit or undo it. An earlier
+   * contact proves nothing: a new leader counts every voter as just heard.
+   */
+  #hasMajority({ voters }: Membership): boolean {
+    const heard = voters.filter(({ id, directoryId }) => {
+      const progress = this.#core.progressOf(id)
+      return (
+        id === this.#core.id || (progress?.directoryId === directoryId && progress.lastContactTick > this.#askedTick)
+      )
+    })
+    return heard.length * 2 > voters.length || voters.length === 0
   }
 
   #isCaughtUp({ id, directoryId }: Voter): boolean {

@@ -75,6 +75,7 @@ export async function add(id: number, options: AddVoterOptions): Promise<void> {
           `Node ${id} is already a voter with directory id ${present.directoryId}: use --replace to remove that voter first`,
         )
       }
+      await untilObserving(cluster, id, directoryId)
       // The leader tries the address before it looks for a duplicate. So the old voter stays until the new one is reached.
       await untilReached(cluster, addOnce).catch((error: unknown) => {
         if (!isRefusal(error, ErrorCode.DUPLICATE_VOTER)) throw error
@@ -84,6 +85,17 @@ export async function add(id: number, options: AddVoterOptions): Promise<void> {
     await untilReached(cluster, addOnce)
     await show(options, { id, directoryId, ...address }, () => `Voter ${id} added, at ${addressText(address)}\n`)
     if (present === undefined && !rescue?.formerVoterIds.includes(id)) await noteFixedVoters(cluster)
+  })
+}
+
+/** The leader cannot check a node that it does not know. With a wrong directory id, nothing would replace the old voter. */
+async function untilObserving(cluster: Cluster, id: number, directoryId: Uuid): Promise<void> {
+  await cluster.retrying(async () => {
+    const observer = (await knownQuorum(cluster)).observers.find((each) => each.id === id)
+    if (observer?.directoryId === directoryId) return
+    const found = observer === undefined ? '' : `, but one with ${observer.directoryId}`
+    const reason = `The quorum has no observer with directory id ${directoryId}${found}. The present voter stays`
+    throw new RequestRefusedError(`Node ${id}`, ErrorCode.REQUEST_TIMED_OUT, reason)
   })
 }
 

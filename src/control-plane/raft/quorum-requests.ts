@@ -153,14 +153,13 @@ function answerOf(result: MembershipResult): ControllerAnswer<ChangeVotersResult
   }
 }
 
-const messages: Readonly<
-  Record<Exclude<Extract<ChangeVotersResult, { ok: false }>['reason'], 'too-few-heard'>, string>
-> = {
+const messages: Readonly<Record<Extract<ChangeVotersResult, { ok: false }>['reason'], string>> = {
   busy: 'Another voter change is in progress',
   timeout: 'Timed out before the voter caught up or the change was committed',
   'duplicate-voter': 'A voter with this id already exists: remove it first',
   'voter-not-found': 'There is no voter with this id and directory id',
   'last-voter': 'The last voter cannot be removed',
+  'too-few-heard': 'The remaining voters that are reachable are not a majority',
   'too-many': 'The quorum already has the maximum number of voters',
   'no-transport': 'This node was started as a single node, and cannot connect to other voters',
 }

@@ -115,6 +115,8 @@ describe('voters that change', () => {
     const elsewhere = ['--endpoint', `127.0.0.1:${deadPort}`, '--timeout', '2', '-b', cluster.address(1)]
     const unreached = await rookery(['quorum', 'add-voter', '3', '--replace', ...elsewhere])
     expect([unreached.code, unreached.stderr]).toEqual([1, expect.stringContaining('Node 3 does not respond')])
+    const mistyped = ['--directory-id', 'q1Sh-9_ISia_zwGINzRvyQ', '--timeout', '2', '-b', cluster.address(1)]
+    expect((await rookery(['quorum', 'add-voter', '3', '--replace', ...mistyped])).code).toBe(1)
     expect((await quorumOf(cluster, 1)).voters.find(({ id }) => id === 3)?.directoryId).toBe(before)
     await changed('quorum', 'add-voter', '3', '--replace', '-b', cluster.address(1))
     await votersAre(cluster, 1, [1, 2, 3])
