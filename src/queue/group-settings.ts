@@ -1,5 +1,12 @@
 import { RookeryError, scheduleSuffix, suggested } from '../base/index.ts'
-import { alterConfigs, type Cluster, describeConfigs, isPermissionFault } from '../client/index.ts'
+import {
+  alterConfigs,
+  type Cluster,
+  describeConfigs,
+  isMissingApi,
+  isPermissionFault,
+  RequestRefusedError,
+} from '../client/index.ts'
 import { ErrorCode } from '../protocol/index.ts'
 import { QueueError } from './errors.ts'
 
@@ -29,9 +36,10 @@ export class GroupSettings {
     return Number(this.#values.get('share.delivery.count.limit') ?? Number.POSITIVE_INFINITY)
   }
 
-  /** Makes the next `refresh` read the settings. */
-  expire(): void {
-    this.#refreshAtMs = 0
+  /** Reads the settings now. Throws if they cannot be read in time, because a worker must not start on guesses. */
+  async load(): Promise<void> {
+    this.#refreshAtMs = this.#cluster.platform.clock.monotonic() + maxAgeMs
+    await this.#cluster.retrying(() => this.#read())
   }
 
   /** Reads the settings unless they are fresh. After a failure the old ones stay. */
@@ -39,7 +47,9 @@ export class GroupSettings {
     const nowMs = this.#cluster.platform.clock.monotonic()
     if (nowMs >= this.#refreshAtMs) {
       this.#refreshAtMs = nowMs + maxAgeMs
-      this.#reading = this.#read()
+      this.#reading = this.#read().catch((error: unknown) => {
+        if (!(error instanceof RookeryError)) throw error
+      })
     }
     await this.#reading
   }
@@ -52,18 +62,30 @@ export class GroupSettings {
     if (this.#values.get(isolationKey) !== 'read_uncommitted') return undefined
     if (!this.#hasOwnIsolation) {
       const change = { operation: 'set', key: isolationKey, value: 'read_committed' } as const
-      const set = () => alterConfigs(this.#cluster, { kind: 'group', name: this.#groupId }, [change], false)
-      const refusal = await this.#cluster
-        .retrying(set)
-        .catch((error: unknown) => (error instanceof RookeryError ? error : Promise.reject(error)))
-      if (refusal === undefined) return undefined
+      const set = async () => {
+        const refusal = await alterConfigs(this.#cluster, { kind: 'group', name: this.#groupId }, [change], false)
+        if (refusal !== undefined) throw refusal
+      }
+      try {
+        return void (await this.#cluster.retrying(set))
+      } catch (error) {
+        if (!(error instanceof RookeryError)) throw error
+        if (!isLasting(error)) return this.#uncommitted(`and that could not be changed: ${error.message}`)
+      }
     }
-    const metadata = await this.#cluster.refresh(topics.map((topic) => topic + scheduleSuffix)).catch(() => undefined)
-    const found = metadata?.topics.find(({ errorCode }) => errorCode === ErrorCode.NONE)
+    const names = topics.map((topic) => topic + scheduleSuffix)
+    const metadata = await this.#cluster.retrying(() => this.#cluster.refresh(names))
+    const found = metadata.topics.find(({ errorCode }) => errorCode === ErrorCode.NONE)
     if (found === undefined) return undefined
+    return this.#uncommitted(`so a failover can make it run a job of ${found.name} twice, or a cancelled one`)
+  }
+
+  #uncommitted(detail: string): QueueError {
     const advice = suggested`rookery configs alter group ${this.#groupId} --set share.isolation.level=read_committed`
-    const message = `Group ${this.#groupId} reads uncommitted records, so a failover can make it run a job of ${found.name} twice, or a cancelled one. Run \`${advice}\``
-    return new QueueError('READ_UNCOMMITTED', message)
+    return new QueueError(
+      'READ_UNCOMMITTED',
+      `Group ${this.#groupId} reads uncommitted records, ${detail}. Run \`${advice}\``,
+    )
   }
 
   async #read(): Promise<void> {
@@ -72,9 +94,15 @@ export class GroupSettings {
       this.#values = new Map(entries.map(({ key, value }) => [key, value]))
       this.#hasOwnIsolation = entries.some(({ key, source }) => key === isolationKey && source === 'group')
     } catch (error) {
-      if (!(error instanceof RookeryError)) throw error
+      if (!isLasting(error)) throw error
       // Each denial is a line in the broker's log.
       if (isPermissionFault(error)) this.#refreshAtMs = Number.POSITIVE_INFINITY
     }
   }
+}
+
+/** The user lacks the permission, or the cluster has no settings for groups. */
+function isLasting(error: unknown): boolean {
+  if (!(error instanceof RequestRefusedError)) return isMissingApi(error)
+  return !error.retriable && error.errorCode !== ErrorCode.UNKNOWN_SERVER_ERROR
 }

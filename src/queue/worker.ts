@@ -136,8 +136,7 @@ class JobRunner {
   async #setUpGroup(): Promise<void> {
     const { group, deadLetters } = this.#options
     if (deadLetters === true) this.#outcomes.deadLetters = await DeadLetterWriter.open(this.#cluster, group)
-    this.#settings.expire()
-    await this.#settings.refresh()
+    await this.#settings.load()
     const warning = await this.#settings.readCommitted(this.#topics)
     if (warning !== undefined) this.#report(warning, undefined)
   }
