@@ -360,9 +360,10 @@ export class GroupConsumer {
     const start = await onLostPosition(loss)
     await this.#committer.settled
     if (partition.drained !== undefined || this.#isStopping) return
+    // The commit that was under way has set it again.
+    partition.committed = undefined
     if (isRecreated) {
       partition.topicId = cluster.cachedTopic(loss.place.topic)?.topicId
-      partition.committed = undefined
       partition.storedOffset = -1
       this.#topicIds.delete(partitionName(loss.place))
     }

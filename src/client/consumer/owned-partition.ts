@@ -139,6 +139,8 @@ export class OwnedPartition {
   forgetPosition(): void {
     this.window.skipTo({ offset: -1, leaderEpoch: -1 })
     this.#orphanCount = this.#passed.length
+    // Other records may lead to the same offset, and their commit is no repeat.
+    this.committed = undefined
   }
 
   /**
