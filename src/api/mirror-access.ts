@@ -1,7 +1,14 @@
-import { copiedLetters, isMirrorKey, mirrorTopicKeys, protectedChangeFault } from '../config/index.ts'
+import {
+  copiedLetters,
+  isMirrorKey,
+  isPastMirrorState,
+  mirrorTopicKeys,
+  protectedChangeFault,
+} from '../config/index.ts'
 import type { ConfigChange } from '../control-plane/index.ts'
 import type { ConfigsImage, MetadataImage } from '../metadata/index.ts'
-import type { RequestContext } from './api.ts'
+import { ErrorCode, type OffsetCommitRequest } from '../protocol/index.ts'
+import type { RequestContext, ServedApi } from './api.ts'
 
 const key = mirrorTopicKeys.mirrorCopied.name
 const guarded = [
@@ -42,6 +49,25 @@ export function admitMirrorChanges(
   if (denial !== undefined && !permissions.authorize('alter', 'cluster')) return { denial }
   // This broker's metadata may be behind, so a value that looks unchanged could undo a newer one at the controller.
   return { changes: new Map([...changes].filter(([name]) => !isMirrorKey(name))) }
+}
+
+/** Applies the request's `mirrorFence`. A mirror that was cut off during a promotion may send its requests much later. */
+export function fencedByPromotion(served: ServedApi): ServedApi {
+  if (!('mirrorFence' in served.api.request.fields)) return served
+  return {
+    ...served,
+    handle(request, context) {
+      for (const { topic, lastState } of (request as Pick<OffsetCommitRequest, 'mirrorFence'>).mirrorFence) {
+        const state = context.services.coordination.image.configs
+          .of('topic', topic)
+          .get(mirrorTopicKeys.mirrorState.name)
+        // The refusal must not reveal a hidden topic.
+        if (isPastMirrorState(state, lastState) && context.permissions.has('describe', 'topic', topic))
+          return { body: served.errorResponse(request, ErrorCode.FENCED_STATE_EPOCH, context.apiVersion) }
+      }
+      return served.handle(request, context)
+    },
+  }
 }
 
 const stored = new WeakMap<ConfigsImage, ReadonlySet<string>>()

@@ -69,6 +69,7 @@ import { unregisterBroker } from './handlers/unregister-broker.ts'
 import { unregisterController } from './handlers/unregister-controller.ts'
 import { updateFeatures } from './handlers/update-features.ts'
 import { writeTxnMarkers } from './handlers/write-txn-markers.ts'
+import { fencedByPromotion } from './mirror-access.ts'
 
 /** Every API that is served, by key. ApiVersions and the table in the manual come from this list. */
 export const servedApis: readonly ServedApi[] = [
@@ -142,7 +143,9 @@ export const servedApis: readonly ServedApi[] = [
   writeTxnMarkers,
   describeTransactions,
   listTransactions,
-].sort((left, right) => left.api.key - right.api.key)
+]
+  .map(fencedByPromotion)
+  .sort((left, right) => left.api.key - right.api.key)
 
 /** The APIs of a node: those of `servedApis`, and the unlisted ones that are Rookery's own. */
 export const nodeApis: readonly ServedApi[] = [...servedApis, replicate, relay, ...strayLogApis]

@@ -49,6 +49,7 @@ export {
   titleOf,
   topicsPerRequest,
 } from './admin/configs.ts'
+export { listAtCoordinators } from './admin/coordinator-listing.ts'
 export { deleteRecords } from './admin/delete-records.ts'
 export {
   diskAdvice,
@@ -242,3 +243,4 @@ export {
   startingOffsetsEach,
 } from './starting-offsets.ts'
 export { tailReader } from './tail-reader.ts'
+export { noFence, type WriteFence } from './write-fence.ts'

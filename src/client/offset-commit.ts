@@ -2,6 +2,7 @@ import { partitionName, type TopicPartition } from '../base/index.ts'
 import { apis, ErrorCode } from '../protocol/index.ts'
 import type { Cluster } from './cluster.ts'
 import { expectNoError } from './errors.ts'
+import { noFence, type WriteFence } from './write-fence.ts'
 
 export interface Commit extends TopicPartition {
   /** The next offset to read. */
@@ -23,11 +24,17 @@ export function commitTopicsOf(commits: readonly Commit[]) {
 }
 
 /** Commits from outside the group. Returns false if the group has members. */
-export async function commitOffsets(cluster: Cluster, groupId: string, commits: readonly Commit[]): Promise<boolean> {
+export async function commitOffsets(
+  cluster: Cluster,
+  groupId: string,
+  commits: readonly Commit[],
+  fence: WriteFence = noFence,
+): Promise<boolean> {
   const topics = commitTopicsOf(commits)
   return await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)
-    const response = await coordinator.call(apis.OffsetCommit, { groupId, memberId: '', topics })
+    const mirrorFence = await fence(topics.map(({ name }) => name))
+    const response = await coordinator.call(apis.OffsetCommit, { groupId, memberId: '', topics, mirrorFence })
     for (const { name: topic, partitions } of response.topics) {
       for (const { partitionIndex: partition, errorCode } of partitions) {
         if (errorCode === ErrorCode.UNKNOWN_MEMBER_ID) return false

@@ -87,6 +87,7 @@ export {
   closingWriterOf,
   copiedLetters,
   isFinishedCopy,
+  isPastMirrorState,
   isPromotingTopic,
   isUnpromotedCopy,
   type MirrorState,

@@ -67,6 +67,7 @@ export async function remove(options: AclOptions): Promise<void> {
   }
   const filters = combinations(options)
   await withCluster(options, async (cluster) => {
+    await cluster.tryConfirmView([])
     const found = await listAcls(cluster, filters)
     if (found.length === 0) {
       process.exitCode = exitCodes.fault

@@ -100,6 +100,7 @@ function previewText({ id, isVoter, isRunning }: Removal): string {
 }
 
 async function expectNoReplicas(cluster: Cluster, ids: readonly number[]): Promise<void> {
+  await cluster.confirmView()
   const topics = await cluster.retrying(() => cluster.allTopics())
   const held = topics.flatMap(({ name: topic, partitions }) =>
     partitions.filter(({ replicas }) => replicas.some((id) => ids.includes(id))).map((each) => ({ topic, ...each })),

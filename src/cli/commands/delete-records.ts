@@ -65,6 +65,7 @@ async function planDeletions(
   before: Froms,
   only: readonly number[] | undefined,
 ): Promise<Deletion[]> {
+  await cluster.tryConfirmView([...new Set(topics)])
   const places: TopicPartition[] = []
   for (const topic of new Set(topics)) {
     const { partitions } = await cluster.topic(topic)

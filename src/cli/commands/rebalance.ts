@@ -47,6 +47,7 @@ export async function drain(leaving: readonly number[], options: MoveOptions): P
     }
     if (!(await showAndRun(cluster, plan, options))) return
     for (let round = 1; ; round++) {
+      await cluster.confirmView()
       layout = await readLayout(cluster, null)
       const left = layout.partitions.filter((each) =>
         [...each.original, ...each.replicas].some((id) => leaving.includes(id)),

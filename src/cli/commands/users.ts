@@ -110,6 +110,7 @@ export interface DeleteOptions extends ClusterCommandOptions {
 
 export async function remove(names: readonly string[], options: DeleteOptions): Promise<void> {
   await withCluster(options, async (cluster) => {
+    await cluster.tryConfirmView([])
     const users = await listUsers(cluster, [...new Set(names)])
     const found = users.map(({ name }) => name)
     for (const name of options.ifExists ? [] : names.filter((each) => !found.includes(each))) {

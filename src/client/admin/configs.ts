@@ -10,6 +10,7 @@ import {
   UnknownBrokerError,
   type UnknownTopicError,
 } from '../errors.ts'
+import { noFence, type WriteFence } from '../write-fence.ts'
 
 /** A resource with settings. A broker is named by its id; '' means the defaults for all brokers. */
 export interface ConfigResource {
@@ -162,6 +163,7 @@ export async function alterTopicSettings(
   changes: ReadonlyMap<string, ReadonlyMap<string, string | null>>,
   check: (result: TopicResult) => void,
   validateOnly = false,
+  fence: WriteFence = noFence,
 ): Promise<void> {
   if (changes.size === 0) return
   const resources = [...changes].map(([topic, values]) => ({
@@ -173,7 +175,8 @@ export async function alterTopicSettings(
     })),
   }))
   await cluster.retrying(async () => {
-    const { responses } = await (await cluster.any()).call(apis.IncrementalAlterConfigs, { resources, validateOnly })
+    const request = { resources, validateOnly, mirrorFence: await fence([...changes.keys()]) }
+    const { responses } = await (await cluster.any()).call(apis.IncrementalAlterConfigs, request)
     for (const { resourceName: topic, errorCode, errorMessage } of responses) check({ topic, errorCode, errorMessage })
   })
 }

@@ -3,6 +3,7 @@ import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import { expectNoError } from '../errors.ts'
 import { groupByLeader } from '../offsets.ts'
+import { noFence, type WriteFence } from '../write-fence.ts'
 
 /**
  * Deletes the records below an offset in each partition. Nothing is deleted unless every partition has a leader. Throws
@@ -11,6 +12,7 @@ import { groupByLeader } from '../offsets.ts'
 export async function deleteRecords(
   cluster: Cluster,
   cuts: readonly (TopicPartition & { readonly beforeOffset: number })[],
+  fence: WriteFence = noFence,
 ): Promise<void> {
   const { timeoutMs } = cluster
   await cluster.retrying(async () => {
@@ -20,7 +22,12 @@ export async function deleteRecords(
         partitions: own.map(({ partition, beforeOffset }) => ({ partitionIndex: partition, offset: beforeOffset })),
       }))
       const leader = await cluster.watched(leaderId, { partitions: led })
-      const response = await leader.call(apis.DeleteRecords, { topics, timeoutMs }, { timeoutMs: timeoutMs + 1000 })
+      const mirrorFence = await fence(topics.map(({ name }) => name))
+      const response = await leader.call(
+        apis.DeleteRecords,
+        { topics, timeoutMs, mirrorFence },
+        { timeoutMs: timeoutMs + 1000 },
+      )
       for (const { name: topic, partitions } of response.topics) {
         for (const { partitionIndex: partition, errorCode } of partitions) {
           const reason = errorCode === ErrorCode.POLICY_VIOLATION ? compactedText : undefined

@@ -1,8 +1,9 @@
 import { partitionName, type TopicPartition } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
-import { expectNoError, RequestRefusedError } from '../errors.ts'
+import { expectNoError } from '../errors.ts'
 import { groupByLeader, groupByTopic } from '../offsets.ts'
+import { listAtCoordinators } from './coordinator-listing.ts'
 import { describeTransaction, listTransactions, type TransactionDescription } from './transactions.ts'
 
 /** A transaction as the leader of one partition sees it. */
@@ -106,43 +107,19 @@ async function coordinatorStates(
   cluster: Cluster,
   producerIds: readonly number[],
 ): Promise<ReadonlyMap<number, TransactionDescription>> {
-  // Nobody lists the transactions of a coordinator that is down or moving. Aborting one of them could tear a commit.
-  return await cluster.retrying(async () => {
-    const before = await agreedCoordinators(cluster)
-    const coordinated = new Map<number, TransactionDescription>()
-    for (const { transactionalId, producerId } of await listTransactions(cluster, producerIds)) {
-      const described = await describeTransaction(cluster, transactionalId)
-      if (described !== undefined) coordinated.set(producerId, described)
-    }
-    if ((await agreedCoordinators(cluster)) !== before) throw noCoordinatorError()
-    return coordinated
-  })
-}
-
-/**
- * The coordinators with their leader epochs, as a text to compare. Throws a retriable error unless all brokers name the same ones:
- * a broker lists nothing before it hears of its election, and old transactions until it hears of its successor.
- */
-async function agreedCoordinators(cluster: Cluster): Promise<string> {
   // A static import would load config/ for every command.
   const { transactionsTopic } = await import('../../config/index.ts')
-  const request = { topics: [{ name: transactionsTopic }], allowAutoTopicCreation: false }
-  const brokerIds = (await cluster.refresh([])).brokers.map(({ nodeId }) => nodeId)
-  const viewOf = async (brokerId: number) => {
-    const { partitions } = (await (await cluster.watched(brokerId)).call(apis.Metadata, request)).topics[0]!
-    if (partitions.some(({ leaderId }) => !brokerIds.includes(leaderId))) throw noCoordinatorError()
-    return partitions
-      .map((each) => `${each.partitionIndex} ${each.leaderEpoch} ${each.leaderId}`)
-      .sort()
-      .join()
+  // Nobody lists the transactions of a coordinator that is down or moving. Aborting one of them could tear a commit.
+  await cluster.confirmView([transactionsTopic])
+  const describeAll = async () => {
+    const described: (readonly [number, TransactionDescription])[] = []
+    for (const { transactionalId, producerId } of await listTransactions(cluster, producerIds)) {
+      const found = await describeTransaction(cluster, transactionalId)
+      if (found !== undefined) described.push([producerId, found])
+    }
+    return described
   }
-  const [view, ...others] = new Set(await Promise.all(brokerIds.map(viewOf)))
-  if (view === undefined || others.length > 0) throw noCoordinatorError()
-  return view
-}
-
-function noCoordinatorError(): RequestRefusedError {
-  return new RequestRefusedError('Search for hanging transactions', ErrorCode.COORDINATOR_NOT_AVAILABLE)
+  return new Map(await listAtCoordinators(cluster, transactionsTopic, describeAll, ([producerId]) => `${producerId}`))
 }
 
 async function stillOpen(cluster: Cluster, known: readonly OpenTransaction[]): Promise<readonly OpenTransaction[]> {

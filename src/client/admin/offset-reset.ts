@@ -30,6 +30,7 @@ export async function planReset(
   topics: readonly string[],
   to: Froms,
 ): Promise<readonly OffsetReset[]> {
+  await cluster.tryConfirmView([...new Set(topics)])
   const committed = await fetchPositions(cluster, groupId)
   const committedBy = new Map(committed.map((each) => [partitionName(each), each.committedOffset]))
   const places: TopicPartition[] = []
@@ -72,6 +73,7 @@ export async function planCopy(
   target: string,
   topics: readonly string[],
 ): Promise<readonly OffsetReset[]> {
+  await cluster.tryConfirmView([...new Set(topics)])
   const copied = (await fetchPositions(cluster, source))
     .filter(({ topic }) => topics.length === 0 || topics.includes(topic))
     .sort(byTopicAndPartition)

@@ -3,6 +3,7 @@ import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerCalls } from '../connection.ts'
 import { expectNoError, RequestRefusedError } from '../errors.ts'
+import { noFence, type WriteFence } from '../write-fence.ts'
 
 /** A share group's progress in one partition. */
 export interface ShareOffset extends TopicPartition {
@@ -47,13 +48,16 @@ export async function alterShareOffsets(
   cluster: Cluster,
   groupId: string,
   resets: readonly (TopicPartition & { readonly newOffset: number })[],
+  fence: WriteFence = noFence,
 ): Promise<void> {
   const topics = [...Map.groupBy(resets, ({ topic }) => topic)].map(([topicName, own]) => ({
     topicName,
     partitions: own.map(({ partition, newOffset }) => ({ partitionIndex: partition, startOffset: newOffset })),
   }))
   await cluster.retrying(async () => {
-    const answer = await (await cluster.coordinatorOf(groupId)).call(apis.AlterShareGroupOffsets, { groupId, topics })
+    const coordinator = await cluster.coordinatorOf(groupId)
+    const mirrorFence = await fence(topics.map(({ topicName }) => topicName))
+    const answer = await coordinator.call(apis.AlterShareGroupOffsets, { groupId, topics, mirrorFence })
     if (answer.errorCode === ErrorCode.NON_EMPTY_GROUP) throw activeGroupError(groupId)
     expectNoError(`Group ${groupId}`, answer.errorCode, answer.errorMessage)
     for (const { topicName, partitions } of answer.responses) {

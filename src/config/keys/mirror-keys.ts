@@ -83,6 +83,12 @@ export function isPromotingTopic(own: ReadonlyMap<string, string>): boolean {
   return (state === 'promoting' || state === 'closing') && own.has(mirrorTopicKeys.mirrorSource.name)
 }
 
+/** True if a promotion has taken a copy in `state` beyond `lastState`. */
+export function isPastMirrorState(state: string | undefined, lastState: string): boolean {
+  const order = ['following', 'promoting', 'closing', 'promoted']
+  return order.indexOf(state ?? '') > order.indexOf(lastState)
+}
+
 /** True after `rookery mirror finish`. `own` holds a topic's own settings. */
 export function isFinishedCopy(own: ReadonlyMap<string, string>): boolean {
   return Boolean(own.get(mirrorTopicKeys.mirrorFinishedOffsets.name))

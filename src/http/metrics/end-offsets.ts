@@ -122,7 +122,11 @@ async function readHighWatermarks(
 ): Promise<boolean> {
   const topics = [...byTopic].map(([name, wanted]) => ({
     name,
-    partitions: wanted.map(({ partition }) => ({ partitionIndex: partition, timestamp: -1n })),
+    partitions: wanted.map(({ partition, leaderEpoch }) => ({
+      partitionIndex: partition,
+      currentLeaderEpoch: leaderEpoch,
+      timestamp: -1n,
+    })),
   }))
   for (const { name, partitions } of (await links.ask(leader, apis.ListOffsets, 6, { replicaId: -1, topics })).topics) {
     for (const { partitionIndex, errorCode, offset } of partitions) {

@@ -1,6 +1,6 @@
-import { RookeryError, zeroUuid } from '../../base/index.ts'
+import { counted, RookeryError, zeroUuid } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText } from '../../client/index.ts'
+import { connectionFaultText, UnconfirmedViewError } from '../../client/index.ts'
 import { type ObjectStore, ObjectStoreError, pause } from '../../platform/index.ts'
 import type { Follower } from '../copy/index.ts'
 import {
@@ -11,9 +11,10 @@ import {
   MirrorError,
   Notices,
   readUnselectedQueueParts,
+  type SourceTopic,
 } from '../copy/index.ts'
 import { Archive, isoTime, type View } from './archive.ts'
-import { readClusterParts } from './cluster-parts.ts'
+import { readClusterParts, unreadParts } from './cluster-parts.ts'
 import { expire } from './expire.ts'
 import {
   encodeFormatMarker,
@@ -86,6 +87,7 @@ export class Backup {
   /** Checks the source and the store. */
   static async open(options: BackupOptions): Promise<Backup> {
     const { source, store, topics: patterns } = options
+    await source.tryConfirmView()
     const { clusterId, topics } = await describeSource(source, copySelectorOf(patterns))
     await checkReadable(source, patterns, topics)
     if (!/^[\w-]+$/.test(clusterId) || topics.some(({ topicId }) => topicId === zeroUuid)) {
@@ -173,9 +175,23 @@ export class Backup {
     const earlier = [view.snapshot ?? [], this.#last?.snapshot ?? []].flat()
     const base = earlier.length === 0 ? undefined : mergeSnapshots(earlier)
     const timeMs = Math.max(source.platform.clock.now(), (names.at(-1)?.timeMs ?? 0) + 1, (base?.timeMs ?? 0) + 1)
+    const doubt = await source
+      .confirmView()
+      .catch((error: unknown) => (error instanceof UnconfirmedViewError ? error : Promise.reject(error)))
     const { clusterId, topics, listed, denied } = await describeSource(source, copySelectorOf(patterns), 'skip-denied')
     if (clusterId !== this.#archive.clusterId) {
       throw new MirrorError(`The source is cluster ${clusterId} now, not ${this.#archive.clusterId}`)
+    }
+    const identity = {
+      clusterId,
+      timeMs,
+      previous: [...new Set([...view.parts.keys(), ...(this.#last === undefined ? [] : [this.#last.key])])],
+      unsavedTopics: listed.filter(({ isInternal }) => !isInternal).map(({ name }) => name),
+      witnessIds: witnessIdsOf(listed),
+    }
+    if (doubt !== undefined) {
+      const outcome = await this.#salvage(identity, topics, base, doubt.message)
+      throw new MirrorError(`${doubt.message}. ${outcome}, and nothing has expired`)
     }
     const isAccepted = acceptsLoss === true && this.#last === undefined
     if (base !== undefined && !isAccepted) await checkSameCluster(source, base, listed, topics)
@@ -202,16 +218,12 @@ export class Backup {
     const { keep, limitMs: keepLimitMs } = this.#keepAt(base, timeMs)
     const limitMs = Math.min(keepLimitMs, heldMs)
     const own: Snapshot = {
-      clusterId,
-      timeMs,
+      ...identity,
       finishedMs: source.platform.clock.now(),
-      previous: [...new Set([...view.parts.keys(), ...(this.#last === undefined ? [] : [this.#last.key])])],
       keep,
       keptFromMs: limitMs,
       topics: saved,
       deletedTopics: deleted.map(({ name, topicId }) => ({ name, topicId, timeMs })),
-      unsavedTopics: listed.filter(({ isInternal }) => !isInternal).map(({ name }) => name),
-      witnessIds: witnessIdsOf(listed),
       ...parts,
     }
     const snapshot = await this.#write(mergeSnapshots(base === undefined ? [own] : [base, own]), inventory)
@@ -231,6 +243,40 @@ export class Backup {
       expiryError,
     }
     return this.#result
+  }
+
+  /**
+   * Saves the records of a broker that may be cut off, because it may also be the last one. Its word replaces nothing that
+   * the store has: no topic, setting, offset or ACL. Returns a sentence.
+   */
+  async #salvage(
+    identity: Pick<Snapshot, 'clusterId' | 'timeMs' | 'previous' | 'unsavedTopics' | 'witnessIds'>,
+    topics: readonly SourceTopic[],
+    base: Snapshot | undefined,
+    reason: string,
+  ): Promise<string> {
+    const stored = new Map(base?.topics.map((topic) => [topic.name, topic]))
+    const fitting = topics.filter(({ name, topicId, partitionCount }) => {
+      const known = stored.get(name)
+      if (known === undefined) return base?.deletedTopics.every((each) => each.topicId !== topicId) ?? true
+      return known.topicId === topicId && known.partitions.length <= partitionCount
+    })
+    const { saved, inventory } = await this.#records.copy(fitting, base, identity.timeMs, 'only-append')
+    if (saved.length === 0) return 'No topic could be saved'
+    const own: Snapshot = {
+      ...unreadParts,
+      keep: null,
+      keptFromMs: 0,
+      deletedTopics: [],
+      ...base,
+      ...identity,
+      witnessIds: base?.witnessIds ?? identity.witnessIds,
+      finishedMs: this.#options.source.platform.clock.now(),
+      topics: saved.map((topic) => ({ ...topic, settings: stored.get(topic.name)?.settings ?? topic.settings })),
+      leftOut: [`This snapshot may lack records, and has no new offsets or settings. ${reason}`],
+    }
+    await this.#write(mergeSnapshots(base === undefined ? [own] : [base, own]), inventory)
+    return `Its records of ${counted(saved.length, 'topic')} are saved`
   }
 
   /**

@@ -13,6 +13,18 @@ import { clusterParts, type Snapshot } from './format/index.ts'
 
 type Parts = Pick<Snapshot, 'groups' | 'shareGroups' | 'readTimes' | 'leftOut' | (typeof clusterParts)[number]>
 
+export const unreadParts: Parts = {
+  groups: [],
+  shareGroups: [],
+  acls: null,
+  quotas: null,
+  users: null,
+  brokerSettings: null,
+  groupSettings: null,
+  readTimes: {},
+  leftOut: [],
+}
+
 /** The groups of `topics`, and the settings of the cluster. That which the user may no longer read stays as in `base`. */
 export async function readClusterParts(
   source: Cluster,

@@ -69,9 +69,14 @@ export class RecordCopier {
   }
 
   /** Resolves when the store has slices with all that the source has now. A topic that fails holds up no other. */
-  async copy(topics: readonly SourceTopic[], base: Snapshot | undefined, timeMs: number): Promise<CopiedRecords> {
+  async copy(
+    topics: readonly SourceTopic[],
+    base: Snapshot | undefined,
+    timeMs: number,
+    mode?: 'only-append',
+  ): Promise<CopiedRecords> {
     await this.#follow(topics, base, timeMs)
-    await this.#rewriteCompacted(topics)
+    if (mode === undefined) await this.#rewriteCompacted(topics)
     const failed = new Map<string, string>()
     for (let round = 1; ; round++) {
       const { ends, failures } = await reachableEndOffsets(this.#source, placesOf(without(topics, failed)))

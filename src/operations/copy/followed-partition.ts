@@ -21,6 +21,8 @@ export class FollowedPartition implements FollowedPlace {
   of: FollowedTopic
   /** Undefined while the sink's end is unknown. */
   cursor: Cursor | undefined
+  /** The epoch of the leader that is asked. Without it, a former leader would go on answering as a follower. */
+  leaderEpoch = -1
   stop: Stop | undefined
   /** The sink has all below it. Undefined until the sink has been asked. */
   copiedOffset: Offset | undefined
@@ -49,7 +51,14 @@ export class FollowedPartition implements FollowedPlace {
   get position(): RawPosition {
     const { fetchOffset, lastEpoch } = this.cursor!
     const { topic, partition, of } = this
-    return { topic, partition, topicId: of.topicId, fetchOffset, lastFetchedEpoch: lastEpoch }
+    return {
+      topic,
+      partition,
+      topicId: of.topicId,
+      fetchOffset,
+      lastFetchedEpoch: lastEpoch,
+      currentLeaderEpoch: this.leaderEpoch,
+    }
   }
 
   /** True if the source may have removed tombstones that the sink never got. */

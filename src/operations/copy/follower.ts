@@ -27,6 +27,7 @@ const fullFetchIntervalMs = 500
 const tickMs = 100
 const pollMs = 50
 const trimIntervalMs = 1000
+const leaderCheckIntervalMs = 5000
 
 /**
  * Copies the batches of a cluster's partitions to a sink, up to their high watermarks. Each source leader has a loop, which
@@ -152,12 +153,17 @@ export class Follower {
   async #run(): Promise<void> {
     const { clock, timers } = this.#options.source.platform
     let trimmedMs = clock.monotonic()
+    let checkedMs = trimmedMs
     try {
       while (!this.#isStopped) {
         await this.#attempt(() => this.#admit())
         if (clock.monotonic() - trimmedMs >= trimIntervalMs) {
           await this.#attempt(() => this.#trim())
           trimmedMs = clock.monotonic()
+        }
+        if (clock.monotonic() - checkedMs >= leaderCheckIntervalMs) {
+          await this.#attempt(() => this.#checkLeaders())
+          checkedMs = clock.monotonic()
         }
         await pause(timers, tickMs, { keepsAlive: true })
       }
@@ -195,13 +201,13 @@ export class Follower {
 
   /** Puts the partitions that are in no loop into their leader's. */
   async #admit(): Promise<void> {
-    const { source, sink } = this.#options
+    const { source } = this.#options
     const idle = [...this.#partitions.values()].filter((each) => each.stop === undefined && !this.#busy.has(each))
     if (idle.length === 0) return
     source.forgetTopics()
     await source.refresh([...new Set(idle.map(({ topic }) => topic))])
     const unplaced = idle.filter(({ cursor }) => cursor === undefined)
-    const points = unplaced.length === 0 ? undefined : await findResumePoints(source, sink, unplaced)
+    const points = unplaced.length === 0 ? undefined : await this.#findPoints(unplaced)
     this.waitingFor = undefined
     for (const each of idle) {
       try {
@@ -220,8 +226,38 @@ export class Follower {
     }
   }
 
+  /** A leader that is cut off seems to have lost records, so a partition stops only by a confirmed view. */
+  async #findPoints(places: readonly FollowedPartition[]): ReturnType<typeof findResumePoints> {
+    const { source, sink } = this.#options
+    const points = new Map(await findResumePoints(source, sink, places))
+    const stopped = places.filter((each) => {
+      const point = points.get(partitionName(each))
+      return point !== undefined && !(point instanceof Error) && 'cause' in point
+    })
+    if (stopped.length === 0) return points
+    const epochs = stopped.map((each) => source.leaderEpochOf(each))
+    const doubt = await source.tryConfirmView([...new Set(stopped.map(({ topic }) => topic))])
+    for (const [index, each] of stopped.entries()) {
+      if (doubt === undefined && source.leaderEpochOf(each) === epochs[index]) continue
+      const name = partitionName(each)
+      points.set(name, doubt ?? new RequestRefusedError(`Partition ${name}`, ErrorCode.FENCED_LEADER_EPOCH))
+    }
+    return points
+  }
+
+  /** A leader that is cut off answers without an error. The other brokers drop it from their lists. */
+  async #checkLeaders(): Promise<void> {
+    const { source } = this.#options
+    await source.refresh([])
+    const orphans = [...this.#loops].flatMap(([leaderId, members]) =>
+      source.addresses.has(leaderId) ? [] : [...members],
+    )
+    if (orphans.length > 0) await source.refresh([...new Set(orphans.map(({ topic }) => topic))])
+  }
+
   #join(leaderId: number, each: FollowedPartition): void {
     if (this.#isStopped) return
+    each.leaderEpoch = this.#options.source.leaderEpochOf(each)
     this.#busy.add(each)
     const members = this.#loops.get(leaderId)
     if (members !== undefined) {
@@ -257,6 +293,8 @@ export class Follower {
       }
     } catch (error) {
       if (!this.#isStopped) for (const each of members) this.#fail(each, error)
+      const [first] = members
+      if (first !== undefined && !this.#isStopped) this.#options.source.distrustSourceOf(first)
     } finally {
       this.#loops.delete(leaderId)
       await appending
@@ -290,9 +328,11 @@ export class Follower {
     for (const [each, cursor] of asked) {
       const response = fetched.get(partitionName(each))
       if (response === undefined || each.cursor !== cursor || each.stop !== undefined || this.#isStopped) continue
-      if (response.errorCode !== ErrorCode.NONE) {
-        if (response.errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) each.cursor = undefined
-        else this.#fail(each, new RequestRefusedError(`Fetch of ${partitionName(each)}`, response.errorCode))
+      const isReplaced = this.#options.source.leaderEpochOf(each) > each.leaderEpoch
+      const errorCode = isReplaced ? ErrorCode.FENCED_LEADER_EPOCH : response.errorCode
+      if (errorCode !== ErrorCode.NONE) {
+        if (errorCode === ErrorCode.OFFSET_OUT_OF_RANGE) each.cursor = undefined
+        else this.#fail(each, new RequestRefusedError(`Fetch of ${partitionName(each)}`, errorCode))
         members.delete(each)
         this.#release(each)
         continue

@@ -4,11 +4,13 @@ import {
   type Cluster,
   type Commit,
   commitOffsets,
-  expectNoError,
   fetchCommitted,
   isPermissionFault,
+  listAtCoordinators,
   listGroups,
+  noFence,
   RequestRefusedError,
+  type WriteFence,
 } from '../../client/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
@@ -32,16 +34,14 @@ export interface GroupReading {
 const maxConcurrentGroups = 16
 export const isActive = (state: string): boolean => state !== 'Empty' && state !== 'Dead'
 
-/** Waits for a partition of the offsets topic that has no leader, since no broker would list its groups. */
+/** A listing that misses no group, also while coordinators move. */
 export function listAllGroups(cluster: Cluster): ReturnType<typeof listGroups> {
-  return cluster.retrying(async () => {
-    const { topics, brokers } = await cluster.refresh([offsetsTopic])
-    const isLed = ({ leaderId }: { readonly leaderId: number }) => brokers.some(({ nodeId }) => nodeId === leaderId)
-    const lacking = topics[0]?.partitions.find((each) => !isLed(each))
-    if (lacking)
-      expectNoError(`Groups in ${offsetsTopic}-${lacking.partitionIndex}`, ErrorCode.COORDINATOR_NOT_AVAILABLE)
-    return await listGroups(cluster)
-  })
+  return listAtCoordinators(
+    cluster,
+    offsetsTopic,
+    () => listGroups(cluster),
+    ({ groupId }) => groupId,
+  )
 }
 
 export async function forEachGroup(
@@ -114,10 +114,14 @@ export class GroupCopier {
     this.#adopts = adopts
   }
 
-  async copy(groups: readonly Omit<GroupCommits, 'hasMembers'>[], map: PositionMap): Promise<CopiedGroups> {
+  async copy(
+    groups: readonly Omit<GroupCommits, 'hasMembers'>[],
+    map: PositionMap,
+    fence: WriteFence = noFence,
+  ): Promise<CopiedGroups> {
     const target = this.#target
     if (groups.length === 0) return { copied: [], leftAlone: [] }
-    const here = await target.retrying(() => listGroups(target))
+    const here = await listAllGroups(target)
     // A group gets its protocol type from its first member. Commits alone leave it empty.
     const used = here.filter(
       ({ state, protocolType }) =>
@@ -131,7 +135,7 @@ export class GroupCopier {
       const last = this.#last.get(groupId)
       const isCurrent = last?.text === text && nowMs - last.atMs < recommitAfterMs
       if (leftAlone.has(groupId) || commits.length === 0 || isCurrent) return
-      if (await commitOffsets(target, groupId, commits)) this.#last.set(groupId, { text, atMs: nowMs })
+      if (await commitOffsets(target, groupId, commits, fence)) this.#last.set(groupId, { text, atMs: nowMs })
       else leftAlone.add(groupId)
     })
     const ids = groups.map(({ groupId }) => groupId)

@@ -85,6 +85,10 @@ export async function waitUntilQuiet(
     const reading = await findLiveGroup()
     if (open !== undefined) onBusy(`${open} has an open transaction`)
     else if (reading !== undefined) onBusy(reading)
-    else return ends
+    else {
+      // A leader that has been replaced is quiet too.
+      await cluster.confirmView([...new Set(places.map(({ topic }) => topic))])
+      if (firstDifference(ends, await endOffsets(cluster, places)) === undefined) return ends
+    }
   }
 }

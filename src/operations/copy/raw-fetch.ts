@@ -1,5 +1,5 @@
 /** Fetched batches that are copied as they are. */
-import { type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
+import { type Offset, partitionName } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
 import { expectNoError, fetchRaw, type RawPosition, RequestRefusedError } from '../../client/index.ts'
 import { apis, BatchView, checkBatchShape, ErrorCode } from '../../protocol/index.ts'
@@ -13,8 +13,10 @@ export async function batchAt(cluster: Cluster, position: RawPosition): Promise<
 }
 
 /** The batches from the one that holds the offset. The broker may cut the last of them, but never the first. */
-export async function recordsAt(cluster: Cluster, position: RawPosition, maxBytes: number): Promise<Buffer> {
-  const leader = await cluster.leaderOf(position.topic, position.partition)
+export async function recordsAt(cluster: Cluster, from: RawPosition, maxBytes: number): Promise<Buffer> {
+  const leaderId = await cluster.leaderIdOf(from.topic, from.partition)
+  const position = { ...from, currentLeaderEpoch: cluster.leaderEpochOf(from) }
+  const leader = await cluster.broker(leaderId)
   const name = partitionName(position)
   const fetched = (await fetchRaw(leader, [position], { maxWaitMs: 0, maxBytes, partitionMaxBytes: maxBytes })).get(
     name,
@@ -32,9 +34,12 @@ export async function recordsAt(cluster: Cluster, position: RawPosition, maxByte
 }
 
 /** A fetch below this offset may be empty only because tiered storage is slow. -1 if the broker does not say. */
-async function localStartOf(leader: BrokerConnection, { topic, partition }: TopicPartition): Promise<Offset> {
+async function localStartOf(
+  leader: BrokerConnection,
+  { topic, partition, currentLeaderEpoch = -1 }: RawPosition,
+): Promise<Offset> {
   if (!leader.serves(apis.ListOffsets, earliestLocalVersion)) return -1
-  const topics = [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: -4n }] }]
+  const topics = [{ name: topic, partitions: [{ partitionIndex: partition, currentLeaderEpoch, timestamp: -4n }] }]
   const response = await leader.callVersion(apis.ListOffsets, earliestLocalVersion, { replicaId: -1, topics })
   const { errorCode, offset } = response.topics[0]!.partitions[0]!
   expectNoError(`Offset of ${partitionName({ topic, partition })}`, errorCode)

@@ -5,7 +5,9 @@ import {
   type Cluster,
   expectNoError,
   fetchShareOffsets,
+  noFence,
   RequestRefusedError,
+  type WriteFence,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { type CopiedGroups, forEachGroup, type GroupReading, isActive, listAllGroups } from './group-offsets.ts'
@@ -96,7 +98,7 @@ export class ShareGroupCopier {
     this.#onLeftOut = onLeftOut
   }
 
-  async copy(groups: readonly ShareGroup[], map: PositionMap): Promise<CopiedGroups> {
+  async copy(groups: readonly ShareGroup[], map: PositionMap, fence: WriteFence = noFence): Promise<CopiedGroups> {
     if (groups.length === 0) return { copied: [], leftAlone: [] }
     const ids = groups.map(({ groupId }) => groupId)
     const active = await activeShareGroups(this.#target)
@@ -109,9 +111,9 @@ export class ShareGroupCopier {
         .flatMap((position) => translatedJobs(position, map) ?? [])
         .filter((position) => last.get(partitionName(position)) !== JSON.stringify(position))
       if (this.#used.has(groupId) || changed.length === 0) return
-      if (!(await this.#reset(groupId, changed))) return void this.#used.add(groupId)
+      if (!(await this.#reset(groupId, changed, fence))) return void this.#used.add(groupId)
       for (const position of changed) {
-        const isExact = position.states.length === 0 || (await stored.write(groupId, position))
+        const isExact = position.states.length === 0 || (await stored.write(groupId, position, fence))
         if (!isExact) this.#onLeftOut(inexactText(groupId, 'target'))
         last.set(partitionName(position), JSON.stringify(position))
       }
@@ -126,10 +128,10 @@ export class ShareGroupCopier {
   }
 
   /** False if the group has members, or if its id belongs to a consumer group. */
-  async #reset(groupId: string, positions: readonly SharePosition[]): Promise<boolean> {
+  async #reset(groupId: string, positions: readonly SharePosition[], fence: WriteFence): Promise<boolean> {
     try {
       const resets = positions.map((each) => ({ ...each, newOffset: each.startOffset }))
-      await alterShareOffsets(this.#target, groupId, resets)
+      await alterShareOffsets(this.#target, groupId, resets, fence)
       return true
     } catch (error) {
       const taken: readonly number[] = [ErrorCode.NON_EMPTY_GROUP, ErrorCode.GROUP_ID_NOT_FOUND]

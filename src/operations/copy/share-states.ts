@@ -1,6 +1,6 @@
 import { type Offset, partitionName, type TopicPartition, type Uuid } from '../../base/index.ts'
 import type { BrokerConnection, Cluster } from '../../client/index.ts'
-import { expectNoError, isPermissionFault } from '../../client/index.ts'
+import { expectNoError, isPermissionFault, noFence, type WriteFence } from '../../client/index.ts'
 import { apis, coordinatorKeyTypes, ErrorCode, isStorable } from '../../protocol/index.ts'
 
 /** The state of consecutive records in a share group, with Kafka's numbers. Both ends are included. */
@@ -61,7 +61,11 @@ export class ShareStates {
   }
 
   /** Adds the states to a start offset that was just set. Returns false if the user may not. */
-  async write(groupId: string, { startOffset, states, ...place }: TopicPartition & StoredState): Promise<boolean> {
+  async write(
+    groupId: string,
+    { startOffset, states, ...place }: TopicPartition & StoredState,
+    fence: WriteFence = noFence,
+  ): Promise<boolean> {
     const deliveryCompleteCount = states
       .filter(({ deliveryState }) => finishedStates.includes(deliveryState))
       .reduce((sum, { firstOffset, lastOffset }) => sum + lastOffset - firstOffset + 1, 0)
@@ -75,7 +79,8 @@ export class ShareStates {
       }
       const { stateEpoch } = only(response)
       const state = { stateEpoch, leaderEpoch, startOffset, deliveryCompleteCount, stateBatches: states }
-      return only(await coordinator.call(apis.WriteShareGroupState, request(state)))
+      const mirrorFence = await fence([place.topic])
+      return only(await coordinator.call(apis.WriteShareGroupState, { ...request(state), mirrorFence }))
     })
     return written !== null
   }

@@ -6,11 +6,13 @@ import {
   deleteRecords,
   earliest,
   latest,
+  noFence,
   type OpenTransaction,
   openTransactions,
   probeOffsets,
   RequestRefusedError,
   UnknownTopicError,
+  type WriteFence,
 } from '../../client/index.ts'
 import { apis, BatchView, batchHeaderBytes, buildBatch, buildControlBatch, ErrorCode } from '../../protocol/index.ts'
 import type { BatchSink, Chunk, ChunkResult, SinkPosition } from './batch-sink.ts'
@@ -36,9 +38,11 @@ const maxRequestBytes = 1024 * 1024
 export class TargetLog implements BatchSink {
   readonly keepsBatches = false
   readonly #cluster: Cluster
+  readonly #fence: WriteFence
   readonly #topicOf: (name: string) => WritableTopic | undefined
 
-  constructor(cluster: Cluster, topicOf: (name: string) => WritableTopic | undefined) {
+  constructor(cluster: Cluster, topicOf: (name: string) => WritableTopic | undefined, fence: WriteFence = noFence) {
+    this.#fence = fence
     this.#cluster = cluster
     this.#topicOf = topicOf
   }
@@ -95,7 +99,7 @@ export class TargetLog implements BatchSink {
   async deleteBefore(cuts: readonly (TopicPartition & { readonly beforeOffset: Offset })[]): Promise<void> {
     for (const [canDelete, own] of Map.groupBy(cuts, ({ topic }) => this.#topicOf(topic)?.canDeleteRecords)) {
       if (canDelete === undefined) continue
-      await deleteRecords(this.#cluster, own).catch((error: unknown) => {
+      await deleteRecords(this.#cluster, own, this.#fence).catch((error: unknown) => {
         const isRefused = error instanceof RequestRefusedError && error.errorCode === ErrorCode.POLICY_VIOLATION
         if (canDelete || !isRefused) throw error
       })

@@ -1,4 +1,5 @@
 /** The copies of topics in the target, and their `mirror.*` settings. */
+
 import { assert, type Offset, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import {
@@ -7,13 +8,16 @@ import {
   createTopics,
   expectNoError,
   listFeatures,
+  noFence,
   RequestRefusedError,
   type TopicResult,
+  type WriteFence,
 } from '../../client/index.ts'
 import { isFinishedCopy, type MirrorState, mirrorTopicKeys } from '../../config/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { MirrorError } from './errors.ts'
+import { promotionFence } from './promotion-fence.ts'
 import { type DescribedTopic, describeTopics } from './source-topics.ts'
 
 export const mirrorKeys = {
@@ -168,6 +172,7 @@ export async function ensureTopics(
   target: Cluster,
   wanted: readonly WantedTopic[],
   existing: ReadonlyMap<string, DescribedTopic>,
+  fence: WriteFence = noFence,
 ): Promise<void> {
   for (const { name, partitionCount: partitions, settings } of wanted.filter(({ name }) => !existing.has(name))) {
     const configs = Object.fromEntries(fittingSettings(settings, 1))
@@ -186,11 +191,12 @@ export async function ensureTopics(
     if (settings.has(mirrorKeys.source) && isFinishedCopy(there.own)) differing.push([mirrorKeys.finishedOffsets, null])
     if (differing.length > 0) changes.set(name, new Map(differing))
     if (there.partitionCount >= partitionCount) continue
+    await fence([name])
     const { error } = (await createPartitions(target, [name], partitionCount))[0]!
     const wasFaster = error !== undefined && 'errorCode' in error && error.errorCode === ErrorCode.INVALID_PARTITIONS
     if (error !== undefined && !wasFaster) throw error
   }
-  await setTopicSettings(target, changes)
+  await setTopicSettings(target, changes, false, fence)
 }
 
 /** `ensureTopics` for topics whose settings have `mirror.source`. Returns them once a broker shows those settings. */
@@ -224,6 +230,7 @@ export async function setTopicSettings(
   target: Cluster,
   changes: ReadonlyMap<string, ReadonlyMap<string, string | null>>,
   validateOnly = false,
+  fence: WriteFence = noFence,
 ): Promise<void> {
   const check = ({ topic, errorCode, errorMessage }: TopicResult): void => {
     if (isUnknownMirrorKey(errorCode, errorMessage)) {
@@ -232,7 +239,7 @@ export async function setTopicSettings(
     }
     expectNoError(`Settings of topic ${topic}`, errorCode, errorMessage)
   }
-  await alterTopicSettings(target, changes, check, validateOnly)
+  await alterTopicSettings(target, changes, check, validateOnly, fence)
 }
 
 export function setMirrorState(
@@ -245,5 +252,7 @@ export function setMirrorState(
     target,
     new Map(names.map((name) => [name, new Map([[mirrorKeys.state, state]])])),
     validateOnly,
+    // A promotion that was cut off must not close a topic that another one has opened since.
+    state === 'promoting' && !validateOnly ? promotionFence(target, state) : noFence,
   )
 }

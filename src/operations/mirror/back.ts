@@ -76,6 +76,7 @@ export interface WayBack {
 export async function copyBack(options: BackOptions): Promise<WayBack> {
   const { source, target, topics, ignoredGroups, keepsLate = false, onBusy, onNotice, onProgress } = options
   const isSelected = selectorOf(topics)
+  await Promise.all([source.confirmView(), target.confirmView()])
   const { pairs: all } = await pairTopics(source, target, isSelected)
   const pairs = all.filter(({ relation }) => relation === 'promoted')
   const clusters = { source, target }

@@ -17,7 +17,7 @@ import {
 } from '../copy/index.ts'
 import { conflictOf } from './conflicts.ts'
 import { type Finding, isProblem, namesText, problem, unlessDenied, warning } from './finding.ts'
-import { type Clusters, pairTopics } from './plan.ts'
+import { type Clusters, pairTopics, viewFindings } from './plan.ts'
 import { survey } from './survey.ts'
 
 export interface MoveCheck {
@@ -34,6 +34,7 @@ const targetOperations = ['create', 'read', 'write', 'delete', 'alter', 'alterCo
 
 export async function checkMove(clusters: Clusters, patterns: readonly string[]): Promise<MoveCheck> {
   const { source, target } = clusters
+  const doubts = await viewFindings({ source, target })
   const found = await pairTopics(source, target, copySelectorOf(patterns), 'skip-denied')
   const topics = [...found.pairs.map(({ name }) => name), ...found.denied.keys()].sort()
   const unfit =
@@ -53,6 +54,7 @@ export async function checkMove(clusters: Clusters, patterns: readonly string[])
   )
   const schedules = pairs.filter((pair) => isScheduleTopic(pair.source)).map(({ name }) => name)
   const findings = [
+    ...doubts,
     ...unmatched.map((pattern) =>
       problem(
         'topic',

@@ -53,6 +53,7 @@ export async function finishMove(
   }: { readonly appendsLate?: boolean; readonly ignoredGroups?: readonly string[] | undefined },
 ): Promise<FinishedMove> {
   const { source, target } = clusters
+  await Promise.all([source.confirmView(), target.confirmView()])
   const { pairs: all, orphans } = await pairTopics(source, target, copySelectorOf(patterns))
   await checkReadable(
     source,
@@ -120,6 +121,7 @@ export async function finishMove(
   ])
   await markFinished(target, ends, true)
   await forEachBounded(late, maxConcurrentPartitions, (each) => each.append())
+  await source.confirmView()
   const now = await endOffsets(source, places)
   const written = places.find((place) => now.get(partitionName(place)) !== theirs(place).end)
   if (written !== undefined)

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { Cluster } from '../../client/index.ts'
 import { copiedLetters as letters, sourceDeletedEntry } from '../../config/index.ts'
 import type { DescribedTopic } from '../copy/index.ts'
-import { isOfTopic, mirrorKeys, setTopicSettings } from '../copy/index.ts'
+import { isOfTopic, mirrorKeys, promotionFence, setTopicSettings } from '../copy/index.ts'
 
 /** Topic settings and groups belong to a topic. The other kinds belong to the cluster, and have no `topic`. */
 export interface Scope {
@@ -103,7 +103,7 @@ export class Ledger {
       if (text !== stored) changes.set(name, text)
     }
     const settings = [...changes].map(([name, text]) => [name, new Map([[mirrorKeys.copied, text || null]])] as const)
-    await setTopicSettings(this.#target, new Map(settings))
+    await setTopicSettings(this.#target, new Map(settings), false, promotionFence(this.#target, 'promoting'))
     for (const [name, text] of changes) this.#stored.set(name, text)
   }
 
@@ -114,7 +114,8 @@ export class Ledger {
       if (entries.includes(sourceDeletedEntry)) return []
       return [[name, new Map([[mirrorKeys.copied, [...entries, sourceDeletedEntry].join()]])] as const]
     })
-    if (this.#isStored) await setTopicSettings(this.#target, new Map(changes))
+    if (this.#isStored)
+      await setTopicSettings(this.#target, new Map(changes), false, promotionFence(this.#target, 'promoting'))
   }
 
   #others(scope: Scope, ids: Iterable<string>): string[] {

@@ -1,6 +1,6 @@
 import { messageOf, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { connectionFaultText, RequestRefusedError } from '../../client/index.ts'
+import { connectionFaultText, RequestRefusedError, type WriteFence } from '../../client/index.ts'
 import { topicStateKeys } from '../../config/index.ts'
 import { metadataVersion } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
@@ -24,6 +24,7 @@ import {
   pausedKey,
   placesOf,
   policiesOf,
+  promotionFence,
   setTopicSettings,
   TargetLog,
 } from '../copy/index.ts'
@@ -69,6 +70,7 @@ export class Mirror {
   readonly #options: MirrorOptions
   readonly #isSelected: (name: string) => boolean
   readonly #ledger: Ledger
+  readonly #fence: WriteFence
   readonly #groups: MirroredGroups
   readonly #notices: Notices
   /** The reasons why selected topics of the source cannot be copied, by name. */
@@ -79,8 +81,10 @@ export class Mirror {
 
   /** Checks both clusters before it changes anything, then creates the missing topics. */
   static async open(options: MirrorOptions): Promise<Mirror> {
+    const [doubt] = await Promise.all([options.source.tryConfirmView(), options.target.tryConfirmView([])])
     const mirror = new Mirror(options, await checkTarget(options.target))
-    await mirror.#syncTopics(true)
+    if (doubt !== undefined) mirror.notify(`${doubt.message}. Only records are copied for now`)
+    await mirror.#syncTopics(true, doubt === undefined)
     return mirror
   }
 
@@ -93,10 +97,12 @@ export class Mirror {
     this.#ledger = new Ledger(target, targetLevel >= metadataVersion.mirrorLedger)
     const adopts = options.adopts === true
     this.#groups = new MirroredGroups({ source, target, adopts, ledger: this.#ledger, notices: this.#notices })
-    const log = new TargetLog(target, (name) => {
+    this.#fence = promotionFence(target, 'promoting')
+    const writableOf = (name: string) => {
       const pair = this.#pairs.get(name)
       return pair && { writer: pair.sourceId, ...policiesOf(pair.source.settings) }
-    })
+    }
+    const log = new TargetLog(target, writableOf, this.#fence)
     this.follower = new Follower({
       source,
       sink: log,
@@ -155,6 +161,9 @@ export class Mirror {
         if (clock.monotonic() - syncedMs < syncIntervalMs) continue
         let isDescribed = false
         const topicsProblem = await problemOf(async () => {
+          // A broker that is cut off would bring back old settings, offsets and ACLs.
+          const [doubt] = await Promise.all([source.tryConfirmView([]), target.tryConfirmView([])])
+          if (doubt !== undefined) throw doubt
           const layout = await layoutOf(source, target, this.#isSelected)
           isDescribed = layout !== lastLayout || clock.monotonic() - describedMs >= settingsIntervalMs(this.#pairs.size)
           if (!isDescribed) return
@@ -198,6 +207,7 @@ export class Mirror {
 
   /** Looks at the source's topics, settings, ACLs and quotas again, and brings the target in step. */
   async sync(): Promise<void> {
+    await this.#options.source.confirmView()
     await this.#syncTopics(false)
     await this.#syncPermissions()
   }
@@ -218,8 +228,11 @@ export class Mirror {
     return result
   }
 
-  /** At the start, a topic with other data is an error. Later it is only reported, so that the others go on. */
-  async #syncTopics(isStart: boolean): Promise<void> {
+  /**
+   * At the start, a topic with other data is an error. Later it is only reported, so that the others go on. A view of the
+   * source that is not confirmed changes no copy that exists.
+   */
+  async #syncTopics(isStart: boolean, isConfirmed = true): Promise<void> {
     const { source, target, topics } = this.#options
     const found = await pairTopics(source, target, this.#isSelected, isStart ? undefined : 'skip-denied')
     if (found.sourceClusterId === found.targetClusterId) {
@@ -234,6 +247,7 @@ export class Mirror {
       const conflict = finding && findingText(finding)
       if (conflict !== undefined && isStart && pair.relation === 'unrelated') throw new MirrorError(conflict)
       if (conflict !== undefined) blocked.set(pair.name, conflict)
+      else if (!isConfirmed && isFollowing(pair)) continue
       else if (pair.relation !== 'closing' && pair.relation !== 'promoted') open.push(pair)
     }
     const syncPermissions = isStart ? await this.#planPermissions() : undefined
@@ -250,14 +264,16 @@ export class Mirror {
     this.follower.setTopics(following.map((pair) => followedTopicOf(pair, this.#options)))
     const copies = [...current.flatMap((pair) => pair.target ?? []), ...found.orphans]
     this.#ledger.load(found.sourceClusterId, copies, new Set(following.map(({ name }) => name)))
-    await this.#finishSettings(following.filter(({ name }) => !blocked.has(name)))
-    await syncPermissions?.()
-    const replaced = current.flatMap((pair) => (pair.relation === 'recreated' ? pair.target! : []))
-    await this.#ledger
-      .noteDeletedSources([...this.#orphans, ...replaced])
-      .catch((error: unknown) =>
-        this.#notices.once(`The copies of deleted topics keep their expired records: ${messageOf(error)}`),
-      )
+    if (isConfirmed) {
+      await this.#finishSettings(following.filter(({ name }) => !blocked.has(name)))
+      await syncPermissions?.()
+      const replaced = current.flatMap((pair) => (pair.relation === 'recreated' ? pair.target! : []))
+      await this.#ledger
+        .noteDeletedSources([...this.#orphans, ...replaced])
+        .catch((error: unknown) =>
+          this.#notices.once(`The copies of deleted topics keep their expired records: ${messageOf(error)}`),
+        )
+    }
     for (const reason of blocked.values()) this.#notices.once(reason)
     for (const { name } of found.orphans) this.#notices.once(`The source has no topic ${name} any more. Its copy stays`)
     this.report(unselectedFindings(found.unselected, topics))
@@ -324,7 +340,7 @@ export class Mirror {
       )
       if (gone.length > 0) removals.set(pair.name, new Map(gone.map((key) => [key, null])))
     }
-    await setTopicSettings(this.#options.target, removals)
+    await setTopicSettings(this.#options.target, removals, false, this.#fence)
     for (const pair of pairs) this.#ledger.retain({ kind: 'topicSettings', topic: pair.name }, keysOf(pair))
     await this.#ledger.save()
   }
@@ -363,7 +379,10 @@ export class Mirror {
       const { name, partitionCount } = pair.source
       return { name, partitionCount, settings: this.#settingsOf(pair) }
     })
-    await ensureTopics(target, wanted, new Map(pairs.flatMap(({ target: copy }) => (copy ? [[copy.name, copy]] : []))))
+    const existing = new Map(pairs.flatMap(({ target: copy }) => (copy ? [[copy.name, copy]] : [])))
+    // A topic that is adopted may have been promoted in an earlier move.
+    const copies = new Set(pairs.filter(isFollowing).map(({ name }) => name))
+    await ensureTopics(target, wanted, existing, (names) => this.#fence(names.filter((name) => copies.has(name))))
     return pairs
   }
 
@@ -388,7 +407,7 @@ export class Mirror {
       if (!isCompacted || caughtUpMs - savedMs <= tombstoneLifeMs / 24) continue
       changes.set(name, new Map([[mirrorKeys.caughtUpMs, String(caughtUpMs)]]))
     }
-    await setTopicSettings(this.#options.target, changes)
+    await setTopicSettings(this.#options.target, changes, false, this.#fence)
   }
 }
 

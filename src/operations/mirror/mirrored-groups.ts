@@ -1,6 +1,6 @@
 import type { Offset, TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
-import { deleteGroup, expectNoError, isPermissionFault } from '../../client/index.ts'
+import { expectNoError, isPermissionFault, type WriteFence } from '../../client/index.ts'
 import { apis } from '../../protocol/index.ts'
 import type { Notices } from '../copy/index.ts'
 import {
@@ -9,6 +9,7 @@ import {
   isActive,
   joinGroups,
   listAllGroups,
+  promotionFence,
   readGroupSettings,
   readGroups,
   readShareGroups,
@@ -66,9 +67,11 @@ export class MirroredGroups {
   ): Promise<CopiedGroups> {
     const { ledger, notices } = this.#options
     if (isFinal) for (const copier of [this.#consumers, this.#shared]) copier.forget()
+    // Once a promotion has begun, only that promotion knows the last offsets.
+    const fence = promotionFence(this.#options.target, isFinal ? 'promoting' : 'following')
     const result = joinGroups(
-      await this.#consumers.copy(groups.consumers, sameOffsets(endOf)),
-      await this.#shared.copy(groups.shared, sameOffsets(endOf)),
+      await this.#consumers.copy(groups.consumers, sameOffsets(endOf), fence),
+      await this.#shared.copy(groups.shared, sameOffsets(endOf), fence),
     )
     for (const id of result.leftAlone) notices.once(`Group ${id} has had members in the target, so its offsets stay`)
     const copied = new Set(result.copied)
@@ -82,13 +85,13 @@ export class MirroredGroups {
     const changed = [...groups.topics].filter((topic) =>
       ledger.hasOthers({ kind: 'groups', topic }, byTopic.get(topic)),
     )
-    if (changed.length > 0) await this.#removeDeleted(new Set(changed))
+    if (changed.length > 0) await this.#removeDeleted(new Set(changed), fence)
     await ledger.save()
     return result
   }
 
   /** Deletes the offsets that a mirror has copied, and that the source has deleted since. */
-  async #removeDeleted(topics: ReadonlySet<string>): Promise<void> {
+  async #removeDeleted(topics: ReadonlySet<string>, fence: WriteFence): Promise<void> {
     const { source, target, ledger } = this.#options
     const isCopied = (groupId: string, topic: string) => ledger.has({ kind: 'groups', topic }, groupId)
     const copies = (await listAllGroups(target)).filter(
@@ -114,7 +117,7 @@ export class MirroredGroups {
         else this.#onLeftOut(`Group ${groupId} keeps its offsets in ${topic}, which the source lacks. ${unprovenText}`)
       }
       try {
-        if (gone.length > 0) await deleteOffsets(target, groupId, protocolType === 'share', gone)
+        if (gone.length > 0) await deleteOffsets(target, groupId, protocolType === 'share', gone, fence)
       } catch (error) {
         if (!isPermissionFault(error)) throw error
         this.#onLeftOut(
@@ -201,6 +204,7 @@ async function deleteOffsets(
   groupId: string,
   isShare: boolean,
   names: readonly string[],
+  fence: WriteFence,
 ): Promise<void> {
   const held = await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)
@@ -218,13 +222,19 @@ async function deleteOffsets(
     .filter(({ name }) => names.includes(name))
     .map(({ name, partitions }) => ({ name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex })) }))
   if (topics.length === 0) return
-  if (topics.length === held.length) return await deleteGroup(cluster, groupId)
   await cluster.retrying(async () => {
     const coordinator = await cluster.coordinatorOf(groupId)
+    const mirrorFence = await fence(topics.map(({ name }) => name))
+    if (topics.length === held.length) {
+      const { results } = await coordinator.call(apis.DeleteGroups, { groupsNames: [groupId], mirrorFence })
+      return expectNoError(`Group ${groupId}`, results[0]!.errorCode)
+    }
+    // OffsetDelete has no tagged fields.
     const { errorCode } = isShare
       ? await coordinator.call(apis.DeleteShareGroupOffsets, {
           groupId,
           topics: topics.map(({ name }) => ({ topicName: name })),
+          mirrorFence,
         })
       : await coordinator.call(apis.OffsetDelete, { groupId, topics })
     expectNoError(`Offsets of group ${groupId}`, errorCode)

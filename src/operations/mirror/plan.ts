@@ -1,4 +1,5 @@
 /** Compares the topics of source and target. It changes nothing. */
+
 import { zeroUuid } from '../../base/index.ts'
 import { type Cluster, describeTopicSettings } from '../../client/index.ts'
 import type { FollowedTopic } from '../copy/index.ts'
@@ -14,6 +15,7 @@ import {
   sourceIdOf,
   tombstoneLifeMsOf,
 } from '../copy/index.ts'
+import { type Finding, warning } from './finding.ts'
 
 /**
  * - `missing`: the target has no such topic.
@@ -87,6 +89,15 @@ export async function pairTopics(
       .filter(({ name, isInternal }) => !isInternal && !isSelected(name))
       .map(({ name }) => name),
   }
+}
+
+/** Turns to the newest broker of each cluster, for a report. Returns a warning for a cluster whose view may be old. */
+export async function viewFindings(clusters: Clusters): Promise<Finding[]> {
+  const asking = (['source', 'target'] as const).map(async (side) => {
+    const doubt = await clusters[side].tryConfirmView()
+    return doubt === undefined ? [] : warning('cluster', side, doubt.message, 'Check the network, and run this again')
+  })
+  return (await Promise.all(asking)).flat()
 }
 
 /** A text that changes with the selected topics, their partitions, and the copies' states. It costs less than `pairTopics`. */

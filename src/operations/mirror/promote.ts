@@ -59,6 +59,7 @@ export async function promote(
     mirror.follower.requireRunning()
     onBusy(reason)
   }
+  await clusters.source.confirmView()
   mirror.report(await producerFindings(clusters.source, mirror.pairs.filter(isFollowing)))
   const groups = await mirror.follower.whileRunning(async () => {
     for (;;) {
@@ -152,6 +153,7 @@ function checkedLayoutOf(mirror: Mirror): string {
 /** Copies the records that the source has now, and opens the topics. The source's applications keep running. */
 export async function copyOnce(mirror: Mirror, clusters: Clusters): Promise<Promotion> {
   const groups = await mirror.follower.whileRunning(async () => {
+    await mirror.sync()
     // Before the ends, so that the output of each consumed record is copied too.
     const read = await mirror.readGroups()
     const places = placesOf(mirror.pairs.filter(isFollowing).map((pair) => pair.source))
@@ -192,6 +194,7 @@ async function leftOutOf(mirror: Mirror, clusters: Clusters): Promise<Finding[]>
 
 /** Opens the selected copies as they are, without the source. */
 export async function forcePromotion(target: Cluster, patterns: readonly string[]): Promise<Promotion> {
+  await target.tryConfirmView()
   const { topics } = await describeTopics(target, selectorOf(patterns))
   const copies = topics.filter((topic) => mirrorSettingsOf(topic) !== undefined)
   const unknown = patterns.find((name) => !name.includes('*') && !copies.some((topic) => topic.name === name))

@@ -74,7 +74,8 @@ export async function* recordsIn(
   for (let fetchOffset = from; fetchOffset < end; ) {
     const slice = await cluster.retrying(async () => {
       const leader = await cluster.leaderOf(place.topic, place.partition)
-      const fetched = (await fetchRaw(leader, [{ ...place, fetchOffset }], readLimits)).get(name)
+      const position = { ...place, fetchOffset, currentLeaderEpoch: cluster.leaderEpochOf(place) }
+      const fetched = (await fetchRaw(leader, [position], readLimits)).get(name)
       expectNoError(`Fetch of ${name}`, fetched?.errorCode ?? ErrorCode.THROTTLING_QUOTA_EXCEEDED)
       const found = recordsOf(fetched!.records ?? noBytes, place, fetched!.abortedTransactions)
       if (found.nextOffset > fetchOffset) return found

@@ -18,7 +18,7 @@ import { conflictOf } from './conflicts.ts'
 import { type Finding, findingText, isProblem, problem } from './finding.ts'
 import { readableStateFindings } from './lost-state.ts'
 import { missingUsers } from './permissions.ts'
-import { followedTopicOf, isFollowing, pairTopics, type Relation } from './plan.ts'
+import { followedTopicOf, isFollowing, pairTopics, type Relation, viewFindings } from './plan.ts'
 import { expiredCopyFindings, survey } from './survey.ts'
 
 interface TopicStatus {
@@ -58,6 +58,7 @@ export async function mirrorStatus(
   target: Cluster,
   patterns: readonly string[],
 ): Promise<MirrorStatus> {
+  const doubts = await viewFindings({ source, target })
   const { pairs, orphans, unselected } = await pairTopics(source, target, copySelectorOf(patterns))
   await checkReadable(
     source,
@@ -136,7 +137,7 @@ export async function mirrorStatus(
     groups: await groupsOf(source, target, new Set(pairs.filter(isFollowing).map(({ name }) => name))),
     missingUsers: await missingUsers(clusters),
     leftOut: differences.filter(({ kind }) => !['user', 'producer', 'group'].includes(kind)).map(findingText),
-    findings: [...findings, ...differences],
+    findings: [...doubts, ...findings, ...differences],
   }
 }
 

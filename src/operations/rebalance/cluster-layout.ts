@@ -40,6 +40,7 @@ const sizesTimeoutMs = 10_000
 
 /** Reads the layout of `topics`, or of all topics for null, internal ones included. */
 export async function readLayout(cluster: Cluster, topics: readonly string[] | null): Promise<ClusterLayout> {
+  await cluster.tryConfirmView(topics)
   const { metadata, reassignments } = await readReplicas(cluster, topics)
   const registered = await registeredBrokers(cluster)
   const sizes = await cluster.withTimeout(sizesTimeoutMs, (impatient) => replicaSizes(impatient, null))

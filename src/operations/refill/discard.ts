@@ -32,6 +32,7 @@ interface DiscardOptions {
 /** The set-aside logs of the selected topics, and which of them would go. Each log is judged alone. */
 export async function planDiscard(options: DiscardOptions): Promise<Discard[]> {
   const { target, logs, seesAll, topics, topicId, acceptsLoss } = options
+  if (!acceptsLoss) await target?.confirmView()
   const described = target === undefined ? [] : (await describeTopics(target, () => true)).topics
   const setAside = logs.flatMap((log) => (log.discard === undefined ? [] : withLiveTopicId(log, described)))
   const isSelected = selectorOf(topics)

@@ -80,6 +80,7 @@ export interface RefillPlan {
 /** Chooses the replicas, and compares them with the cluster's topics. Changes nothing. */
 export async function planRefill(options: PlanOptions): Promise<RefillPlan> {
   const { target, topics: patterns, topicId: wantedId, into } = options
+  await target.tryConfirmView()
   const { topics: described } = await describeTopics(target, () => true)
   const { sources, passedOver } = chooseSources(options.logs, into)
   const logs = withTopicIds(

@@ -1,5 +1,6 @@
 import { type MessageType, request, response } from '../message.ts'
 import { array, arrayOf, int16, int32, string } from '../schema.ts'
+import { mirrorFence } from './mirror-fence.ts'
 
 export const DeleteGroupsRequest = request({
   apiKey: 42,
@@ -8,6 +9,7 @@ export const DeleteGroupsRequest = request({
   flexible: '2+',
   fields: {
     groupsNames: arrayOf(string()),
+    mirrorFence: mirrorFence('2+'),
   },
 })
 export type DeleteGroupsRequest = MessageType<typeof DeleteGroupsRequest>

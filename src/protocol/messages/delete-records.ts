@@ -1,5 +1,6 @@
 import { type MessageType, request, response } from '../message.ts'
 import { array, int16, int32, int64, string } from '../schema.ts'
+import { mirrorFence } from './mirror-fence.ts'
 
 export const DeleteRecordsRequest = request({
   apiKey: 21,
@@ -15,6 +16,7 @@ export const DeleteRecordsRequest = request({
       }),
     }),
     timeoutMs: int32(),
+    mirrorFence: mirrorFence('2+'),
   },
 })
 export type DeleteRecordsRequest = MessageType<typeof DeleteRecordsRequest>

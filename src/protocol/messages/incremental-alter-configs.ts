@@ -1,5 +1,6 @@
 import { type MessageType, request, response } from '../message.ts'
 import { array, boolean, int8, int16, int32, string } from '../schema.ts'
+import { mirrorFence } from './mirror-fence.ts'
 
 export const IncrementalAlterConfigsRequest = request({
   apiKey: 44,
@@ -17,6 +18,7 @@ export const IncrementalAlterConfigsRequest = request({
       }),
     }),
     validateOnly: boolean(),
+    mirrorFence: mirrorFence('1+'),
   },
 })
 export type IncrementalAlterConfigsRequest = MessageType<typeof IncrementalAlterConfigsRequest>

@@ -1,5 +1,6 @@
 import { type MessageType, request, response } from '../message.ts'
 import { array, int16, int32, int64, string, uuid } from '../schema.ts'
+import { mirrorFence } from './mirror-fence.ts'
 
 export const OffsetCommitRequest = request({
   apiKey: 8,
@@ -22,6 +23,7 @@ export const OffsetCommitRequest = request({
         committedMetadata: string({ nullable: true }),
       }),
     }),
+    mirrorFence: mirrorFence('8+'),
   },
 })
 export type OffsetCommitRequest = MessageType<typeof OffsetCommitRequest>

@@ -1,5 +1,6 @@
 import { type MessageType, request, response } from '../message.ts'
 import { array, arrayOf, boolean, bytes, int16, int32, int64, string, struct, uuid } from '../schema.ts'
+import { mirrorFence } from './mirror-fence.ts'
 
 const error = { errorCode: int16(), errorMessage: string({ nullable: true, default: null }) }
 
@@ -102,6 +103,7 @@ export const AlterShareGroupOffsetsRequest = request({
   fields: {
     groupId: string(),
     topics: array({ topicName: string(), partitions: array({ partitionIndex: int32(), startOffset: int64() }) }),
+    mirrorFence: mirrorFence('0+'),
   },
 })
 
@@ -129,6 +131,7 @@ export const DeleteShareGroupOffsetsRequest = request({
   fields: {
     groupId: string(),
     topics: array({ topicName: string() }),
+    mirrorFence: mirrorFence('0+'),
   },
 })
 

@@ -1,5 +1,6 @@
 import { data, recordKey, request, response } from '../message.ts'
 import { array, boolean, type Fields, int8, int16, int32, int64, string, struct, uuid } from '../schema.ts'
+import { mirrorFence } from './mirror-fence.ts'
 
 /** The five APIs of the share coordinator, and the records of its topic. */
 
@@ -52,14 +53,17 @@ export const ReadShareGroupStateResponse = response({
 const write = { apiKey: 85, name: 'WriteShareGroupState', versions: '0-1', flexible: '0+' }
 export const WriteShareGroupStateRequest = request({
   ...write,
-  fields: partitionsOfGroup({
-    partition: int32(),
-    stateEpoch: int32(),
-    leaderEpoch: int32(),
-    startOffset: int64(),
-    deliveryCompleteCount,
-    stateBatches,
-  }),
+  fields: {
+    ...partitionsOfGroup({
+      partition: int32(),
+      stateEpoch: int32(),
+      leaderEpoch: int32(),
+      startOffset: int64(),
+      deliveryCompleteCount,
+      stateBatches,
+    }),
+    mirrorFence: mirrorFence('0+'),
+  },
 })
 export const WriteShareGroupStateResponse = response({ ...write, fields: results(outcome) })
 
