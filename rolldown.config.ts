@@ -132,8 +132,37 @@ function clientBundle(format: 'esm' | 'cjs') {
   } satisfies BuildOptions
 }
 
+/** The agent lies outside of any package. It finds a release's dependencies by NODE_PATH, which only `require` reads. */
+const requiredDependencies: Plugin = {
+  name: 'required-dependencies',
+  resolveId: (id, importer) => (importer && external.test(id) && !id.startsWith('node:') ? `\0required:${id}` : null),
+  load(id) {
+    if (/platform[\\/]real[\\/]level-binding\.ts$/.test(id)) return 'export {}' // it opens no metadata log
+    const [, name] = id.split('\0required:')
+    return name && `export default process.getBuiltinModule('node:module').createRequire(import.meta.url)('${name}')`
+  },
+}
+
+/** `rookery deploy` sends this file and host.sh to each host. Both lie beside the chunk that reads them. */
+export const deployAgent = {
+  input: { 'chunks/deploy-agent': 'src/cli/deploy/agent/main.ts' },
+  platform: 'node',
+  treeshake: { moduleSideEffects: false },
+  output: { dir: 'dist', codeSplitting: false, comments: false },
+  plugins: [
+    requiredDependencies,
+    {
+      name: 'host-script',
+      generateBundle() {
+        this.emitFile({ type: 'asset', fileName: 'chunks/host.sh', source: readFileSync('src/cli/deploy/host.sh') })
+      },
+    },
+  ],
+} satisfies BuildOptions
+
 export default [
   consolePage,
+  deployAgent,
   clientBundle('esm'),
   clientBundle('cjs'),
   {

@@ -13,7 +13,7 @@ PATH="$PATH:/usr/sbin:/sbin"
 packages=()
 for need in kcat chromium:'chromium fonts-liberation' prometheus protoc:protobuf-compiler zsh fish openssl ip:iproute2 \
   nft:nftables prlimit:util-linux mkfs.ext4:e2fsprogs nc:netcat-openbsd javac:default-jdk-headless mvn:maven \
-  go:golang-go cc:'gcc libc6-dev' ssh:openssh-client mmdebstrap:'mmdebstrap gpg debian-archive-keyring'; do
+  shellcheck go:golang-go cc:'gcc libc6-dev' ssh:openssh-client mmdebstrap:'mmdebstrap gpg debian-archive-keyring'; do
   command -v "${need%%:*}" >/dev/null || read -ra packages <<<"${packages[*]} ${need#*:}"
 done
 [ -f /usr/include/google/protobuf/empty.proto ] || packages+=(libprotobuf-dev)

@@ -10,7 +10,7 @@ import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { createGzip } from 'node:zlib'
 import { type BuildOptions, build } from 'rolldown'
-import { architectures, archiveEntries, type Release, readArchive, releaseFile } from '../src/cli/deploy/archive.ts'
+import { architectures, listFile, type Release, readArchive, releaseFile } from '../src/cli/deploy/archive.ts'
 
 const usage = `npm run package -- [--arch x64 | --arch arm64] [--commit TAG] [--out DIRECTORY]
 
@@ -91,10 +91,9 @@ async function writeArchive(path: string, release: Release, program: string, che
   const top = basename(path, '.tgz')
   fs.cpSync(program, join(scratch, top), { recursive: true })
   fs.cpSync(installRuntime(checkout, release.architecture), join(scratch, top), { recursive: true })
-  const isListed = (file: string) => archiveEntries.some((name) => `${file}/`.startsWith(`${name}/`))
-  const unlisted = filesOf(join(scratch, top)).find((file) => !isListed(file))
-  if (unlisted !== undefined) throw new Error(`${unlisted} is missing from archiveEntries in src/cli/deploy/archive.ts`)
-  const entries = archiveEntries.map((name) => `${top}/${name}`)
+  const names = [releaseFile, listFile, ...filesOf(join(scratch, top))]
+  const entries = [...new Set(names.map((name) => `${top}/${name.split('/')[0]}`))]
+  fs.writeFileSync(join(scratch, top, listFile), `${names.join('\n')}\n`)
   fs.writeFileSync(join(scratch, top, releaseFile), `${JSON.stringify(release)}\n`)
   const env = { ...process.env, COPYFILE_DISABLE: '1' } // or the tar of macOS adds a file of attributes to each file
   const tar = spawn('tar', ['-cf', '-', ...entries], { cwd: scratch, env, stdio: ['ignore', 'pipe', 'inherit'] })

@@ -1,7 +1,8 @@
 /** Writes and removes profiles and generated settings. They may hold passwords, so only their owner can read them. */
 import { isUtf8 } from 'node:buffer'
 import { randomBytes, randomUUID } from 'node:crypto'
-import { mkdir, readdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { UsageError } from './exit.ts'
 
@@ -38,6 +39,11 @@ export async function createPrivateFiles(folder: string, files: Readonly<Record<
   await mkdir(folder, { recursive: true, mode: 0o700 })
   for (const [name, text] of Object.entries(files))
     await writeFile(join(folder, name), text, { mode: 0o600, flag: 'wx', flush: true })
+}
+
+export async function temporaryPrivateFolder(prefix: string): Promise<{ path: string; remove(): Promise<void> }> {
+  const path = await mkdtemp(join(tmpdir(), prefix))
+  return { path, remove: () => rm(path, { recursive: true, force: true }) }
 }
 
 /** 192 random bits, in characters that no settings file, URL or shell interprets. */

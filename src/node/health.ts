@@ -25,6 +25,7 @@ export type NodeState = 'starting' | 'recovering' | 'joining' | 'running' | 'sto
 /** The kinds of problem, for programs. docs/reference/deployment.md explains each. */
 export type HealthCode =
   | 'not-ready'
+  | 'fenced'
   | 'unusable-certificate'
   | 'no-controller'
   | 'voter-unfit'
@@ -86,6 +87,7 @@ export interface Membership {
 const controllerTimeoutMs = 2_000
 const threadTimeoutMs = 2_000
 const maxNamedPartitions = 5
+const fenced = 'The broker is fenced'
 const noController = 'The node is waiting for the metadata quorum: no controller is known'
 
 /** Only `rolling` asks another node, so the other checks answer as soon as the data threads have. */
@@ -99,13 +101,14 @@ export async function checkHealth(check: HealthCheck, node: HealthSubject): Prom
   // A node that is ready all the same serves reads, or has other disks.
   if (check !== 'live') (problem === undefined ? warnings : problems).push(...fullDiskFindings(node))
   if (problem !== undefined) problems.push(problem)
-  const codes = new Set<HealthCode>(problems.length > 0 ? ['not-ready'] : [])
+  const codes = new Set<HealthCode>()
+  if (problems.length > 0) codes.add(problem === fenced && hung.length === 0 ? 'fenced' : 'not-ready')
   if (check !== 'live' && state === 'running') {
     for (const condition of node.conditions ?? node.certificateProblems ?? []) {
       // All nodes' certificates expire together, so a failed `ready` would take every pod out of service at once.
       const forbidsRestart = check === 'rolling' && condition.kind === 'unusable-certificate'
       const findings = condition.isCritical || forbidsRestart ? problems : warnings
-      if (findings === problems) codes.add(forbidsRestart ? 'unusable-certificate' : 'not-ready')
+      if (findings === problems) codes.add(forbidsRestart ? 'unusable-certificate' : 'fenced')
       findings.push(conditionText(condition, node.hidesNames !== true))
     }
     if (problem === undefined && membership?.coordination.state.controllerId === null) warnings.push(noController)
@@ -148,7 +151,7 @@ function readinessProblem({ config, state, recovery, membership }: HealthSubject
   const { image, brokerEpoch } = membership.coordination
   const broker = image.cluster.broker(config.nodeId)
   if (broker === undefined || broker.brokerEpoch !== brokerEpoch) return 'The broker is not registered'
-  return broker.fenced ? 'The broker is fenced' : undefined
+  return broker.fenced ? fenced : undefined
 }
 
 async function addressFindings(node: HealthSubject, image: MetadataImage): Promise<Findings> {

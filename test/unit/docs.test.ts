@@ -10,8 +10,8 @@ const forContributors = ['CONTRIBUTING.md', 'bench/README.md'].map((name) => ({ 
 /** Pages that only lead on, because released files name their addresses. */
 const stubs = ['docs/operating.md', 'docs/reference/client.md']
 
-/** `rookery init` writes them. */
-const initFiles = ['install.sh', 'users.txt']
+/** `rookery init`, `rookery deploy` and `npm run package` write them. */
+const initFiles = ['operator/deploys.txt', 'files.txt', 'install.sh', 'users.txt']
 
 describe.each([...documents, ...forContributors])('$name', ({ name, text }) => {
   test('has what the code says of APIs, commands, defaults and accepted differences; `npm run docs` writes it anew', () => {

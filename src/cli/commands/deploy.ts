@@ -1,6 +1,7 @@
 import {
   Hosts,
   localRemote,
+  noteDeploy,
   ownArchives,
   type Plan,
   planDeploy,
@@ -22,6 +23,8 @@ import { printableLines } from '../table.ts'
 interface SharedOptions {
   readonly archive?: readonly string[]
   readonly dropEdits?: boolean
+  readonly allowDeletion?: boolean
+  readonly allowLockOut?: boolean
   readonly dryRun?: boolean
   /** In seconds. */
   readonly wait: number
@@ -32,6 +35,7 @@ export interface DeployOptions extends SharedOptions {
   readonly skip?: readonly string[]
   readonly sshUser?: string
   readonly sshConfig?: string
+  readonly probe: boolean
   readonly yes?: boolean
 }
 
@@ -41,21 +45,27 @@ export interface InstallOptions extends SharedOptions {
 
 /** Makes all machines run what the cluster's folder says. */
 export async function deploy(options: DeployOptions): Promise<void> {
-  const { admin, ...folder } = readWanted(options.dir)
+  const { admin, warnings, ...folder } = readWanted(options.dir)
+  for (const warning of warnings) note(`Warning: ${warning}`)
   const names = folder.machines.map(({ host }) => host)
   const skipped = (options.skip ?? []).map(parseHost)
   const unknown = skipped.find((host) => !names.includes(host))
   if (unknown !== undefined) throw new UsageError(`--skip ${unknown}: expected one of ${names.join(', ')}`)
   const members = names.filter((host) => !skipped.includes(host))
   const archivesFor = await archiveSource(options)
-  const hosts = new Hosts(sshRemote(options), note)
+  const hosts = new Hosts(await sshRemote(options), note, admin)
   try {
     note(`Checking ${members.join(', ')}`)
-    const { states, cluster, releases } = await probe(hosts, { wanted: { ...folder, skipped }, admin, archivesFor })
-    const wanted = { ...folder, skipped, releases, dropsEdits: options.dropEdits === true, nowMs: Date.now() }
+    const { states, cluster, releases } = await probe(hosts, {
+      wanted: { ...folder, skipped },
+      asksCluster: true,
+      archivesFor,
+    })
+    const wanted = { ...folder, skipped, releases, ...consentOf(options), nowMs: Date.now() }
     const { steps, hasChanges } = await shown(planDeploy(wanted, states, cluster))
     if (options.dryRun === true || (hasChanges && options.yes !== true && !(await agreed('Go on?')))) return
-    await runSteps(steps, { hosts, members, admin, waitSeconds: Math.ceil(options.wait) })
+    await noteDeploy(hosts, { directory: options.dir, wanted, states, hasChanges })
+    await runSteps(steps, { hosts, members, probes: options.probe, waitSeconds: Math.ceil(options.wait) })
     const versionOf = (host: string) => {
       const state = states.find((each) => each.host === host)
       return state === undefined || state.fault !== undefined
@@ -84,19 +94,23 @@ export async function install(path: string, options: InstallOptions): Promise<vo
   const archivesFor = await archiveSource(options)
   const hosts = new Hosts(localRemote, note)
   try {
-    const { states, releases } = await probe(hosts, { wanted: folder, admin: undefined, archivesFor })
-    const wanted = { ...folder, releases, dropsEdits: options.dropEdits === true, nowMs: Date.now() }
+    const { states, releases } = await probe(hosts, { wanted: folder, asksCluster: false, archivesFor })
+    const wanted = { ...folder, releases, ...consentOf(options), nowMs: Date.now() }
     const { steps } = await shown(planInstall(wanted, states))
     if (options.dryRun !== true)
       await runSteps(steps, {
         hosts,
         members: [],
-        admin: { admin: '', truststore: '', keystore: '' },
+        probes: true,
         waitSeconds: Math.ceil(options.wait),
       })
   } finally {
     await hosts.release()
   }
+}
+
+function consentOf({ dropEdits, allowDeletion, allowLockOut }: SharedOptions) {
+  return { dropsEdits: dropEdits === true, allowsDeletion: allowDeletion, allowsLockOut: allowLockOut }
 }
 
 /** Reads the given archives at once, so that a wrong path is reported before any host is asked. */

@@ -1,10 +1,18 @@
-import { resolve } from 'node:path'
-import { addressText, suggested } from '../../base/index.ts'
+import { join, resolve } from 'node:path'
+import { addressText, listText, suggested } from '../../base/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { UsageError } from '../exit.ts'
 import { ClusterFolder } from '../init/cluster-folder.ts'
-import { type Machine, parseHost, planFormat, voterAddresses } from '../init/cluster-plan.ts'
+import {
+  type Machine,
+  operatorFolder,
+  parseHost,
+  passwordNames,
+  planFormat,
+  voterAddresses,
+} from '../init/cluster-plan.ts'
 import { startCommand } from '../init/machine-files.ts'
+import { type AuthorityStage, replaceAuthority, replacePasswords } from '../init/new-secrets.ts'
 import { type OutputOptions, show, table } from '../output.ts'
 import { randomPassword } from '../private-files.ts'
 
@@ -18,6 +26,10 @@ export interface InitOptions extends OutputOptions {
   readonly replace?: string
   readonly remove?: string
   readonly renew?: boolean
+  readonly newKeys?: boolean
+  readonly newPassword?: readonly string[]
+  readonly applyPasswords?: boolean
+  readonly newCa?: AuthorityStage
 }
 
 /** The machines whose folders have changed, and the lines that say what to do next. */
@@ -36,6 +48,17 @@ export async function init(texts: readonly string[], options: InitOptions): Prom
   if (options.dir === '') throw new UsageError('--dir is empty: expected a folder')
   if (options.validFor < 3_600_000)
     throw new UsageError(`--valid-for ${options.validFor}ms: expected 1h or more, such as 730d`)
+  if (options.newKeys && !options.renew) throw new UsageError('--new-keys needs --renew')
+  if (options.newPassword || options.applyPasswords || options.newCa) {
+    if (texts.length > 0)
+      throw new UsageError(
+        `Passwords and the CA are those of all machines: expected no host, and got ${texts.join(', ')}`,
+      )
+    const steps = await (options.newCa ? newAuthority(options.newCa, options) : newPasswords(options))
+    return await show(options, { machines: [], operatorFolder: join(options.dir, operatorFolder) }, () =>
+      stepsText(options, steps),
+    )
+  }
   const { folder, machines, steps } = await actionOf(options)(texts.map(parseHost), options)
   const rows = machines.map((each) => ({
     ...each,
@@ -52,10 +75,39 @@ export async function init(texts: readonly string[], options: InitOptions): Prom
       ],
       rows,
     )
-    const deploy = options.dir === 'rookery-cluster' ? 'rookery deploy' : suggested`rookery deploy --dir ${options.dir}`
-    const lines = ['Run this to bring the machines up to date, over ssh:', `  ${deploy}`, ...steps]
-    return `${rows.length === 0 ? '' : `${folders}\n`}${lines.join('\n')}\n`
+    return `${rows.length === 0 ? '' : `${folders}\n`}${stepsText(options, steps)}`
   })
+}
+
+function stepsText({ dir }: InitOptions, steps: readonly string[]): string {
+  const deploy = dir === 'rookery-cluster' ? 'rookery deploy' : suggested`rookery deploy --dir ${dir}`
+  return ['Run this to bring the machines up to date, over ssh:', `  ${deploy}`, ...steps, ''].join('\n')
+}
+
+async function newPasswords({ dir, newPassword: given }: InitOptions): Promise<string[]> {
+  const unknown = given?.find((name) => !['all', ...passwordNames].includes(name))
+  if (unknown !== undefined)
+    throw new UsageError(`--new-password takes a name, and no password: expected ${passwordNames.join(', ')} or all`)
+  const names = await replacePasswords(
+    dir,
+    given && passwordNames.filter((name) => given.includes(name) || given.includes('all')),
+  )
+  const planPath = join(dir, operatorFolder, 'cluster.json')
+  if (names.length === 0) return [`The files have the passwords of ${planPath} already.`]
+  return [
+    `That sets the new password for ${listText(names)}. The passwords are in ${planPath}.`,
+    ...(names.includes('admin') ? ['Until then, other commands cannot log in with admin.properties.'] : []),
+  ]
+}
+
+async function newAuthority(stage: AuthorityStage, { dir, validFor }: InitOptions): Promise<string[]> {
+  await replaceAuthority(dir, stage, validFor)
+  const path = join(dir, operatorFolder, 'ca.pem')
+  return {
+    trust: [`Make every application trust ${path}, which has both CAs now. Then go on with --new-ca use.`],
+    use: ['The nodes then have certificates of the new CA. Go on with --new-ca finish.'],
+    finish: [`Then give the applications ${path} again, which no longer has the old CA.`],
+  }[stage]
 }
 
 function actionOf(options: InitOptions): (hosts: readonly string[], options: InitOptions) => Promise<Outcome> {
@@ -116,8 +168,7 @@ async function replace(hosts: readonly string[], options: InitOptions): Promise<
       `${old.host} is the only controller, so a new machine would start an empty cluster. Move its data, or restore a backup`,
     )
   }
-  const machine = { ...old, host: hosts[0] ?? old.host }
-  await (machine.host === old.host ? folder.renew([machine], 'new-keys') : folder.add([machine]))
+  const machine = await folder.replace(old, hosts[0] ?? old.host)
   // The quorum describes one address for each node id, which is still that of the old voter.
   const endpoint = addressText({ host: machine.host, port: folder.plan.port + 1 })
   const vote = old.isVoter ? [suggested`rookery quorum add-voter ${old.nodeId} --replace --endpoint ${endpoint}`] : []
@@ -155,10 +206,10 @@ async function remove(hosts: readonly string[], options: InitOptions): Promise<O
   }
 }
 
-async function renew(hosts: readonly string[], { dir, validFor }: InitOptions): Promise<Outcome> {
+async function renew(hosts: readonly string[], { dir, validFor, newKeys }: InitOptions): Promise<Outcome> {
   const folder = ClusterFolder.open(dir, validFor)
   const machines = hosts.length === 0 ? folder.plan.machines : [...new Set(hosts)].map((host) => folder.machineOf(host))
-  await folder.renew(machines, 'same-keys')
+  await folder.renew(machines, newKeys ? 'new-keys' : 'same-keys')
   const steps = [
     ...install,
     "Without systemd, copy only node.pem over the running node's file.",

@@ -13,6 +13,7 @@ export function addDeploy(program: Command): void {
     .option('--skip <host>', 'leave out a machine that is down; repeatable', collectList)
     .option('--ssh-user <name>', 'the user to log in as (default: as ssh is configured)')
     .option('--ssh-config <file>', 'a configuration file for ssh, in place of ~/.ssh/config')
+    .option('--no-probe', 'keep a changed node without making it lead a write and a read')
     .option('-y, --yes', 'skip the confirmation; required without a terminal')
     .action(async (options: DeployOptions) => (await import('../commands/deploy.ts')).deploy(options))
   changingNodes(
@@ -34,6 +35,8 @@ function changingNodes(command: Command): Command {
       collect,
     )
     .option('--drop-edits', 'overwrite files that were edited on a machine')
+    .option('--allow-deletion', 'deploy an older or incomplete folder although it deletes records')
+    .option('--allow-lock-out', 'deploy a CA or a password although it locks out applications or nodes')
     .option(
       '--wait <seconds>',
       'the longest wait for one node to be spared, or to get in sync',

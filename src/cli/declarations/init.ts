@@ -1,14 +1,17 @@
 /** Declares `init`. */
 import { type Command, Option } from 'commander'
 import type { InitOptions } from '../commands/init.ts'
-import { duration, wholeNumber } from '../options.ts'
+import { collectList, duration, wholeNumber } from '../options.ts'
+
+const changes = ['add', 'replace', 'remove', 'renew', 'newPassword', 'applyPasswords', 'newCa']
+
+function exclusive(option: Option): Option {
+  return option.conflicts(changes.filter((name) => name !== option.attributeName()))
+}
 
 export function addInit(program: Command): void {
   const port = (flags: string, description: string, initial: number) =>
-    new Option(flags, description)
-      .argParser(wholeNumber(1, 5))
-      .default(initial)
-      .conflicts(['add', 'replace', 'remove', 'renew'])
+    new Option(flags, description).argParser(wholeNumber(1, 5)).default(initial).conflicts(changes)
   program
     .command('init')
     .description('write the settings, certificates and passwords of a secured cluster')
@@ -36,6 +39,27 @@ export function addInit(program: Command): void {
       ]),
     )
     .option('--renew', 'issue new certificates for the hosts, or for all machines')
+    .option('--new-keys', 'with --renew, also replace the keys of the certificates')
+    .addOption(
+      exclusive(
+        new Option(
+          '--new-password <name>',
+          'replace the password of admin, node, console, metrics or all; repeatable',
+        ).argParser(collectList),
+      ),
+    )
+    .addOption(
+      exclusive(new Option('--apply-passwords', 'write the passwords of operator/cluster.json into the other files')),
+    )
+    .addOption(
+      exclusive(
+        new Option('--new-ca <stage>', 'replace the CA, with a deploy after each stage').choices([
+          'trust',
+          'use',
+          'finish',
+        ]),
+      ),
+    )
     .option('--json', 'print JSON instead of the next steps')
     .action(async (hosts: string[], options: InitOptions) => (await import('../commands/init.ts')).init(hosts, options))
 }

@@ -9,19 +9,8 @@ import { messageOf, UsageError } from '../../base/index.ts'
 
 export const architectures: readonly string[] = ['x64', 'arm64']
 export const releaseFile = 'release.json'
-/** All files and directories of an archive, in their order. `readArchive` expects `releaseFile` first. */
-export const archiveEntries: readonly string[] = [
-  releaseFile,
-  'bin/node',
-  'bin/rookery',
-  'dist',
-  'node_modules',
-  'proto',
-  'package.json',
-  'LICENSE',
-  'LICENSE-node',
-  'THIRD-PARTY-NOTICES.md',
-]
+/** Lists all files of an archive, one a line and in their order. `readArchive` expects `releaseFile` first. */
+export const listFile = 'files.txt'
 
 /** Contents of `release.json`, the first file of an archive. */
 export interface Release {
@@ -73,13 +62,15 @@ export async function readArchive(path: string): Promise<Archive> {
  * data, and every user of a machine can read an installed release. The stream fails if tar does.
  */
 export function repack(root: string): Readable {
-  const entries = archiveEntries.map((name) => `${basename(root)}/${name}`)
-  return Readable.from(outputOfTar(['-czf', '-', '-C', dirname(root), ...entries]))
+  return Readable.from(outputOfTar(root))
 }
 
 /** tar writes a valid archive even when it cannot read a file, so only its exit code shows that the file is missing. */
-async function* outputOfTar(args: readonly string[]): AsyncGenerator<Buffer> {
-  const tar = spawn('tar', args, { stdio: ['ignore', 'pipe', 'pipe'] })
+async function* outputOfTar(root: string): AsyncGenerator<Buffer> {
+  const names = readFileSync(join(root, listFile), 'utf8').split('\n').filter(Boolean)
+  const tar = spawn('tar', ['-czf', '-', '--no-recursion', '--null', '-T', '-'], { cwd: dirname(root) })
+  tar.stdin.on('error', () => undefined) // the exit code tells why it has stopped reading
+  tar.stdin.end(names.map((name) => `${basename(root)}/${name}\0`).join(''))
   let stderr = ''
   tar.stderr.setEncoding('utf8').on('data', (text: string) => {
     stderr += text

@@ -1,14 +1,12 @@
-/** Calls the functions of `host-script.ts`, and holds this run's lock on each host. */
+/** Calls the functions of host.sh and the agent, and holds this run's lock on each host. */
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import { PassThrough, type Readable } from 'node:stream'
-import { RookeryError } from '../../base/index.ts'
-import { hostScript, incomingOf } from './host-script.ts'
+import type { Answer, Message, Question, Task } from './agent/tasks.ts'
+import { DeployError, type Results, reasonOf, resultsOf, scriptOf } from './host-calls.ts'
+import { agentCode, definitionsOf, incomingOf, quoted, type Variables } from './host-script.ts'
+import type { Admin } from './model.ts'
 import type { Outcome, Remote } from './remote.ts'
-
-export class DeployError extends RookeryError {
-  override readonly code = 'DEPLOY_FAILED'
-}
 
 /** A call has failed on its host. */
 export class HostError extends DeployError {
@@ -23,9 +21,6 @@ export class HostError extends DeployError {
   }
 }
 
-/** The results of a call, by name. A missing result is empty. */
-export type Results = (name: string) => string
-
 /** A host releases the lock after a minute without one. */
 const heartbeatMs = 5000
 
@@ -35,10 +30,13 @@ export class Hosts {
   readonly #token = randomUUID()
   readonly #releases: (() => Promise<unknown>)[] = []
   readonly #lost = new Set<string>()
-  /** The `rookery` that runs health checks and the admin's commands on each host. */
+  readonly #admin: Admin | undefined
+  #agentCode: Promise<string> | undefined
+  /** The `rookery` that runs the admin's commands on each host. Its Node runs the agent. */
   readonly programs = new Map<string, string>()
 
-  constructor(remote: Remote, say: (text: string) => void) {
+  constructor(remote: Remote, say: (text: string) => void, admin?: Admin) {
+    this.#admin = admin
     this.#remote = remote
     this.say = say
   }
@@ -50,7 +48,7 @@ export class Hosts {
   /** Throws `HostError` if the host cannot be reached, and `DeployError` if another run holds its lock. */
   lock(host: string): Promise<void> {
     const input = new PassThrough()
-    input.write(this.#script('hold', { owner: `process ${process.pid} on ${hostname()}` }))
+    input.write(scriptOf(this.#definitions(host, { owner: `process ${process.pid} on ${hostname()}` }), 'hold'))
     let heartbeats: NodeJS.Timeout | undefined
     return new Promise((resolve, reject) => {
       const ended = this.#remote.run(host, asRoot('sh -s'), input, (line) => {
@@ -83,15 +81,37 @@ export class Hosts {
 
   async release(): Promise<void> {
     await Promise.all(this.#releases.splice(0).map((release) => release()))
+    await this.#remote.close?.()
   }
 
   /** Runs a function of the script, with its arguments. Throws `HostError`. */
   async call(host: string, words: readonly string[], variables: Variables = {}): Promise<Results> {
-    const all = { program: this.programs.get(host) ?? '', ...variables }
-    const script = this.#script(`${words.map(quoted).join(' ')} </dev/null`, all)
+    const script = scriptOf(this.#definitions(host, variables), `${words.map(quoted).join(' ')} </dev/null`)
     const outcome = await this.#remote.run(host, asRoot('sh -s'), script, (line) => this.#onLine(host, line))
     if (outcome.exitCode !== 0) throw faultOf(host, outcome)
     return resultsOf(outcome)
+  }
+
+  /** Sends the agent and the admin's login. Throws `HostError`. */
+  async equip(host: string): Promise<void> {
+    this.#agentCode ??= agentCode()
+    const { settings: admin = '', truststore = '', keystore = '' } = this.#admin ?? {}
+    await this.call(host, ['equip'], { code: await this.#agentCode, admin, truststore, keystore })
+  }
+
+  /** Runs a task of the agent. `variables` are for the shell functions that it calls. Throws `HostError`. */
+  async ask<T extends Task>(
+    host: string,
+    task: T,
+    question: Question<T>,
+    variables: Variables = {},
+  ): Promise<Answer<T>> {
+    const definitions = this.#definitions(host, variables)
+    const message: Message = { task, question, definitions, formerPasswords: this.#admin?.formerPasswords }
+    const result = await this.call(host, [task === 'change' ? 'agent_step' : 'agent'], {
+      request: JSON.stringify(message),
+    })
+    return JSON.parse(result('answer')).value
   }
 
   /** Unpacks an archive into `incoming`. Throws `HostError`. */
@@ -105,10 +125,8 @@ export class Hosts {
     await this.call(host, ['finish_unpacking'])
   }
 
-  /** The braces keep a shell from running a script that was cut off. */
-  #script(call: string, variables: Variables): string {
-    const all = Object.entries({ token: this.#token, incoming: this.incoming, ...variables })
-    return `{${hostScript}\n${all.map(([name, value]) => `${name}=${quoted(`${value}`)}\n`).join('')}${call}\nexit\n}\n`
+  #definitions(host: string, variables: Variables): string {
+    return definitionsOf(this.#token, { program: this.programs.get(host) ?? '', ...variables })
   }
 
   #onLine(host: string, line: string): void {
@@ -116,23 +134,12 @@ export class Hosts {
   }
 }
 
-export type Variables = Readonly<Record<string, string | number>>
-
 /** The login shell may be any, so the command has only quotes that all shells read alike. */
 function asRoot(command: string): string {
   return `sh -c 'if [ "$(id -u)" = 0 ]; then exec ${command}; else exec sudo -n ${command}; fi'`
 }
 
-function quoted(text: string): string {
-  return `'${text.replaceAll("'", `'\\''`)}'`
-}
-
-function resultsOf({ stdout }: Outcome): Results {
-  const texts = new Map(Array.from(stdout.matchAll(/^@(\S+) (\S*)$/gm), ([, name, base64]) => [name, base64]))
-  return (name) => Buffer.from(texts.get(name) ?? '', 'base64').toString()
-}
-
-function faultOf(host: string, { exitCode, stderr }: Outcome): HostError {
-  const reason = stderr.replaceAll('\r', '').trim() || `The command ended with ${exitCode}`
-  return new HostError(host, reason, exitCode === 255 || /\bsudo\b/.test(reason))
+function faultOf(host: string, outcome: Outcome): HostError {
+  const reason = reasonOf(outcome)
+  return new HostError(host, reason, outcome.exitCode === 255 || /\bsudo\b/.test(reason))
 }

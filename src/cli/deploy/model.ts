@@ -1,5 +1,6 @@
 /** The input and the output of `planDeploy`. */
 import type { Machine, RemovedMachine } from '../init/cluster-plan.ts'
+import type { NodeStatus } from './agent/change-node.ts'
 import type { Release } from './archive.ts'
 
 /** The cluster as the folder and the command line describe it. */
@@ -13,12 +14,43 @@ export interface Wanted {
   readonly releases: readonly Release[]
   /** Files that were edited on a host may be overwritten. */
   readonly dropsEdits: boolean
+  readonly allowsDeletion?: boolean | undefined
+  readonly allowsLockOut?: boolean | undefined
+  readonly lacksSharedSettings?: boolean
+  /** Undefined for `rookery install`, which has only one machine's folder. */
+  readonly history?: FolderHistory
+  /** The admin's login, if `rookery init` has ever changed its password. */
+  readonly changedAdmin?: Login | undefined
   readonly nowMs: number
+}
+
+export interface Login {
+  readonly name: string
+  readonly password: string
+}
+
+export interface FolderHistory {
+  /** This computer and the folder's path. */
+  readonly place: string
+  /** The deploys that this copy of the folder has made or caught up with. */
+  readonly deployIds: readonly string[]
+}
+
+/** A host's note of the last deploy that changed the cluster. */
+export interface DeployNote {
+  readonly id: string
+  readonly time: string
+  readonly place: string
+  /** False if the folder was read-only, and so lacks the id. */
+  readonly isInFolder: boolean
+  readonly hasSharedSettings: boolean
 }
 
 export interface WantedMachine extends Machine {
   /** The node's own settings, merged with those for all nodes. */
   readonly settings: string
+  /** For each line of `settings`, the operator's file and line. */
+  readonly places?: readonly string[]
   /** Settings that `install.sh` may have installed. A line that is in none of them was edited on the host. */
   readonly scriptSettings: readonly string[]
   readonly users: string
@@ -29,7 +61,10 @@ export interface WantedMachine extends Machine {
 }
 
 /** The admin's client settings, and the contents of the stores that they name, in base64. They work on any host. */
-export type Admin = Readonly<Record<'admin' | 'truststore' | 'keystore', string>>
+export interface Admin extends Readonly<Record<'settings' | 'truststore' | 'keystore', string>> {
+  /** The newest first. */
+  readonly formerPasswords: readonly string[]
+}
 
 /** Files of a node. A missing one is empty. */
 interface NodeFiles {
@@ -49,7 +84,7 @@ export interface UnreachableHost {
   readonly isLoginFault: boolean
 }
 
-export interface ReachedHost {
+export interface ReachedHost extends NodeStatus {
   readonly host: string
   readonly fault?: undefined
   /** As Node names it, or as `uname` does if Rookery has no archive for it. */
@@ -72,8 +107,8 @@ export interface ReachedHost {
   readonly isUnfinished: boolean
   /** The settings and units from before and after that change. */
   readonly unfinishedFiles: readonly Pick<NodeFiles, 'settings' | 'unit'>[]
-  /** `stalled`: the node says that it is not ready. `silent`: its process runs, but answers no health check. */
-  readonly node: 'down' | 'silent' | 'stalled' | 'ready'
+  /** Undefined until release 0.11 or later has changed the cluster. */
+  readonly note?: DeployNote | undefined
   /** The other machines whose names the host cannot resolve. */
   readonly unknownPeers: readonly string[]
   /** The names in the node's home directory. */
@@ -107,6 +142,9 @@ export interface ClusterView {
   readonly voterIds: readonly number[]
   /** The dynamic settings for all brokers, without the secret ones. They win over the files. */
   readonly dynamicSettings: ReadonlyMap<string, string>
+  /** The topics that are not internal, each with the retention settings that it overrides. Undefined if they are unknown. */
+  readonly topics?: readonly { readonly name: string; readonly ownKeys: readonly string[] }[] | undefined
+  readonly hasFormerAdminPassword?: boolean
 }
 
 interface BrokerView {
@@ -114,6 +152,8 @@ interface BrokerView {
   /** `host:port`. Null unless the broker is up. */
   readonly address: string | null
   readonly replicas: number
+  /** The partitions that have no other replica. */
+  readonly onlyCopies?: readonly string[]
 }
 
 /** The files that a step installs on one host. */
@@ -131,6 +171,14 @@ export interface NodeChange {
   readonly reasons: readonly string[]
 }
 
+/** A host that has passed its checks. */
+export interface Target {
+  readonly machine: WantedMachine
+  readonly host: ReachedHost
+  readonly change: NodeChange
+  readonly needsRestart: boolean
+}
+
 export type Step =
   /** The node reloads them while it runs. */
   | { readonly kind: 'certificates'; readonly machine: WantedMachine }
@@ -139,7 +187,7 @@ export type Step =
   | { readonly kind: 'start'; readonly changes: readonly NodeChange[] }
   /** Restarts a node that runs but is not ready. If it turns ready meanwhile, the step is a `restart`. */
   | { readonly kind: 'mend'; readonly change: NodeChange }
-  /** Waits until the cluster can spare the node, restarts it, and waits until it is in sync. */
+  /** Waits until the cluster can spare the node, restarts it, probes it, and waits until it is in sync. */
   | { readonly kind: 'restart'; readonly change: NodeChange }
   /** Writes files whose change needs no restart. */
   | { readonly kind: 'write'; readonly change: NodeChange }
@@ -147,6 +195,10 @@ export type Step =
   | { readonly kind: 'vote'; readonly machine: WantedMachine; readonly endpoint: string }
   /** Unregisters a drained broker. With `stops`, it first stops the broker's unit for good. */
   | { readonly kind: 'remove'; readonly machine: RemovedMachine; readonly stops: boolean }
+  | { readonly kind: 'password'; readonly login: Login; readonly isPresent?: boolean }
+  | { readonly kind: 'delete-user'; readonly name: string }
+  /** Writes the passwords of the first users. */
+  | { readonly kind: 'users'; readonly machines: readonly WantedMachine[] }
   /** Logs in to each node from another host, and writes and reads a record. */
   | { readonly kind: 'verify'; readonly machines: readonly WantedMachine[] }
 

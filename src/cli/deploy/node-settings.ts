@@ -1,8 +1,10 @@
 /** Merges and compares a node's settings files. Only the release on the host judges the values, with `start --check`. */
 import { posix } from 'node:path'
 import { isEveryAddress } from '../../base/index.ts'
-import { namesSecret, parseProperties } from '../../config/index.ts'
+import { isSecretBrokerKey, namesSecret } from '../../config/index.ts'
+import { sharedSettingsFile } from '../init/cluster-plan.ts'
 import { splitNodeProperties } from '../init/machine-files.ts'
+import { entriesOf } from '../init/properties-text.ts'
 import { nodeHome } from '../init/unit.ts'
 
 export type Settings = ReadonlyMap<string, string>
@@ -12,28 +14,40 @@ export const markKey = 'node.mark.file'
 
 /** The last line of a key wins. A file that cannot be parsed has no settings. */
 export function settingsOf(text: string): Settings {
-  try {
-    return new Map(parseProperties(text).map(({ key, text }) => [key, text.trim()]))
-  } catch {
-    return new Map()
-  }
+  return new Map(entriesOf(text).map(({ key, value }) => [key, value]))
 }
 
 /**
  * Puts the settings for all nodes behind the lines that `rookery init` wrote, and before those that the operator has added
  * for this node. A folder of 0.9 also gets the mark file.
  */
-export function mergedSettings(ownText: string, sharedText: string): string {
+export function mergedSettings(
+  ownText: string,
+  sharedText: string,
+  ownName = 'node.properties',
+  sharedName = sharedSettingsFile,
+): { readonly settings: string; readonly places: readonly string[] } {
   const [own = '', shared = ''] = [ownText, sharedText].map((text) => `${text.replace(/\r\n?/g, '\n').trimEnd()}\n`)
-  const { generated, added } = splitNodeProperties(own)
+  const linesOf = (text: string, name: string) =>
+    text
+      .split('\n')
+      .slice(0, -1)
+      .map((line, index) => ({ line, place: `${name} line ${index + 1}` }))
+  const ownLines = linesOf(own, ownName)
+  const { generatedEnd, added } = splitNodeProperties(own)
+  const sharedSettings = settingsOf(shared)
+  // An added line among the generated ones is repeated, so that it wins too.
+  const repeated = added.filter(({ key, start }) => start < generatedEnd && sharedSettings.has(key))
   const parts = [
-    generated,
-    settingsOf(own).has(markKey) ? '' : `${markKey}=has-run\n`,
+    ownLines.slice(0, generatedEnd),
+    settingsOf(own).has(markKey) ? [] : [{ line: `${markKey}=has-run`, place: ownName }],
     // A malformed file is passed on too, so that the check names its fault.
-    /^\s*[^#!\s]/m.test(shared) ? shared : '',
-    added,
+    /^\s*[^#!\s]/m.test(shared) ? linesOf(shared, sharedName) : [],
+    repeated.flatMap(({ start, end }) => ownLines.slice(start, end)),
+    ownLines.slice(generatedEnd),
   ]
-  return parts.filter((part) => part !== '').join('\n')
+  const lines = parts.flatMap((part) => (part.length === 0 ? [] : [...part, { line: '', place: ownName }]))
+  return { settings: lines.map(({ line }) => line).join('\n'), places: lines.map(({ place }) => place) }
 }
 
 export function changedKeys(before: Settings, after: Settings): string[] {
@@ -43,8 +57,15 @@ export function changedKeys(before: Settings, after: Settings): string[] {
 /** Lines as in a diff. They show no secret. */
 export function differenceLines(keys: readonly string[], before: Settings, after: Settings): string[] {
   const line = (sign: string, key: string, settings: Settings) =>
-    settings.has(key) ? [`${sign} ${key}=${namesSecret(key) ? '(hidden)' : settings.get(key)}`] : []
+    settings.has(key) ? [`${sign} ${shownSetting(key, settings.get(key)!)}`] : []
   return keys.flatMap((key) => [...line('-', key, before), ...line('+', key, after)])
+}
+
+/** With a backslash too few, a part of a secret becomes an unknown key or its value. With one too many, it joins another value. */
+function shownSetting(key: string, value: string): string {
+  if (!isSecretBrokerKey(key) && !namesSecret(key) && !/(password|secret|\.config|\.key)\s*[=:]/.test(value))
+    return `${key}=${value}`
+  return /^[\w-]+(\.[\w-]+)+$|^listeners$/.test(key) ? `${key}=(hidden)` : '(a line that is no setting)'
 }
 
 /** Absolute paths, the metadata directory first. */
@@ -72,6 +93,6 @@ export function advertisedAddressOf(settings: Settings, name = ''): string | und
   return listener?.replace(/^.*:\/\//, '')
 }
 
-function listOf(text: string): string[] {
+export function listOf(text: string): string[] {
   return text.split(',').flatMap((item) => item.trim() || [])
 }

@@ -1,10 +1,22 @@
-/** All decisions of a deploy, as a pure function from the wanted state and the hosts' states. */
-import { counted, listText, suggested, unreachable } from '../../base/index.ts'
+/** The plan of a deploy, as a pure function from the wanted state and the hosts' states. */
+import { counted, listText, suggested } from '../../base/index.ts'
 import { minNotifySystemd, startArguments, unitText } from '../init/unit.ts'
 import type { Release } from './archive.ts'
 import { haveSameCertificates } from './certificates.ts'
+import { findHarm } from './harm.ts'
 import { programOf } from './host-script.ts'
-import type { ClusterView, HostState, NodeChange, Plan, ReachedHost, Step, Wanted, WantedMachine } from './model.ts'
+import type {
+  ClusterView,
+  HostState,
+  NodeChange,
+  Plan,
+  ReachedHost,
+  Step,
+  Target,
+  Wanted,
+  WantedMachine,
+} from './model.ts'
+import { planLoginChange } from './node-logins.ts'
 import {
   advertisedAddressOf,
   bootstrapKey,
@@ -22,40 +34,47 @@ const maxClockSkewMs = 60_000
 const silentClusterWarning =
   'Nodes run, but the cluster does not answer with the settings in operator/admin.properties. The last step needs that login'
 
-/** A host that has passed its checks. */
-interface Target {
-  readonly machine: WantedMachine
-  readonly host: ReachedHost
-  readonly change: NodeChange
-  readonly needsRestart: boolean
-}
-
 /** `hosts` has the machines that are not skipped, and may have removed ones. `cluster` is undefined if no node answers. */
 export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster: ClusterView | undefined): Plan {
   const { targets, refusals } = checkHosts(wanted, hosts, cluster)
-  refusals.push(...clockRefusals(targets), ...clusterRefusals(wanted, targets, cluster))
-  if (refusals.length > 0) return { refusals }
   // The controller goes last, so that the quorum elects a leader only once.
-  const isController = ({ machine }: Target) => Number(machine.nodeId === cluster?.controllerId)
-  const steps = nodeSteps(targets.toSorted((left, right) => isController(left) - isController(right)))
+  const rankOf = ({ machine, host: { standing = 'spare' } }: Target) =>
+    2 * ['ailing', 'spare', 'needed'].indexOf(standing) + Number(machine.nodeId === cluster?.controllerId)
+  const ordered = targets.toSorted((left, right) => rankOf(left) - rankOf(right))
+  const logins = planLoginChange(ordered)
+  const harm = findHarm(wanted, targets, cluster)
+  if (logins !== undefined && refusals.length === 0) refusals.push(...bystanderRefusals(wanted, targets, cluster))
+  refusals.push(...clockRefusals(targets), ...clusterRefusals(wanted, targets, cluster), ...harm.refusals)
+  if (refusals.length > 0) return { refusals }
+  const steps = [...fileSteps(ordered), ...nodeSteps(logins?.joining ?? ordered)]
+  const admin = wanted.changedAdmin
+  const adminSteps: Step[] =
+    admin && (cluster?.hasFormerAdminPassword ?? true) ? [{ kind: 'password', login: admin }] : []
   const notReady = targets.filter(({ host }) => host.node !== 'ready').map(({ machine }) => machine)
+  const isSilent = cluster === undefined && notReady.length < targets.length
   const machines = targets.map(({ machine }) => machine)
   return {
     steps: [
       ...steps.filter(({ kind }) => kind !== 'restart'),
       ...(notReady.length === 0 ? [] : [{ kind: 'await', state: 'ready', machines: notReady } as const]),
+      ...(isSilent ? [] : adminSteps),
       // A quorum that lacks a vote cannot spare a node.
       ...voteSteps(targets, cluster),
       ...removalSteps(wanted, hosts, cluster),
       ...steps.filter(({ kind }) => kind === 'restart'),
+      ...(logins?.steps ?? []),
+      // The restarts may be what lets the admin in again.
+      ...(isSilent ? adminSteps : []),
+      ...(logins !== undefined || adminSteps.length > 0 ? [{ kind: 'users', machines } as const] : []),
       { kind: 'await', state: 'in-sync', machines },
       { kind: 'verify', machines },
     ],
     warnings: [
+      ...harm.warnings,
       ...checkWarnings(targets),
       ...overriddenSettings(targets, cluster).map(({ text }) => text),
       ...strangerWarnings(wanted, cluster),
-      ...(cluster === undefined && notReady.length < targets.length ? [silentClusterWarning] : []),
+      ...(isSilent ? [silentClusterWarning] : []),
     ],
   }
 }
@@ -63,7 +82,13 @@ export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster:
 /** The steps on one host. The other nodes may not be installed yet, so it waits for no cluster. */
 export function planInstall(wanted: Wanted, hosts: readonly HostState[]): Plan {
   const { targets, refusals } = checkHosts(wanted, hosts, undefined)
-  return refusals.length > 0 ? { refusals } : { steps: nodeSteps(targets), warnings: checkWarnings(targets) }
+  const harm = findHarm(wanted, targets, undefined)
+  refusals.push(...harm.refusals)
+  if (refusals.length > 0) return { refusals }
+  return {
+    steps: [...fileSteps(targets), ...nodeSteps(targets)],
+    warnings: [...harm.warnings, ...checkWarnings(targets)],
+  }
 }
 
 /** The release that the host is to run. Undefined if there is none for it. */
@@ -162,7 +187,7 @@ function unitReason({ installed, staged, command }: ReachedHost, release: Releas
 }
 
 /** Certificates come first: an expired one may be all that keeps a node down. */
-function nodeSteps(targets: readonly Target[]): Step[] {
+function fileSteps(targets: readonly Target[]): Step[] {
   const steps: Step[] = []
   for (const { machine, host } of targets) {
     const isCurrent = [host.installed, host.deployed].every(
@@ -176,6 +201,11 @@ function nodeSteps(targets: readonly Target[]): Step[] {
     const { release } = change
     if (host.staged.every(({ name }) => name !== release.name)) steps.push({ kind: 'stage', machine, release })
   }
+  return steps
+}
+
+function nodeSteps(targets: readonly Target[]): Step[] {
+  const steps: Step[] = []
   const down = targets.filter(({ host }) => host.node === 'down').map(({ change }) => change)
   if (down.length > 0) steps.push({ kind: 'start', changes: down })
   for (const { host, change, needsRestart } of targets) {
@@ -219,6 +249,20 @@ function removalSteps(wanted: Wanted, hosts: readonly HostState[], cluster: Clus
       host !== undefined && host.fault === undefined && isInstalledNode(host, wanted.clusterId, machine.nodeId)
     return [{ kind: 'remove', machine, stops }]
   })
+}
+
+/** A running node that this run leaves alone would keep a password that no other accepts. */
+function bystanderRefusals(
+  { removed, allowsLockOut }: Wanted,
+  targets: readonly Target[],
+  cluster: ClusterView | undefined,
+): string[] {
+  const handled = [...targets.map(({ machine }) => machine), ...removed].map(({ nodeId }) => nodeId)
+  const others = cluster?.brokers.filter(({ id, address }) => address !== null && !handled.includes(id)) ?? []
+  const remedy = 'Deploy to it too, stop it first, or add --allow-lock-out'
+  return allowsLockOut
+    ? []
+    : others.map(({ id }) => `The nodes' new password would lock out node ${id}, which runs. ${remedy}`)
 }
 
 function clockRefusals(targets: readonly Target[]): string[] {
@@ -318,39 +362,4 @@ function strangerWarnings({ machines, removed }: Wanted, cluster: ClusterView | 
   const known = [...machines, ...removed].map(({ nodeId }) => nodeId)
   const others = cluster?.brokers.filter(({ id }) => !known.includes(id)) ?? []
   return others.map(({ id }) => `Node ${id} is in the cluster but not in this folder, and is left as it is`)
-}
-
-/** The step for the operator. Empty for a step that changes nothing. */
-export function stepLines(step: Step): string[] {
-  const about = (action: string, { machine, reasons }: NodeChange) => [
-    `${machine.host}: ${action}`,
-    ...reasons.map((reason) => `    ${reason}`),
-  ]
-  switch (step.kind) {
-    case 'certificates':
-      return [`${step.machine.host}: install its certificates`]
-    case 'stage':
-      return [`${step.machine.host}: add version ${step.release.name}`]
-    case 'start':
-      return step.changes.flatMap((change) => about('start the node', change))
-    case 'mend':
-      return about('restart the node, which is not ready', step.change)
-    case 'restart':
-      return about('restart the node when the cluster can spare it', step.change)
-    case 'write':
-      return about('update its files, without a restart', step.change)
-    case 'vote':
-      return [`${step.machine.host}: give node ${step.machine.nodeId} its vote`]
-    case 'remove': {
-      const { host, nodeId } = step.machine
-      return [
-        `${host}: ${step.stops ? `stop node ${nodeId}, and remove it` : `remove node ${nodeId}`} from the cluster`,
-      ]
-    }
-    case 'await':
-    case 'verify':
-      return []
-    default:
-      return unreachable(step)
-  }
 }

@@ -1,12 +1,12 @@
 /** Locks the hosts, and learns their states and the cluster's. It leaves nothing on a host but the unpacked archive. */
-import type { ClusterDescription, ConfigEntry } from '../../client/index.ts'
 import { ConfigError, parseConfig } from '../../config/index.ts'
-import type { BrokerListing } from '../../operations/rebalance/index.ts'
 import { type Archive, parseRelease } from './archive.ts'
+import { parseNote } from './folder-history.ts'
+import { retentionKeys } from './harm.ts'
+import type { Results } from './host-calls.ts'
 import { programOf } from './host-script.ts'
-import { HostError, type Hosts, type Results } from './hosts.ts'
+import { HostError, type Hosts } from './hosts.ts'
 import type {
-  Admin,
   ClusterView,
   DirectoryState,
   HostState,
@@ -20,13 +20,12 @@ import { releaseFor } from './plan.ts'
 
 export interface ProbeOptions {
   readonly wanted: Pick<Wanted, 'machines' | 'removed' | 'skipped'>
-  /** Without it, the cluster is not asked. */
-  readonly admin: Admin | undefined
+  readonly asksCluster: boolean
   readonly archivesFor: (architectures: readonly string[]) => Promise<readonly Archive[]>
 }
 
 /** Throws `DeployError` if another run holds a lock. */
-export async function probe(hosts: Hosts, { wanted, admin, archivesFor }: ProbeOptions) {
+export async function probe(hosts: Hosts, { wanted, asksCluster, archivesFor }: ProbeOptions) {
   const machines = wanted.machines.filter(({ host }) => !wanted.skipped.includes(host))
   const inspectAll = (some: readonly { host: string }[]) => Promise.all(some.map(({ host }) => inspect(hosts, host)))
   // One host first, so that one of two runs that start together gets all locks.
@@ -43,7 +42,7 @@ export async function probe(hosts: Hosts, { wanted, admin, archivesFor }: ProbeO
     states.flatMap((each) => (each.fault === undefined && each.node === node ? each.host : []))
   // A silent node may serve, with its health checks on another port.
   const running = [...having('ready'), ...having('silent').slice(0, 1)]
-  const cluster = admin === undefined ? undefined : await viewCluster(hosts, running, admin)
+  const cluster = asksCluster ? await viewFromAny(hosts, running) : undefined
   // A machine that has left the cluster is no longer ours to log in to.
   const leaving = wanted.removed.filter(
     ({ nodeId, host }) =>
@@ -87,6 +86,7 @@ async function inspect(hosts: Hosts, host: string): Promise<HostState> {
       command: { path: result('commandPath').trim(), version: result('commandVersion').trim() },
       installed: filesOf(''),
       deployed: filesOf('deployed-'),
+      note: parseNote(result('deployed-note')),
       dropIns: result('dropIns'),
       isEnabled: result('enabled').trim() === 'enabled',
       isUnfinished: result('unfinished') !== '',
@@ -137,13 +137,13 @@ async function examine(
     ...new Set([installed.settings || machine.settings, machine.settings].map(settingsOf).flatMap(directoriesOf)),
   ]
   const health = healthAddressOf(settingsOf(installed.settings || machine.settings))
+  await hosts.equip(host)
+  const status = release && (await hosts.ask(host, 'status', health))
   const result = await hosts.call(host, ['examine'], {
     ...fileVariables(machine),
     directories: paths.join('\n'),
     peers: members.flatMap((each) => (each === machine ? [] : each.host)).join(' '),
     checks: release?.hasCheck === true ? 'yes' : '',
-    health_host: health.host,
-    health_port: health.port,
   })
   const sockets = `${result('sockets')}${result('sockets6')}`.match(/(?<=:)[\dA-F]{4}$/gm) ?? []
   const [verdict, ...output] = result('check')
@@ -152,12 +152,19 @@ async function examine(
   const check = { ok: verdict === 'ok', output: output.join('\n').trim() || 'rookery start --check could not be run' }
   return {
     ...state,
-    node: result('node').trim() as ReachedHost['node'],
+    ...status,
     unknownPeers: result('unknownPeers').split('\n').filter(Boolean).sort(),
     listeningPorts: sockets.map((hex) => Number.parseInt(hex, 16)),
     directories: paths.map((path) => directoryOf(path, result)),
-    check: release && (release.hasCheck ? check : checkHere(machine)),
+    check: release && withOwnPlaces(release.hasCheck ? check : checkHere(machine), machine),
   }
+}
+
+type Check = NonNullable<ReachedHost['check']>
+
+/** The lines of the merged file are not those of the operator's files. */
+function withOwnPlaces({ ok, output }: Check, { places }: WantedMachine): Check {
+  return { ok, output: output.replace(/node\.properties line (\d+)/g, (text, line) => places?.[line - 1] ?? text) }
 }
 
 export function fileVariables({ settings, users, authorities, keyAndCertificate: key }: WantedMachine) {
@@ -178,7 +185,7 @@ function directoryOf(path: string, result: Results): DirectoryState {
 }
 
 /** For a release without `start --check`, this program judges the settings. It cannot read the host's files and variables. */
-function checkHere({ settings }: WantedMachine): ReachedHost['check'] {
+function checkHere({ settings }: WantedMachine): Check {
   try {
     if (!settings.includes('${')) parseConfig({ file: settings, fileName: 'node.properties' })
     return { ok: true, output: '' }
@@ -189,23 +196,16 @@ function checkHere({ settings }: WantedMachine): ReachedHost['check'] {
 }
 
 /** Asks on one host after the other. Undefined if no node answers. */
-export async function viewCluster(
-  hosts: Hosts,
-  names: readonly string[],
-  admin: Admin,
-): Promise<ClusterView | undefined> {
+async function viewFromAny(hosts: Hosts, names: readonly string[]): Promise<ClusterView | undefined> {
   for (const host of names) {
-    const result = await hosts.call(host, ['ask_cluster'], admin).catch(unreachableHost(host))
-    if (typeof result !== 'function' || result('cluster') === '' || result('brokers') === '') continue
-    const { controllerId, quorum, nodesWithoutVote }: ClusterDescription = JSON.parse(result('cluster'))
-    const brokers: readonly BrokerListing[] = JSON.parse(result('brokers'))
-    const [defaults]: readonly { readonly configs: readonly ConfigEntry[] }[] = JSON.parse(result('defaults') || '[]')
-    return {
-      controllerId: quorum === null ? null : controllerId,
-      brokers: brokers,
-      dynamicSettings: new Map(defaults?.configs.flatMap(({ key, value }) => (value === null ? [] : [[key, value]]))),
-      voterIds: (quorum?.voters ?? []).map(({ id }) => id).filter((id) => !nodesWithoutVote.includes(id)),
-    }
+    const view = await viewCluster(hosts, host).catch(unreachableHost(host))
+    if ('brokers' in view) return view
   }
   return undefined
+}
+
+/** Throws `HostError`. */
+export async function viewCluster(hosts: Hosts, host: string): Promise<ClusterView> {
+  const view = await hosts.ask(host, 'view', retentionKeys)
+  return { ...view, dynamicSettings: new Map(view.dynamicSettings) }
 }

@@ -1,6 +1,9 @@
 /** Runs shell commands on hosts. */
 import { spawn } from 'node:child_process'
+import { homedir } from 'node:os'
+import { join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
+import { createPrivateFiles, temporaryPrivateFolder } from '../private-files.ts'
 
 export interface Remote {
   /**
@@ -8,6 +11,8 @@ export interface Remote {
    * of the standard output as it arrives.
    */
   run(host: string, command: string, stdin: string | Readable, onLine?: (line: string) => void): Promise<Outcome>
+  /** Call it when all commands have ended. */
+  close?(): Promise<void>
 }
 
 export interface Outcome {
@@ -25,14 +30,44 @@ export interface SshOptions {
 /** Several connections at once cannot share a prompt, so ssh must not ask. An unknown host key is then an error. */
 const sshSettings = ['BatchMode=yes', 'ConnectTimeout=15', 'ServerAliveInterval=5', 'ServerAliveCountMax=6']
 
-export function sshRemote({ sshUser, sshConfig }: SshOptions): Remote {
+/** A socket's path has at most 104 bytes on macOS, of which ssh takes 17. A settings file would interpret other characters. */
+const socketFolder = /^\/[\w./-]{1,79}$/
+
+/** A host's first command is its lock, which lasts for the whole run. The others share its connection, since firewalls count logins. */
+export async function sshRemote({ sshUser, sshConfig }: SshOptions): Promise<Remote> {
   const options = [
     '-T',
     ...sshSettings.flatMap((setting) => ['-o', setting]),
     ...(sshUser === undefined ? [] : ['-l', sshUser]),
     ...(sshConfig === undefined ? [] : ['-F', sshConfig]),
   ]
-  return { run: (host, command, stdin, onLine) => run('ssh', [...options, '--', host, command], stdin, onLine) }
+  const folder = await temporaryPrivateFolder('rookery-ssh-').catch(() => undefined)
+  const sharing = new Map<string, Promise<string[]>>()
+
+  /** ssh takes the first value of a setting. So it shows ours, which come last, only if the user has set none. */
+  async function sharingOptions(host: string, name: string): Promise<string[]> {
+    if (folder === undefined || !socketFolder.test(folder.path)) return []
+    const files =
+      sshConfig === undefined ? [join(homedir(), '.ssh/config'), '/etc/ssh/ssh_config'] : [resolve(sshConfig)]
+    const ours = ['controlmaster auto', `controlpath ${join(folder.path, name)}`]
+    const text = [...files.map((file) => `Include "${file}"`), 'Host *', ...ours, ''].join('\n')
+    await createPrivateFiles(folder.path, { [`${name}.conf`]: text })
+    const { stdout } = await run('ssh', [...options, '-F', join(folder.path, `${name}.conf`), '-G', '--', host], '')
+    const isFree = ours.every((line) => stdout.split('\n').includes(line))
+    return isFree ? [...ours, 'controlpersist no'].flatMap((line) => ['-o', line]) : []
+  }
+
+  return {
+    async run(host, command, stdin, onLine) {
+      if (!sharing.has(host))
+        sharing.set(
+          host,
+          sharingOptions(host, `${sharing.size}`).catch(() => []),
+        )
+      return await run('ssh', [...options, ...(await sharing.get(host)!), '--', host, command], stdin, onLine)
+    },
+    close: async () => await folder?.remove(),
+  }
 }
 
 /** Runs every command on this machine. */

@@ -2,18 +2,22 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { messageOf, unreachable } from '../../base/index.ts'
 import type { DoctorFinding } from '../doctor/finding.ts'
-import { programOf } from './host-script.ts'
-import { DeployError, HostError, type Hosts } from './hosts.ts'
-import type { Admin, ClusterView, NodeChange, Step, WantedMachine } from './model.ts'
+import type { Change } from './agent/change-node.ts'
+import { DeployError } from './host-calls.ts'
+import { programOf, type Variables } from './host-script.ts'
+import { HostError, type Hosts } from './hosts.ts'
+import type { ClusterView, NodeChange, Step, WantedMachine } from './model.ts'
 import { healthAddressOf, settingsOf } from './node-settings.ts'
-import { notDrainedText, stepLines } from './plan.ts'
+import { notDrainedText } from './plan.ts'
 import { fileVariables, viewCluster } from './probe.ts'
+import { stepLines } from './step-lines.ts'
 
 export interface Run {
   readonly hosts: Hosts
   /** The hosts on which the admin's commands may run. */
   readonly members: readonly string[]
-  readonly admin: Admin
+  /** A restarted node must lead a write and a read. */
+  readonly probes: boolean
   /** The longest wait for one node. */
   readonly waitSeconds: number
 }
@@ -46,20 +50,25 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
       await hosts.call(step.machine.host, ['stage'], { release: step.release.name })
       return hosts.programs.set(step.machine.host, programOf(step.release))
     case 'start':
-      return await all(step.changes.map((change) => changeNode(['change_node', 'start', goalOf(change)], change, run)))
+      return await all(step.changes.map((change) => changeNode('start', change, run)))
     case 'mend':
-      return await changeNode(['change_node', 'mend', goalOf(step.change)], step.change, run)
     case 'restart':
-      return await changeNode(['change_node', 'restart', 'ready'], step.change, run)
+      return await changeNode(step.kind, step.change, run)
     case 'write':
-      return await changeNode(['update_files'], step.change, run)
+      return await hosts.call(step.change.machine.host, ['update_files'], variablesOf(step.change))
     case 'await':
       return await all(
         step.machines.map(({ host, settings }) => {
-          const { host: health_host, port: health_port } = healthAddressOf(settingsOf(settings))
-          return hosts.call(host, ['await_node', step.state], { health_host, health_port, wait: run.waitSeconds })
+          const address = healthAddressOf(settingsOf(settings))
+          return hosts.ask(host, 'await', { goal: step.state, address, limitMs: run.waitSeconds * 1000 })
         }),
       )
+    case 'password':
+      return await onAnyMember(run, (host) => hosts.ask(host, 'setPassword', step.login))
+    case 'delete-user':
+      return await onAnyMember(run, (host) => hosts.ask(host, 'deleteUser', step.name))
+    case 'users':
+      return await all(step.machines.map(({ host, users }) => hosts.call(host, ['update_users'], { users })))
     case 'vote':
       return await giveVote(step.machine.nodeId, step.endpoint, run)
     case 'remove':
@@ -72,25 +81,15 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
   }
 }
 
-function goalOf({ mustJoin }: NodeChange): string {
-  return mustJoin ? 'ready' : 'started'
+function changeNode(mode: Change['mode'], change: NodeChange, { hosts, probes, waitSeconds }: Run): Promise<void> {
+  const { machine, mustJoin, formerSettings } = change
+  const [former, next] = [healthAddressOf(settingsOf(formerSettings)), healthAddressOf(settingsOf(machine.settings))]
+  const question = { mode, mustJoin, nodeId: machine.nodeId, former, next, probes, waitMs: waitSeconds * 1000 }
+  return hosts.ask(machine.host, 'change', question, variablesOf(change))
 }
 
-function changeNode(call: readonly string[], change: NodeChange, { hosts, admin, waitSeconds }: Run): Promise<unknown> {
-  const { machine, unit, directories, formerSettings } = change
-  const [former, next] = [healthAddressOf(settingsOf(formerSettings)), healthAddressOf(settingsOf(machine.settings))]
-  return hosts.call(machine.host, call, {
-    ...fileVariables(machine),
-    ...admin,
-    node_id: machine.nodeId,
-    unit,
-    directories: directories.join('\n'),
-    wait: waitSeconds,
-    former_host: former.host,
-    former_port: former.port,
-    new_host: next.host,
-    new_port: next.port,
-  })
+function variablesOf({ machine: { settings, users }, unit, directories }: NodeChange): Variables {
+  return { settings, users, unit, directories: directories.join('\n') }
 }
 
 /** The vote may be there already: after a rescue it returns by itself, and a lost response may hide a success. */
@@ -98,7 +97,7 @@ function giveVote(nodeId: number, endpoint: string, run: Run): Promise<void> {
   return onAnyMember(run, async (host) => {
     if ((await viewOn(host, run)).voterIds.includes(nodeId)) return
     const command = ['as_admin', 'quorum', 'add-voter', `${nodeId}`, '--replace', '--endpoint', endpoint]
-    await run.hosts.call(host, command, run.admin)
+    await run.hosts.call(host, command)
   })
 }
 
@@ -110,20 +109,19 @@ async function removeNode({ machine, stops }: Extract<Step, { kind: 'remove' }>,
   if (broker.replicas > 0) throw new DeployError(`${machine.host}: ${notDrainedText(nodeId, broker.replicas)}`)
   if (stops) await run.hosts.call(machine.host, ['retire'])
   const command = ['as_admin', 'brokers', 'remove', `${nodeId}`, '--execute', '--wait', '20']
-  await onAnyMember(run, (host) => run.hosts.call(host, command, run.admin))
+  await onAnyMember(run, (host) => run.hosts.call(host, command))
 }
 
-async function viewOn(host: string, { hosts, admin }: Run): Promise<ClusterView> {
-  const view = await viewCluster(hosts, [host], admin)
-  if (view !== undefined && view.controllerId !== null) return view
-  await hosts.call(host, ['as_admin', 'cluster', '--timeout', '5'], admin) // for its message
+async function viewOn(host: string, { hosts }: Run): Promise<ClusterView> {
+  const view = await viewCluster(hosts, host)
+  if (view.controllerId !== null) return view
   throw new HostError(host, 'The cluster has no controller')
 }
 
 async function checkLogin({ host, nodeId }: WantedMachine, run: Run): Promise<void> {
   const others = run.members.filter((each) => each !== host)
   await onAnyMember({ ...run, members: others.length === 0 ? [host] : others }, (from) =>
-    run.hosts.call(from, ['ask_node', `${nodeId}`], run.admin),
+    run.hosts.call(from, ['ask_node', `${nodeId}`]),
   ).catch((error: unknown) => {
     throw error instanceof HostError
       ? new DeployError(`${host}: The node runs, but does not serve the admin. On ${error.message}`)
@@ -132,9 +130,9 @@ async function checkLogin({ host, nodeId }: WantedMachine, run: Run): Promise<vo
 }
 
 /** The doctor's other failures are shown, but may be older than this deploy, and don't fail it. */
-async function checkService(host: string, { hosts, admin }: Run): Promise<void> {
-  const result = await hosts.call(host, ['check_service'], admin)
-  if (result('findings') === '') await hosts.call(host, ['as_admin', 'cluster'], admin) // for its message
+async function checkService(host: string, { hosts }: Run): Promise<void> {
+  const result = await hosts.call(host, ['check_service'])
+  if (result('findings') === '') await hosts.call(host, ['as_admin', 'cluster']) // for its message
   const findings: readonly DoctorFinding[] = JSON.parse(result('findings') || '[]')
   const failures = findings.filter(({ status }) => status === 'fail').map(({ message }) => message)
   if (!findings.some(({ check, status }) => check === 'write' && status === 'ok'))

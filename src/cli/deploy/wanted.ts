@@ -1,17 +1,24 @@
 /** Reads the wanted state from the folder of `rookery init`. */
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { basename, join, resolve } from 'node:path'
 import { UsageError } from '../exit.ts'
 import { folderOf, type Machine, operatorFolder, parsePlan, sharedSettingsFile } from '../init/cluster-plan.ts'
 import { nodeProperties } from '../init/machine-files.ts'
+import { adminPasswordIn, unappliedPasswords } from '../init/passwords.ts'
 import { readSettingsFile } from '../settings-files.ts'
+import { readHistory } from './folder-history.ts'
 import type { Admin, Wanted, WantedMachine } from './model.ts'
 import { advertisedAddressOf, mergedSettings, settingsOf } from './node-settings.ts'
 
-type FromFolder = Pick<Wanted, 'clusterId' | 'machines' | 'removed'>
+type FromFolder = Pick<
+  Wanted,
+  'clusterId' | 'machines' | 'removed' | 'lacksSharedSettings' | 'history' | 'changedAdmin'
+>
 
 /** Throws `UsageError` and `ConfigError`. */
-export function readWanted(directory: string): FromFolder & { readonly admin: Admin } {
+export function readWanted(
+  directory: string,
+): FromFolder & { readonly admin: Admin; readonly warnings: readonly string[] } {
   const planPath = join(directory, operatorFolder, 'cluster.json')
   if (!existsSync(planPath))
     throw new UsageError(`${planPath} does not exist: run rookery init first, or give the cluster's folder with --dir`)
@@ -26,11 +33,30 @@ export function readWanted(directory: string): FromFolder & { readonly admin: Ad
   })
   // Release 0.9 may have given the id of a removed machine to a new one.
   const removed = (plan.removed ?? []).filter(({ nodeId }) => machines.every((each) => each.nodeId !== nodeId))
-  const admin = readAdmin(join(directory, operatorFolder, 'admin.properties'))
-  return { clusterId: plan.clusterId, machines, removed, admin }
+  const formerPasswords = plan.formerAdminPasswords ?? []
+  const admin = { ...readAdmin(join(directory, operatorFolder, 'admin.properties')), formerPasswords }
+  const password = adminPasswordIn(admin.settings)
+  const warnings = unappliedPasswords(
+    plan,
+    machines.map(({ scriptSettings: [own = ''] }) => own),
+    admin.settings,
+  ).map(
+    (name) =>
+      `passwords.${name} in ${planPath} is not deployed, because the folder's other files have another. \`rookery init --apply-passwords\` writes it into them`,
+  )
+  return {
+    clusterId: plan.clusterId,
+    machines,
+    removed,
+    admin,
+    warnings,
+    lacksSharedSettings: !existsSync(sharedPath),
+    history: readHistory(directory),
+    changedAdmin: password !== undefined && formerPasswords.length > 0 ? { name: 'admin', password } : undefined,
+  }
 }
 
-function readAdmin(path: string): Admin {
+function readAdmin(path: string): Omit<Admin, 'formerPasswords'> {
   const admin = readSettingsFile(path)
   const settings = settingsOf(admin)
   if (settings.get('config.providers'))
@@ -40,7 +66,7 @@ function readAdmin(path: string): Admin {
     if (location && !existsSync(location)) throw new UsageError(`${path}: ${key}=${location}: there is no such file`)
     return location ? readFileSync(location, 'base64') : ''
   }
-  return { admin, truststore: store('ssl.truststore.location'), keystore: store('ssl.keystore.location') }
+  return { settings: admin, truststore: store('ssl.truststore.location'), keystore: store('ssl.keystore.location') }
 }
 
 /** One machine's folder, as it is copied to that machine. Throws `UsageError` and `ConfigError`. */
@@ -53,15 +79,26 @@ export function readMachineFolder(folder: string, sharedPath: string | undefined
     throw new UsageError(`${path}: expected cluster.id, node.id and advertised.listeners, as rookery init writes them`)
   const machine = { nodeId, host, isVoter: settings.get('process.roles')?.includes('controller') === true }
   const shared = sharedPath === undefined ? '' : readSettingsFile(sharedPath)
-  return { clusterId, machines: [machineIn(folder, machine, shared, [])], removed: [] }
+  return {
+    clusterId,
+    machines: [machineIn(folder, machine, shared, [], sharedPath)],
+    removed: [],
+    lacksSharedSettings: sharedPath === undefined,
+  }
 }
 
-function machineIn(folder: string, machine: Machine, shared: string, generated: readonly string[]): WantedMachine {
+function machineIn(
+  folder: string,
+  machine: Machine,
+  shared: string,
+  generated: readonly string[],
+  sharedName?: string,
+): WantedMachine {
   const read = (name: string) => readSettingsFile(join(folder, name))
   const own = read('node.properties')
   return {
     ...machine,
-    settings: mergedSettings(own, shared),
+    ...mergedSettings(own, shared, `${basename(resolve(folder))}/node.properties`, sharedName),
     scriptSettings: [own, ...generated],
     users: read('users.txt'),
     authorities: read('ca.pem'),

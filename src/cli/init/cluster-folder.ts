@@ -20,14 +20,15 @@ import {
   sharedSettingsFile,
   voterAddresses,
 } from './cluster-plan.ts'
-import { machineFiles, nodeProperties, sharedSettings, splitNodeProperties } from './machine-files.ts'
+import { generationKey, machineFiles, nodeProperties, sharedSettings, splitNodeProperties } from './machine-files.ts'
+import { entriesOf, linesOf, settingIn, withSetting } from './properties-text.ts'
 
-const authorityValidMs = 20 * 365 * 86_400_000
+export const authorityValidMs = 20 * 365 * 86_400_000
 
 export class ClusterFolder {
   plan: ClusterPlan
   readonly #path: string
-  /** The CA's own certificate comes first. An operator's CA may be followed by its issuers. */
+  /** The CA's own certificate comes first. Its issuers may follow, and the other CA during a change of the CA. */
   readonly #authority: KeyAndCertificate
   /** Of the machines' certificates. */
   readonly #validMs: number
@@ -52,11 +53,8 @@ export class ClusterFolder {
   }
 
   static open(path: string, validMs: number): ClusterFolder {
-    const [planPath = '', keyPath = '', certificatePath = ''] = ['cluster.json', 'ca.key', 'ca.pem'].map((name) =>
-      join(path, operatorFolder, name),
-    )
-    if (!existsSync(planPath)) throw new UsageError(`${planPath} does not exist: give the cluster's folder with --dir`)
-    const plan = parsePlan(readSettingsFile(planPath), planPath)
+    const [keyPath, certificatePath] = [join(path, operatorFolder, 'ca.key'), join(path, operatorFolder, 'ca.pem')]
+    const plan = readPlan(path)
     const authority = readPair(keyPath, certificatePath)
     const { validToDate } = new X509Certificate(authority.certificate)
     if (validToDate.getTime() <= Date.now())
@@ -104,7 +102,7 @@ export class ClusterFolder {
     this.plan = { ...before, machines: [...kept, ...added].sort((left, right) => left.nodeId - right.nodeId) }
     for (const [index, machine] of added.entries()) {
       const replaced = before.machines.find(({ nodeId }) => nodeId === machine.nodeId)
-      await this.#createMachine(machine, pems[index]!, replaced && this.#addedSettingsOf(replaced))
+      await this.#createMachine(machine, pems[index]!, replaced && this.#addedSettingsOf(before, replaced))
     }
     await this.#savePlan()
     for (const machine of kept) {
@@ -139,16 +137,49 @@ export class ClusterFolder {
     return existsSync(path) ? readSettingsFile(path) : ''
   }
 
-  #addedSettingsOf(machine: Machine): string {
-    return splitNodeProperties(this.#settingsOf(machine)).added
+  /** Keeps the comments at the end. Leaves out generated lines that were only moved, since they may name the old host. */
+  #addedSettingsOf(plan: ClusterPlan, machine: Machine): string {
+    const [text, original] = [this.#settingsOf(machine), nodeProperties(plan, machine)]
+    const { generatedEnd, added } = splitNodeProperties(text)
+    const isKept = (index: number) => {
+      const entry = added.find(({ start, end }) => start <= index && index < end)
+      if (entry === undefined) return index >= generatedEnd
+      const { key, value } = entry
+      return key !== generationKey && !(value.includes(machine.host) && value === settingIn(original, key))
+    }
+    const edited = entriesOf(text).filter(
+      ({ key, value, start }) => !isKept(start) && key !== generationKey && value !== settingIn(original, key),
+    )
+    if (edited.length > 0)
+      note(
+        `${this.pathOf(machine, 'node.properties')} has other values for ${edited.map(({ key }) => key).join(', ')}. Give them to the new machine, if it needs them`,
+      )
+    return linesOf(text)
+      .filter((_, index) => isKept(index))
+      .join('')
   }
 
   /** A file of an earlier release lacks some lines, which is no edit. */
   #isEdited(machine: Machine): boolean {
-    const generated = new Set(nodeProperties(this.plan, machine).split('\n'))
-    return this.#settingsOf(machine)
-      .split(/\r?\n/)
-      .some((line) => !line.startsWith('#') && !generated.has(line))
+    const generated = nodeProperties(this.plan, machine)
+    return entriesOf(this.#settingsOf(machine)).some(({ key, value }) => value !== settingIn(generated, key))
+  }
+
+  /** Gives a node to a new machine, which may have the same name. With the next generation, the cluster refuses the old one. */
+  async replace(old: Machine, host: string): Promise<Machine> {
+    const generation = Math.max(old.generation ?? 0, Number(settingIn(this.#settingsOf(old), generationKey)) || 0) + 1
+    const machine = { ...old, host, generation }
+    if (host !== old.host) await this.add([machine])
+    else {
+      await this.renew([machine], 'new-keys')
+      await writePrivateFile(
+        this.pathOf(machine, 'node.properties'),
+        withSetting(this.#settingsOf(machine), generationKey, `${generation}`),
+      )
+      this.plan = { ...this.plan, machines: this.plan.machines.map((each) => (each === old ? machine : each)) }
+      await this.#savePlan()
+    }
+    return machine
   }
 
   /** Issues new certificates. A machine whose folder was moved away gets all its files again, with a new key. */
@@ -178,9 +209,7 @@ export class ClusterFolder {
 
   /** The text of a `node.pem`. Throws `UsageError` unless the operator and all machines would accept it. */
   async #issue({ host }: Machine, oldKey?: string): Promise<string> {
-    const { key, certificate } = issueCertificate(this.#authority, host, this.#validMs, oldKey)
-    const intermediates = certificatesIn(this.#authority.certificate).filter((each) => each.issuer !== each.subject)
-    const pem = key + certificate + intermediates.join('')
+    const pem = nodePemOf(this.#authority, host, this.#validMs, oldKey)
     const ownPath = this.operatorPath('ca.pem')
     const paths = [ownPath, ...this.plan.machines.map((each) => this.pathOf(each, 'ca.pem')).filter(existsSync)]
     for (const [trusted, [path]] of Map.groupBy(paths, readSettingsFile)) {
@@ -206,8 +235,28 @@ export class ClusterFolder {
   }
 
   #savePlan(): Promise<void> {
-    return writePrivateFile(this.operatorPath('cluster.json'), `${JSON.stringify(this.plan, undefined, 2)}\n`)
+    return writePlan(this.#path, this.plan)
   }
+}
+
+/** Throws `UsageError`. */
+export function readPlan(directory: string): ClusterPlan {
+  const path = join(directory, operatorFolder, 'cluster.json')
+  if (!existsSync(path)) throw new UsageError(`${path} does not exist: give the cluster's folder with --dir`)
+  return parsePlan(readSettingsFile(path), path)
+}
+
+export function writePlan(directory: string, plan: ClusterPlan): Promise<void> {
+  return writePrivateFile(join(directory, operatorFolder, 'cluster.json'), `${JSON.stringify(plan, undefined, 2)}\n`)
+}
+
+/** A key and its certificate, followed by the intermediate CAs. Without `oldKey`, the key is new. */
+export function nodePemOf(authority: KeyAndCertificate, host: string, validMs: number, oldKey?: string): string {
+  const { key, certificate } = issueCertificate(authority, host, validMs, oldKey)
+  const intermediates = certificatesIn(authority.certificate).filter((each) => each.issuer !== each.subject)
+  const chain = new Set([new X509Certificate(certificate)])
+  for (const link of chain) for (const each of intermediates) if (link.issuer === each.subject) chain.add(each)
+  return key + [...chain].join('')
 }
 
 function adminProperties(plan: ClusterPlan, { certificate: ca }: KeyAndCertificate): string {
@@ -223,9 +272,9 @@ async function updateAddresses(
   after: readonly string[],
 ): Promise<void> {
   if (!existsSync(path) || `${before}` === `${after}`) return
-  const lines = readSettingsFile(path).split(/(?=\r?\n)|(?<=\n)/)
-  const index = lines.findLastIndex((line) => line.trimStart().startsWith(key))
-  if (lines[index] === `${key}=${before}`) await writePrivateFile(path, lines.with(index, `${key}=${after}`).join(''))
+  const text = readSettingsFile(path)
+  if (settingIn(text, key)?.replace(/\s/g, '') === `${before}`)
+    await writePrivateFile(path, withSetting(text, key, `${after}`))
   else note(`${path} was edited, and stays as it is. Set ${key}=${after} in it`)
 }
 
@@ -239,13 +288,13 @@ function warnOfOtherAuthority(path: string, { certificate }: KeyAndCertificate, 
   )
 }
 
-function certificatesIn(text: string): X509Certificate[] {
+export function certificatesIn(text: string): X509Certificate[] {
   const pems = text.match(/-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----/gs) ?? []
   return pems.map((pem) => new X509Certificate(pem))
 }
 
 /** The key's own certificate comes first in the result. */
-function readPair(keyPath: string, certificatePath: string): KeyAndCertificate {
+export function readPair(keyPath: string, certificatePath: string): KeyAndCertificate {
   const [keyText, certificateText] = [readSettingsFile(keyPath), readSettingsFile(certificatePath)]
   try {
     const [key, all] = [createPrivateKey(keyText), certificatesIn(certificateText)]

@@ -7,13 +7,18 @@ export const planFormat = 1
 export const operatorFolder = 'operator'
 export const sharedSettingsFile = 'cluster.properties'
 
+export const passwordNames = ['admin', 'node', 'console', 'metrics'] as const
+export type PasswordName = (typeof passwordNames)[number]
+
 export interface ClusterPlan {
   readonly format: typeof planFormat
   readonly clusterId: string
   /** For clients. Controllers have the next port. */
   readonly port: number
   readonly httpPort: number
-  readonly passwords: Readonly<Record<'admin' | 'node' | 'console' | 'metrics', string>>
+  readonly passwords: Readonly<Record<PasswordName, string>>
+  /** The newest first. A deploy logs in with one of them to set the present one. */
+  readonly formerAdminPasswords?: readonly string[]
   readonly machines: readonly Machine[]
   /** The brokers that `rookery deploy` may take out of the cluster. It leaves alone a node that is merely unknown. */
   readonly removed?: readonly RemovedMachine[]
@@ -25,6 +30,8 @@ export interface Machine {
   readonly nodeId: number
   readonly host: string
   readonly isVoter: boolean
+  /** The value of `node.generation`. */
+  readonly generation?: number
 }
 
 export function clientAddresses({ machines, port }: ClusterPlan): string[] {
@@ -93,12 +100,13 @@ export function parsePlan(text: string, path: string): ClusterPlan {
   const { clusterId, port, httpPort, passwords, machines, removed = [] } = plan!
   check(isUuid(`${clusterId}`), 'clusterId', 'an id of 22 characters')
   for (const [key, value] of Object.entries({ port, httpPort })) check(Number.isInteger(value), key, 'a whole number')
-  for (const name of ['admin', 'node', 'console', 'metrics'] as const)
+  for (const name of passwordNames)
     check(
       /^[^\s"\\]+$/.test(passwords?.[name] ?? ''),
       `passwords.${name}`,
       'text without blanks, quotes or backslashes',
     )
+  check(Array.isArray(plan!.formerAdminPasswords ?? []), 'formerAdminPasswords', 'a list')
   for (const [key, list] of Object.entries({ machines, removed })) {
     check(Array.isArray(list), key, 'a list')
     list.forEach((machine: RemovedMachine | null, index) => {

@@ -1,8 +1,10 @@
 /** The files of one machine. Their paths are relative, so a node runs wherever its folder is copied. */
 import { addressText, isLoopback, suggested } from '../../base/index.ts'
-import { type ClusterPlan, type Machine, voterAddresses } from './cluster-plan.ts'
+import { type ClusterPlan, type Machine, planFormat, voterAddresses } from './cluster-plan.ts'
+import { type Entry, entriesOf, linesOf } from './properties-text.ts'
 import { minNotifySystemd, nodeHome, startArguments, unitPath, unitText } from './unit.ts'
 
+export const generationKey = 'node.generation'
 export const startCommand = `rookery ${startArguments}`
 
 /** All files but the certificates, by name. */
@@ -16,7 +18,7 @@ export function machineFiles(plan: ClusterPlan, machine: Machine): Record<string
   }
 }
 
-export function nodeProperties(plan: ClusterPlan, { nodeId, host, isVoter }: Machine): string {
+export function nodeProperties(plan: ClusterPlan, { nodeId, host, isVoter, generation }: Machine): string {
   const { clusterId, port, httpPort, passwords } = plan
   const voters = voterAddresses(plan)
   // A machine's own name may resolve to loopback there, or to an address behind NAT. So a node listens on every address.
@@ -27,7 +29,7 @@ export function nodeProperties(plan: ClusterPlan, { nodeId, host, isVoter }: Mac
   return `# Node ${nodeId} on ${host}. Run its commands in this folder, because the paths are relative.
 cluster.id=${clusterId}
 node.id=${nodeId}
-process.roles=${isVoter ? 'broker,controller' : 'broker'}
+${generation ? `${generationKey}=${generation}\n` : ''}process.roles=${isVoter ? 'broker,controller' : 'broker'}
 log.dirs=data
 # With this file, a node whose volume is not mounted yet forms no empty cluster.
 node.mark.file=has-run
@@ -74,11 +76,22 @@ export const sharedSettings = `# Settings for all nodes, such as log.retention.h
 # A line at the end of a machine's node.properties wins over these. install.sh does not read this file.
 `
 
-/** Splits a node.properties into the lines of `nodeProperties`, which may have been edited, and those added after them. */
-export function splitNodeProperties(text: string): { readonly generated: string; readonly added: string } {
-  const last = /^http\.metrics\.password=.*\r?\n/m.exec(text)
-  const end = last === null ? text.length : last.index + last[0].length
-  return { generated: text.slice(0, end), added: text.slice(end) }
+/** The keys of `nodeProperties`, in their order. */
+function generatedKeys(): string[] {
+  const passwords = { admin: '', node: '', console: '', metrics: '' }
+  const plan: ClusterPlan = { format: planFormat, clusterId: '', port: 0, httpPort: 0, passwords, machines: [] }
+  return entriesOf(nodeProperties(plan, { nodeId: 0, host: '', isVoter: false, generation: 1 })).map(({ key }) => key)
+}
+
+/**
+ * Tells the lines of `nodeProperties`, which may have been edited, from those that the operator has added. `generatedEnd` is
+ * the index of the line after the last generated one. Before it, a setting was added if its key is another or comes again.
+ */
+export function splitNodeProperties(text: string): { readonly generatedEnd: number; readonly added: readonly Entry[] } {
+  const [keys, entries] = [generatedKeys(), entriesOf(text)]
+  const generated = keys.flatMap((key) => entries.find((entry) => entry.key === key) ?? [])
+  const generatedEnd = generated.at(-1)?.end ?? linesOf(text).length
+  return { generatedEnd, added: entries.filter((entry) => entry.start >= generatedEnd || !generated.includes(entry)) }
 }
 
 /** npm may install any release under this unit. One without --check doesn't tell systemd that it has started. */
@@ -97,7 +110,7 @@ unit=${unitPath}
 fail() { echo "$1. Nothing was changed" >&2; exit 1; }
 start_failed() { journalctl --quiet --unit rookery --lines 15 --output cat >&2; echo "$1. Its log: journalctl --unit rookery" >&2; exit 1; }
 property() { systemctl show --property "$1" rookery | cut -d = -f 2; }
-identity() { grep -E '^(cluster|node)\\.id=' "$1" | tr -d '\\r ' | sort; }
+identity() { grep -E '^ *(cluster|node)\\.id *=' "$1" | tr -d '\\r ' | sort; }
 # usage: add FILE TARGET OPTION...
 add() {
   file=$1 target=$2

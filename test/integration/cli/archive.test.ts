@@ -3,27 +3,28 @@ import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
 import { expect, test } from 'vitest'
-import { archiveEntries, readArchive, repack } from '../../../src/cli/deploy/archive.ts'
+import { readArchive, repack } from '../../../src/cli/deploy/archive.ts'
 import { Hosts } from '../../../src/cli/deploy/hosts.ts'
 import { localRemote } from '../../../src/cli/deploy/remote.ts'
 import { writeFiles } from '../../package/projects.ts'
 import { runProgram } from '../../support/processes/programs.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-const own = archiveEntries.map((name) => (/^(dist|node_modules|proto)$/.test(name) ? `${name}/file` : name))
+const own = ['release.json', 'files.txt', 'bin/node', 'dist/file', 'node_modules/a b/file', 'proto/file']
+const contentOf = (name: string) => (name === 'files.txt' ? own.join('\n') : name)
 
 test('a deploy from an unpacked archive leaves out the keys and the data that were written into it', async () => {
   await using folder = await temporaryFolder()
   const [root, path] = [join(folder.path, 'rookery 1'), join(folder.path, 'again.tgz')]
   const release = { format: 1, name: '0.10.0-5d41402abc4b', version: '0.10.0', architecture: 'x64', hasCheck: true }
-  const added = ['rookery-cluster/operator/ca.key', 'bin/rookery-cluster/operator/ca.key', 'data/meta.properties']
-  await writeFiles(root, Object.fromEntries([...own, ...added].map((name) => [name, name])))
+  const added = ['rookery-cluster/operator/ca.key', 'dist/rookery-cluster/operator/ca.key', 'data/meta.properties']
+  await writeFiles(root, Object.fromEntries([...own, ...added].map((name) => [name, contentOf(name)])))
   await writeFiles(root, { 'release.json': JSON.stringify(release) })
 
   await pipeline(repack(root), createWriteStream(path))
 
   const { stdout } = await runProgram('tar', ['-tzf', path])
-  expect(stdout.match(/(?<=^rookery 1\/).*[^/\n]$/gm)?.sort()).toEqual(own.sort())
+  expect(stdout.match(/(?<=^rookery 1\/).*[^/\n]$/gm)?.sort()).toEqual(own.toSorted())
   expect((await readArchive(path)).release).toEqual(release)
 })
 
@@ -35,11 +36,11 @@ test('a deploy from an unpacked archive stops if a part of the archive is missin
   await using folder = await temporaryFolder()
   await writeFiles(
     folder.path,
-    Object.fromEntries(own.filter((name) => name !== 'proto/file').map((name) => [name, name])),
+    Object.fromEntries(own.filter((name) => name !== 'proto/file').map((name) => [name, contentOf(name)])),
   )
 
   await expect(hostsThatRun('cat >/dev/null').unpack('kafka-1', repack(folder.path))).rejects.toThrow(
-    /^kafka-1: Cannot read the archive on this computer: tar: .*\/proto: /,
+    /^kafka-1: Cannot read the archive on this computer: tar: .*\/proto\/file: /,
   )
 })
 
@@ -47,7 +48,7 @@ test('a host that ends an upload early is reported with its own message', async 
   await using folder = await temporaryFolder()
   const moreThanPipesHold = randomBytes(1 << 20).toString('hex')
   await writeFiles(folder.path, {
-    ...Object.fromEntries(own.map((name) => [name, name])),
+    ...Object.fromEntries(own.map((name) => [name, contentOf(name)])),
     'dist/file': moreThanPipesHold,
   })
 

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto'
 import { appendFileSync, cpSync, existsSync, globSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
+import { readWanted } from '../../../src/cli/deploy/wanted.ts'
 import { parseConfig } from '../../../src/config/index.ts'
 import { createRealPlatform, issueCertificate, loadTlsIdentity } from '../../../src/platform/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
@@ -155,6 +156,8 @@ test('cluster.json may have a comma too many, and other mistakes in it are named
 
 test.each([
   ['a b c', 'is in use'],
+  ['--new-ca use', 'begin with --new-ca trust'],
+  ['--new-password tea', 'takes a name'],
   ['--add kafka-1', 'twice'],
   ['--remove kafka-1', 'is a voter'],
   ['--replace other', 'not in this cluster'],
@@ -176,6 +179,8 @@ test('a renewal changes only the certificate, and a replacement the key too', as
   expect(hasFirstKey()).toBe(true)
   await cluster.init('--replace kafka-1')
   expect(hasFirstKey()).toBe(false)
+  await cluster.init('--replace kafka-1')
+  expect(cluster.configOf('kafka-1').values.nodeGeneration).toBe(2)
 })
 
 test('a renewal replaces no certificate if one is from another CA', async () => {
@@ -203,7 +208,7 @@ test("a replacement updates the addresses unless their line was edited, and keep
   expect(cluster.configOf('kafka-5')).toMatchObject({
     nodeId: 3,
     roles: { controller: true },
-    values: { brokerRack: 'c' },
+    values: { brokerRack: 'c', nodeGeneration: 1 },
   })
 })
 
@@ -233,4 +238,81 @@ test('a folder of format 1 gets another broker, and a newer format is refused by
   })
   writeFileSync(cluster.path('operator/cluster.json'), stored.replace('"format": 1', '"format": 2'))
   expect(await cluster.init('--renew')).toMatchObject(refusal('has format 2'))
+})
+
+const ownLine = 'log.retention.hours=2160\n'
+
+test.each<[string, (text: string) => string]>([
+  ['blanks and CRLF', (text) => (text + ownLine).replace(/^([\w.-]+)=/gm, '$1 = ').replaceAll('\n', '\r\n')],
+  ['colons', (text) => (text + ownLine).replace(/^([\w.-]+)=/gm, '  $1: ')],
+  ['no password for the metrics', (text) => text.replace('http.metrics', '#$&') + ownLine],
+  ['that line at its top', (text) => ownLine + text],
+])(
+  "a node's own line wins, keeps its place in errors, and survives --replace in a file with %s",
+  async (name, edit) => {
+    const cluster = copy(name)
+    const text = edit(cluster.read('kafka-1/node.properties'))
+    writeFileSync(cluster.path('kafka-1/node.properties'), text)
+    writeFileSync(cluster.path('cluster.properties'), 'log.retention.hours=24\ndefault.replication.factor=2')
+    const { settings, places } = readWanted(cluster.path()).machines[0]!
+    const indexOf = (file: string, key: string) => file.split('\n').findLastIndex((line) => line.includes(key))
+    expect(parseConfig({ file: settings }).values).toMatchObject({
+      logRetentionHours: 2160,
+      defaultReplicationFactor: 2,
+    })
+    expect(places![indexOf(settings, 'retention')]).toBe(
+      `kafka-1/node.properties line ${indexOf(text, 'retention') + 1}`,
+    )
+    expect(places![indexOf(settings, 'replication.factor')]).toBe('cluster.properties line 2')
+    await cluster.init('--replace 192.0.2.2 kafka-4')
+    expect(cluster.read('kafka-1/node.properties')).toContain('kafka-4:9093')
+    await cluster.init('--replace kafka-1 kafka-5')
+    expect(cluster.configOf('kafka-5').values.logRetentionHours).toBe(2160)
+  },
+)
+
+test('a folder of release 0.10 gives its host the same settings, and all its passwords can be replaced', async () => {
+  const [cluster, fixture] = [clusterIn('0.10'), join(import.meta.dirname, '../../fixtures/init-0.10')]
+  cpSync(join(fixture, 'folder'), cluster.path(), { recursive: true })
+  const settings = readFileSync(join(fixture, 'installed-node.properties'), 'utf8')
+  expect(readWanted(cluster.path())).toMatchObject({ machines: [{ settings }], warnings: [], changedAdmin: undefined })
+
+  const { passwords } = JSON.parse(cluster.read('operator/cluster.json'))
+  for (const names of ['all', 'admin']) await cluster.init(`--new-password ${names}`)
+  const { 'operator/cluster.json': _plan, ...others } = cluster.files()
+  expect(Object.values(others).join()).not.toMatch(new RegExp(Object.values(passwords).join('|')))
+  expect(readWanted(cluster.path())).toMatchObject({
+    warnings: [],
+    admin: { formerPasswords: [expect.any(String), passwords.admin] },
+  })
+})
+
+test('a password that was edited in cluster.json is reported until it is applied', async () => {
+  const cluster = copy('chosen')
+  const plan = JSON.parse(cluster.read('operator/cluster.json'))
+  const password = 'tea=$&#:ü'
+  writeFileSync(
+    cluster.path('operator/cluster.json'),
+    JSON.stringify({ ...plan, passwords: { ...plan.passwords, node: password } }),
+  )
+  expect(readWanted(cluster.path()).warnings).toEqual([expect.stringContaining('passwords.node')])
+  await cluster.init('--apply-passwords')
+  expect(readWanted(cluster.path()).warnings).toEqual([])
+  expect(cluster.configOf('kafka-1')).toMatchObject({
+    interBrokerLogin: { password },
+    controllerLogin: { own: { password } },
+  })
+  expect(cluster.read('kafka-1/users.txt')).toContain(`node=${password}\n`)
+})
+
+test('the CA is replaced in three stages, also for a machine that is added meanwhile', async () => {
+  const cluster = copy('new-ca')
+  for (const line of ['--new-ca trust', '--new-ca trust', '--add kafka-4']) await cluster.init(line)
+  const next = cluster.read('operator/next-ca.pem')
+  expect(cluster.read('kafka-4/ca.pem')).toBe(first.read('operator/ca.pem') + next)
+  expect(await cluster.init('--new-ca finish')).toMatchObject(refusal('--new-ca use first'))
+  for (const line of ['--new-ca use', '--new-ca finish', '--renew'])
+    expect(await cluster.init(line)).toMatchObject({ code: 0, stderr: '' })
+  expect(cluster.read('kafka-4/ca.pem')).toBe(next)
+  expect(Object.values(cluster.files()).join()).not.toContain(first.read('operator/ca.pem').split('\n')[1])
 })

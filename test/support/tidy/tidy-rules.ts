@@ -328,6 +328,7 @@ export function deadFiles(files: readonly SourceFile[]): Findings {
       'src/client.ts',
       'src/vitest.ts',
       'src/cli/main.ts',
+      'src/cli/deploy/agent/main.ts',
       'src/http/console/page/main.tsx',
     ].includes(path) || !path.startsWith('src/')
   const reached = new Set<string>()

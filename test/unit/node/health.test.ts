@@ -155,7 +155,8 @@ test('an unusable certificate fails the rolling check, and only warns in the rea
 })
 
 test.each<[string, Situation]>([
-  ['not-ready', { broker: { fenced: true } }],
+  ['not-ready', { state: 'joining' }],
+  ['fenced', { broker: { fenced: true } }],
   ['no-controller', { voters: 'no answer' }],
   ['voter-unfit', { voters: [voter(1, { directoryId: 'lost' as Uuid }), voter(2), voter(3)] }],
   ['voter-behind', { voters: [voter(1, behind), voter(2), voter(3)] }],

@@ -1,128 +1,33 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import type { ClusterView, HostState, NodeChange, Plan, ReachedHost, Wanted } from '../../../../src/cli/deploy/model.ts'
+import type { HostState, ReachedHost, Wanted } from '../../../../src/cli/deploy/model.ts'
 import { mergedSettings, settingsOf } from '../../../../src/cli/deploy/node-settings.ts'
-import { planDeploy, planInstall, stepLines } from '../../../../src/cli/deploy/plan.ts'
+import { planDeploy, planInstall } from '../../../../src/cli/deploy/plan.ts'
+import { stepLines } from '../../../../src/cli/deploy/step-lines.ts'
 import { nodeProperties, scriptUnit } from '../../../../src/cli/init/machine-files.ts'
 import { unitText } from '../../../../src/cli/init/unit.ts'
 import { certificates, issuedAtMs } from './certificates.ts'
-
-const clusterId = 'AAAAAAAAAAAAAAAAAAAAAQ'
-const passwords = { admin: 'secret-a', node: 'secret-n', console: 'secret-c', metrics: 'secret-m' }
-const machines = ['a', 'b', 'c'].map((host, index) => ({ host, nodeId: index + 1, isVoter: true }))
-const folder = { format: 1, clusterId, port: 9092, httpPort: 9644, passwords, machines } as const
-const release = { format: 1, name: '1.0.0-abc', version: '1.0.0', architecture: 'x64', hasCheck: true } as const
-const data = '/var/lib/rookery/data'
-const noFiles = { settings: '', unit: '', authorities: '', certificate: '' }
-
-function wantedWith(shared = '', changes: Partial<Wanted> = {}): Wanted {
-  const wantedMachines = machines.map((machine) => ({
-    ...machine,
-    settings: mergedSettings(nodeProperties(folder, machine), shared),
-    scriptSettings: [nodeProperties(folder, machine)],
-    users: '',
-    authorities: certificates.authority,
-    keyAndCertificate: certificates.node,
-  }))
-  const nowMs = issuedAtMs + 2 * 86_400_000
-  return {
-    clusterId,
-    machines: wantedMachines,
-    removed: [],
-    skipped: [],
-    releases: [release],
-    dropsEdits: false,
-    nowMs,
-    ...changes,
-  }
-}
-
-function bare(host: string): ReachedHost {
-  return {
-    ...{
-      host,
-      architecture: 'x64',
-      systemdVersion: 252,
-      clockOffsetMs: 0,
-      staged: [],
-      command: { path: '', version: '' },
-    },
-    ...{ installed: noFiles, deployed: noFiles, dropIns: '', isEnabled: false, isUnfinished: false, node: 'down' },
-    ...{
-      homeEntries: [],
-      unknownPeers: [],
-      unfinishedFiles: [],
-      unmounted: [],
-      listeningPorts: [22],
-      check: { ok: true, output: '' },
-    },
-    directories: [{ path: data, owner: undefined, isForeign: false, realPath: data, hasPartitions: false }],
-  }
-}
-
-function changesOf(plan: Plan): NodeChange[] {
-  if (plan.refusals !== undefined) throw new Error(plan.refusals.join('\n'))
-  return plan.steps.flatMap((step) => ('change' in step ? step.change : 'changes' in step ? step.changes : []))
-}
-
-const bareHosts = ['a', 'b', 'c'].map(bare)
-
-/** The hosts after a first deploy. */
-const running = changesOf(planDeploy(wantedWith(), bareHosts, undefined)).map(({ machine, unit }): ReachedHost => {
-  const files = { settings: machine.settings, unit, authorities: machine.authorities, certificate: certificates.node }
-  return {
-    ...bare(machine.host),
-    ...{ installed: files, deployed: files, staged: [release], isEnabled: true, node: 'ready' },
-    command: { path: `/opt/rookery/versions/${release.name}/bin/rookery`, version: '' },
-    listeningPorts: [22, 9092, 9093, 9644],
-    directories: [
-      {
-        path: data,
-        owner: { clusterId, nodeId: machine.nodeId },
-        isForeign: false,
-        realPath: data,
-        hasPartitions: true,
-      },
-    ],
-  }
-})
-const b = running[1]!
-const withB = (changes: Partial<ReachedHost>) => running.with(1, { ...b, ...changes })
-const installedOnB = (files: Partial<ReachedHost['installed']>) => withB({ installed: { ...b.installed, ...files } })
-const healthy: ClusterView = {
-  controllerId: 1,
-  brokers: [1, 2, 3].map((id) => ({ id, address: `${machines[id - 1]!.host}:9092`, replicas: 9 })),
-  voterIds: [1, 2, 3],
-  dynamicSettings: new Map([['min.insync.replicas', '2']]),
-}
-const withoutB = { ...healthy, brokers: healthy.brokers.with(1, { id: 2, address: null, replicas: 9 }) }
-const setting = wantedWith('num.partitions=3')
-
-/** The steps in short, without the last two of every plan. Or the refusals. */
-function outline(wanted: Wanted, hosts: readonly HostState[], cluster: ClusterView | null = healthy): string {
-  const plan = planDeploy(wanted, hosts, cluster ?? undefined)
-  if (plan.refusals !== undefined) return `refused: ${plan.refusals.join('\n')}`
-  expect(plan.steps.slice(-2)).toMatchObject([{ kind: 'await', state: 'in-sync' }, { kind: 'verify' }])
-  const hostsOf = (step: (typeof plan.steps)[number]) =>
-    'machine' in step
-      ? [step.machine]
-      : 'machines' in step
-        ? step.machines
-        : changesOf({ steps: [step], warnings: [] }).map((each) => each.machine)
-  return plan.steps
-    .slice(0, -2)
-    .map(
-      (step) =>
-        `${step.kind} ${hostsOf(step)
-          .map(({ host }) => host)
-          .join('')}`,
-    )
-    .join(', ')
-}
-
-function withMachineB(changes: Partial<Wanted['machines'][number]>, wanted = wantedWith()): Wanted {
-  return { ...wanted, machines: wanted.machines.with(1, { ...wanted.machines[1]!, ...changes }) }
-}
+import {
+  b,
+  bare,
+  bareHosts,
+  changesOf,
+  clusterId,
+  data,
+  folder,
+  healthy,
+  installedOnB,
+  machines,
+  noFiles,
+  outline,
+  release,
+  running,
+  setting,
+  wantedWith,
+  withB,
+  withMachineB,
+  withoutB,
+} from './hosts.ts'
 
 describe('planDeploy', () => {
   test('starts all nodes of a new cluster at once, and gives no votes', () => {
@@ -506,10 +411,25 @@ test("the settings for all nodes win over those of rookery init, and lose to the
     '\r\n',
   )
   expect(
-    Object.fromEntries(settingsOf(mergedSettings(own, 'min.insync.replicas=3\r\nnum.partitions=2\\'))),
+    Object.fromEntries(settingsOf(mergedSettings(own, 'min.insync.replicas=3\r\nnum.partitions=2\\').settings)),
   ).toMatchObject({
     'min.insync.replicas': '3',
     'num.partitions': '5',
     'node.mark.file': 'has-run',
   })
+})
+
+test('a node that is behind restarts first, and one that the cluster needs last', () => {
+  const hosts = withB({ standing: 'needed' }).with(0, { ...running[0]!, standing: 'ailing' })
+  expect(outline(setting, hosts)).toBe('restart a, restart c, restart b')
+})
+
+test.each([
+  '  user_anna="top-secret";',
+  '"top-secret";',
+  'vendor.token=top-secret',
+  'broker.rack=a \\\nhttp.password=top-secret',
+])('the plan hides the secret in %j', (line) => {
+  const { reasons } = changesOf(planDeploy(wantedWith(line), running, healthy))[0]!
+  expect(reasons).toEqual([expect.not.stringContaining('top-secret')])
 })

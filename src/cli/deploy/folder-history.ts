@@ -1,0 +1,70 @@
+/** The folder and the hosts both note each deploy that changes something. A copy that lacks a host's last one is older. */
+import { randomUUID } from 'node:crypto'
+import { existsSync, realpathSync } from 'node:fs'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import { messageOf } from '../../base/index.ts'
+import { operatorFolder } from '../init/cluster-plan.ts'
+import { writePrivateFile } from '../private-files.ts'
+import { readSettingsFile } from '../settings-files.ts'
+import type { Hosts } from './hosts.ts'
+import type { DeployNote, FolderHistory, HostState, Wanted } from './model.ts'
+
+export const historyFile = `${operatorFolder}/deploys.txt`
+const header = '# The deploys that this copy of the folder knows. Share this file with the rest of the folder.\n'
+
+export function readHistory(directory: string): FolderHistory {
+  const deployIds = historyText(directory).match(/^[\da-f-]{36}/gm) ?? []
+  return { place: `${hostname()}:${realpathSync(directory)}`, deployIds }
+}
+
+function historyText(directory: string): string {
+  const path = join(directory, historyFile)
+  return existsSync(path) ? `${readSettingsFile(path).trimEnd()}\n` : header
+}
+
+export function parseNote(text: string): DeployNote | undefined {
+  try {
+    const note: DeployNote = JSON.parse(text)
+    return typeof note.id === 'string' ? note : undefined
+  } catch {
+    return undefined
+  }
+}
+
+export function hasMissed({ place, deployIds }: FolderHistory, note: DeployNote): boolean {
+  return !deployIds.includes(note.id) && (note.isInFolder || note.place !== place)
+}
+
+interface AcceptedRun {
+  readonly directory: string
+  readonly wanted: Pick<Wanted, 'machines' | 'lacksSharedSettings'>
+  readonly states: readonly HostState[]
+  readonly hasChanges: boolean
+}
+
+/** Call it before the first step. The folder is written first, so that an interrupted run does not make it look older. */
+export async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges }: AcceptedRun): Promise<void> {
+  const { place, deployIds } = readHistory(directory)
+  const members = states.filter(({ host }) => wanted.machines.some((each) => each.host === host))
+  const own = { id: randomUUID(), time: new Date().toISOString(), place }
+  const notes = [
+    ...members.flatMap((each) => (each.fault === undefined && each.note) || []),
+    ...(hasChanges ? [own] : []),
+  ]
+  const lines = new Set(
+    notes.flatMap(({ id, time, place }) => (deployIds.includes(id) ? [] : `${id} ${time} ${place}\n`)),
+  )
+  if (lines.size === 0) return
+  const text = historyText(directory) + [...lines].join('')
+  const fault = await writePrivateFile(join(directory, historyFile), text).then(() => undefined, messageOf)
+  if (!hasChanges) return
+  if (fault !== undefined)
+    hosts.say(`Warning: ${historyFile} cannot be written, so copies of this folder will count as older: ${fault}`)
+  const note: DeployNote = { ...own, isInFolder: fault === undefined, hasSharedSettings: !wanted.lacksSharedSettings }
+  // A full disk on one host must not hold up a change of another.
+  const warn = (error: unknown) => hosts.say(`Warning: this deploy could not be noted on ${messageOf(error)}`)
+  await Promise.all(
+    members.map(({ host }) => hosts.call(host, ['write_note'], { note: JSON.stringify(note) }).catch(warn)),
+  )
+}

@@ -1,0 +1,203 @@
+/** The harm that no way back undoes and no probe shows: deleted records, and applications that are locked out. */
+import { counted, listText } from '../../base/index.ts'
+import { type AnyKey, brokerKeys } from '../../config/index.ts'
+import { sharedSettingsFile } from '../init/cluster-plan.ts'
+import { certificatesIn, haveSameCertificates, isTrustedBy } from './certificates.ts'
+import { hasMissed, historyFile } from './folder-history.ts'
+import { programOf } from './host-script.ts'
+import type { ClusterView, Target, Wanted } from './model.ts'
+import { changedKeys, listOf, type Settings, settingsOf } from './node-settings.ts'
+
+interface Findings {
+  readonly refusals: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+export function findHarm(wanted: Wanted, targets: readonly Target[], cluster: ClusterView | undefined): Findings {
+  const installed = targets.filter(({ host }) => host.installed.settings !== '')
+  const distinct = (find: (target: Target) => string[]) => [...new Set(installed.flatMap(find))]
+  const deletions = distinct((target) => deletionsOf(target, cluster))
+  const doubts = distinct((target) => folderDoubts(wanted, target))
+  const authority = authorityFindings(wanted, installed)
+  const remedy = `Use the complete, current folder, with its ${historyFile}. If the change is meant, add --allow-deletion`
+  const isRefused = doubts.length > 0 && deletions.length > 0 && wanted.allowsDeletion !== true
+  return {
+    refusals: [...(isRefused ? [[...doubts, ...deletions, remedy].join('\n')] : []), ...authority.refusals],
+    warnings: [
+      ...doubts,
+      ...deletions,
+      ...distinct(downgradeOf),
+      ...distinct(closedWaysOf),
+      ...authority.warnings,
+      ...targets.flatMap((target) => emptyPartitionsOf(target, cluster)),
+    ],
+  }
+}
+
+/** The reasons to think that the operator has not meant this host's changes. */
+function folderDoubts({ history, lacksSharedSettings }: Wanted, { machine, host }: Target): string[] {
+  const { note, installed } = host
+  const settings = settingsOf(machine.settings)
+  const keys = changedKeys(settingsOf(installed.settings), settings)
+  const differs = keys.length > 0 || !haveSameCertificates(installed.authorities, machine.authorities)
+  const doubts: string[] = []
+  if (differs && history !== undefined && note !== undefined && hasMissed(history, note))
+    doubts.push(
+      `This is an older copy of the folder: it lacks the deploy of ${note.time} from ${note.place}, and may undo it`,
+    )
+  // A folder of release 0.9 has never had that file.
+  if (
+    lacksSharedSettings &&
+    (note?.hasSharedSettings ? keys.length > 0 : !note && keys.some((key) => !settings.has(key)))
+  )
+    doubts.push(`${sharedSettingsFile} is missing, so the nodes lose the settings that it had`)
+  return doubts
+}
+
+/** A setting under which a smaller value deletes more. */
+interface Limit {
+  /** The keys with the size of their unit. The first that is set counts, and the last has the default. */
+  readonly keys: Readonly<Record<string, number>>
+  /** The topic's setting that overrides it. */
+  readonly topicKey?: string
+  readonly effect: string
+}
+
+const [minute, hour, day] = [60_000, 3_600_000, 86_400_000]
+
+const limits: readonly Limit[] = [
+  {
+    keys: { 'log.retention.ms': 1, 'log.retention.minutes': minute, 'log.retention.hours': hour },
+    topicKey: 'retention.ms',
+    effect: 'deletes records after',
+  },
+  {
+    keys: { 'log.retention.bytes': 1 },
+    topicKey: 'retention.bytes',
+    effect: "deletes a partition's oldest records beyond",
+  },
+  {
+    keys: { 'log.cleaner.min.compaction.lag.ms': 1 },
+    topicKey: 'min.compaction.lag.ms',
+    effect: 'lets compaction delete records after',
+  },
+  {
+    keys: { 'log.cleaner.delete.retention.ms': 1 },
+    topicKey: 'delete.retention.ms',
+    effect: 'lets compaction delete tombstones after',
+  },
+  {
+    keys: { 'log.retention.share.extension.ms': 1 },
+    effect: 'deletes unfinished jobs when their retention has been over for',
+  },
+  { keys: { 'offsets.retention.minutes': minute }, effect: 'deletes the offsets of an empty group after' },
+]
+
+export const retentionKeys: readonly string[] = ['cleanup.policy', ...limits.flatMap(({ topicKey }) => topicKey ?? [])]
+
+function deletionsOf({ machine, host }: Target, cluster: ClusterView | undefined): string[] {
+  const effective = (text: string): Settings => new Map([...settingsOf(text), ...(cluster?.dynamicSettings ?? [])])
+  const [before, after] = [effective(host.installed.settings), effective(machine.settings)]
+  const sentence = (effect: string, topicKey?: string): string[] => {
+    if (topicKey === undefined) return [`This change ${effect}`]
+    const names = cluster?.topics?.flatMap(({ name, ownKeys }) => (ownKeys.includes(topicKey) ? [] : name))
+    if (names?.length === 0) return []
+    return [
+      `This change ${effect}, in ${names === undefined ? `every topic without its own ${topicKey}` : someOf(names)}`,
+    ]
+  }
+  const shorter = limits.flatMap((limit) => {
+    const [from, to] = [amountOf(limit, before), amountOf(limit, after)]
+    // A value from a config provider is not a number here, and may be any.
+    return to.value >= from.value || to.text === from.text
+      ? []
+      : sentence(`${limit.effect} ${to.text} (so far: ${from.text})`, limit.topicKey)
+  })
+  const policies = (settings: Settings) => listOf(textOf(settings, 'log.cleanup.policy'))
+  const cleans = (settings: Settings) => textOf(settings, 'log.cleaner.enable').toLowerCase() === 'true'
+  const added = policies(after).filter((policy) => !policies(before).includes(policy))
+  return [
+    ...shorter,
+    ...added.flatMap((policy) =>
+      sentence(
+        policy === 'compact' ? 'deletes all but the last record of each key' : 'deletes records beyond the retention',
+        'cleanup.policy',
+      ),
+    ),
+    ...(cleans(after) && !cleans(before)
+      ? sentence('switches compaction on, which deletes records of compacted topics')
+      : []),
+  ]
+}
+
+function textOf(settings: Settings, key: string): string {
+  return settings.get(key) ?? Object.values<AnyKey>(brokerKeys).find(({ name }) => name === key)?.defaultText ?? ''
+}
+
+function amountOf({ keys }: Limit, settings: Settings): { readonly value: number; readonly text: string } {
+  const [key, unit] = Object.entries(keys).find(([key]) => settings.get(key)) ?? Object.entries(keys).at(-1)!
+  const value = Number(textOf(settings, key)) * unit
+  if (Number.isNaN(value)) return { value, text: textOf(settings, key) }
+  if (value < 0 || value > Number.MAX_SAFE_INTEGER) return { value: Number.POSITIVE_INFINITY, text: 'no limit' }
+  const units = key.endsWith('.bytes') ? { byte: 1 } : { day, hour, minute, millisecond: 1 }
+  const [name, size] = Object.entries(units).find(([, size]) => value % size === 0) ?? Object.entries(units).at(-1)!
+  return { value, text: counted(value / size, name) }
+}
+
+function someOf(names: readonly string[]): string {
+  return listText(names.length > 10 ? [...names.slice(0, 9), `${names.length - 9} more`] : names)
+}
+
+function downgradeOf({ host: { staged, installed, command }, change: { release } }: Target): string[] {
+  const present = staged.find((each) => installed.unit.includes(programOf(each)))?.version ?? command.version
+  const goesBack = present.split('-')[0]!.localeCompare(release.version, 'en', { numeric: true }) > 0
+  return goesBack ? [`The version goes back from ${present} to ${release.version}`] : []
+}
+
+/** The probe uses only the admin's listener and mechanism, and nothing tells whether applications use the others. */
+function closedWaysOf({ machine, host }: Target): string[] {
+  const [before, after] = [settingsOf(host.installed.settings), settingsOf(machine.settings)]
+  return ['advertised.listeners', 'schema.registry.listeners', 'sasl.enabled.mechanisms'].flatMap((key) =>
+    listOf(before.get(key) ?? '')
+      .filter((item) => !listOf(textOf(after, key)).includes(item))
+      .map((item) => `${item} leaves ${key}, which locks out the applications that use it`),
+  )
+}
+
+function authorityFindings({ allowsLockOut, nowMs }: Wanted, targets: readonly Target[]): Findings {
+  // An expired certificate has locked the applications out already.
+  const serving = targets.filter(
+    ({ host }) =>
+      host.node === 'ready' && (certificatesIn(host.installed.certificate)[0]?.validToDate.getTime() ?? 0) > nowMs,
+  )
+  const moving = serving.filter(
+    ({ machine, host: { installed } }) =>
+      !haveSameCertificates(installed.certificate, machine.keyAndCertificate) &&
+      !certificatesIn(installed.authorities).some((authority) =>
+        [installed.certificate, machine.keyAndCertificate].every((chain) => isTrustedBy(chain, `${authority}`)),
+      ),
+  )
+  if (moving.length === 0) return { refusals: [], warnings: [] }
+  const isAtOnce = moving.some(
+    ({ machine, host }) => !isTrustedBy(machine.keyAndCertificate, host.installed.authorities),
+  )
+  if (!isAtOnce || allowsLockOut === true)
+    return {
+      refusals: [],
+      warnings: [
+        'The nodes get certificates of another CA. Applications that do not trust it yet cannot connect any more',
+      ],
+    }
+  const refusal =
+    'The certificates come from a CA that the nodes do not trust yet, so running applications would be locked out.\n' +
+    'Have nodes and applications trust that CA first, as in the runbook "Replace passwords and the CA". To switch in one step, add --allow-lock-out'
+  return { refusals: [refusal], warnings: [] }
+}
+
+function emptyPartitionsOf({ machine, host }: Target, cluster: ClusterView | undefined): string[] {
+  const names = cluster?.brokers.find(({ id }) => id === machine.nodeId)?.onlyCopies ?? []
+  if (names.length === 0 || host.directories.some(({ hasPartitions }) => hasPartitions)) return []
+  return [
+    `${machine.host} has no data, and node ${machine.nodeId} had the only replica of ${someOf(names)}. Those partitions start empty`,
+  ]
+}

@@ -1,0 +1,90 @@
+import { describe, expect, test } from 'vitest'
+import {
+  decideStop,
+  hasReached,
+  judgeChange,
+  type ProbeResult,
+  type ProbeStep,
+} from '../../../../../src/cli/deploy/agent/decisions.ts'
+import type { HealthAnswer } from '../../../../../src/cli/health-request.ts'
+import type { HealthCode } from '../../../../../src/node/index.ts'
+
+const saying = (...problems: string[]): HealthAnswer => ({ ok: problems.length === 0, problems, warnings: [] })
+const having = (...codes: HealthCode[]): HealthAnswer => ({ ...saying(...codes.map(() => 'any words')), codes })
+const probe = (failedAt?: ProbeStep): ProbeResult => (failedAt === undefined ? {} : { failedAt, reason: 'why' })
+const limitMs = 600_000
+
+// As releases 0.9 and 0.10 word them.
+const behind = 'Replicas on this node are not in sync: 2 partitions'
+const partitions = 'Without this node, partitions would fall below min.insync.replicas: 1 partition'
+const quorum = 'Without this node, the quorum would lose its majority (voters down or behind: 3)'
+
+describe('decideStop', () => {
+  const over = (report: HealthAnswer, failedAt?: ProbeStep) =>
+    [0, 30_000, limitMs].map((waitedMs) => decideStop(report, probe(failedAt), { waitedMs, limitMs })).join()
+
+  test('stops a node at once if the rolling check passes', () => {
+    expect(over(having())).toBe('stop,stop,stop')
+  })
+
+  test.each<[string, HealthAnswer, ProbeStep?]>([
+    ['that the quorum needs', having('needed-by-quorum', 'replicas-behind'), 'write'],
+    ['without which writes would end', having('needed-by-partitions', 'below-min-isr'), 'write'],
+    ['with the only in-sync replica', having('only-in-sync-replica')],
+    ['with the only in-sync replica and no probe', having('only-in-sync-replica'), 'login'],
+    ['whose peer is unreachable', having('peer-unreachable')],
+    ['without a controller', having('no-controller')],
+    ['with a code of a later release', having('other' as HealthCode)],
+    ['that does not answer', saying('No HTTP response')],
+    ['of 0.10 that partitions need', saying(behind, partitions)],
+    ['of 0.10 that the quorum needs', saying(quorum), 'write'],
+  ])('never stops a node %s', (_, report, failedAt) => {
+    expect(over(report, failedAt)).toBe('wait,wait,refuse')
+  })
+
+  test.each<[string, HealthAnswer, ProbeStep?]>([
+    ['whose partitions take no writes', having('below-min-isr', 'replicas-behind')],
+    ['that has given up its partitions', having('fenced', 'replicas-behind'), 'login'],
+    ['from which nobody can copy', having('only-in-sync-replica'), 'write'],
+    ['that has a wrong address, as its peer has', having('own-address-unreachable', 'peer-unreachable')],
+    ['of 0.10 that stays behind', saying(behind)],
+    ['of 0.10 from which nobody can copy', saying(behind, partitions), 'write'],
+  ])('stops a node %s, once waiting has not helped', (_, report, failedAt) => {
+    expect(over(report, failedAt)).toBe('wait,stop,stop')
+  })
+})
+
+test('a node is in sync if only others are behind, or if it has been behind since before its change', () => {
+  const isInSync = (report: HealthAnswer, before: HealthAnswer, waitedMs = limitMs) =>
+    hasReached('in-sync', { report, before, waitedMs, limitMs, upMs: waitedMs })
+  expect(isInSync(having('needed-by-quorum', 'below-min-isr'), having(), 0)).toBe(true)
+  expect(isInSync(having('replicas-behind'), having())).toBe(false)
+  expect(isInSync(having('replicas-behind'), saying(behind), 0)).toBe(false)
+  expect(isInSync(having('replicas-behind'), saying(behind))).toBe(true)
+  expect(isInSync(having('voter-unfit'), saying(behind))).toBe(false)
+})
+
+describe('judgeChange', () => {
+  test.each<[ProbeStep | undefined, ProbeStep | undefined, string]>([
+    [undefined, undefined, 'keep'],
+    [undefined, 'login', 'take-back'],
+    [undefined, 'write', 'take-back'],
+    [undefined, 'read', 'take-back'],
+    ['write', 'login', 'take-back'],
+    ['write', 'write', 'keep'],
+    ['login', 'write', 'keep'],
+  ])('with a probe that failed at %s and now fails at %s says %s', (before, after, action) => {
+    expect(judgeChange({ hasWayBack: true, probes: { before: probe(before), after: probe(after) } }).action).toBe(
+      action,
+    )
+  })
+
+  test('takes back a node that is not in sync, unless it is needed or new', () => {
+    const actionFor = (report: HealthAnswer, hasWayBack = true) =>
+      judgeChange({ hasWayBack, miss: { text: 'late', report } }).action
+    expect(actionFor(having('replicas-behind', 'below-min-isr'))).toBe('take-back')
+    expect(actionFor(having('replicas-behind', 'needed-by-quorum'))).toBe('leave')
+    expect(actionFor(saying(behind, partitions))).toBe('leave')
+    expect(actionFor(having('replicas-behind'), false)).toBe('leave')
+  })
+})
