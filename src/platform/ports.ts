@@ -235,7 +235,7 @@ export interface NameResolver {
 export interface LookUp {
   /** Empty if the look-up failed. */
   readonly addresses: readonly string[]
-  /** ENOTFOUND if the name does not exist. Another code, such as EAI_AGAIN, means that no name server has answered. */
+  /** EAI_AGAIN if no name server has answered. ENOTFOUND if the name does not exist, and on some systems for both. */
   readonly systemCode?: string
   readonly durationMs: number
 }

@@ -2,7 +2,7 @@ import type { LookUp, NameResolver, Time } from './ports.ts'
 import { within } from './waiting.ts'
 
 interface Name {
-  /** The last look-up that succeeded, while the name exists. */
+  /** The last look-up that succeeded. */
   good: LookUp | undefined
   isSlow: boolean
   pending: Promise<LookUp> | undefined
@@ -18,7 +18,7 @@ const maxNames = 1024
  * - Every connection asks the name server, so a new address is used as soon as the server has it.
  * - A name has one look-up at a time. It outlives the attempt that began it, and a later attempt gets its result.
  * - While look-ups are slow or get no answer, the last good addresses are used.
- * - A name that no longer exists is forgotten. It is often that of a deleted pod, whose address would only time out.
+ * - A failed look-up never discards them. With `myhostname` in nsswitch.conf, a timeout arrives as "no such name" too.
  */
 export class Resolver implements NameResolver {
   readonly #time: Time
@@ -57,7 +57,6 @@ export class Resolver implements NameResolver {
     name.pending = undefined
     name.isSlow = result.durationMs > patienceMs
     if (result.addresses.length > 0) name.good = result
-    else if (result.systemCode === 'ENOTFOUND') name.good = undefined
     return result
   }
 

@@ -45,13 +45,13 @@ test('the last good address is used until a slow look-up brings a new one', asyn
   expect(await attempt()).toBe('10.0.0.2')
 })
 
-test('the last good address survives silent name servers, but not the removal of its name', async () => {
+test('the last good address survives every failed look-up, until the name has another', async () => {
   const { server, attempt } = setUp()
   await attempt()
   server.answer = 'EAI_AGAIN'
   expect(await attempt()).toBe('10.0.0.1')
   server.answer = 'ENOTFOUND'
-  expect(await attempt()).toBe('ENOTFOUND')
-  server.answer = 'EAI_AGAIN'
-  expect(await attempt()).toBe('EAI_AGAIN')
+  expect(await attempt()).toBe('10.0.0.1')
+  server.answer = '10.0.0.2'
+  expect(await attempt()).toBe('10.0.0.2')
 })
