@@ -100,6 +100,7 @@ export type {
   TimeUse,
 } from './ports.ts'
 export { diskBlockBytes } from './ports.ts'
+export { hasRoomForWasmMemory } from './real/address-space.ts'
 export { createAuthority, issueCertificate, type KeyAndCertificate } from './real/certificate-authority.ts'
 export { createClientPlatform } from './real/client-platform.ts'
 export { directoryLockHolder } from './real/directory-lock.ts'

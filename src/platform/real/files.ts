@@ -12,6 +12,7 @@ import {
   type Files,
   type OpenMode,
 } from '../ports.ts'
+import { hasRoomForWasmMemory } from './address-space.ts'
 import { BlockingReads } from './blocking-reads.ts'
 import { isBusy, patiently, patientlySync } from './busy-files.ts'
 import { lockDirectory } from './directory-lock.ts'
@@ -46,6 +47,7 @@ export class RealFiles implements Files {
 
   /** WebAssembly's memory is the only page-aligned memory that JavaScript can get. */
   allocateAligned(sizeBytes: number): Buffer {
+    if (!hasRoomForWasmMemory()) return Buffer.allocUnsafeSlow(sizeBytes)
     const pages = Math.ceil(sizeBytes / wasmPageBytes)
     try {
       const { WebAssembly } = globalThis as unknown as { WebAssembly: WasmMemories }

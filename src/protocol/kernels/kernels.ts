@@ -7,6 +7,7 @@
  * - A kernel only passes sound input. The reference finds the cause of a failure, and words the error.
  * - Each thread has one instance. Its memory holds the bytes of earlier calls, and no result depends on them.
  */
+import { hasRoomForWasmMemory } from '../../platform/index.ts'
 import { moduleBase64 } from './module.ts'
 
 /** Positions are addresses in the module's memory. The `.as` files have each function's contract. */
@@ -78,6 +79,10 @@ export function copyInput({ memory, inputAt }: Kernels, bytes: Uint8Array, start
 }
 
 function instantiate(): Kernels | null {
+  if (!hasRoomForWasmMemory()) {
+    fault = 'The limit on address space (ulimit -v) leaves too little room'
+    return null
+  }
   let exports: Exports
   try {
     exports = new WebAssembly.Instance(new WebAssembly.Module(Buffer.from(moduleBase64, 'base64'))).exports
