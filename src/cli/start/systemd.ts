@@ -13,6 +13,7 @@ import { messageOf } from '../../base/index.ts'
 import type { HealthReport, NodeView } from '../../node/index.ts'
 import type { Logger } from '../../telemetry/index.ts'
 
+const retryMs = 1000
 const pollMs = 50
 /** A member of a running cluster finds the controller sooner, also if its own restart causes an election. */
 const peerWaitMs = 5000
@@ -25,9 +26,20 @@ const extensionMs = 60_000
 export async function reportStartToSystemd(node: NodeView, logger: Logger): Promise<void> {
   if (!process.env.NOTIFY_SOCKET) return
   try {
-    if (await hasStarted(node)) await notify('READY=1')
+    if (await hasStarted(node)) await notifyReady()
   } catch (error) {
     logger.warn({ reason: messageOf(error) }, 'systemd was not told that the node has started')
+  }
+}
+
+/** `systemd-notify` fails if systemd is busy for 5 s. Without this message, systemd would end a node that serves. */
+async function notifyReady(): Promise<void> {
+  for (const endMs = performance.now() + extensionMs; ; await sleep(retryMs, undefined, { ref: false })) {
+    try {
+      return await notify('READY=1')
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'ENOENT' || performance.now() >= endMs) throw error
+    }
   }
 }
 
@@ -50,7 +62,9 @@ async function hasStarted(node: NodeView): Promise<boolean> {
     }
     if (isRejected || performance.now() < extendAtMs) continue
     extendAtMs = performance.now() + extensionIntervalMs
-    await notify(`EXTEND_TIMEOUT_USEC=${extensionMs * 1000}`)
+    await notify(`EXTEND_TIMEOUT_USEC=${extensionMs * 1000}`).catch(() => {
+      extendAtMs = performance.now() + retryMs
+    })
   }
 }
 
