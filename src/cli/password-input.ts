@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { fstatSync } from 'node:fs'
+import { fstatSync, readSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { buffer } from 'node:stream/consumers'
 import { decodeTextFile } from '../base/index.ts'
@@ -34,16 +34,32 @@ export async function readPassword(prompt: string): Promise<string> {
  * limited, because `ssh` and many programs leave the input open without ever writing to it.
  */
 export async function readPipedPassword(): Promise<string | undefined> {
+  if (isFileOfSeveralLines()) {
+    note('Standard input is a file of several lines, so it is not read as a password')
+    return undefined
+  }
   const { stdin } = process
   if (stdin.isTTY === true || !stdin.readable) return undefined
   const isSilent = await once(stdin, 'readable', { signal: AbortSignal.timeout(maxSilenceMs) }).then(
     () => false,
     () => true,
   )
-  if (!isSilent) return passwordIn(await buffer(stdin)) || undefined
+  if (!isSilent) {
+    const input = await buffer(stdin)
+    if (input.length > 0 && !fstatSync(0).isFile())
+      note('Note: standard input was read to its end, for the password. In a loop that reads a list, add </dev/null')
+    return passwordIn(input) || undefined
+  }
   stdin.destroy()
   note(`Standard input is open, but no password came within ${maxSilenceMs / 1000} seconds`)
   return undefined
+}
+
+/** Such a file is the list of a shell's loop, or a script. A read at a position leaves the shell's place in it as it is. */
+function isFileOfSeveralLines(): boolean {
+  if (!fstatSync(0).isFile()) return false
+  const head = Buffer.alloc(65_536)
+  return /\n[^\r\n]/.test(decodeTextFile(head.subarray(0, readSync(0, head, 0, head.length, 0))))
 }
 
 /** True if the standard input is a shell's pipe or a file. */
