@@ -174,8 +174,8 @@ export class LocalControlPlane implements ControlPlane {
     const directory = this.#directory
     let found = await directory.inspect()
     if (config.isAlone) {
-      if (found.hasLog || found.path === undefined || found.path === directory.logPath) return undefined
-      throw new CoordinationError('wrong-cluster', directory.lossOfLog(found.path))
+      directory.checkAlone(found)
+      return undefined
     }
     const cluster = () => this.#clusterView()
     this.#peerServices = await openPeerServices({ ...this.#options, metrics: this.#metrics, cluster })

@@ -85,6 +85,7 @@ export { LocalQuorum, type LocalQuorumOptions, type RemoteControllers } from './
 export { memoryRaftStorage, type RaftStorageRequest, raftStorageOnDisk } from './raft/raft-storage.ts'
 export { type CopyReport, StoredCopy } from './raft/stored-copy.ts'
 export { RecentMaximum } from './recent-maximum.ts'
+export { checkControlPlaneStart } from './start-check.ts'
 export { ControlThread } from './thread/control-thread.ts'
 export { errorCodec, receivedError, type SentError, sentError } from './thread/sent-error.ts'
 export { PostedLogger, type SentLogLine, writeSentLine } from './thread/sent-logs.ts'

@@ -1,22 +1,24 @@
 /** `rookery start --check`: finds what would keep a node from starting. It writes nothing, and takes no lock. */
 import { constants, existsSync } from 'node:fs'
 import { access } from 'node:fs/promises'
-import { createServer } from 'node:net'
-import { dirname, resolve } from 'node:path'
-import { addressText, messageOf, RookeryError } from '../../base/index.ts'
+import { createServer, type Server } from 'node:net'
+import { dirname, resolve, sep } from 'node:path'
+import { addressText, isEveryAddress, messageOf, RookeryError } from '../../base/index.ts'
 import { ConfigError, type ParsedConfig } from '../../config/index.ts'
+import { checkControlPlaneStart } from '../../control-plane/index.ts'
 import { readMetaProperties } from '../../log/index.ts'
 import { checkCertificates } from '../../node/index.ts'
-import { createRealPlatform, directoryLockHolder, type Platform } from '../../platform/index.ts'
+import { createRealPlatform, directoryLockHolder, FileError, type Platform } from '../../platform/index.ts'
 import { note, write } from '../output.ts'
 
 /** The settings have been parsed already. Throws `ConfigError` with all other problems. */
 export async function checkStart(config: ParsedConfig): Promise<void> {
   const platform = createRealPlatform()
   const holder = await directoryLockHolder(resolve(config.metadataLogDir)).catch(() => undefined)
+  const ofDirectories = await directoryProblems(config, platform)
   const problems = [
     ...(await checkCertificates(config, platform).then(() => [], problemsOf)),
-    ...(await directoryProblems(config, platform)),
+    ...(ofDirectories.length > 0 ? ofDirectories : await metadataProblems(config, platform)),
     ...(await portProblems(config, holder !== undefined)),
   ]
   for (const warning of config.warnings) note(`Warning: ${warning}`)
@@ -54,6 +56,23 @@ async function directoryProblems(config: ParsedConfig, { files }: Platform): Pro
   return problems
 }
 
+async function metadataProblems(config: ParsedConfig, { files }: Platform): Promise<string[]> {
+  const checkWritable = (path: string) => {
+    const parent = dirname(path)
+    // The start creates the data directories with their parents.
+    const isCreated = [config.metadataLogDir, ...config.logDirs].some((each) => resolve(each).startsWith(parent + sep))
+    return access(isCreated ? nearestExisting(parent) : parent, constants.W_OK).catch(
+      (cause: NodeJS.ErrnoException) => {
+        throw new FileError('write', path, cause.code ?? '', { cause })
+      },
+    )
+  }
+  return await checkControlPlaneStart(files, config, checkWritable).then((warning) => {
+    if (warning !== undefined) note(`Warning: ${warning}`)
+    return []
+  }, problemsOf)
+}
+
 function nearestExisting(path: string): string {
   return existsSync(path) || path === dirname(path) ? path : nearestExisting(dirname(path))
 }
@@ -69,22 +88,36 @@ async function portProblems(config: ParsedConfig, isRunning: boolean): Promise<s
     ...(config.entries.get('http.port')?.source === 'default' ? [] : [{ host: httpHost, port: httpPort ?? 0 }]),
   ].filter(({ port }) => port > 0)
   const problems: string[] = []
-  for (const { host, port } of addresses) {
-    const code = await listenFault(host, port)
+  // As in a start, all are open at once.
+  const opened: { readonly port: number; readonly server: Server }[] = []
+  for (const [index, { host, port }] of addresses.entries()) {
+    const outcome = await listen(host, port)
     const address = host === '::' ? `Port ${port}` : addressText({ host, port })
-    if (code === undefined || (code === 'EADDRINUSE' && isRunning)) continue
-    problems.push(
-      code === 'EADDRINUSE' ? `${address} is in use by another program` : `${address} cannot be opened: ${code}`,
-    )
+    const overlaps = (other: (typeof addresses)[number]) => other.port === port && sharesAddress(other.host, host)
+    if (typeof outcome !== 'string') opened.push({ port, server: outcome })
+    else if (outcome !== 'EADDRINUSE') problems.push(`${address} cannot be opened: ${outcome}`)
+    else if (opened.some((each) => each.port === port) || addresses.slice(0, index).some(overlaps))
+      problems.push(
+        `${address} is given to two listeners: expected other ports in listeners, http.port and schema.registry.listeners`,
+      )
+    else if (!isRunning) problems.push(`${address} is in use by another program`)
   }
+  await Promise.all(opened.map(({ server }) => new Promise((done) => server.close(done))))
   return problems
 }
 
-function listenFault(host: string, port: number): Promise<string | undefined> {
+/** Beside the running node no port can be tried, so the hosts are compared. */
+function sharesAddress(...hosts: [string, string]): boolean {
+  const [left, right] = hosts.map((host) => (host === 'localhost' ? '127.0.0.1' : host))
+  return left === right || hosts.includes('::') || (hosts.some(isEveryAddress) && !hosts.join().includes(':'))
+}
+
+/** Resolves with the error's code if it fails. */
+function listen(host: string, port: number): Promise<Server | string> {
   return new Promise((done) => {
     const server = createServer((socket) => socket.destroy())
     server.once('error', (error: NodeJS.ErrnoException) => done(error.code ?? error.message))
     // Without a host, Node listens on every address also where IPv6 is off.
-    server.listen(host === '::' ? { port } : { host, port }, () => server.close(() => done(undefined)))
+    server.listen(host === '::' ? { port } : { host, port }, () => done(server))
   })
 }

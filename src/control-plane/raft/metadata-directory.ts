@@ -4,6 +4,7 @@ import { metadataLogFolder, type ParsedConfig } from '../../config/index.ts'
 import { type ClusterData, findClusterData, hasMetadataLog, readMetaProperties } from '../../log/index.ts'
 import { type Files, replaceFile } from '../../platform/index.ts'
 import { RaftStorageError } from '../../raft/index.ts'
+import { CoordinationError } from '../coordination-error.ts'
 import { NodeMark } from './node-mark.ts'
 
 /** The id of a directory that is about to become a voter's; gone once its log is begun. */
@@ -67,6 +68,12 @@ export class MetadataDirectory {
     if (this.mark !== undefined && (await this.mark.formerClusterId()) !== undefined) data ??= this.mark.path
     const formingId = forming !== undefined && isUuid(forming) ? forming : undefined
     return { hasLog: false, clusterId: found.clusterId, path: data, formingId }
+  }
+
+  /** For a node without peers. Throws `CoordinationError` if it has lost its log. */
+  checkAlone(found: UsedDirectory | UnusedDirectory): void {
+    if (found.hasLog || found.path === undefined || found.path === this.logPath) return
+    throw new CoordinationError('wrong-cluster', this.lossOfLog(found.path))
   }
 
   /** Stores the directory's id before peers may record it as a voter's. */

@@ -41,4 +41,18 @@ test("start --check passes beside the running node, and refuses another node's d
   const own = [`log.dirs=${folder.path}`, `listeners=PLAINTEXT://${node.bootstrapServers}`]
   expect((await check(folder.path, ...own)).stdout).toMatch(/can start once process \d+ has stopped/)
   expect(await check(folder.path, ...own, 'node.id=7')).toMatchObject(refusal(/has data of node 1, but node.id is 7/))
+  const samePort = `http.port=${node.bootstrapServers.split(':').at(-1)}`
+  expect(await check(folder.path, ...own, samePort)).toMatchObject(refusal(/given to two listeners/))
+})
+
+test.each([
+  ['data/has-run', /Expected a path outside the data directories/],
+  ['missing/has-run', /Expected a file in a directory that the node may write/],
+  ['empty', /Rookery did not write that file/],
+  ['has-run', /says that this node has run before/],
+])('start --check refuses the mark file %s, as a start does', async (path, message) => {
+  await using folder = await temporaryFolder()
+  writeFileSync(join(folder.path, 'empty'), '')
+  writeFileSync(join(folder.path, 'has-run'), 'cluster.id=AAAAAAAAAAAAAAAAAAAAAQ\n')
+  expect(await check(folder.path, 'log.dirs=data', `node.mark.file=${path}`)).toMatchObject(refusal(message))
 })
