@@ -32,6 +32,30 @@ describeWithPeer('hosts', 'rookery deploy on machines with systemd and ssh', (na
     await runScenarios(namespaces, { earlier, archive: await buildArchive(root, '--out', out) }, 'takeover')
   })
 
+  test('deploys the folder and the hosts of release 0.10, which can deploy over it', { timeout }, async () => {
+    const earlier = await buildArchive(root, '--commit', 'c19591f3', '--out', `${out}/previous`)
+    await runScenarios(namespaces, { earlier, archive: await buildArchive(root, '--out', out) }, 'previousRelease')
+  })
+
+  test('refuses or takes back ten settings that stop the service, and deploys the corrected folder', {
+    timeout,
+  }, async () => {
+    const archive = await buildArchive(root, '--out', out)
+    await runScenarios(
+      namespaces,
+      { archive },
+      'refusedSettings',
+      'brokenLogins',
+      'brokenWrites',
+      'correctedFolder',
+      'olderFolder',
+    )
+  })
+
+  test('replaces every password and the CA by the runbook, and pauses writes for under 2 s', { timeout }, async () => {
+    await runScenarios(namespaces, { archive: await buildArchive(root, '--out', out) }, 'newPasswords', 'newAuthority')
+  })
+
   test('shares its machines with rookery install, and with the runbooks as printed', { timeout }, async () => {
     await runScenarios(namespaces, { archive: await buildArchive(root, '--out', out) }, 'runbooks')
   })

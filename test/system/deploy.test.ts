@@ -5,7 +5,7 @@ import { temporaryFolder } from '../support/temporary-folder.ts'
 import { buildArchive, runScenarios } from './deploy/run.ts'
 
 describeWithPeer('hosts', 'machines with systemd and ssh', (namespaces) => {
-  test('get a cluster and a setting from rookery deploy, and a node from install.sh', {
+  test('get a cluster, a setting that goes back and one that stays from rookery deploy, and a node from install.sh', {
     timeout: 1_800_000,
   }, async () => {
     await using folder = await temporaryFolder()

@@ -8,7 +8,7 @@ export interface GuideShell extends AsyncDisposable {
   /** The working directory. */
   readonly path: string
   /** The script ends at its first failure. */
-  attempt(script: string): Promise<Outcome>
+  attempt(script: string, timeoutMs?: number): Promise<Outcome>
   /** Returns the output of a script that must pass. */
   run(script: string): Promise<string>
   /** Starts one command, which gets the signals. It is killed with the shell. */
@@ -24,7 +24,7 @@ export async function openGuideShell(variables: Readonly<Record<string, string>>
   await writeFile(join(bin, 'rookery'), `#!/bin/sh\nexec '${process.execPath}' '${rookeryMain}' "$@"\n`)
   await chmod(join(bin, 'rookery'), 0o755)
   const options = { cwd: path, env: { ...variables, PATH: `${bin}${delimiter}${process.env.PATH}` } }
-  const attempt = (script: string) => runProgram('sh', ['-ec', script], { ...options, timeoutMs: 300_000 })
+  const attempt = (script: string, timeoutMs = 300_000) => runProgram('sh', ['-ec', script], { ...options, timeoutMs })
   return {
     path,
     attempt,

@@ -18,6 +18,7 @@ export type PeerName =
   | 'seaweedfs'
   | 'helm'
   | 'wine'
+  | 'shellcheck'
   | 'kafka'
   | 'kafka-compiled'
   | 'namespaces'
@@ -77,6 +78,7 @@ export function findPeer(name: PeerName, jars = kafkaJars): Peer | MissingPeer {
     name === 'chromium' ||
     name === 'openssl' ||
     name === 'prometheus' ||
+    name === 'shellcheck' ||
     name === 'bash' ||
     name === 'zsh' ||
     name === 'fish'

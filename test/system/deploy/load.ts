@@ -6,9 +6,17 @@ import { until } from '../../support/condition.ts'
 
 export type Load = Awaited<ReturnType<typeof startLoad>>
 
-/** `nodes` are the machines to watch. The caller changes that set as machines come and go. */
-export async function startLoad(options: Parameters<typeof connect>[0], nodes: ReadonlySet<string>) {
-  const client = await connect(options)
+/** `nodes` are the machines to watch. The caller changes that set as machines come and go. With `reconnects`, each write has a new client. */
+export async function startLoad(
+  optionsOf: () => Parameters<typeof connect>[0],
+  nodes: ReadonlySet<string>,
+  reconnects = false,
+) {
+  const client = await connect(optionsOf())
+  const send = async (partition: number, value: string) => {
+    const own = reconnects ? await connect(optionsOf()) : undefined
+    await (own ?? client).send('orders', { partition, value: Buffer.from(value) }).finally(() => own?.close())
+  }
   const acknowledged: string[] = []
   const outages: string[] = []
   const seenDown = new Set<string>()
@@ -16,9 +24,9 @@ export async function startLoad(options: Parameters<typeof connect>[0], nodes: R
   let isRunning = true
   // One writer for each partition, so that a pause of any partition counts.
   const writers = [0, 1, 2].map(async (partition) => {
-    for (let count = 0, lastMs = performance.now(); isRunning; await sleep(50)) {
+    for (let count = 0, lastMs = performance.now(); isRunning; await sleep(reconnects ? 250 : 50)) {
       const value = `${partition}-${count++}`
-      const isStored = await client.send('orders', { partition, value: Buffer.from(value) }).then(
+      const isStored = await send(partition, value).then(
         () => true,
         (error) => console.log(`A write failed: ${error.message}`),
       )
@@ -60,12 +68,14 @@ export async function startLoad(options: Parameters<typeof connect>[0], nodes: R
       isRunning = false
       await Promise.all([...writers, watch])
       const missing = new Set(acknowledged)
-      const timer = setTimeout(() => void client.close(), 60_000)
+      await client.close()
+      const reader = await connect(optionsOf())
+      const timer = setTimeout(() => void reader.close(), 60_000)
       try {
-        for await (const { value } of client.read('orders')) if (missing.delete(`${value}`) && missing.size === 0) break
+        for await (const { value } of reader.read('orders')) if (missing.delete(`${value}`) && missing.size === 0) break
       } finally {
         clearTimeout(timer)
-        await client.close()
+        await reader.close()
         ok(missing.size === 0, `${missing.size} acknowledged records are missing`)
       }
       return acknowledged.length

@@ -1,10 +1,34 @@
 /** Runs scenarios, given as arguments. `run.ts` starts this in namespaces of its own, in which the machines end with it. */
 import { Machines } from './machines.ts'
+import {
+  brokenLogins,
+  brokenWrites,
+  correctedFolder,
+  olderFolder,
+  previousRelease,
+  refusedSettings,
+} from './mistakes.ts'
 import { installScript, installScriptAgain, runbooks } from './one-host.ts'
 import { openOperator } from './operator.ts'
 import { full, short, takeover } from './scenarios.ts'
+import { newAuthority, newPasswords } from './secrets.ts'
 
-const scenarios = { short, full, takeover, installScript, installScriptAgain, runbooks }
+const scenarios = {
+  short,
+  full,
+  takeover,
+  installScript,
+  installScriptAgain,
+  runbooks,
+  refusedSettings,
+  brokenLogins,
+  brokenWrites,
+  correctedFolder,
+  olderFolder,
+  previousRelease,
+  newPasswords,
+  newAuthority,
+}
 export type Scenario = keyof typeof scenarios
 
 const [settings = '', ...names] = process.argv.slice(2)

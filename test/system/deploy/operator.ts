@@ -12,7 +12,7 @@ import { type Machines, shell as runShell } from './machines.ts'
 export interface Programs {
   /** The archive of this checkout. */
   readonly archive: string
-  /** The archive of release 0.9. */
+  /** The archive of an earlier release. */
   readonly earlier?: string
   /** A fresh clone with its dependencies. With it, the operator's `rookery` is the guide's alias, which builds its archive. */
   readonly clone?: string
@@ -33,7 +33,7 @@ export async function openOperator(machines: Machines, programs: Programs) {
     `${alias ?? ''}${login}${script.replace(/rookery deploy(?!.*--archive)/g, `$&${flags}`)}`
   const attempt = async (script: string) => {
     const startMs = performance.now()
-    const outcome = await shell.attempt(scriptOf(script))
+    const outcome = await shell.attempt(scriptOf(script), 900_000)
     const seconds = ((performance.now() - startMs) / 1000).toFixed(1)
     console.log(`$ ${script.trim()}\n${outcome.stdout}${outcome.stderr}(exit ${outcome.exitCode}, ${seconds} s)\n`)
     return { exitCode: outcome.exitCode, text: outcome.stdout + outcome.stderr }
@@ -59,7 +59,8 @@ export async function openOperator(machines: Machines, programs: Programs) {
       equal(exitCode, expectedCode, script)
       return text
     },
-    startLoad: () => startLoad(JSON.parse(readFileSync(join(shell.path, 'shop/rookery.json'), 'utf8')), nodes),
+    startLoad: (reconnects = false) =>
+      startLoad(() => JSON.parse(readFileSync(join(shell.path, 'shop/rookery.json'), 'utf8')), nodes, reconnects),
     /** Copies a file or folder of the operator to the home directory of ops. */
     copy: (path: string, name: string) =>
       runShell(`cp -r '${path}' '${machines.pathOn(name, 'home/ops')}'`, shell.path),

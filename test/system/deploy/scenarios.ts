@@ -2,7 +2,7 @@
 import { deepEqual, doesNotMatch, equal, match, notEqual, ok } from 'node:assert/strict'
 import { X509Certificate } from 'node:crypto'
 import { once } from 'node:events'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { until } from '../../support/condition.ts'
@@ -10,30 +10,20 @@ import { inlineCommand, readmeExample } from '../../support/manual/readme.ts'
 import type { Load } from './load.ts'
 import { example, type Operator, three } from './operator.ts'
 
-const shared = 'rookery-cluster/cluster.properties'
+export const shared = 'rookery-cluster/cluster.properties'
 const served = /A record was written and read back/
 
-/** The gate's form: the first deploy and a setting. */
+/** The gate's form: the first deploy, a setting that goes back, and the corrected folder. */
 export async function short(operator: Operator): Promise<void> {
   const load = await firstDeploy(operator)
+  await takenBack(operator, load, ...withoutNodeUser)
   await setting(operator, load)
   await load.verify()
 }
 
 export async function full(operator: Operator): Promise<void> {
   let load = await firstDeploy(operator)
-  for (const change of [
-    setting,
-    noChange,
-    typo,
-    failedStart,
-    editOnHost,
-    renewal,
-    interruption,
-    twoRuns,
-    replacement,
-    addAndRemove,
-  ])
+  for (const change of [setting, noChange, typo, editOnHost, renewal, interruption, twoRuns, replacement, addAndRemove])
     await change(operator, load)
   console.log(`Figure: all ${await load.verify()} acknowledged records were read back`)
   await stoppedCluster(operator)
@@ -85,7 +75,9 @@ export async function takeover(operator: Operator): Promise<void> {
   console.log(`Figure: all ${await load.verify()} acknowledged records were read back`)
 }
 
-async function firstDeploy(operator: Operator): Promise<Load> {
+/** A scenario that follows another takes over its cluster. */
+export async function firstDeploy(operator: Operator): Promise<Load> {
+  if (existsSync(join(operator.path, 'shop'))) return await operator.startLoad()
   await operator.machines.boot(...three)
   await operator.run(readmeExample('init', ''))
   if (operator.clone !== undefined) {
@@ -100,7 +92,7 @@ async function firstDeploy(operator: Operator): Promise<Load> {
   return await operator.startLoad()
 }
 
-async function setting(operator: Operator, load: Load): Promise<void> {
+export async function setting(operator: Operator, load: Load): Promise<void> {
   const { down, pauseMs } = await load.during(() => operator.run(readmeExample('deploy-setting', '')))
   console.log(`Figure: a rolling change paused writes for ${pauseMs} ms`)
   deepEqual(down, three)
@@ -124,39 +116,29 @@ async function typo(operator: Operator, load: Load): Promise<void> {
   })
 }
 
-async function unchangedBy(operator: Operator, load: Load, action: () => Promise<unknown>): Promise<void> {
+export async function unchangedBy(operator: Operator, load: Load, action: () => Promise<unknown>): Promise<void> {
   const before = await operator.fingerprint()
   deepEqual((await load.during(action)).down, [])
   deepEqual(await operator.fingerprint(), before)
 }
 
-/** The check passes these settings. The first ends the node at its start. With the others it runs, but is of no use. */
-async function failedStart(operator: Operator, load: Load): Promise<void> {
-  const { machines } = operator
+/** The node starts and gets in sync, but no follower may copy from it. */
+export const withoutNodeUser = ['super.users=User:admin;User:anna', /no longer takes writes with acks=all/] as const
+
+/** Deploys a line that passes the check, sees one node get it and go back, and removes the line from the folder. */
+export async function takenBack(operator: Operator, load: Load, line: string, fault: RegExp): Promise<void> {
   const installed = () =>
-    Promise.all(three.map((name) => machines.run(name, 'sudo cat /var/lib/rookery/node.properties')))
+    Promise.all(three.map((name) => operator.machines.run(name, 'sudo cat /var/lib/rookery/node.properties')))
   const before = await installed()
-  for (const name of three) await machines.run(name, 'sudo cp /var/lib/rookery/ca.pem /root/')
-  const wrongLogin =
-    'org.apache.kafka.common.security.scram.ScramLoginModule required username="node" password="wrong";'
-  for (const [line, message] of [
-    [
-      'ssl.truststore.location=/root/ca.pem',
-      /The node has ended. It has its earlier .* and runs with them.*\/root\/ca.pem/s,
-    ],
-    [
-      `listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=${wrongLogin}`,
-      /is not in sync after 20 s.* and runs with them/s,
-    ],
-    ['super.users=User:node', /no longer serves the admin.* and runs with them/s],
-  ] as const) {
-    const { down } = await load.during(async () => {
-      doesNotMatch(await operator.fails(`echo '${line}' >>${shared}\nrookery deploy --wait 20`, 1, message), /"wrong"/)
-    })
-    equal(down.length, 1)
-    deepEqual(await installed(), before)
-    match(await operator.run(`sed -i '$d' ${shared}\nrookery deploy`), /Nothing to change/)
-  }
+  const { down, pauseMs } = await load.during(async () => {
+    const text = await operator.fails(`echo '${line}' >>${shared}\nrookery deploy --wait 30`, 1, fault)
+    match(text, /It has its earlier .* and runs with them/)
+    doesNotMatch(text, /"wrong"/)
+  })
+  console.log(`Figure: ${line.split('=')[0]} was taken back, and paused writes for ${pauseMs} ms`)
+  equal(down.length, 1)
+  deepEqual(await installed(), before)
+  doesNotMatch(await operator.run(`sed -i '$d' ${shared}\nrookery topics list`), /rookery-deploy/)
 }
 
 async function editOnHost(operator: Operator, load: Load): Promise<void> {
@@ -203,7 +185,7 @@ async function renewal(operator: Operator, load: Load): Promise<void> {
   })
 }
 
-/** The command and its connections are killed while a node is down. Then the step on a host is killed, too. */
+/** The command and its connections are killed while a node is down. Then the step on a host is killed, too. The node starts both times. */
 async function interruption(operator: Operator, load: Load): Promise<void> {
   const { machines } = operator
   await operator.run(`echo num.partitions=2 >>${shared}`)
@@ -212,13 +194,14 @@ async function interruption(operator: Operator, load: Load): Promise<void> {
       const deploy = operator.startDeploy()
       await deploy.until(({ stderr }) => /: (re)?start the node/.test(stderr), 'a restart begins', 300_000)
       const host = /(kafka-\d): (re)?start the node/.exec(deploy.stderr)![1]!
-      const step = 'sudo grep -sal "^sh.-s.$" /proc/[0-9]*/cmdline | cut -d / -f 3'
+      const step = 'sudo grep -sal -e "^sh.-s.$" -e "agent[.]mjs" /proc/[0-9]*/cmdline | cut -d / -f 3'
       await machines.run(
         host,
         `until [ "$(systemctl is-active rookery)" != active ]; do sleep 0.02; done${killsStep ? `; sudo kill -9 $(${step}) || true` : ''}`,
       )
       if (!deploy.hasEnded) process.kill(-deploy.pid, 'SIGKILL')
       notEqual((await deploy.ended()).exitCode, 0)
+      await machines.run(host, 'rookery health --wait 120')
     }
     match(await operator.run('rookery deploy'), /an earlier change was interrupted.*A record was written/s)
   })
