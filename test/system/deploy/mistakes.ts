@@ -57,10 +57,10 @@ async function breakTwoNodes(operator: Operator, deploy: string): Promise<void> 
   await operator.attempt(`echo '${withoutNodeUser[0]}' | tee -a ${files}\n${deploy} --wait 30`)
   for (const name of ['kafka-1', 'kafka-2'])
     await operator.machines.run(name, 'sudo grep anna /var/lib/rookery/node.properties')
-  await operator.run(`sed -i '$d' ${files}\nrookery leaders elect`)
-  const isNeeded = async () =>
-    (await operator.machines.attempt('kafka-1', 'rookery health --rolling')).stdout.includes('Without this node')
-  await until(isNeeded, 'the followers of node 1 have left the ISR', 120_000, 2000)
+  await operator.run(`sed -i '$d' ${files}`)
+  await operator.attempt('rookery leaders elect') // fails for a node that is fenced already
+  const isUnwell = async () => (await operator.machines.attempt('kafka-1', 'rookery health --rolling')).exitCode !== 0
+  await until(isUnwell, 'node 1 fails its rolling check', 120_000, 2000)
 }
 
 /** An older and an incomplete copy of the folder, a full disk, and the count of ssh's logins. */

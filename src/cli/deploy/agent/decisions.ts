@@ -13,11 +13,13 @@ export type ProbeResult =
 /** A node before release 0.11 has one sentence for the three ways in which partitions depend on it. */
 type Code = HealthCode | 'partitions-depend'
 
-const releasedSentences: readonly (readonly [start: string, code: Code])[] = [
+const releasedSentences: readonly (readonly [words: string, code: Code])[] = [
   ['Without this node, the quorum', 'needed-by-quorum'],
   ['Without this node, partitions', 'partitions-depend'],
   ['Replicas on this node are not in sync', 'replicas-behind'],
   ['The node is catching up with the metadata log', 'voter-behind'],
+  ['The broker is fenced', 'fenced'],
+  ['so the broker has given up its partitions', 'fenced'],
 ]
 
 /** A restart makes none of these worse, and new settings may cure them. */
@@ -40,12 +42,12 @@ const peerWaitMs = 6000
 export interface Wait {
   readonly waitedMs: number
   readonly limitMs: number
+  /** A rolling check from before the wait. */
+  readonly before?: HealthAnswer | undefined
 }
 
 function codesOf({ codes, problems }: HealthAnswer): readonly Code[] {
-  return (
-    codes ?? problems.map((text) => releasedSentences.find(([start]) => text.startsWith(start))?.[1] ?? 'not-ready')
-  )
+  return codes ?? problems.map((text) => releasedSentences.find(([words]) => text.includes(words))?.[1] ?? 'not-ready')
 }
 
 function isOutOfPatience({ waitedMs, limitMs }: Wait): boolean {
@@ -64,7 +66,10 @@ export function standingOf(rolling: HealthAnswer): Standing {
 /** A node may stop if that ends nothing that works. A code of a later release forbids it. */
 export function decideStop(rolling: HealthAnswer, probe: ProbeResult, wait: Wait): 'stop' | 'wait' | 'refuse' {
   if (rolling.ok) return 'stop'
-  const codes = codesOf(rolling)
+  const codes = [...codesOf(rolling)]
+  // A fenced node before release 0.11 says nothing about the quorum.
+  if (rolling.codes === undefined && codes.includes('fenced') && wait.before !== undefined)
+    codes.push(...codesOf(wait.before).filter((code) => code === 'needed-by-quorum'))
   const harmless: Code[] = [...ownFaults, 'below-min-isr']
   // No follower can copy from this node, so none would ever relieve it.
   if (probe.failedAt === 'write') harmless.push('only-in-sync-replica', 'partitions-depend')
@@ -82,15 +87,16 @@ export interface Progress extends Wait {
   readonly report: HealthAnswer
   /** The time since the node has loaded its logs. */
   readonly upMs: number
-  /** The rolling check before the change. The change is not to blame for its problems. */
-  readonly before?: HealthAnswer | undefined
 }
 
 export function hasReached(goal: Goal, progress: Progress): boolean {
   const { report, upMs, before } = progress
   if (report.ok) return true
   if (goal !== 'in-sync') return goal === 'started' && upMs >= Math.min(peerWaitMs, progress.limitMs / 2)
+  // The change is not to blame for problems that the node had before.
   const excused = [...needs, 'below-min-isr', ...(before && isOutOfPatience(progress) ? codesOf(before) : [])]
+  // A fenced broker has left its ISRs, which a node before release 0.11 does not say.
+  if (excused.includes('fenced')) excused.push('replicas-behind')
   return codesOf(report).every((code) => excused.includes(code))
 }
 

@@ -88,3 +88,9 @@ describe('judgeChange', () => {
     expect(actionFor(having('replicas-behind'), false)).toBe('leave')
   })
 })
+
+test('a fenced node of 0.10 may stop unless the quorum needed it before it was fenced', () => {
+  const fenced = saying('The broker is fenced', 'A disk has stalled, so the broker has given up its partitions')
+  const after = (before: HealthAnswer) => decideStop(fenced, probe('write'), { waitedMs: limitMs, limitMs, before })
+  expect([after(saying(partitions)), after(saying(quorum))]).toEqual(['stop', 'refuse'])
+})
