@@ -39,6 +39,8 @@ interface Entry {
   isCurrent: boolean
   /** The broker that has told the topic's state. */
   source: Address
+  /** The time of the last answer that named the topic. */
+  toldAtMs: number
   /** That broker has said that the topic does not exist. */
   isMissing: boolean
   /** A partition has changed its leader without a new epoch. */
@@ -49,11 +51,14 @@ interface Entry {
 
 /** After this time, older epochs are believed if the brokers confirm them: a rescued cluster has really gone back. */
 const maxStaleMs = 10_000
+/** A topic that no answer has named for this long is forgotten. Its next use asks again. */
+const maxIdleMs = 600_000
 
 /** A client's cache of topics. A broker with old metadata cannot take a partition back to an earlier leader epoch. */
 export class KnownTopics {
   readonly #clock: Clock
   readonly #entries = new Map<string, Entry>()
+  #dropAtMs = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -125,6 +130,7 @@ export class KnownTopics {
   learn({ topics }: MetadataResponse, origin: Origin): boolean {
     const { source, isComplete } = origin
     const listed = new Set(topics.map(({ name }) => name))
+    this.#dropIdle(listed)
     if (isComplete) for (const name of this.#entries.keys()) if (!listed.has(name)) this.#entries.delete(name)
     let isFresh = true
     for (const { name, topicId, errorCode, isInternal, partitions: answers } of topics) {
@@ -150,6 +156,18 @@ export class KnownTopics {
       if (!this.#merge({ name, topicId, isInternal, partitions }, origin)) isFresh = false
     }
     return isFresh
+  }
+
+  /** `named` are the topics of the present answer. */
+  #dropIdle(named: ReadonlySet<string | null>): void {
+    const nowMs = this.#clock.monotonic()
+    for (const name of named) {
+      const entry = this.#entries.get(name ?? '')
+      if (entry !== undefined) entry.toldAtMs = nowMs
+    }
+    if (nowMs < this.#dropAtMs) return
+    this.#dropAtMs = nowMs + maxIdleMs
+    for (const [name, { toldAtMs }] of this.#entries) if (nowMs - toldAtMs > maxIdleMs) this.#entries.delete(name)
   }
 
   #isOverdue({ staleSinceMs }: Entry): boolean {
@@ -181,6 +199,7 @@ export class KnownTopics {
       entry?.metadata.topicId === told.topicId && (entry.hasFloatingLeaders || told.partitions.some(floats))
     this.#entries.set(told.name, {
       metadata: told,
+      toldAtMs: this.#clock.monotonic(),
       source,
       isCurrent: true,
       isMissing: false,

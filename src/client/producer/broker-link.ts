@@ -3,6 +3,7 @@ import { apis, ErrorCode, type ProduceResponse } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { RequestRefusedError } from '../errors.ts'
+import { LinkDelay } from './link-delay.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import type { PendingBatch } from './pending-batch.ts'
 import { watchCall } from './watched-call.ts'
@@ -44,6 +45,9 @@ export class BrokerLink {
   #connection: BrokerConnection | undefined
   #isConnecting = false
   #inFlightCount = 0
+  #delay = new LinkDelay()
+  /** Requests have overlapped, so it matters where the delay is. */
+  #hasOverlapped = false
   /** The broker reads nothing until then, because of a quota (KIP-219). */
   #throttledUntilMs = 0
   #progressAtMs = Number.NEGATIVE_INFINITY
@@ -77,6 +81,17 @@ export class BrokerLink {
     return this.isConnected && this.#inFlightCount < maxRequestsInFlight && nowMs >= this.#throttledUntilMs
   }
 
+  /**
+   * True if these partitions should wait for the response that is due. Each request costs the broker a sync and a round of
+   * replication, so a near broker is faster with few. A lone record and a request of `minRequestBytes` never wait.
+   */
+  holdsBack(queues: readonly PartitionQueue[], nowMs: number): boolean {
+    if (this.#inFlightCount === 0) return false
+    // A probe needs an idle connection, which a busy link would never have.
+    if (!this.#delay.isBrokerBound && !(this.#hasOverlapped && this.#delay.isProbeDue(nowMs))) return false
+    return queues.reduce((sum, { unsentBytes }) => sum + unsentBytes, 0) < minRequestBytes
+  }
+
   /** `queues` wait for the connection. */
   async connect(queues: readonly PartitionQueue[]): Promise<void> {
     if (this.#isConnecting) return
@@ -94,6 +109,7 @@ export class BrokerLink {
       })
       await checking
       this.#connection = connection
+      this.#delay = new LinkDelay()
     } catch (error) {
       for (const queue of queues) this.#handlers.onRetry(queue, this.#nodeId, error)
     }
@@ -115,6 +131,8 @@ export class BrokerLink {
     const start = { sentAtMs: this.#cluster.platform.clock.monotonic(), answeredBytes: this.#answeredBytes }
     const sizeBytes = taken.reduce((sum, { bytes }) => sum + bytes.length, 0)
     let response: ProduceResponse | undefined
+    if (this.#inFlightCount > 0) this.#hasOverlapped = true
+    else if (this.#hasOverlapped && this.#delay.isProbeDue(start.sentAtMs)) this.#probe(connection)
     this.#inFlightCount++
     try {
       if (acks === 0) connection.send(apis.Produce, request)
@@ -138,7 +156,20 @@ export class BrokerLink {
     }
     this.#resize(sizeBytes, start, attemptMs)
     if (response === undefined) for (const { queue, batch } of taken) queue.onAcknowledged(batch, -1)
-    else this.#settle(taken, response)
+    else this.#settle(taken, response, start.sentAtMs)
+  }
+
+  /** Goes ahead of a request on an idle connection. That request reports any failure. */
+  #probe(connection: BrokerConnection): void {
+    const { clock } = this.#cluster.platform
+    const [delay, startMs] = [this.#delay, clock.monotonic()]
+    delay.onProbe(startMs)
+    connection
+      .call(apis.Metadata, { topics: [], allowAutoTopicCreation: false }, { timeoutMs: Number.POSITIVE_INFINITY })
+      .then(
+        () => delay.noteRoundTrip(clock.monotonic() - startMs),
+        () => undefined,
+      )
   }
 
   /** A request should take a fifth of its attempt, at the rate at which bytes were answered while this one was under way. */
@@ -170,8 +201,11 @@ export class BrokerLink {
     })
   }
 
-  #settle(taken: readonly TakenBatch[], { responses, throttleTimeMs }: ProduceResponse): void {
+  #settle(taken: readonly TakenBatch[], { responses, throttleTimeMs }: ProduceResponse, sentAtMs: number): void {
     const { clock, timers } = this.#cluster.platform
+    // A refusal comes without a sync.
+    if (responses[0]?.partitionResponses[0]?.errorCode === ErrorCode.NONE)
+      this.#delay.noteProduced(clock.monotonic() - sentAtMs)
     if (throttleTimeMs > 0) {
       this.#throttledUntilMs = clock.monotonic() + throttleTimeMs
       timers.set(throttleTimeMs + 1, () => this.#handlers.onChange())

@@ -17,6 +17,8 @@ export interface QueueSettings {
   /** The clock of the time limits. */
   readonly awakeClock: Clock
   readonly buffer: BufferUse
+  /** The epochs below these were used by queues that are forgotten. A broker would take their sequences for repeats. */
+  readonly firstEpochs: WeakMap<ProducerIdentity, number>
   readonly maxBatchBytes: number
   /** The coordinator owns the epoch, so a gap in the sequence cannot be closed. */
   readonly isTransactional: boolean
@@ -123,6 +125,23 @@ export class PartitionQueue implements TopicPartition {
   /** The size of the batch that the next record would join. */
   get openBytes(): number {
     return this.#open?.isOpen === true ? this.#open.sizeBytes : 0
+  }
+
+  /** The size of the next batch to send. Infinity if waiting cannot make it larger. */
+  get unsentBytes(): number {
+    const next = this.#batches.find((batch) => !batch.isDone && !batch.isInFlight)
+    if (next === undefined) return 0
+    return next.isOpen ? next.sizeBytes : Number.POSITIVE_INFINITY
+  }
+
+  /** False if the producer must keep this queue: it has batches, or a failure that also stops later records. */
+  get isDisposable(): boolean {
+    return this.isEmpty && !this.hasInFlight && !this.isPaused && this.#stop === undefined
+  }
+
+  /** The last epoch that the partition has used with `identity`, or -1. */
+  epochWith(identity: ProducerIdentity | undefined): number {
+    return identity !== undefined && identity === this.#identity ? this.#epoch : -1
   }
 
   /** The awake time at which the first batch's wait began. The wait begins again at each progress. */
@@ -287,7 +306,10 @@ export class PartitionQueue implements TopicPartition {
   }
 
   #restartSequence(identity: ProducerIdentity): void {
-    this.#epoch = identity === this.#identity ? this.#epoch + 1 : identity.producerEpoch
+    this.#epoch =
+      identity === this.#identity
+        ? this.#epoch + 1
+        : (this.#settings.firstEpochs.get(identity) ?? identity.producerEpoch)
     this.#identity = identity
     this.#nextSequence = 0
     this.#hasGap = false

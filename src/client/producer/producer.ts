@@ -58,6 +58,10 @@ const maxSentBatchBytes = 98 * 1024 * 1024
 /** Calls that wait for room hold memory too. Beyond this, or `maxBufferBytes` if that is more, they fail at once. */
 const maxWaitingBytes = 256 * 1024 * 1024
 const metadataMaxAgeMs = 30_000
+/** As `metadata.max.idle.ms` of Java's producer. */
+const maxTopicIdleMs = 300_000
+/** Half of all epochs. A partition needs the others for its own failures. */
+const maxFirstEpoch = 2 ** 14
 const maxSweepIntervalMs = 500
 /** Version 12 differs only for transactions, and version 13 names topics by id. */
 const plainProduceVersion = 11
@@ -95,6 +99,9 @@ export class Producer {
   /** A producer id, or a partition's place in the transaction, is being requested. */
   #isPreparing = false
   #isScheduled = false
+  /** Open batches wait for a response, unless further records make them large enough. */
+  #isHoldingBack = false
+  #forgetAtMs = 0
   #sweepTimer: Timer | undefined
   #idle: Deferred<void> | undefined
   #abandoned: { readonly error: unknown } | undefined
@@ -109,6 +116,7 @@ export class Producer {
       clock: cluster.platform.clock,
       awakeClock: cluster.awake.clock,
       buffer: { bytes: 0, spare: new SpareMemory() },
+      firstEpochs: new WeakMap(),
       maxBatchBytes: Math.min(defaultBatchBytes, options.maxBatchBytes ?? defaultBatchBytes),
       isTransactional: transaction !== undefined,
       stopsAtFailure: transaction !== undefined || options.stopsAtFailure === true,
@@ -119,8 +127,9 @@ export class Producer {
     }
   }
 
-  /** Reads a topic's metadata. `send` does that too, if it is needed. */
+  /** Reads a topic's metadata, and keeps the topic also while it is idle. `send` needs no such call. */
   async open(topic: string): Promise<void> {
+    this.#topicOf(topic).isPinned = true
     await this.#topicOf(topic).load()
   }
 
@@ -177,8 +186,8 @@ export class Producer {
     try {
       if (this.#abandoned !== undefined) throw this.#abandoned.error
       const queue = topic.queueFor(record)
-      if (!queue.add(record, timestamp, settle)) return
-      this.#active.set(queue, topic)
+      if (queue.add(record, timestamp, settle)) this.#active.set(queue, topic)
+      else if (!this.#isHoldingBack) return
       this.#schedule()
     } catch (error) {
       settle(Promise.reject(this.#settings.errorOf(error, false)))
@@ -238,6 +247,8 @@ export class Producer {
   #run(): void {
     if (this.#blocked.size > 0) for (const topic of [...this.#blocked]) this.#admit(topic)
     this.#isScheduled = false
+    this.#isHoldingBack = false
+    this.#forgetIdleTopics()
     for (const [nodeId, queues] of this.#queuesByLeader()) this.#sendTo(nodeId, queues)
     if (this.#active.size > 0 || this.#blocked.size > 0) {
       this.#sweepTimer ??= this.#cluster.awake.timers.set(this.#sweepIntervalMs, () => this.#sweep(), {
@@ -250,6 +261,26 @@ export class Producer {
     this.#settings.buffer.spare.clear()
     this.#idle?.resolve()
     this.#idle = undefined
+  }
+
+  /** A service may have a topic for each tenant or reply, and never hears that one was deleted. */
+  #forgetIdleTopics(): void {
+    const { clock, firstEpochs } = this.#settings
+    const nowMs = clock.monotonic()
+    if (nowMs < this.#forgetAtMs) return
+    this.#forgetAtMs = nowMs + maxTopicIdleMs
+    const identity = this.#identity
+    for (const topic of this.#topics.values()) {
+      if (!topic.isIdleSince(nowMs - maxTopicIdleMs)) continue
+      const epoch = topic.epochWith(identity)
+      // The coordinator owns a transaction's epoch, so those sequences must go on.
+      if (epoch >= 0 && this.#transaction !== undefined) continue
+      if (epoch >= maxFirstEpoch) this.#dropIdentity()
+      else if (epoch >= 0) firstEpochs.set(identity!, Math.max(epoch + 1, firstEpochs.get(identity!) ?? 0))
+      this.#topics.delete(topic.name)
+    }
+    // Without the id of any topic, `#checkCluster` could not tell a new cluster from the one that gave the producer id.
+    if ([...this.#topics.values()].every(({ metadata }) => metadata === undefined)) this.#dropIdentity()
   }
 
   /** Moves the waiting calls of a topic into batches, in their order. */
@@ -362,6 +393,10 @@ export class Producer {
       newestVersion: this.#transaction?.produceVersion ?? plainProduceVersion,
     }
     while (link.hasRoom(nowMs)) {
+      if (link.holdsBack(queues, nowMs)) {
+        this.#isHoldingBack = true
+        return
+      }
       const taken = this.#takeBatches(nodeId, queues, nowMs, { bytes: link.requestBytes, isEmpty: true })
       if (taken.length === 0) return
       void link.send(taken, settings)

@@ -3,7 +3,7 @@ import { ErrorCode } from '../../protocol/index.ts'
 import { describeConfigs } from '../admin/configs.ts'
 import type { Cluster, TopicMetadata } from '../cluster.ts'
 import { RequestRefusedError, UnknownTopicError } from '../errors.ts'
-import { PartitionQueue, type QueueSettings } from './partition-queue.ts'
+import { PartitionQueue, type ProducerIdentity, type QueueSettings } from './partition-queue.ts'
 import { partitionOfKey } from './partitioner.ts'
 import type { OutgoingRecord, Settle } from './pending-batch.ts'
 
@@ -43,6 +43,8 @@ export class TopicQueue {
   loadedAtMs = Number.NEGATIVE_INFINITY
   /** The same, without a first `load` that the cluster's cache has served. */
   askedAtMs = Number.NEGATIVE_INFINITY
+  /** The producer never forgets this topic. */
+  isPinned = false
   readonly #cluster: Cluster
   readonly #settings: TopicSettings
   readonly #queues: PartitionQueue[] = []
@@ -60,6 +62,17 @@ export class TopicQueue {
 
   get isLoading(): boolean {
     return this.#loading !== undefined
+  }
+
+  /** A topic in use loads its metadata twice a minute. */
+  isIdleSince(timeMs: number): boolean {
+    const isBusy = this.isPinned || this.isLoading || this.waiting.length > 0
+    return this.loadedAtMs < timeMs && !isBusy && this.#queues.every(({ isDisposable }) => isDisposable)
+  }
+
+  /** The highest epoch that a partition has used with `identity`, or -1. */
+  epochWith(identity: ProducerIdentity | undefined): number {
+    return this.#queues.reduce((highest, queue) => Math.max(highest, queue.epochWith(identity)), -1)
   }
 
   /** -1 if the partition has no leader, and undefined if the topic has no such partition. */

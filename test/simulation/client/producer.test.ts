@@ -1,7 +1,9 @@
 /** `send` and `transaction` of rookery/client under single faults. Most of them have broken another Kafka client. */
+
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { createPartitions, deleteTopics } from '../../../src/client/index.ts'
+import { BrokerLink } from '../../../src/client/producer/broker-link.ts'
 import { Producer } from '../../../src/client/producer/index.ts'
 import { partitionOfKey } from '../../../src/client/producer/partitioner.ts'
 import type { Client, Transaction } from '../../../src/client.ts'
@@ -9,18 +11,20 @@ import { KafkaClientError } from '../../../src/network/index.ts'
 import { apis, ErrorCode } from '../../../src/protocol/index.ts'
 import { numbers, outcomeOf } from '../../support/clients/send-outcomes.ts'
 import { watchRejections } from '../../support/vitest/unhandled-rejections.ts'
+import { replacing } from '../cluster/replacing.ts'
 import { firstBatchOf, intercept, refusal, startScene, topic, useTransactionVersion1 } from './producer-scene.ts'
 
 const lost = () => new KafkaClientError('The response was lost')
 
-/** Each value leaves in a batch of its own, without waiting for the one before. */
+/** Each value leaves in a batch of its own, without waiting for the one before, as on the way to a far broker. */
 async function trickle(kafka: Client, sleep: (ms: number) => Promise<void>, values: readonly number[]) {
+  const undo = replacing(BrokerLink, 'holdsBack', () => false)
   const outcomes = []
   for (const value of values) {
     outcomes.push(outcomeOf(kafka.send(topic, { value, partition: 0 })))
     await sleep(0.01)
   }
-  return await Promise.all(outcomes)
+  return await Promise.all(outcomes).finally(undo)
 }
 
 describe('a topic whose partitions have changed', () => {
