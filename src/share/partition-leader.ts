@@ -13,6 +13,7 @@ import { batchesOf, type Delivery, type ResponseBudget, selectRecords } from './
 import type { Acknowledgement, DeliveryRules, SharePartition } from './share-partition.ts'
 import { refused } from './state-calls.ts'
 import type { StateClient } from './state-client.ts'
+import { WatchCalls } from './watch-calls.ts'
 
 /** The parts that all share partitions of a broker use. */
 export interface LeaderParts extends ShareOptions {
@@ -62,6 +63,7 @@ export class PartitionLeader {
   readonly leaderEpoch: LeaderEpoch
   /** The fetches in progress, oldest first. */
   readonly takers = new Set<Taker>()
+  readonly calls: WatchCalls
   readonly #parts: LeaderParts
   readonly #replica: LedReplica
   readonly #state: SharePartition
@@ -95,6 +97,7 @@ export class PartitionLeader {
     this.stateEpoch = stateEpoch
     this.leaderEpoch = replica.leaderEpoch
     this.#parts = parts
+    this.calls = new WatchCalls(parts.platform.timers, () => this.onChanged())
     this.#replica = replica
     this.#state = state
     this.#delays = new Delays(parts.ruleTime, parts.platform, () => this.#endDelays())
@@ -107,6 +110,11 @@ export class PartitionLeader {
 
   get isOpen(): boolean {
     return !this.#isClosed && this.#parts.replicas.leads(this.#replica, this.leaderEpoch)
+  }
+
+  /** True if a fetch may acquire something now. */
+  get hasRecords(): boolean {
+    return this.#nextRead(0) !== undefined
   }
 
   /** Only for reading. */
@@ -129,7 +137,8 @@ export class PartitionLeader {
     this.#parts.platform.timers.defer(() => {
       this.#isWakeDue = false
       if (!this.isOpen) return this.close()
-      if (this.takers.size > 0 && this.#nextRead(0) !== undefined) for (const taker of this.takers) taker.wake()
+      if (this.hasRecords) for (const taker of this.takers) taker.wake()
+      else if (!this.#isReading) this.calls.reset()
       this.#parts.onChange()
     })
   }
@@ -325,6 +334,7 @@ export class PartitionLeader {
     this.#lockTimer?.timer.cancel()
     this.#lingerTimer?.cancel()
     this.#delays.cancel()
+    this.calls.reset()
     for (const waiter of this.#writeWaiters.values()) waiter.resolve(notLeader)
     this.#writeWaiters.clear()
     for (const taker of this.takers) taker.wake()

@@ -21,6 +21,8 @@ export interface FetchRequest extends AcknowledgeRequest {
   readonly minBytes: number
   readonly maxBytes: number
   readonly maxRecords: number
+  /** Waits for records without acquiring them. */
+  readonly watches?: boolean
   readonly batchSize: number
   /** `maxRecords` is not rounded up to whole batches. */
   readonly isRecordLimit: boolean
@@ -42,6 +44,8 @@ export interface PartitionAnswer {
 
 export type ShareAnswer = ShareStateResult<{
   readonly partitions: readonly PartitionAnswer[]
+  /** Another fetch is likely to get records. */
+  readonly hasRecords?: boolean
   /** Call it once the records are written to the connection. */
   release(): void
 }>

@@ -61,7 +61,8 @@ export class ShareConsumers {
     // The fetch comes second, because the acknowledged records keep their locks until they are stored.
     const hasWaited = acknowledges || epoch === sessionEpochs.final
     const answers: Answers = hasWaited ? await this.#acknowledgeAll(request, session, false) : new Map()
-    if (session.isClosed || maxRecords <= 0 || maxBytes <= 0) return answerOf(answers)
+    if (maxRecords <= 0) session.endCall()
+    if (session.isClosed || (maxRecords <= 0 && request.watches !== true) || maxBytes <= 0) return answerOf(answers)
     const refusalOf = (key: SharePartitionKey) => this.#refusalOf(key, request)
     const fetch = new ShareFetch({ time, leaders: this.#leaders, refusalOf }, request, session)
     await fetch.run(startedMs, hasWaited)
@@ -71,7 +72,7 @@ export class ShareConsumers {
       else if (partition.reported !== 'NONE') entryOf(answers, partition.key)
       partition.reported = typeof result === 'string' ? result : 'NONE'
     }
-    return answerOf(answers, () => fetch.release())
+    return answerOf(answers, () => fetch.release(), fetch.hasRecords)
   }
 
   /** Call when all sessions are closed. */
@@ -219,6 +220,6 @@ function entryOf(answers: Answers, { topicId, partition }: { topicId: Uuid; part
   return entry
 }
 
-function answerOf(answers: Answers, release: () => void = () => undefined): ShareAnswer {
-  return { ok: true, partitions: [...answers.values()], release }
+function answerOf(answers: Answers, release: () => void = () => undefined, hasRecords = false): ShareAnswer {
+  return { ok: true, partitions: [...answers.values()], hasRecords, release }
 }

@@ -33,7 +33,7 @@ export class ShareFetch implements Taker {
   readonly #watched = new Set<PartitionLeader>()
   #isWoken = false
   #endSleep: (() => void) | undefined
-  /** There is an error that the client does not know yet. */
+  /** There is an error that the client does not know yet, or a watch has found records. */
   #mustAnswer = false
 
   constructor(parts: FetchParts, request: FetchRequest, session: ShareSession) {
@@ -67,7 +67,9 @@ export class ShareFetch implements Taker {
         this.#isWoken = false
         const ready = this.#partitions.filter((partition) => this.#prepare(partition))
         const isDue = clock.monotonic() - startedMs >= maxWaitMs
-        if (isDue || minBytes <= 1 || (await this.#hasBytes(ready, minBytes))) await this.#take(ready)
+        if (this.#request.watches === true) this.#watch(ready, isDue)
+        else if (isDue || minBytes <= 1 || (await this.#hasBytes(ready, minBytes))) await this.#take(ready)
+        if (this.#request.watches !== true) this.#session.endCall()
         const hasOnlyErrors = this.results.size === this.#partitions.length
         if (!this.budget.isEmpty || this.budget.isThrottled || this.#mustAnswer || hasOnlyErrors) return
         const waitMs = this.#opening.size > 0 ? Math.max(maxWaitMs, loadWaitMs) : maxWaitMs
@@ -78,6 +80,12 @@ export class ShareFetch implements Taker {
     } finally {
       for (const leader of this.#watched) leader.takers.delete(this)
     }
+  }
+
+  /** After `run`: a watch has found records, or a fetch has taken some and left others. */
+  get hasRecords(): boolean {
+    if (this.#request.watches === true) return this.#session.calledBy !== undefined
+    return !this.budget.isEmpty && [...this.#watched].some((leader) => leader.isOpen && leader.hasRecords)
   }
 
   release(): void {
@@ -114,6 +122,12 @@ export class ShareFetch implements Taker {
   #fail(partition: SessionPartition, error: ErrorName): void {
     this.results.set(partition, error)
     this.#mustAnswer ||= error !== partition.reported
+  }
+
+  #watch(ready: readonly SessionPartition[], isDue: boolean): void {
+    const found = ready.find(({ leader }) => leader!.hasRecords && (leader!.calls.tryCall(this.memberId) || isDue))
+    this.#session.calledBy = found?.leader
+    this.#mustAnswer ||= found !== undefined
   }
 
   async #hasBytes(ready: readonly SessionPartition[], minBytes: number): Promise<boolean> {

@@ -23,6 +23,8 @@ export class ShareSession {
   isClosed = false
   /** Monotonic time at which the last request has ended at the latest. */
   usedUntilMs = 0
+  /** The partition whose records the last watch has told of. */
+  calledBy: PartitionLeader | undefined
   /** Ends the wait of the session's fetch. */
   wake: (() => void) | undefined
   #connection: { readonly signal: AbortSignal; readonly onAbort: () => void } | undefined
@@ -56,8 +58,14 @@ export class ShareSession {
     else signal.addEventListener('abort', onAbort)
   }
 
+  endCall(): void {
+    this.calledBy?.calls.end(this.memberId)
+    this.calledBy = undefined
+  }
+
   close(): void {
     this.isClosed = true
+    this.endCall()
     this.#unbind()
     this.wake?.()
   }

@@ -41,8 +41,9 @@ export const shareFetch = defineApi({
     const { shareRecordLockDurationMs: acquisitionLockTimeoutMs, shareDeliveryCountLimit: deliveryLimit } =
       groupSettings(checked.request.groupId)
     const jobs = request.runsJobs ? { deliveryLimit, nowMs: share.nowMs } : null
+    const watch = request.runsJobs ? { hasRecords: answered.hasRecords === true } : null
     const { nodeEndpoints } = hints
-    const body = { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints, jobs }
+    const body = { errorCode: ErrorCode.NONE, acquisitionLockTimeoutMs, responses, nodeEndpoints, jobs, watch }
     return { body, release: answered.release }
   },
   errorResponse: (_request, errorCode) => ({ ...errorFieldsOf(errorCode), acquisitionLockTimeoutMs: 0, responses: [] }),
@@ -70,6 +71,7 @@ function limitsOf(request: ShareFetchRequest, context: RequestContext) {
     minBytes: Math.min(request.minBytes, maxBytes),
     maxBytes,
     maxRecords: request.maxRecords,
+    watches: request.watches,
     batchSize: request.batchSize,
     isRecordLimit: request.shareAcquireMode === shareAcquireModes.recordLimit,
     lend: (bytes: number) => connection.lendResponseBytes(bytes),

@@ -1,5 +1,7 @@
 /** A session, as the slots see it. */
 export interface SlotUser {
+  /** The broker can tell of records without acquiring them. */
+  readonly canWatch: boolean
   wake(): void
 }
 
@@ -12,6 +14,7 @@ export interface FetchGate {
 
 /** The terms of one ShareFetch. */
 export interface FetchGrant {
+  /** 0 makes the fetch a watch: it takes no slot, and ends when the broker has records. */
   readonly maxRecords: number
   readonly maxWaitMs: number
   /** The pause before the session's next fetch, if this one returns nothing. */
@@ -22,6 +25,8 @@ const longWaitMs = 500
 /** For a fetch that an acknowledgement or another session may be waiting for. */
 const shortWaitMs = 100
 const restMs = 50
+/** With so many free slots for each session, one slot may wait at every leader. That spares a job a round trip. */
+const plentySlots = 4
 
 /**
  * The consumer's capacity. A record takes a slot from its fetch to its acknowledgement, and so does each record that a
@@ -35,7 +40,7 @@ export class FetchSlots {
   /** Records that may still be acquired, in total. */
   #remaining: number
   readonly #waiting = new Set<SlotUser>()
-  /** Sessions whose last fetch returned records. */
+  /** Sessions whose last fetch returned records, or told of some. */
   readonly #busy = new Set<SlotUser>()
   /** Sessions that have partitions to fetch. */
   sessionCount = 1
@@ -65,6 +70,10 @@ export class FetchSlots {
       this.withdraw(session)
       return { maxRecords: 1, maxWaitMs: 0, restMs }
     }
+    if (this.#shouldWatch(session, holdsLocks)) {
+      this.withdraw(session)
+      return { maxRecords: 0, maxWaitMs: holdsLocks ? shortWaitMs : longWaitMs, restMs: 0 }
+    }
     this.#waiting.add(session)
     const free = this.#roomAfter(doneCount) - this.#reserved
     if (free <= 0 || this.#first !== session) return undefined
@@ -80,18 +89,38 @@ export class FetchSlots {
     return { maxRecords, maxWaitMs: holdsLocks || isScarce ? shortWaitMs : longWaitMs, restMs: 0 }
   }
 
+  /** A consumer without room does not watch, so that the leaders call the idle ones. */
+  #shouldWatch(session: SlotUser, holdsLocks: boolean): boolean {
+    const room = this.#roomAfter(0)
+    if (!session.canWatch || this.sessionCount <= 1 || this.#busy.has(session) || room <= 0) return false
+    // Acknowledgements would wait behind the watch, and keep their slots from the leader that has records.
+    return this.#busy.size > 0 ? !holdsLocks : room < plentySlots * this.sessionCount
+  }
+
+  /**
+   * Whether a fetch may carry the acknowledgements of `doneCount` jobs. Their slots are free only after its response. So
+   * beside other sessions it must return at once, or keep only a small part of the slots.
+   */
+  mayCarry(session: SlotUser, doneCount: number): boolean {
+    if (this.sessionCount <= 1) return true
+    const isSmall = this.#busy.size === 0 && doneCount * plentySlots * this.sessionCount <= this.#roomAfter(0)
+    return session.canWatch && (this.#busy.has(session) || isSmall)
+  }
+
   /** Call it before any other request, which may hang and would hold up the line. */
   withdraw(session: SlotUser): void {
     if (this.#waiting.delete(session)) this.wakeFirst()
   }
 
-  /** Ends a reservation. The acquired records keep their slots. */
-  fetched(session: SlotUser, { maxRecords }: FetchGrant, acquiredCount: number): void {
+  /** Ends a reservation. The acquired records keep their slots. `hasRecords`: the broker has told of further ones. */
+  fetched(session: SlotUser, { maxRecords }: FetchGrant, acquiredCount: number, hasRecords = false): void {
     this.#reserved -= maxRecords
     this.#held += acquiredCount
     this.#remaining -= acquiredCount
     if (acquiredCount > 0) this.#gate?.onAcquired(acquiredCount)
-    if (acquiredCount > 0) this.#busy.add(session)
+    // After a single record, a fetch that finds nothing would only keep the slots from the other leaders.
+    const minBusyCount = session.canWatch && this.sessionCount > 1 ? 2 : 1
+    if (acquiredCount >= minBusyCount || hasRecords) this.#busy.add(session)
     else this.#busy.delete(session)
     this.wakeFirst()
   }

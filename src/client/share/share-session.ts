@@ -36,6 +36,8 @@ const maxEpoch = 2 ** 31 - 1
 const fetchMaxBytes = 4 * 1024 * 1024
 /** A closed connection, and with it the loss of its locks, is noticed after this time at the latest. */
 const maxSleepMs = 1000
+/** A short job or a fetch under way frees its slot within this time, which spares a called session its decline. */
+const slotWaitMs = 3
 
 /** With these errors a broker says that it holds no locks in the partition. */
 const notLeaderCodes: ReadonlySet<number> = new Set([
@@ -51,6 +53,9 @@ const notLeaderCodes: ReadonlySet<number> = new Set([
  * the broker releases the session's records when that connection closes.
  */
 export class ShareSession {
+  canWatch = false
+  /** Set once a watch has told of records. The broker calls no other worker until this session fetches or declines. */
+  #declineAtMs = Number.POSITIVE_INFINITY
   readonly #options: ShareSessionOptions
   readonly #alarm: Alarm
   readonly #fetchOutage: Outage
@@ -117,6 +122,8 @@ export class ShareSession {
     this.#connection = undefined
     this.#epoch = openingEpoch
     this.#registered = new Map()
+    this.canWatch = false
+    this.#declineAtMs = Number.POSITIVE_INFINITY
     for (const locks of this.#locks.values()) locks.loseAll(reason)
     this.#locks.clear()
     this.wake()
@@ -156,6 +163,7 @@ export class ShareSession {
       this.#locks.size > 0 && !(slots.isStarting && [...this.#assigned.keys()].some((key) => !this.#fetched.has(key)))
     const grant = mayFetch ? slots.reserve(this, mayRest) : undefined
     if (grant !== undefined) await this.#fetch(grant)
+    else if (mayFetch && this.#nowMs >= this.#declineAtMs) await this.#decline()
     else if (!wantsRecords && this.#locks.size === 0 && this.#connection !== undefined) await this.#close()
     else if (due.size === 0) await this.#alarm.sleep(this.#sleepMs())
     // Handlers that end in the same turn share one acknowledgement.
@@ -164,11 +172,11 @@ export class ShareSession {
 
   /**
    * Reserves a fetch that also carries the acknowledgements, which saves a round trip. Such a fetch may wait for records,
-   * so it is only for a lone session whose jobs are all done: nothing else can wait behind it.
+   * so it is only for a session whose jobs are all done: nothing else can wait behind it.
    */
   #reserveJointly(due: Due): FetchGrant | undefined {
     const { slots } = this.#options
-    if (due.size === 0 || this.#state !== 'running' || slots.sessionCount > 1) return undefined
+    if (due.size === 0 || this.#state !== 'running') return undefined
     if (this.#nowMs < this.#fetchAtMs) return undefined
     let doneCount = 0
     for (const [key, locks] of this.#locks) {
@@ -177,13 +185,14 @@ export class ShareSession {
       if (!isAllDone || !this.#assigned.has(key)) return undefined
       doneCount += sent.length
     }
-    return slots.reserve(this, true, doneCount)
+    return slots.mayCarry(this, doneCount) ? slots.reserve(this, true, doneCount) : undefined
   }
 
   #sleepMs(): number {
     const nowMs = this.#nowMs
     let wakeAtMs = nowMs + maxSleepMs
-    for (const atMs of [this.#fetchAtMs, this.#acknowledgeAtMs]) if (atMs > nowMs) wakeAtMs = Math.min(wakeAtMs, atMs)
+    for (const atMs of [this.#fetchAtMs, this.#acknowledgeAtMs, this.#declineAtMs])
+      if (atMs > nowMs) wakeAtMs = Math.min(wakeAtMs, atMs)
     for (const { nextDueMs } of this.#locks.values()) {
       wakeAtMs = Math.min(wakeAtMs, Math.max(nextDueMs, this.#acknowledgeAtMs))
     }
@@ -208,20 +217,31 @@ export class ShareSession {
     }
   }
 
+  /** No slot is free, so the broker should call another worker. This one still looks when it has room. */
+  async #decline(): Promise<void> {
+    this.#options.slots.withdraw(this)
+    await this.#requestRecords({ maxRecords: 0, maxWaitMs: 0, restMs: 0 }, new Map()).catch((error: unknown) =>
+      this.disconnect(error),
+    )
+  }
+
   async #fetch(grant: FetchGrant, due: Due = new Map()): Promise<void> {
     const { slots, onDeliveries, onStaleMetadata } = this.#options
     const deliveries: Delivery[] = []
     let failure: unknown
+    let hasRecords = false
     try {
       const response = await this.#requestRecords(grant, due)
       const results = resultsOf(response, (each) => [each.acknowledgeErrorCode, each.acknowledgeErrorMessage])
       if (due.size > 0) this.#noteAcknowledged(this.#confirm(due, results))
       failure = this.#take(response, deliveries)
+      hasRecords = response.watch?.hasRecords === true
+      if (hasRecords && grant.maxRecords === 0) this.#declineAtMs = this.#nowMs + slotWaitMs
     } catch (error) {
       failure = error
       this.disconnect(error)
     }
-    slots.fetched(this, grant, deliveries.length)
+    slots.fetched(this, grant, deliveries.length, hasRecords)
     if (failure === undefined) {
       this.#fetched = this.#registered
       this.#options.onFetched(this.#registered.values())
@@ -232,13 +252,15 @@ export class ShareSession {
     else onStaleMetadata()
     const delayMs = failure === undefined ? grant.restMs : this.#fetchOutage.failed(failure)
     // One bad partition must not slow down the others.
-    this.#fetchAtMs = deliveries.length > 0 && !(slots.isStarting && failure !== undefined) ? 0 : this.#nowMs + delayMs
+    this.#fetchAtMs =
+      (deliveries.length > 0 || hasRecords) && !(slots.isStarting && failure !== undefined) ? 0 : this.#nowMs + delayMs
   }
 
   async #requestRecords({ maxRecords, maxWaitMs }: FetchGrant, due: Due): Promise<ShareFetchResponse> {
     const { cluster, brokerId, groupId } = this.#options
     const [before, now] = [this.#registered, this.#assigned]
     this.#registered = now
+    this.#declineAtMs = Number.POSITIVE_INFINITY
     const named = [...now].flatMap(([key, each]) => {
       const batches = due.get(this.#locks.get(key)!)?.batches ?? []
       return before.has(key) && batches.length === 0 ? [] : { ...each, batches }
@@ -252,6 +274,7 @@ export class ShareSession {
       maxRecords,
       batchSize: maxRecords,
       runsJobs: true,
+      watches: maxRecords === 0 && maxWaitMs > 0,
       shareAcquireMode: shareAcquireModes.recordLimit,
       topics: topicsOf(named),
       forgottenTopicsData: removed.map(([topicId, partitions]) => ({
@@ -269,6 +292,7 @@ export class ShareSession {
   /** Locks the acquired records and adds them to `deliveries`. Returns the error of a partition, if any has one. */
   #take(response: ShareFetchResponse, deliveries: Delivery[]): RequestRefusedError | undefined {
     if (response.acquisitionLockTimeoutMs > 0) this.#lockDurationMs = response.acquisitionLockTimeoutMs
+    this.canWatch = response.watch !== null
     if (response.jobs !== null) this.#options.onJobsKnown()
     const nowMs = this.#nowMs
     let failure: RequestRefusedError | undefined

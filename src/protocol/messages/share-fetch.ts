@@ -23,6 +23,8 @@ export const ShareFetchRequest = request({
     forgottenTopicsData: array({ topicId: uuid(), partitions: arrayOf(int32()) }),
     /** Only Rookery has it. Asks for `jobs` and `retry` in the response. */
     runsJobs: boolean({ default: false, tag: 10_000 }),
+    /** Only Rookery has it. The request acquires nothing, and ends when there are records for this member to fetch. */
+    watches: boolean({ default: false, tag: 10_001 }),
   },
 })
 export type ShareFetchRequest = MessageType<typeof ShareFetchRequest>
@@ -53,6 +55,8 @@ export const ShareFetchResponse = response({
     nodeEndpoints,
     /** Only Rookery has it, and so says that it knows `jobOutcomes`. `nowMs` is the clock that due times refer to. */
     jobs: struct({ deliveryLimit: int16(), nowMs: int64() }, { nullable: true, default: null, tag: 10_000 }),
+    /** Only Rookery has it, and so says that it knows `watches`. `hasRecords`: another fetch is likely to get some. */
+    watch: struct({ hasRecords: boolean() }, { nullable: true, default: null, tag: 10_001 }),
   },
 })
 export type ShareFetchResponse = MessageType<typeof ShareFetchResponse>
