@@ -6,6 +6,7 @@ import type { Files, Random } from './ports.ts'
 
 /** A network file system recovers from these. */
 const passingCodes = ['EIO', 'ESTALE', 'ETIMEDOUT', 'EAGAIN', 'EBUSY', 'EMFILE', 'ENFILE']
+const pageSize = 1000
 
 /** Objects as files. A crash may leave a `.tmp` file, which no listing shows. Links are never followed in a listing. */
 export class DirectoryStore implements ObjectStore {
@@ -62,10 +63,15 @@ export class DirectoryStore implements ObjectStore {
     })
   }
 
-  list(prefix: string, { after = '' }: ListOptions = {}): Promise<readonly StoredObject[]> {
+  list(prefix: string, { after = '', onPage }: ListOptions = {}): Promise<readonly StoredObject[]> {
     return this.#attempt(async () => {
       const found: StoredObject[] = []
-      await this.#collect(prefix, after, found)
+      const take = onPage ?? ((objects: readonly StoredObject[]) => found.push(...objects))
+      const keys: string[] = []
+      for await (const key of this.#keysBelow(prefix)) {
+        if (key > after && keys.push(key) === pageSize) take(await this.#describe(keys.splice(0)))
+      }
+      take(await this.#describe(keys))
       return found.sort((left, right) => (left.key < right.key ? -1 : 1))
     })
   }
@@ -83,29 +89,31 @@ export class DirectoryStore implements ObjectStore {
 
   close(): void {}
 
-  async #collect(prefix: string, after: string, found: StoredObject[]): Promise<void> {
-    const entries = (await this.#files.list(join(this.url, prefix))) ?? []
-    await Promise.all(
-      entries.map(async ({ name, kind, isLink }) => {
-        const key = `${prefix}${name}`
-        if (isLink === true || name.endsWith('.tmp')) return
-        // Keys are made of ids and numbers. Any other directory, such as lost+found or .snapshot, may be unreadable.
-        if (kind === 'directory')
-          return /^[\w-]+$/.test(name) ? await this.#collectUnlessForeign(key, after, found) : undefined
-        if (key <= after) return
-        const stat = await this.#files.stat(join(this.url, key))
-        if (stat !== undefined) found.push({ key, sizeBytes: stat.sizeBytes, modifiedMs: stat.modifiedMs })
-      }),
-    )
+  /** One directory at a time, so that only its names are in memory. */
+  async *#keysBelow(prefix: string): AsyncGenerator<string> {
+    for (const { name, kind, isLink } of (await this.#files.list(join(this.url, prefix))) ?? []) {
+      const key = `${prefix}${name}`
+      if (isLink === true || name.endsWith('.tmp')) continue
+      if (kind !== 'directory') yield key
+      // Keys are made of ids and numbers. Any other directory, such as lost+found or .snapshot, may be unreadable.
+      else if (/^[\w-]+$/.test(name)) {
+        try {
+          yield* this.#keysBelow(`${key}/`)
+        } catch (error) {
+          throwUnlessForeign(key, error)
+        }
+      }
+    }
   }
 
-  async #collectUnlessForeign(directory: string, after: string, found: StoredObject[]): Promise<void> {
-    try {
-      await this.#collect(`${directory}/`, after, found)
-    } catch (error) {
-      const mayBeOurs = /\/(?:cluster|[\w-]{22}(?:\/\d+){0,2})$/.test(directory)
-      if (mayBeOurs || !(error instanceof FileError && error.systemCode === 'EACCES')) throw error
-    }
+  async #describe(keys: readonly string[]): Promise<StoredObject[]> {
+    const describing = keys.map(async (key) => {
+      const stat = await this.#files
+        .stat(join(this.url, key))
+        .catch((error: unknown) => throwUnlessForeign(dirname(key), error))
+      return stat === undefined ? [] : { key, sizeBytes: stat.sizeBytes, modifiedMs: stat.modifiedMs }
+    })
+    return (await Promise.all(describing)).flat()
   }
 
   #make(directory: string): Promise<void> {
@@ -133,4 +141,9 @@ export class DirectoryStore implements ObjectStore {
       throw new ObjectStoreError(`Directory ${this.url}: ${messageOf(error)}`, { retriable })
     }
   }
+}
+
+function throwUnlessForeign(directory: string, error: unknown): undefined {
+  const mayBeOurs = /\/(?:cluster|[\w-]{22}(?:\/\d+){0,2})$/.test(directory)
+  if (mayBeOurs || !(error instanceof FileError && error.systemCode === 'EACCES')) throw error
 }

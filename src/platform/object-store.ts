@@ -13,6 +13,8 @@ export interface ListOptions {
   readonly after?: string | undefined
   /** The store may stop once it has this many objects. A shorter result is complete. */
   readonly limit?: number
+  /** For a long listing. The store may pass objects to this function, in any order, and leave them out of its result. */
+  readonly onPage?: (objects: readonly StoredObject[]) => void
 }
 
 /** A bucket or a directory. Calls throw `ObjectStoreError`. A bucket's call ends when `signal` is aborted, or after two minutes without one. */

@@ -7,6 +7,7 @@ import {
   decodeSnapshot,
   type Inventory,
   inventoryOf,
+  Listing,
   mergeSnapshots,
   type Slice,
   type Snapshot,
@@ -35,8 +36,8 @@ export class Archive {
   readonly store: PatientStore
   readonly clusterId: string
   #unreadableInARow = new Set<string>()
-  /** The last listing by key, with the writes and deletions that have succeeded since. */
-  #known = new Map<string, StoredObject>()
+  /** The last listing, with the writes and deletions that have succeeded since. */
+  #known: Listing | undefined
   /** The calls of `currentInventory` that may still do without a listing. */
   #reusesLeft = 0
   /** The writes during each listing that is under way. The listing may lack them. */
@@ -56,12 +57,14 @@ export class Archive {
     const snapshots = await this.listSnapshots()
     const written: StoredObject[] = []
     this.#writesInListings.add(written)
-    const objects = await this.store.list(`${this.clusterId}/`).finally(() => this.#writesInListings.delete(written))
-    this.#reusesLeft = Math.floor(objects.length / listedPerCall)
-    this.#known = new Map(this.#reusesLeft === 0 ? [] : [...objects, ...written].map((each) => [each.key, each]))
-    const inventory = inventoryOf(this.clusterId, objects)
-    const remaining = new Set(inventory.snapshots.map(({ key }) => key))
-    return { ...inventory, snapshots: snapshots.filter(({ key }) => remaining.has(key)) }
+    const listing = new Listing(this.clusterId)
+    const pages = this.store.list(`${this.clusterId}/`, { onPage: (objects) => listing.add(objects) })
+    listing.add(await pages.finally(() => this.#writesInListings.delete(written)))
+    const inventory = { ...listing.inventory(), snapshots: snapshots.filter(({ key }) => listing.hasSnapshot(key)) }
+    this.#reusesLeft = Math.floor((inventory.sliceCount + snapshots.length) / listedPerCall)
+    this.#known = this.#reusesLeft === 0 ? undefined : listing
+    this.#known?.add(written)
+    return inventory
   }
 
   /**
@@ -71,22 +74,22 @@ export class Archive {
   async currentInventory(): Promise<Inventory> {
     if (this.#reusesLeft === 0) return await this.readInventory()
     const snapshots = await this.listSnapshots()
-    if (snapshots.some(({ key }) => !this.#known.has(key))) return await this.readInventory()
+    const known = this.#known
+    if (known === undefined || snapshots.some(({ key }) => !known.hasSnapshot(key))) return await this.readInventory()
     this.#reusesLeft--
-    const objects = [...this.#known.values()].sort((left, right) => (left.key < right.key ? -1 : 1))
-    return { ...inventoryOf(this.clusterId, objects), snapshots }
+    return { ...known.inventory(), snapshots }
   }
 
   async put(key: string, chunks: readonly Uint8Array[]): Promise<void> {
     await this.store.put(key, chunks)
     const object = { key, sizeBytes: chunks.reduce((sum, { length }) => sum + length, 0), modifiedMs: 0 }
-    if (this.#reusesLeft > 0) this.#known.set(key, object)
+    this.#known?.add([object])
     for (const written of this.#writesInListings) written.push(object)
   }
 
   async delete(key: string): Promise<void> {
     await this.store.delete(key)
-    this.#known.delete(key)
+    this.#known?.delete(key)
   }
 
   /** Merges each selection's last readable snapshot up to `untilMs`. `names` are sorted, the oldest first. */

@@ -316,11 +316,11 @@ export class Backup {
     return { keep, limitMs: Math.min(timeMs, source.platform.clock.now() + 1) - appliedMs }
   }
 
-  async #write(merged: Snapshot, { slices, snapshots }: Inventory): Promise<Snapshot> {
+  async #write(merged: Snapshot, { tables, snapshots }: Inventory): Promise<Snapshot> {
     const archive = this.#archive
     const { clusterId } = archive
     // A deletion is remembered while the store has a slice of the topic, or a snapshot that may name it.
-    const stored = new Set(slices.map(({ topicId }) => topicId))
+    const stored = new Set([...tables.values()].map(({ place }) => place.topicId))
     const oldestMs = snapshots[0]?.timeMs ?? 0
     const deletedTopics = merged.deletedTopics.filter(({ topicId, timeMs }) => stored.has(topicId) || timeMs > oldestMs)
     const snapshot = { ...merged, deletedTopics }

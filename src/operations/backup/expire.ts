@@ -32,10 +32,10 @@ export async function expire(archive: Archive, inventory: Inventory, newest: Sna
   }
   // A snapshot goes before its slices, so one that cannot be deleted keeps them.
   await deleteAll(archive, old, 1)
-  await deleteAll(archive, expiredSlices(inventory.slices, kept, newest, limitMs), maxConcurrentDeletions)
+  await deleteAll(archive, expiredSlices(inventory.tables.values(), kept, newest, limitMs), maxConcurrentDeletions)
 }
 
-async function deleteAll(archive: Archive, objects: readonly { readonly key: string }[], lanes: number): Promise<void> {
+async function deleteAll(archive: Archive, objects: Iterable<{ readonly key: string }>, lanes: number): Promise<void> {
   const failures: ObjectStoreError[] = []
   await forEachBounded(objects, lanes, async ({ key }) => {
     if (failures.length >= maxFailures || failures.at(-1)?.retriable === true) return

@@ -14,7 +14,14 @@ import {
   tombstoneLifeMsOf,
 } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
-import { type Inventory, type PartitionRange, type Snapshot, type SnapshotTopic, slicesFrom } from './format/index.ts'
+import {
+  type Inventory,
+  type PartitionRange,
+  type Slice,
+  type Snapshot,
+  type SnapshotTopic,
+  slicesFrom,
+} from './format/index.ts'
 import { Scrubber } from './scrubber.ts'
 import { SliceSink } from './slice-sink.ts'
 
@@ -169,6 +176,7 @@ export class RecordCopier {
       return false
     }
     const { damagedSlices } = this.#scrubber
+    if (damagedSlices.size === 0) return true
     const intact = all.filter(({ key }) => !damagedSlices.has(key))
     if (coveredEnd(intact, range) >= range.endOffset) return true
     const { key } = slicesFrom(all, range.generation, range.startOffset).find((each) => damagedSlices.has(each.key))!
@@ -221,6 +229,6 @@ function without(topics: readonly SourceTopic[], failed: ReadonlyMap<string, str
   return topics.filter(({ name }) => !failed.has(name))
 }
 
-function coveredEnd(slices: Inventory['slices'], { generation, startOffset }: PartitionRange): Offset {
+function coveredEnd(slices: readonly Slice[], { generation, startOffset }: PartitionRange): Offset {
   return slicesFrom(slices, generation, startOffset).at(-1)?.endOffset ?? startOffset
 }

@@ -38,10 +38,9 @@ export class Scrubber {
   async scrub(inventory: Inventory, keptFromMs: number): Promise<void> {
     const before = this.#inventory
     this.#inventory = inventory
-    const listed = new Set([...inventory.slices, ...inventory.snapshots].map(({ key }) => key))
-    for (const known of [this.#planner.damaged, this.#bySnapshot]) {
-      for (const key of known.keys()) if (!listed.has(key)) known.delete(key)
-    }
+    const listed = new Set(inventory.snapshots.map(({ key }) => key))
+    for (const key of this.#bySnapshot.keys()) if (!listed.has(key)) this.#bySnapshot.delete(key)
+    for (const key of this.#planner.damaged.keys()) if (!inventory.hasSlice(key)) this.#planner.damaged.delete(key)
     for (const slice of this.#dueSlices(inventory, before)) {
       const read = await unlessDamaged(this.#archive.checkSlice(slice))
       if (read instanceof DamagedObjectError) this.#planner.damaged.set(slice.key, read.message)
@@ -65,16 +64,24 @@ export class Scrubber {
   }
 
   /** Slices whose size has changed come first. */
-  #dueSlices({ slices }: Inventory, before: Inventory | undefined): Set<Slice> {
-    const sizes = new Map(before?.slices.map(({ key, sizeBytes }) => [key, sizeBytes]))
-    const due = new Set(slices.filter(({ key, sizeBytes }) => (sizes.get(key) ?? sizeBytes) !== sizeBytes))
+  #dueSlices({ tables, sliceCount }: Inventory, before: Inventory | undefined): Iterable<Slice> {
+    const due = new Map<string, Slice>()
+    for (const [id, table] of tables) {
+      const earlier = before?.tables.get(id) ?? table
+      for (const slice of earlier === table ? [] : table.all()) {
+        if ((earlier.find(slice) ?? slice).sizeBytes !== slice.sizeBytes) due.set(slice.key, slice)
+      }
+    }
+    const all = [...tables.values()]
     let bytes = 0
-    for (let count = 0; count < Math.min(slices.length, round.slices) && bytes < round.bytes; count++) {
-      const slice = slices[this.#nextSlice++ % slices.length]!
-      due.add(slice)
+    for (let count = 0; count < Math.min(sliceCount, round.slices) && bytes < round.bytes; count++) {
+      let [table, index] = [0, this.#nextSlice++ % sliceCount]
+      while (index >= all[table]!.length) index -= all[table++]!.length
+      const slice = all[table]!.at(index)
+      due.set(slice.key, slice)
       bytes += slice.sizeBytes
     }
-    return due
+    return due.values()
   }
 
   /** The newest, the next in turn, and some that had problems, which a backup may have repaired. */
@@ -86,9 +93,11 @@ export class Scrubber {
   }
 
   #problemsOf(snapshot: Snapshot, inventory: Inventory, keptFromMs: number): string[] {
-    const incomplete = this.#planner
-      .plan(inventory, rangesOf(snapshot.topics))
-      .flatMap((range) => range.gaps.slice(0, 1).map((gap) => gapText(snapshot.clusterId, range, gap)))
-    return [...lostSnapshotsOf(snapshot, inventory.snapshots, keptFromMs), ...incomplete]
+    const incomplete = rangesOf(snapshot.topics).flatMap((range) => {
+      const [gap] = this.#planner.plan(inventory, [range])[0]!.gaps
+      return gap === undefined ? [] : gapText(snapshot.clusterId, range, gap)
+    })
+    const keys = new Set(inventory.snapshots.map(({ key }) => key))
+    return [...lostSnapshotsOf(snapshot, keys, keptFromMs), ...incomplete]
   }
 }

@@ -101,7 +101,8 @@ export class SliceSink implements BatchSink {
     if (lastSlice !== undefined) {
       const storedBytes = chain.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0)
       Object.assign(stream, { startOffset, storedOffset: lastSlice.endOffset, endOffset: lastSlice.endOffset })
-      Object.assign(stream, { storedBytes, lastSlice })
+      // The slice itself would keep its whole table in memory.
+      Object.assign(stream, { storedBytes, lastSlice: { key: lastSlice.key, sizeBytes: lastSlice.sizeBytes } })
     }
     this.#replace(place, stream)
   }

@@ -12,6 +12,7 @@ import {
   type Inventory,
   type PartitionRange,
   type Slice,
+  SliceSet,
   type Snapshot,
   type SnapshotTopic,
 } from './format/index.ts'
@@ -121,7 +122,7 @@ export function rangesOf(topics: readonly SnapshotTopic[]): NeededRange[] {
 export class SlicePlanner {
   /** The reasons, by key. */
   readonly damaged = new Map<string, string>()
-  readonly #intact = new Set<string>()
+  readonly #intact = new SliceSet()
   readonly #archive: Archive
 
   constructor(archive: Archive) {
@@ -132,7 +133,7 @@ export class SlicePlanner {
     return ranges.map((range) => {
       const own = inventory.of(range.topicId, range.partition).filter((each) => each.generation === range.generation)
       const endOffset = own.reduce((end, slice) => Math.max(end, slice.endOffset), range.endOffset)
-      const usable = own.filter(({ key }) => !this.damaged.has(key))
+      const usable = this.damaged.size === 0 ? own : own.filter(({ key }) => !this.damaged.has(key))
       return { ...range, ...coverOf(usable, { ...range, endOffset }, untilMs) }
     })
   }
@@ -152,18 +153,20 @@ export class SlicePlanner {
       const planned = this.plan(inventory, ranges, options.untilMs)
       const unread = planned.flatMap((each) =>
         each.slices.filter(
-          ({ key, endOffset }) => !this.#intact.has(key) && endOffset > (options.doneOffsetOf?.(each) ?? 0),
+          (slice) => !this.#intact.has(slice) && slice.endOffset > (options.doneOffsetOf?.(each) ?? 0),
         ),
       )
       if (unread.length === 0) return planned
+      const damagedCount = this.damaged.size
       const totalBytes = doneBytes + bytesOf(unread)
       await forEachBounded(unread, concurrencyFor(unread), async (slice) => {
         const read = await unlessDamaged(this.#archive.checkSlice(slice))
         if (read instanceof DamagedObjectError) this.damaged.set(slice.key, read.message)
-        else this.#intact.add(slice.key)
+        else this.#intact.add(slice)
         doneBytes += slice.sizeBytes
         options.onProgress?.(doneBytes, totalBytes)
       })
+      if (this.damaged.size === damagedCount) return planned
     }
   }
 

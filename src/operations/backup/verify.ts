@@ -2,7 +2,7 @@ import { forEachBounded, UsageError } from '../../base/index.ts'
 import type { Timers } from '../../platform/index.ts'
 import { selectorOf } from '../copy/index.ts'
 import { isoTime, unlessDamaged } from './archive.ts'
-import { DamagedObjectError, type Snapshot, type SnapshotName, snapshotNameOf } from './format/index.ts'
+import { DamagedObjectError, type Snapshot, snapshotNameOf } from './format/index.ts'
 import {
   type BackupSelection,
   bytesOf,
@@ -91,10 +91,11 @@ async function readHistory({ archive, inventory, snapshot: newest }: StoredBacku
   const isSelected = selectorOf(patterns)
   const ranges = new Map<string, NeededRange>()
   const problems: string[] = []
+  const keys = new Set(inventory.snapshots.map(({ key }) => key))
   await forEachBounded(inventory.snapshots, maxConcurrentSnapshots, async ({ key }) => {
     const snapshot = await unlessDamaged(archive.readSnapshot(key))
     if (snapshot instanceof DamagedObjectError) return void problems.push(snapshot.message)
-    problems.push(...lostSnapshotsOf(snapshot, inventory.snapshots, newest.keptFromMs))
+    problems.push(...lostSnapshotsOf(snapshot, keys, newest.keptFromMs))
     for (const range of rangesOf(snapshot.topics.filter(({ name }) => patterns.length === 0 || isSelected(name)))) {
       const id = `${range.topicId}/${range.partition}/${range.generation}`
       const { startOffset, endOffset } = ranges.get(id) ?? range
@@ -109,10 +110,10 @@ async function readHistory({ archive, inventory, snapshot: newest }: StoredBacku
 }
 
 /** One sentence for each snapshot that `snapshot` has merged, and that is gone before its expiry. */
-export function lostSnapshotsOf(snapshot: Snapshot, names: readonly SnapshotName[], keptFromMs: number): string[] {
+export function lostSnapshotsOf(snapshot: Snapshot, keys: ReadonlySet<string>, keptFromMs: number): string[] {
   return snapshot.previous
     .filter((key) => (snapshotNameOf(snapshot.clusterId, key)?.timeMs ?? 0) > keptFromMs)
-    .filter((key) => !names.some((name) => name.key === key))
+    .filter((key) => !keys.has(key))
     .map((key) => `${key} is missing`)
 }
 

@@ -131,18 +131,22 @@ class S3Store implements ObjectStore {
   }
 
   async list(prefix: string, options: ListOptions = {}, signal?: AbortSignal): Promise<readonly StoredObject[]> {
-    const objects = (await this.#pages(prefix, undefined, options, signal)).flatMap(({ Contents = [] }) => Contents)
-    return objects
-      .map(({ Key, Size = 0, LastModified }) => ({
+    const found: StoredObject[] = []
+    for await (const { Contents = [] } of this.#pages(prefix, undefined, options, signal)) {
+      const objects = Contents.map(({ Key, Size = 0, LastModified }) => ({
         key: Key!.slice(this.#location.prefix.length),
         sizeBytes: Size,
         modifiedMs: LastModified?.getTime() ?? 0,
       }))
-      .sort((left, right) => (left.key < right.key ? -1 : 1))
+      if (options.onPage === undefined) for (const object of objects) found.push(object)
+      else options.onPage(objects)
+    }
+    return found.sort((left, right) => (left.key < right.key ? -1 : 1))
   }
 
   async listTop(prefix = '', signal?: AbortSignal): Promise<readonly string[]> {
-    const prefixes = (await this.#pages(prefix, '/', {}, signal)).flatMap(({ CommonPrefixes = [] }) => CommonPrefixes)
+    const prefixes: sdk.CommonPrefix[] = []
+    for await (const { CommonPrefixes = [] } of this.#pages(prefix, '/', {}, signal)) prefixes.push(...CommonPrefixes)
     return prefixes.map(({ Prefix }) => Prefix!.slice(this.#location.prefix.length + prefix.length, -1)).sort()
   }
 
@@ -164,29 +168,31 @@ class S3Store implements ObjectStore {
     this.#client.destroy()
   }
 
-  async #pages(
+  async *#pages(
     prefix: string,
     Delimiter: string | undefined,
     { after, limit = Number.POSITIVE_INFINITY }: ListOptions,
     signal: AbortSignal | undefined,
-  ): Promise<sdk.ListObjectsV2CommandOutput[]> {
+  ): AsyncGenerator<sdk.ListObjectsV2CommandOutput> {
     const { Bucket, Key: Prefix } = this.#named(prefix)
-    const pages: sdk.ListObjectsV2CommandOutput[] = []
+    let page: sdk.ListObjectsV2CommandOutput | undefined
     const tokens = new Set<string | undefined>()
     const StartAfter = after === undefined ? undefined : this.#named(after).Key
     let count = 0
     do {
-      const ContinuationToken = pages.at(-1)?.NextContinuationToken || undefined
+      // A copy, because a part of a string keeps the whole response in memory.
+      const ContinuationToken: string | undefined =
+        Buffer.from(page?.NextContinuationToken ?? '').toString() || undefined
       if (tokens.has(ContinuationToken)) {
         const reason = 'The store says that the listing is truncated, but gives no new token to continue it'
         throw new ObjectStoreError(`Cannot list ${this.url}: ${reason}`, { retriable: false })
       }
       tokens.add(ContinuationToken)
       const command = new this.#sdk.ListObjectsV2Command({ Bucket, Prefix, Delimiter, StartAfter, ContinuationToken })
-      pages.push(await this.#attempt('list', signal, (options) => this.#client.send(command, options)))
-      count += pages.at(-1)!.Contents?.length ?? 0
-    } while (pages.at(-1)!.IsTruncated === true && count < limit)
-    return pages
+      page = await this.#attempt('list', signal, (options) => this.#client.send(command, options))
+      count += page.Contents?.length ?? 0
+      yield page
+    } while (page.IsTruncated === true && count < limit)
   }
 
   #named(key: string): { Bucket: string; Key: string } {

@@ -1,4 +1,4 @@
-import type { Slice } from './names.ts'
+import type { Slice, SliceTable } from './slice-table.ts'
 import type { Snapshot } from './snapshot.ts'
 
 /**
@@ -6,19 +6,19 @@ import type { Snapshot } from './snapshot.ts'
  * newest. Those between need no more, since generations and start offsets only grow. A slice that none of them accounts
  * for stays: it may belong to another job.
  */
-export function expiredSlices(
-  slices: readonly Slice[],
+export function* expiredSlices(
+  tables: Iterable<SliceTable>,
   kept: readonly Snapshot[],
   newest: Snapshot,
   limitMs: number,
-): Slice[] {
+): Generator<Slice> {
   const topics = Map.groupBy(
     [...kept, newest].flatMap((snapshot) => snapshot.topics),
     ({ topicId }) => topicId,
   )
   const known = new Set(kept.flatMap((snapshot) => snapshot.topics.filter(({ timeMs }) => timeMs <= limitMs)).map(idOf))
   const deleted = new Set(newest.deletedTopics.filter(({ timeMs }) => timeMs <= limitMs).map(idOf))
-  return slices.filter((slice) => {
+  const isExpired = (slice: Slice) => {
     const versions = topics.get(slice.topicId)
     if (versions === undefined) return deleted.has(slice.topicId)
     if (!known.has(slice.topicId)) return false
@@ -29,7 +29,8 @@ export function expiredSlices(
       // The last slice stays: it is the position of the next backup.
       return slice.endOffset <= range.startOffset && slice.endOffset < range.endOffset
     })
-  })
+  }
+  for (const table of tables) yield* table.all().filter(isExpired)
 }
 
 const idOf = ({ topicId }: { readonly topicId: string }): string => topicId

@@ -18,14 +18,12 @@
 export { footerBytes, maxSliceBytes, sliceKey } from '../../../tiered/slices/index.ts'
 export { ArchiveError, DamagedObjectError } from './errors.ts'
 export { expiredSlices } from './expiry.ts'
+export { type Inventory, inventoryOf, Listing } from './inventory.ts'
 export { mergeSnapshots } from './merge.ts'
 export {
   coverOf,
   formatMarkerKey,
   type Gap,
-  type Inventory,
-  inventoryOf,
-  type Slice,
   type SnapshotName,
   selectionIdOf,
   slicesFrom,
@@ -33,6 +31,7 @@ export {
   snapshotNameOf,
 } from './names.ts'
 export { batchesOfSlice, footerOf, lastBatchRangeOf } from './slice-file.ts'
+export { type Slice, SliceSet } from './slice-table.ts'
 export {
   clusterParts,
   decodeSnapshot,

@@ -1,25 +1,13 @@
 import type { Offset } from '../../../base/index.ts'
-import type { StoredObject } from '../../../platform/index.ts'
 import { crc32c } from '../../../protocol/index.ts'
-import { type SliceName, sliceNameOf } from '../../../tiered/slices/index.ts'
+import type { Slice } from './slice-table.ts'
 import type { PartitionRange } from './snapshot.ts'
-
-export type Slice = SliceName & StoredObject
 
 export interface SnapshotName {
   readonly key: string
   readonly timeMs: number
   /** Empty for a job that takes all topics. */
   readonly selectionId: string
-}
-
-/** The objects of one cluster. */
-export interface Inventory {
-  /** Oldest first. */
-  readonly snapshots: readonly (SnapshotName & StoredObject)[]
-  readonly slices: readonly Slice[]
-  /** The slices of all generations of a partition, by first offset. */
-  of(topicId: string, partition: number): readonly Slice[]
 }
 
 const snapshotPattern = /^cluster\/(\d{4}-\d\d-\d\d)T(\d\d)-(\d\d)-(\d\d\.\d{3})Z(?:-([\da-f]{8}))?\.json$/
@@ -50,21 +38,6 @@ export function snapshotNameOf(clusterId: string, key: string): SnapshotName | u
     snapshotPattern.exec(key.slice(clusterId.length + 1)) ?? []
   const timeMs = date === undefined ? Number.NaN : Date.parse(`${date}T${hours}:${minutes}:${seconds}Z`)
   return timeMs < endOfTimeMs ? { key, timeMs, selectionId } : undefined
-}
-
-/** `objects` is the sorted listing of `<clusterId>/`. Objects with other names belong to somebody else, and are left out. */
-export function inventoryOf(clusterId: string, objects: readonly StoredObject[]): Inventory {
-  const snapshots: (SnapshotName & StoredObject)[] = []
-  const slices: Slice[] = []
-  for (const object of objects) {
-    const name = object.key.slice(clusterId.length + 1)
-    const snapshot = snapshotNameOf(clusterId, object.key)
-    if (snapshot !== undefined) snapshots.push({ ...object, ...snapshot })
-    const slice = sliceNameOf(name)
-    if (slice !== undefined) slices.push({ ...object, ...slice })
-  }
-  const byPartition = Map.groupBy(slices, ({ topicId, partition }) => `${topicId}/${partition}`)
-  return { snapshots, slices, of: (topicId, partition) => byPartition.get(`${topicId}/${partition}`) ?? [] }
 }
 
 /**
