@@ -45,8 +45,9 @@ export const benchmarks: Readonly<Record<string, Benchmark>> = {
     load: () => import('./batches/index.ts'),
   },
   jobs: {
-    summary: 'jobs per second through rookery/queue, beside BullMQ on Redis',
-    flags: 'runs save seconds against',
+    summary: 'streams and queues of a Node service, beside NATS, Redis, BullMQ and RabbitMQ',
+    flags: 'rows systems runs save seconds warm-up against',
+    runs: () => [5, 3],
     load: () => import('./jobs/index.ts'),
   },
   start: {

@@ -1,10 +1,12 @@
 /** The tables and charts that `npm run docs` makes of the rows in results/. */
+
 import { applicationTables } from './applications/tables.ts'
 import { cloudTable, cloudTables } from './cloud/tables.ts'
 import { seconds, summarize } from './failover/analysis.ts'
 import { readAttempts } from './failover/attempts.ts'
 import { chartOf } from './failover/chart.ts'
 import { reportOf } from './failover/report.ts'
+import { publishedJobTables } from './jobs/tables.ts'
 import { markdownTable, reportText } from './report/print.ts'
 import { type Row, readRows, resultsPath } from './report/rows.ts'
 import { ofOneMachine, publishedTable } from './report/table.ts'
@@ -31,6 +33,7 @@ export const benchParts = {
     only('cloud', ['rate-keyed-few on gp3', 'rate-large on gp3', 'rate-large on P10', 'beside-compaction on gp3']),
   ),
   'all-cloud': cloudTables(stored('cloud')),
+  jobs: publishedJobTables(stored('jobs').filter(({ system }) => !system.startsWith('Rookery before'))),
   start: publishedTable(
     only('start', ['dist: startBroker() after import', 'dist: resident memory of rookery start, idle']),
     { heading: 'Case' },

@@ -1,166 +1,113 @@
-import { execFileSync, spawn } from 'node:child_process'
-import { once } from 'node:events'
-import { existsSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
-import { createRequire } from 'node:module'
-import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
-import { freePorts } from '../../test/support/processes/free-ports.ts'
-import { killedAtExit } from '../../test/support/processes/killed-at-exit.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { Context } from '../benchmark.ts'
 import { UsageError } from '../flags.ts'
+import { percentile } from '../report/numbers.ts'
+import { terminalTable } from '../report/print.ts'
+import type { Figures } from '../report/rows.ts'
 import { oldBuildOf } from '../rig/against.ts'
-import { createTopic } from '../rig/create-topic.ts'
 import { ownCheckout } from '../rig/machine.ts'
-import { MeteredCluster } from '../rig/metered-cluster.ts'
 import { inTurn } from '../rig/side-by-side.ts'
+import { caseName, type Load, loads, nodeCounts } from './cases.ts'
+import { nats } from './nats.ts'
+import { rabbitmq } from './rabbitmq.ts'
+import { redis } from './redis.ts'
+import { rookery } from './rookery.ts'
+import type { Side, System } from './system.ts'
+import { jobTables } from './tables.ts'
+
+export const view = null
 
 /**
- * jobs: jobs per second through `add` and the worker of `rookery/queue`, beside BullMQ on Redis.
+ * jobs: one Node service on Rookery, NATS, Redis and RabbitMQ, each with its own Node client, on one node and on three.
  *
- * Workload: one process adds jobs of 100 B and runs them at the same time, with a handler that does nothing. A
- * concurrency of N means N callers that each await one `add` after the other, and a worker with that concurrency. A run
- * ends when the worker has run every added job. Rookery is one node with one partition and its defaults, so it syncs
- * each added job before it answers, and the end of a job within 20 ms. Redis runs with `appendfsync always`, and with its defaults, which
- * keep no log. BullMQ removes completed jobs. `--against` adds the broker and the client of another build.
+ * Workload: one process sends messages of 200 B as JSON, and consumes them with a handler that only parses them. A run ends
+ * when every message is handled. A queue's worker acknowledges each message, and a stream's consumer only its position.
+ * The file of each system has its settings. `--against` adds the brokers and the client of another build.
  *
- * It needs redis-server on the PATH, and installs BullMQ into node_modules/.cache at its first run.
+ * scripts/install-rivals.sh installs the other systems. One that is missing is named and left out.
  * To compare: ratios within one run only. The client shares the machine's cores with the servers.
  */
-export async function run({ against, directory, seconds = 1, runs, results }: Context): Promise<void> {
-  const bullmq = loadBullmq()
-  await using plain = await startRedis(directory, [])
-  await using synced = await startRedis(directory, ['--appendonly', 'yes', '--appendfsync', 'always'])
-  results.note(`BullMQ ${bullmqVersion}, Redis ${synced.version}; runs of ${seconds} s after a warm-up, sides in turn`)
-  const builds = new Map([['Rookery', ownCheckout]])
-  if (against !== undefined) builds.set('Rookery, before', oldBuildOf({ against, directory }).checkout)
-  await using brokers = new AsyncDisposableStack()
-  const sides: Side[] = []
-  for (const [name, checkout] of builds) {
-    const broker = brokers.use(await MeteredCluster.rookery({ checkout }))
-    const client: Client = await import(pathToFileURL(join(checkout, 'src/queue.ts')).href)
-    sides.push({ name, open: (...args) => openRookery(client, broker.port, ...args) })
-  }
-  sides.push(
-    { name: 'BullMQ, defaults', open: (...args) => openBullmq(bullmq, plain.port, ...args) },
-    { name: 'BullMQ, always', open: (...args) => openBullmq(bullmq, synced.port, ...args) },
-  )
-  for (const side of sides) await measure(side, 'warm-up', 100, 2 * seconds)
-  for (let run = 0; run < runs; run++) {
-    for (const concurrency of [100, 1]) {
-      for (const side of inTurn(sides, run)) {
-        const rate = await measure(side, `jobs-${run}-${concurrency}`, concurrency, seconds)
-        results.add(`concurrency ${concurrency}`, side.name, { 'jobs/s': rate })
+export async function run(context: Context): Promise<void> {
+  const { directory, seconds = 1, warmUp = 2 * seconds, runs, rows, results } = context
+  const systems = systemsOf(context)
+  results.note(`Runs of ${seconds} s after a warm-up of ${warmUp} s, sides in turn`)
+  for (const nodeCount of nodeCounts) {
+    const isWanted = (isQueue: boolean, load: Load) =>
+      (isQueue || load.pauseMs === undefined) && matches(caseName(isQueue, nodeCount, load), rows)
+    if (!loads.some((load) => isWanted(true, load) || isWanted(false, load))) continue
+    await using stack = new AsyncDisposableStack()
+    const sides: Side[] = []
+    for (const system of systems) sides.push(...(await system.start({ nodeCount, directory, stack })))
+    for (const load of loads) {
+      await using channels = new AsyncDisposableStack()
+      const services: Service[] = []
+      for (const side of sides.filter(({ isQueue }) => isWanted(isQueue, load))) {
+        services.push(channels.use(await openService(side, load)))
+        await services.at(-1)!.measure(load.pauseMs === undefined ? warmUp : 0)
+      }
+      for (let run = 0; run < runs; run++) {
+        for (const { side, measure } of inTurn(services, run))
+          results.add(caseName(side.isQueue, nodeCount, load), side.name, await measure(seconds))
       }
     }
   }
+  if (results.rows.length === 0) throw new UsageError('No installed system has such a case: check --rows and --systems')
+  for (const table of jobTables(results.rows)) console.log(`\n${terminalTable(table)}`)
 }
 
-type Client = typeof import('../../src/queue.ts')
-
-/** A queue with its worker. */
-interface RunningQueue {
-  add(value: object): Promise<unknown>
-  /** Resolves when the outcomes of the jobs that have run are stored. */
-  close(): Promise<unknown>
-}
-
-interface Side {
-  readonly name: string
-  open(name: string, concurrency: number, handle: (value: unknown) => void): Promise<RunningQueue>
-}
-
-/** The part of BullMQ that is used here. It is no dependency, so its types are not at hand. */
-interface Bullmq {
-  Queue: new (name: string, options: object) => Closable & { add(name: string, data: object): Promise<unknown> }
-  Worker: new (name: string, handler: (job: { data: unknown }) => Promise<void>, options: object) => Closable
-}
-
-interface Closable {
-  waitUntilReady(): Promise<unknown>
-  close(): Promise<void>
-}
-
-const bullmqVersion = '6.9.0'
-const payload = { text: 'x'.repeat(89) }
-
-async function measure(side: Side, name: string, concurrency: number, seconds: number): Promise<number> {
-  let [addedCount, handledCount] = [0, 0]
-  let caughtUp = Promise.withResolvers<void>()
-  const queue = await side.open(name, concurrency, () => ++handledCount >= addedCount && caughtUp.resolve())
-  const addFor = async (ms: number) => {
-    const endMs = performance.now() + ms
-    const caller = async () => {
-      do {
-        addedCount++
-        await queue.add(payload)
-      } while (performance.now() < endMs)
-    }
-    await Promise.all(Array.from({ length: concurrency }, caller))
-    caughtUp = Promise.withResolvers()
-    if (handledCount < addedCount) await caughtUp.promise
-  }
-  // The first jobs wait for the worker's connections.
-  await addFor(0)
-  const [startMs, countBefore] = [performance.now(), addedCount]
-  await addFor(seconds * 1000)
-  const rate = ((addedCount - countBefore) * 1000) / (performance.now() - startMs)
-  await queue.close()
-  if (handledCount !== addedCount) throw new Error(`${side.name} has run ${handledCount} of ${addedCount} jobs`)
-  return rate
-}
-
-async function openRookery(
-  { openQueue, work }: Client,
-  port: number,
-  ...[name, concurrency, handle]: Parameters<Side['open']>
-) {
-  await createTopic(port, name, 1, {})
-  const target = { bootstrapServers: `127.0.0.1:${port}`, topic: name }
-  const queue = await openQueue(target)
-  const worker = await work({ ...target, group: name, from: 'earliest', concurrency }, async (job) =>
-    handle(job.json()),
+function systemsOf({ against, directory, systems: wanted }: Context): System[] {
+  const before = against === undefined ? [] : [rookery('Rookery before', oldBuildOf({ against, directory }).checkout)]
+  const chosen = [rookery('Rookery', ownCheckout), ...before, nats, redis, rabbitmq].filter(({ name }) =>
+    matches(name, wanted),
   )
-  return { add: (value: object) => queue.add(value), close: () => Promise.all([worker.stop(), queue.close()]) }
+  for (const { name, isInstalled } of chosen)
+    if (!isInstalled) console.log(`${name} is left out. scripts/install-rivals.sh installs it`)
+  return chosen.filter(({ isInstalled }) => isInstalled)
 }
 
-async function openBullmq(bullmq: Bullmq, port: number, ...[name, concurrency, handle]: Parameters<Side['open']>) {
-  const connection = { host: '127.0.0.1', port }
-  const queue = new bullmq.Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } })
-  const worker = new bullmq.Worker(name, async (job) => void handle(job.data), { connection, concurrency })
-  await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()])
-  return { add: (value: object) => queue.add('job', value), close: () => Promise.all([worker.close(), queue.close()]) }
+function matches(name: string, texts = ''): boolean {
+  return texts
+    .toLowerCase()
+    .split('|')
+    .some((text) => name.toLowerCase().includes(text))
 }
 
-function loadBullmq(): Bullmq {
-  const directory = join(ownCheckout, 'node_modules/.cache', `bullmq-${bullmqVersion}`)
-  const manifest = join(directory, 'package.json')
-  if (!existsSync(join(directory, 'node_modules/bullmq'))) {
-    mkdirSync(directory, { recursive: true })
-    writeFileSync(manifest, JSON.stringify({ private: true, dependencies: { bullmq: bullmqVersion, ioredis: '5' } }))
-    const args = ['install', '--prefix', directory, '--ignore-scripts', '--no-audit', '--no-fund']
-    execFileSync('npm', args, { cwd: directory, stdio: 'inherit' })
-  }
-  return createRequire(manifest)('bullmq')
+interface Service extends AsyncDisposable {
+  readonly side: Side
+  measure(seconds: number): Promise<Figures>
 }
 
-async function startRedis(parent: string, settings: readonly string[]) {
-  const [port] = await freePorts(1)
-  const args = ['--bind', '127.0.0.1', '--port', `${port}`, '--dir', mkdtempSync(join(parent, 'redis-')), ...settings]
-  const child = spawn('redis-server', args, { stdio: ['ignore', 'pipe', 'inherit'] })
-  killedAtExit.add(child)
-  let output = ''
-  await new Promise<void>((resolve, reject) => {
-    child.stdout.on('data', (chunk) => {
-      output += chunk
-      if (output.includes('Ready to accept connections')) resolve()
-    })
-    child.once('error', () => reject(new UsageError('bench jobs needs redis-server on the PATH')))
-    child.once('exit', () => reject(new Error(`redis-server has ended:\n${output}`)))
+const text = 'x'.repeat(150)
+const catchUpTimeoutMs = 120_000
+let channelCount = 0
+
+async function openService(side: Side, { callers, pauseMs, concurrency }: Load): Promise<Service> {
+  let delays: number[] = []
+  const channel = await side.open({
+    name: `jobs-${channelCount++}`,
+    concurrency,
+    handle: ({ sentMs }) => void delays.push(performance.now() - sentMs),
   })
-  const stop = async () => {
-    child.kill('SIGKILL')
-    await once(child, 'exit')
-    killedAtExit.delete(child)
+  const measure = async (seconds: number): Promise<Figures> => {
+    delays = []
+    let sentCount = 0
+    const startMs = performance.now()
+    const call = async () => {
+      do {
+        // A fixed pause could fall into step with a worker's polls.
+        if (pauseMs !== undefined) await sleep(pauseMs * (0.5 + Math.random()))
+        await channel.send({ sequence: sentCount++, sentMs: performance.now(), text })
+      } while (performance.now() < startMs + seconds * 1000)
+    }
+    await Promise.all(Array.from({ length: callers }, call))
+    for (const endMs = performance.now() + catchUpTimeoutMs; delays.length < sentCount && performance.now() < endMs; )
+      await sleep(1)
+    if (delays.length !== sentCount)
+      throw new Error(`${side.name} has handled ${delays.length} of ${sentCount} messages`)
+    const rate = (sentCount * 1000) / (performance.now() - startMs)
+    return { ...(pauseMs === undefined && { 'messages/s': rate }), 'ms p50': percentile(delays, 50) }
   }
-  return { port: port!, version: /version=([\d.]+)/.exec(output)?.[1], [Symbol.asyncDispose]: stop }
+  // The first messages wait for the consumer's connections.
+  await measure(0)
+  return { side, measure, [Symbol.asyncDispose]: async () => void (await channel.close()) }
 }

@@ -1,0 +1,26 @@
+import { counted } from '../../src/base/index.ts'
+
+export interface Load {
+  readonly name: string
+  /** Each awaits one send after the other. */
+  readonly callers: number
+  /** The mean pause of a caller between two sends. Such a load measures the delay, and not the rate. */
+  readonly pauseMs?: number
+  /** Of a worker. */
+  readonly concurrency: number
+}
+
+export const loads: readonly Load[] = [
+  { name: '100 callers', callers: 100, concurrency: 100 },
+  { name: '1 caller', callers: 1, concurrency: 100 },
+  { name: 'idle worker', callers: 1, pauseMs: 40, concurrency: 1 },
+]
+
+export const nodeCounts = [1, 3]
+
+export const kindOf = (isQueue: boolean): string => (isQueue ? 'Queue' : 'Stream')
+
+/** `Queue: 3 nodes, 100 callers` */
+export function caseName(isQueue: boolean, nodeCount: number, load: Load): string {
+  return `${kindOf(isQueue)}: ${counted(nodeCount, 'node')}, ${load.name}`
+}

@@ -1,0 +1,83 @@
+import { mkdtempSync } from 'node:fs'
+import { join } from 'node:path'
+import { freePorts } from '../../test/support/processes/free-ports.ts'
+import { isInstalled, requireRival, rivalPath, startServer } from './rival-servers.ts'
+import type { Channel, ChannelOptions, Message, Side, Site, System } from './system.ts'
+
+const program = rivalPath('redis-server/bin/redis-server')
+const host = '127.0.0.1'
+
+/** Streams and BullMQ, with an append-only file. Redis confirms a write before its replicas have it, so it runs only alone. */
+export const redis: System = {
+  name: 'Redis',
+  isInstalled: isInstalled(program, 'bullmq'),
+  start: async (site) => (site.nodeCount > 1 ? [] : [...(await start(site, true)), ...(await start(site, false))]),
+}
+
+async function start(site: Site, syncs: boolean): Promise<Side[]> {
+  const port = (await freePorts(1))[0]!
+  const dir = mkdtempSync(join(site.directory, 'redis-'))
+  const settings = { bind: host, port, dir, save: '', appendonly: 'yes', appendfsync: syncs ? 'always' : 'everysec' }
+  await startServer(
+    site,
+    program,
+    Object.entries(settings).flatMap(([key, value]) => [`--${key}`, `${value}`]),
+  )
+  // The client connects again until the server listens.
+  const admin = connect(port).on('error', () => undefined)
+  const version = /redis_version:(\S+)/.exec(await admin.info('server').finally(() => admin.disconnect()))![1]
+  const mode = syncs ? 'syncs' : 'no sync'
+  const bullmq = `BullMQ ${requireRival('./node_modules/bullmq/package.json').version} on Redis, ${mode}`
+  return [
+    ...[false, true].map((isQueue) => ({
+      name: `Redis ${version} Streams, ${mode}`,
+      isQueue,
+      open: (options: ChannelOptions) => openStream(port, isQueue, options),
+    })),
+    { name: bullmq, isQueue: true, open: (options) => openBullmq(port, options) },
+  ]
+}
+
+function connect(port: number, options = {}) {
+  return new (requireRival('ioredis'))({ host, port, protocol: 2, ...options })
+}
+
+/** Redis has no cumulative acknowledgement. With NOACK a group stores only its position, which comes closest. */
+async function openStream(
+  port: number,
+  isQueue: boolean,
+  { name, concurrency, handle }: ChannelOptions,
+): Promise<Channel> {
+  const [writer, reader] = [connect(port, { enableAutoPipelining: true }), connect(port)]
+  await writer.xgroup('CREATE', name, name, '0', 'MKSTREAM')
+  const limits = isQueue ? ['COUNT', concurrency] : ['COUNT', 1000, 'NOACK']
+  let isOpen = true
+  const read = async () => {
+    for (let acknowledging: unknown; isOpen; ) {
+      const reading = reader.xreadgroup('GROUP', name, 'reader', 'BLOCK', 500, ...limits, 'STREAMS', name, '>')
+      const [found] = await Promise.all([reading, acknowledging])
+      const entries: [id: string, fields: [string, string]][] = found?.[0][1] ?? []
+      for (const [, [, text]] of entries) handle(JSON.parse(text))
+      if (isQueue && entries.length > 0) acknowledging = reader.xack(name, name, ...entries.map(([id]) => id))
+    }
+  }
+  const reading = read()
+  return {
+    send: (message) => writer.xadd(name, 'MAXLEN', '~', 200_000, '*', 'value', JSON.stringify(message)),
+    async close() {
+      isOpen = false
+      await reading
+      await writer.del(name)
+      await Promise.all([writer.quit(), reader.quit()])
+    },
+  }
+}
+
+async function openBullmq(port: number, { name, concurrency, handle }: ChannelOptions): Promise<Channel> {
+  const { Queue, Worker } = requireRival('bullmq')
+  const connection = { host, port }
+  const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } })
+  const worker = new Worker(name, async ({ data }: { data: Message }) => handle(data), { connection, concurrency })
+  await Promise.all([queue.waitUntilReady(), worker.waitUntilReady()])
+  return { send: (message) => queue.add('job', message), close: () => Promise.all([worker.close(), queue.close()]) }
+}

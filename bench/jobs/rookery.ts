@@ -1,0 +1,48 @@
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { counted } from '../../src/base/index.ts'
+import { MeteredCluster } from '../rig/metered-cluster.ts'
+import type { Channel, ChannelOptions, Side, Site, System } from './system.ts'
+
+/** The brokers and the client of one checkout. They have their defaults, so they sync before they confirm. */
+export function rookery(name: string, checkout: string): System {
+  return { name, isInstalled: true, start: (site) => start(name, checkout, site) }
+}
+
+async function start(system: string, checkout: string, { nodeCount, stack }: Site): Promise<Side[]> {
+  const load = (file: string) => import(pathToFileURL(join(checkout, 'src', file)).href)
+  const { connect }: typeof import('../../src/client.ts') = await load('client.ts')
+  const { openQueue, work }: typeof import('../../src/queue.ts') = await load('queue.ts')
+  const config = { 'default.replication.factor': nodeCount, 'min.insync.replicas': Math.min(2, nodeCount) }
+  const { port } = stack.use(await MeteredCluster.rookery({ checkout, nodeCount, config }))
+  const bootstrapServers = `127.0.0.1:${port}`
+  const kafka = stack.use(await connect({ bootstrapServers }))
+
+  const openConsumer = async ({ name, handle }: ChannelOptions): Promise<Channel> => {
+    const consumer = await kafka.consume({ group: name, topics: name, from: 'earliest' }, (record) =>
+      handle(record.json()),
+    )
+    return {
+      send: (value) => kafka.send(name, { key: `k${value.sequence % 1000}`, value }),
+      close: () => consumer.stop(),
+    }
+  }
+  const openWorker = async ({ name, concurrency, handle }: ChannelOptions): Promise<Channel> => {
+    const target = { bootstrapServers, topic: name }
+    const queue = await openQueue(target)
+    const worker = await work({ ...target, group: name, from: 'earliest', concurrency }, async (job) =>
+      handle(job.json()),
+    )
+    return { send: (value) => queue.add(value), close: () => Promise.all([worker.stop(), queue.close()]) }
+  }
+  return [false, true].flatMap((isQueue) =>
+    [1, 12].map((partitions) => ({
+      name: `${system}, ${counted(partitions, 'partition')}, syncs`,
+      isQueue,
+      async open(options) {
+        await kafka.createTopic(options.name, { partitions })
+        return await (isQueue ? openWorker : openConsumer)(options)
+      },
+    })),
+  )
+}
