@@ -62,10 +62,10 @@ describe('a producer', () => {
       const producer = new Producer(cluster, { findTopic })
       await producer.send('orders', { value: 'a' })
       await producer.send('news', { value: 'x' })
+      await wait(1000)
       const { clock } = cluster.platform
       const monotonic = clock.monotonic.bind(clock)
       vi.spyOn(clock, 'monotonic').mockImplementation(() => monotonic() + 3_600_000)
-      await wait(1000)
       await producer.send('news', { value: 'x' })
       await wait(100)
       expect(cluster.lastKnownTopic('orders')).toBeUndefined()
