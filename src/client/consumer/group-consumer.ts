@@ -376,7 +376,9 @@ export class GroupConsumer {
     partition.isRepeatDue = false
     if (partition.feed !== undefined) this.#prefetcher.remove(partition.feed)
     await this.#dispatcher.drain(partition, this.#drainMs)
-    const limitMs = Math.min(timeoutMs, lastCommitTimeoutMs)
+    // The group may have given the new topic's partition to another member, and then refuses every commit for it.
+    const isRecreated = partition.topicId !== partition.place.topicId && !this.#isStopping
+    const limitMs = Math.min(timeoutMs, isRecreated ? catchUpTimeoutMs : lastCommitTimeoutMs)
     const isOverdue = (await within(platform.timers, limitMs, this.#committer.flush(partition))) === 'overdue'
     // In a rebalance the next owner repeats the records. At a stop the caller must learn of it.
     if (isOverdue && this.#isStopping) {

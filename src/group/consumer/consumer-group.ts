@@ -208,8 +208,14 @@ export class ConsumerGroup implements Group {
     const stale = knowsMemberEpochs ? 'stale-member-epoch' : 'illegal-generation'
     if (epoch > memberEpoch) return stale
     const epochs = PartitionMap.ofEpochs([...assignedPartitions, ...partitionsPendingRevocation], memberEpoch)
+    // A member may go on in a topic that was created again, and must commit there before it releases the old one.
+    const isFree = (topicId: Uuid, partition: number) =>
+      epoch === memberEpoch && this.#holderCounts.get(topicId, partition) === undefined
     const isHeldSince = request.topics.every(({ topicId, partitions }) =>
-      partitions.every(({ partition }) => (epochs.get(topicId, partition) ?? Number.POSITIVE_INFINITY) <= epoch),
+      partitions.every(
+        ({ partition }) =>
+          (epochs.get(topicId, partition) ?? Number.POSITIVE_INFINITY) <= epoch || isFree(topicId, partition),
+      ),
     )
     return isHeldSince ? null : stale
   }
