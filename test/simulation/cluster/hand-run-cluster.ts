@@ -83,6 +83,11 @@ export class HandRunCluster {
     return this.#runs.get(this.#brokerIds.find((id) => this.node(id))!)!.parts!
   }
 
+  /** Undefined unless the node is a broker that runs. */
+  partsOf(id: number): NodeParts | undefined {
+    return this.#runs.get(id)?.parts
+  }
+
   partition(topic: string): PartitionImage {
     return this.parts.coordination.image.topics.byName(topic)!.partitions[0]!
   }
