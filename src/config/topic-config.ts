@@ -235,10 +235,13 @@ export function topicValuesOf(overrides: TopicOverrides, inherited: ReadonlyMap<
 
 /** A new replica of a tiered topic copies about one segment, and local retention frees whole ones. */
 const maxTieredSegmentBytes = 128 * 1024 * 1024
+/** A new scheduler replays the delivered jobs in the dirty part of its log, and skips their tombstones in the clean part. */
+const scheduleDirtyRatio = 0.1
 
 /** `overrides` over `inherited`, both valid texts by topic key. */
 export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<string, string>): TopicConfig {
   const typed = topicValuesOf(overrides, inherited)
+  const cleansEarly = typed.scheduleTarget !== '' && !overrides.has(topicKeys.minCleanableDirtyRatio.name)
   const isTiered = typed.remoteStorageEnable
   const maxSegmentBytes = isTiered ? Math.max(maxTieredSegmentBytes, typed.maxMessageBytes) : Number.POSITIVE_INFINITY
   return Object.freeze({
@@ -276,7 +279,7 @@ export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<
     compressionLz4Level: typed.compressionLz4Level,
     compressionZstdLevel: typed.compressionZstdLevel,
     deleteRetentionMs: typed.deleteRetentionMs,
-    minCleanableDirtyRatio: typed.minCleanableDirtyRatio,
+    minCleanableDirtyRatio: Math.min(typed.minCleanableDirtyRatio, cleansEarly ? scheduleDirtyRatio : 1),
     minCompactionLagMs: typed.minCompactionLagMs,
     maxCompactionLagMs: typed.maxCompactionLagMs,
     uncleanLeaderElectionEnable: typed.uncleanLeaderElectionEnable,

@@ -89,11 +89,14 @@ export class RecordCursor {
     return true
   }
 
-  /** Key, value and headers of the record, in memory that does not keep the batch alive. */
+  /** Key, value and headers of the record, as views of the batch. */
+  content(): RecordContent {
+    return contentOf(this.bytes.subarray(this.#bodyStart, this.end))
+  }
+
+  /** As `content`, in memory that does not keep the batch alive. */
   copyContent(): RecordContent {
-    const reader = new VarintReader(Buffer.from(this.bytes.subarray(this.#bodyStart, this.end)))
-    reader.varint() // the offset delta
-    return { key: reader.nullableBytes(), value: reader.nullableBytes(), headers: readHeaders(reader, reader.end) }
+    return contentOf(Buffer.from(this.bytes.subarray(this.#bodyStart, this.end)))
   }
 
   /**
@@ -109,4 +112,10 @@ export class RecordCursor {
     at = setVarint(target, at, delta)
     return at + bytes.copy(target, at, this.#bodyStart, this.end)
   }
+}
+
+function contentOf(body: Buffer): RecordContent {
+  const reader = new VarintReader(body)
+  reader.varint() // the offset delta
+  return { key: reader.nullableBytes(), value: reader.nullableBytes(), headers: readHeaders(reader, reader.end) }
 }

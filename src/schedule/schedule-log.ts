@@ -18,6 +18,7 @@ import {
 import type { Partition } from '../replication/index.ts'
 import { DeliveryError } from './delivery-error.ts'
 import { idOf, type RecordId } from './id-table.ts'
+import { SeenKeys } from './seen-keys.ts'
 
 /** Records by offset. One in a damaged batch has the error instead. */
 export type Contents = Map<Offset, RecordContent | CorruptBatchError>
@@ -42,6 +43,8 @@ export class ScheduleLog {
   #scannedOffset: Offset = 0
   /** The last offset of each id between the cursors, ascending. */
   readonly #unsettled = new Map<RecordId, Offset>()
+  /** Undefined once the log has been read to its end. */
+  #seenKeys: SeenKeys | undefined = new SeenKeys()
 
   constructor(replica: Partition, offload: Offload, pace: Pacer) {
     this.#replica = replica
@@ -59,19 +62,23 @@ export class ScheduleLog {
     return this.#settledOffset
   }
 
-  /** Passes the committed records up to the last stable offset to `apply`, each once. */
+  /** Passes the committed records up to the last stable offset to `apply`, each once. It may leave out a tombstone that deletes nothing. */
   async readSettled(apply: (key: Buffer, record: KafkaRecord) => void): Promise<void> {
     const endOffset = this.#replica.lastStableOffset
     while (this.#settledOffset < endOffset) {
       const range = { fetchOffset: this.#settledOffset, endOffset, maxBytes: readBytes, withAborted: true }
       this.#settledOffset = await this.#read(range, async (batch) => {
-        for (const record of readRecords(batch, await this.#open(batch))) {
+        for (const cursor = new RecordCursor(batch, await this.#open(batch)); cursor.next(); ) {
           // A topic may have had records without a key before it became a schedule topic.
-          if (record.key !== null) apply(record.key, record)
+          if (cursor.keyBytes < 0 || this.#seenKeys?.matters(cursor) === false) continue
+          const { key, value, headers } = cursor.content()
+          apply(key!, { offset: cursor.offset, timestamp: cursor.timestamp, key, value, headers })
           if (this.#pace.isSpent) await this.#pace.nextTurn()
         }
+        if (this.#pace.isSpent) await this.#pace.nextTurn()
       })
     }
+    if (this.#replica.isEndKnown && this.#settledOffset >= this.#replica.lastStableOffset) this.#seenKeys = undefined
     for (const [id, offset] of this.#unsettled) {
       if (offset >= this.#settledOffset) break
       this.#unsettled.delete(id)

@@ -9,16 +9,19 @@ import type { SegmentStore } from './segment-store.ts'
  * at this size at the latest. Compaction still merges their segments up to `segment.bytes`.
  */
 const maxCoordinatorSegmentBytes = 2 * 1024 * 1024
+/** The same holds for a new scheduler, which delivers nothing until it has read its log. */
+const maxScheduleSegmentBytes = 1024 * 1024
 
 /** Decides when the active segment is too full or too old for another batch. */
 export class RollPolicy {
   readonly #platform: Platform
-  readonly #maxBytes: number
+  readonly #isInternal: boolean
+  #maxBytes = 0
   #config: TopicConfig
   #maxAgeMs = 0
 
   constructor(platform: Platform, topic: string, config: TopicConfig) {
-    this.#maxBytes = isInternalTopic(topic) ? maxCoordinatorSegmentBytes : Number.POSITIVE_INFINITY
+    this.#isInternal = isInternalTopic(topic)
     this.#platform = platform
     this.#config = config
     this.reset(config)
@@ -27,6 +30,8 @@ export class RollPolicy {
   /** Draws a new jitter, for a new segment or new settings. */
   reset(config: TopicConfig): void {
     const { cleanupPolicy, segmentMs, maxCompactionLagMs, segmentJitterMs } = config
+    if (config.schedule !== undefined) this.#maxBytes = maxScheduleSegmentBytes
+    else this.#maxBytes = this.#isInternal ? maxCoordinatorSegmentBytes : Number.POSITIVE_INFINITY
     // Only closed segments are compacted.
     const ageMs = cleanupPolicy.compact ? Math.min(segmentMs, maxCompactionLagMs) : segmentMs
     const maxJitterMs = Math.min(segmentJitterMs, ageMs, 2 ** 48 - 1)

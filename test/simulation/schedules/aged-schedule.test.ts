@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest'
+import { openQueueOn } from '../../../src/queue/queue.ts'
+import { onStage } from '../stale/stage.ts'
+
+test('compaction soon removes delivered jobs, and a restart keeps the pending job and not the cancelled one', () =>
+  onStage({ brokerIds: [1] }, async (s) => {
+    await s.create('jobs', [1])
+    const queue = await openQueueOn(s.platform, { bootstrapServers: 'n1', topic: 'jobs' })
+    await queue.add(1, { delay: '2m' })
+    const cancelled = await queue.add(2, { delay: '2m' })
+    for (let count = 0; count < 60; count++) await queue.add('x'.repeat(100_000), { delay: 1 }).then(() => s.wait(100))
+    await queue.cancel(cancelled.id)
+    await queue.close()
+    await s.until(() => s.log(1, 'jobs.scheduled').sizeBytes < 1_500_000)
+    s.cluster.kill([1])
+    await s.start([1])
+    await s.wait(120_000)
+    expect((await s.stored(1, 'jobs')).split(' ').slice(60)).toEqual(['1'])
+  }))
