@@ -10,6 +10,7 @@ export const brokerConditionKinds = [
   'different-retention',
   'held-retention',
   'low-memory',
+  'full-heap',
   'busy-disk',
   'slow-lookup',
   'unusable-certificate',

@@ -4,6 +4,7 @@ import {
   type HeapBudgetOptions,
   type HeapKind,
   heapKinds,
+  type Platform,
   type Timer,
   type Timers,
   type TopClient,
@@ -18,8 +19,11 @@ const checkDelayMs = 1000
 const floodShare = 0.01
 /** A data thread's top client is forgotten after this time without a report. */
 const reportLifeMs = 3_600_000
+/** V8 collects halfway between the live heap and the limit at the latest. So at this use, four fifths are live. */
+const fullHeapRatio = 0.9
+const heapCheckMs = 10_000
 
-interface HeapWatchOptions extends Omit<HeapBudgetOptions, 'onAsked'> {
+interface HeapWatchOptions extends Omit<HeapBudgetOptions, 'onAsked'>, Pick<Platform, 'heapUse'> {
   readonly timers: Timers
   readonly logger: Logger
   readonly metrics: Metrics
@@ -34,6 +38,7 @@ export class HeapWatch {
   readonly #lines: RepeatedLines
   #reported: { readonly client: TopClient; readonly atMs: number } | undefined
   #checkTimer: Timer | undefined
+  #heapTimer: Timer | undefined
 
   constructor(options: HeapWatchOptions) {
     this.#options = options
@@ -41,6 +46,7 @@ export class HeapWatch {
     // An alert sees the first refusal only if the counter was there before.
     for (const kind of heapKinds) options.metrics.counter(`StateRefusals,kind=${kind}`)
     this.budget = new HeapBudget({ ...options, onAsked: (kind, refusal) => this.#onAsked(kind, refusal) })
+    if (options.heapUse !== undefined) this.#watchHeap()
   }
 
   /** The client behind a flood, on any thread. */
@@ -58,6 +64,26 @@ export class HeapWatch {
   }
 
   conditions(): BrokerCondition[] {
+    return [...this.#budgetConditions(), ...this.#heapConditions()]
+  }
+
+  /** The budget counts only the state that it knows. This also shows a leak. */
+  #heapConditions(): BrokerCondition[] {
+    const ratio = this.#options.heapUse?.() ?? 0
+    if (ratio < fullHeapRatio) return []
+    return [{ kind: 'full-heap', message: `The heap is ${Math.round(100 * ratio)} % full`, isCritical: false }]
+  }
+
+  #watchHeap(): void {
+    const { timers, logger } = this.#options
+    this.#heapTimer = timers.set(heapCheckMs, () => {
+      for (const { kind, message } of this.#heapConditions())
+        if (this.#lines.admits(kind)) logger.warn({ reason: message }, 'heap is nearly full')
+      this.#watchHeap()
+    })
+  }
+
+  #budgetConditions(): BrokerCondition[] {
     const { usedRatio, largestKind } = this.budget
     if (usedRatio < warningRatio) return []
     const client = this.floodingClient
@@ -70,6 +96,7 @@ export class HeapWatch {
 
   stop(): void {
     this.#checkTimer?.cancel()
+    this.#heapTimer?.cancel()
   }
 
   get #reportedClient(): TopClient | undefined {
@@ -91,7 +118,7 @@ export class HeapWatch {
     this.#checkTimer = undefined
     const { topClient } = this.budget
     if (topClient !== undefined) report?.(topClient)
-    const [condition] = this.conditions()
+    const [condition] = this.#budgetConditions()
     if (condition === undefined || !this.#lines.admits(condition.kind)) return
     logger.warn({ reason: conditionText(condition, true) }, 'memory budget is nearly used up')
   }

@@ -13,6 +13,8 @@ export interface Platform {
   readonly memory: MemoryLimits
   /** The times of the calling thread. A simulation has none. */
   readonly loopTimes?: () => LoopTimes
+  /** The used part of the calling thread's heap, garbage included. At 1 the process ends. A simulation has none. */
+  readonly heapUse?: () => number
 }
 
 /** Totals since the thread's start. */

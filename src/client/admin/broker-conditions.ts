@@ -22,8 +22,9 @@ const advice: Readonly<Record<string, string>> = {
   'wrong-store': 'Check its remote.log.storage.url, and that a shared directory is mounted',
   'diverged-node': 'Replace that node as a dead machine, with empty data directories',
   'different-retention': 'Give all brokers the same log.retention.* and log.cleanup.policy settings',
-  'held-retention': 'Start a broker that has this partition. Until then, disks fill up',
+  'held-retention': 'Start the nodes that are down, or repair the links to them. Until then, disks fill up',
   'low-memory': 'Stop the client that floods it, delete what is unused, or give the node more memory',
+  'full-heap': 'Restart the node before the heap runs out, and give it more memory or a higher --max-old-space-size',
   'busy-disk':
     'If it lasts, give the disk more throughput or operations, or add a broker. A backlog or a catch-up ends by itself',
   'slow-lookup':

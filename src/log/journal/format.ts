@@ -19,7 +19,7 @@
  * | key           | ASCII   | topic id, then `<topic>-<partition>`                               |
  * | batches       | bytes   | as they stand in the segment                                       |
  */
-import { partitionName, type Uuid } from '../../base/index.ts'
+import { ownCopy, partitionName, type Uuid } from '../../base/index.ts'
 import { crc32 } from '../../protocol/index.ts'
 
 /** Commits are padded to this size, so that no write touches the block of an earlier commit. */
@@ -39,7 +39,7 @@ export const noCommit: CommitPosition = { fileNumber: 0, position: 0 }
 
 /** The bytes that identify a log in its entries. */
 export function journalKey(topicId: Uuid, topic: string, partition: number): Buffer {
-  return Buffer.from(`${topicId}${partitionName(topic, partition)}`, 'latin1')
+  return ownCopy(Buffer.from(`${topicId}${partitionName(topic, partition)}`, 'latin1'))
 }
 
 export function parseJournalKey(key: string): { readonly topicId: Uuid; readonly name: string } {

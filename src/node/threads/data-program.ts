@@ -62,7 +62,7 @@ class DataThread {
   readonly #config: ParsedConfig
   readonly #logger: Logger
   readonly #metrics = new Metrics()
-  readonly #heap: HeapBudget
+  readonly #heap: HeapWatch
   readonly #certificates: ListenerCertificates
   /** By follower: the monotonic time at which a fetch was last reported. */
   readonly #fetchReportedMs = new Map<BrokerId, number>()
@@ -111,7 +111,7 @@ class DataThread {
       isInCluster: !this.#config.isAlone,
       thread: { index, table: input.heapTable },
       report: (client) => this.#first.tell('onTopClient', client),
-    }).budget
+    })
     // The first thread watches the same files, and logs what happens to them.
     this.#certificates = new ListenerCertificates(this.#config, platform, silentLogger)
   }
@@ -148,6 +148,7 @@ class DataThread {
         await this.#loop.whenDelivered()
       },
       stopReplicas: () => {
+        this.#heap.stop()
         this.#certificates.stop()
         this.#parts?.stop()
       },
@@ -176,7 +177,7 @@ class DataThread {
 
   async #openLogs(...[labels, unopened]: Parameters<DataThreadCalls['openLogs']>): Promise<OpenedLogs> {
     const { openLogs = openLogManager } = this.#inline
-    const options = this.#base.logOptions(this.#heap, this.#input.handleLimits)
+    const options = this.#base.logOptions(this.#heap.budget, this.#input.handleLimits)
     const errors = new Map([...unopened].map(([path, error]) => [path, receivedError(error) as StorageError]))
     const logs = await openLogs({
       ...options,
@@ -251,7 +252,7 @@ class DataThread {
     const first = this.#first
     const image = () => this.#image
     const [config, certificates, logger, metrics] = [this.#config, this.#certificates, this.#logger, this.#metrics]
-    const heap = this.#heap
+    const heap = this.#heap.budget
     const common = { config, certificates, platform, logger, metrics, heap, dynamicConfig: this.#dynamicConfig }
     await certificates.start()
     const tiering = await this.#base.openTiering(heap, logs.clusterId)

@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os'
-import { getHeapStatistics } from 'node:v8'
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import { memoryLimitsFor } from '../memory-limits.ts'
 import type { MemoryLimits } from '../ports.ts'
 
@@ -12,12 +12,23 @@ const semiSpaceCount = 3
 
 /** V8 derives the heap's limit from the container's, unless an option gives it. */
 export function realMemoryLimits(): MemoryLimits {
-  return memoryLimitsOf({
+  return memoryLimitsOf(processFacts())
+}
+
+/** Only the old generation can run out. Bun and Deno have other heaps, for which this is 0. */
+export function heapUse(): number {
+  if (process.versions.bun !== undefined || process.versions.deno !== undefined) return 0
+  const old = getHeapSpaceStatistics().filter(({ space_name: name }) => !name.startsWith('new_'))
+  return old.reduce((sum, space) => sum + space.space_used_size, 0) / oldGenerationBytes(processFacts())
+}
+
+function processFacts(): ProcessFacts {
+  return {
     options: [process.env.NODE_OPTIONS ?? '', ...process.execArgv].join(' '),
     heapLimitBytes: getHeapStatistics().heap_size_limit,
     memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
     workerOldMb: process.getBuiltinModule('node:worker_threads').resourceLimits?.maxOldGenerationSizeMb,
-  })
+  }
 }
 
 interface ProcessFacts {

@@ -4,7 +4,7 @@ import { Resolver } from '../resolver.ts'
 import { createClientPlatform } from './client-platform.ts'
 import { RealFiles } from './files.ts'
 import { lookUpInSystem } from './look-up.ts'
-import { realMemoryLimits } from './memory-limits.ts'
+import { heapUse, realMemoryLimits } from './memory-limits.ts'
 import { RealNetwork } from './network.ts'
 import { RealOffload } from './offload.ts'
 
@@ -20,6 +20,7 @@ export function createRealPlatform(): Platform {
     offload: realOffload,
     memory: realMemoryLimits(),
     loopTimes,
+    heapUse,
   }
 }
 
