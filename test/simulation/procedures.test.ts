@@ -10,7 +10,7 @@ import { expectSeedsPass, timeout } from './series.ts'
 const textOf = (path: string) => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
 
 test('the guarantees page has the table that the judge goes by', () => {
-  expect(textOf('docs/guarantees.md')).toContain(guaranteesTable())
+  expect(textOf('docs/reference/recoveries.md')).toContain(guaranteesTable())
 })
 
 test('each fix that the long run takes out is in the sources once', () => {

@@ -1,4 +1,4 @@
-/** What each procedure may cost. The judge allows exactly this, and a test compares it with the table in docs/guarantees.md. */
+/** What each procedure may cost. The judge allows exactly this, and a test compares it with the table in docs/reference/recoveries.md. */
 
 export type State = 'records' | 'groups' | 'jobs' | 'schedules'
 
@@ -14,13 +14,13 @@ const keepsAll = { records: {}, groups: {}, jobs: {}, schedules: {} }
 
 export const guarantees = {
   'older-metadata': {
-    title: '[Older metadata](runbooks/lost-metadata.md), and a refill of what it lacks',
+    title: '[Older metadata](../runbooks/lost-metadata.md), and a refill of what it lacks',
     ...keepsAll,
   },
-  rescue: { title: '[A rescue](runbooks/lost-majority.md) from a node that was in sync', ...keepsAll },
-  refill: { title: 'A new cluster that is [refilled](runbooks/set-aside-logs.md)', ...keepsAll },
+  rescue: { title: '[A rescue](../runbooks/lost-majority.md) from a node that was in sync', ...keepsAll },
+  refill: { title: 'A new cluster that is [refilled](../runbooks/set-aside-logs.md)', ...keepsAll },
   restore: {
-    title: '[A restore](backup-and-move.md#restore-after-a-loss)',
+    title: '[A restore](../backup-and-move.md#restore-after-a-loss)',
     records: { mayLose: 'records written since the last snapshot' },
     groups: { mayRepeat: 'their work since that snapshot' },
     jobs: { mayLose: 'jobs added since that snapshot', mayRepeat: 'jobs finished since that snapshot' },
@@ -30,7 +30,7 @@ export const guarantees = {
     },
   },
   'restore-until': {
-    title: '[A restore to a time](backup-and-move.md#undo-a-mistake)',
+    title: '[A restore to a time](../backup-and-move.md#undo-a-mistake)',
     records: {
       mayLose:
         'records written after that time. In the topics that the restore names, it may lose all records since the last snapshot before that time',
@@ -49,8 +49,8 @@ export const guarantees = {
       mayRepeat: 'jobs in the same cases in which groups repeat work',
     },
   },
-  move: { title: '[A planned move](backup-and-move.md#a-planned-move)', ...keepsAll },
-  'way-back': { title: '[The way back](backup-and-move.md#the-way-back)', ...keepsAll },
+  move: { title: '[A planned move](../backup-and-move.md#a-planned-move)', ...keepsAll },
+  'way-back': { title: '[The way back](../backup-and-move.md#the-way-back)', ...keepsAll },
   'more-partitions': { title: 'More partitions', ...keepsAll },
   'recreated-topic': {
     title: "A queue's topic is deleted and created again",
