@@ -1,10 +1,19 @@
 import { expect, test } from 'vitest'
 import type { LocalLog } from '../../../src/log/local-log.ts'
 import { workOn } from '../../../src/queue/worker.ts'
-import { offsets, onStage } from './stage.ts'
+import { offsets, onStage, type Stage } from './stage.ts'
 
 const often = ['log.retention.check.interval.ms=1000', 'log.initial.task.delay.ms=0', 'log.cleaner.backoff.ms=1000']
 const never = ['log.initial.task.delay.ms=3000000']
+
+/** Node 1 uses its journal while many partitions are written at once. Resolves with the function that writes to them. */
+async function useJournal(s: Stage) {
+  const busy = Array.from({ length: 20 }, (_, i) => `busy${i}`)
+  for (const name of busy) await s.create(name, [1], {}, { waitMs: 20 })
+  const writeAll = () => Promise.all(busy.map((name) => s.write(name, 'any')))
+  for (let round = 0; round < 20; round++) await writeAll()
+  return writeAll
+}
 
 test('a log gets a setting that changes while it opens', () =>
   onStage({}, async (s) => {
@@ -90,32 +99,26 @@ test.each([
 ])('retention deletes nothing if %s during its check', (_, kept) =>
   onStage({ brokerIds: [1], settings: never }, async (s) => {
     await s.create('t', [1], { 'retention.ms': '1000' })
-    await s.create('busy', [1])
     await s.write('t', 'old')
     await s.wait(2000)
-    // With two logs in use, the journal acknowledges a record without the mutex that the check holds.
-    await s.write('busy', 'any')
-    let writing: Promise<void> | undefined
+    // The journal acknowledges a record without the mutex that the check holds.
+    const writeAll = await useJournal(s)
     // The last read of the check is slow.
     ;(s.log(1, 't') as LocalLog).segments[0]!.correctLargestTimestamp = async () => {
-      writing = kept === 'old' ? s.configure('t', 'retention.ms', '-1') : s.write('t', 'new')
-      await s.wait(500)
+      await (kept === 'old' ? s.configure('t', 'retention.ms', '-1') : Promise.all([writeAll(), s.write('t', 'new')]))
       return false
     }
     await s.parts(1).logs.enforceRetention()
-    await writing
     expect(await s.stored(1, 't')).toBe(kept)
   }),
 )
 
 test('retention keeps a record without a timestamp that is only in the journal', () =>
   onStage({ brokerIds: [1], settings: never }, async (s) => {
-    const busy = Array.from({ length: 20 }, (_, i) => `busy${i}`)
-    for (const name of [...busy, 't']) await s.create(name, [1], { 'retention.ms': '20000' }, { waitMs: 20 })
+    await s.create('t', [1], { 'retention.ms': '20000' })
     await s.write('t', 'old', { timestamp: -1 })
     await s.wait(25_000)
-    const writeAll = () => Promise.all(busy.map((name) => s.write(name, 'any')))
-    for (let round = 0; round < 20; round++) await writeAll()
+    const writeAll = await useJournal(s)
     await Promise.all([writeAll(), s.write('t', 'new', { timestamp: -1 })])
     await s.parts(1).logs.enforceRetention()
     expect(await s.stored(1, 't')).toBe('old new')
