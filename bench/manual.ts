@@ -24,7 +24,7 @@ const rates = stored('throughput')
 export const benchParts = {
   // The manual shows no earlier version.
   ...applicationTables(stored('applications').filter(({ system }) => system !== 'before')),
-  failover: failoverSentence(),
+  failover: failoverTable(),
   headline: headlineTable(rates),
   rates: publishedRates(rates, isHeadline),
   'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
@@ -50,15 +50,19 @@ export const benchFiles = {
   'docs/images/throughput.svg': durabilityChart(ofOneMachine(brokerRows(rates, isHeadline))),
 }
 
-function failoverSentence(): string {
+function failoverTable(): string {
   const waitOf = (id: string, name: string) =>
-    seconds(kills.cells.find(({ system, scenario }) => system === id && scenario === name)!.waitMs.median)
-  const [own, kafka] = [waitOf('rookery-raft', 'kill-leader'), waitOf('kafka-kraft', 'kill-leader')]
-  const [ownEqual, kafkaEqual] = [waitOf('rookery-sessions', 'equal-leader'), waitOf('kafka-kraft', 'equal-leader')]
+    `${seconds(kills.cells.find(({ system, scenario }) => system === id && scenario === name)!.waitMs.median)} s`
+  const systems = ['rookery-raft', 'rookery-zookeeper', 'kafka-kraft', 'kafka-zookeeper']
+  const table = markdownTable({
+    head: ['Writes stop after a kill of', 'Rookery, Raft', 'Rookery, ZooKeeper', 'Kafka, KRaft', 'Kafka, ZooKeeper'],
+    body: [
+      ['A broker', ...systems.map((id) => waitOf(id, 'kill-leader'))],
+      ['The controller', ...systems.map((id) => waitOf(id, 'kill-both'))],
+    ],
+  })
   return (
-    `When one of three nodes is killed, and it is not the controller, **writes resume after ${own} s**. With Kafka they take ${kafka} s. ` +
-    'Both had their default timeouts, one machine, and a producer that polls for the new leader.\n' +
-    'Rookery is faster because it notices a dead process at once, while Kafka waits for a timeout, the session timeout. ' +
-    `If both wait for a timeout of 3 s, they are about equally fast: ${ownEqual} s and ${kafkaEqual} s.`
+    `${table}\n\nThese are medians, with default timeouts and a producer that polls for the new leader. With Raft, Rookery notices a dead process at once, ` +
+    `and the others wait for a timeout. If both wait for 3 s, Rookery takes ${waitOf('rookery-sessions', 'equal-leader')} and Kafka ${waitOf('kafka-kraft', 'equal-leader')}.`
   )
 }

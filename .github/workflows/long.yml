@@ -3,6 +3,12 @@ name: Long run
 on:
   schedule:
     - cron: "17 2 * * *"
+  workflow_call:
+    inputs:
+      once:
+        description: Run every step once, however long that takes
+        type: boolean
+        default: false
   workflow_dispatch:
     inputs:
       minutes:
@@ -36,7 +42,10 @@ jobs:
         with:
           init-shell: none
       - run: node scripts/ensure-installed.cjs && scripts/install-peers.sh --long
+      - run: npm run test:long -- --once
+        if: inputs.once
       - run: npm run test:long -- --minutes "$MINUTES"
+        if: ${{ !inputs.once }}
         env:
           MINUTES: ${{ inputs.minutes || 180 }}
       - uses: actions/upload-artifact@v4

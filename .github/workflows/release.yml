@@ -16,8 +16,13 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  long:
+    uses: ./.github/workflows/long.yml
+    with:
+      once: true
+
   publish:
-    needs: ci
+    needs: [ci, long]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     environment: release

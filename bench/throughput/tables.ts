@@ -51,22 +51,29 @@ export function publishedRates(stored: readonly Row[], isChosen: (row: Case) => 
 /** The loads in README, each with its title there. */
 const headlines = new Map([
   ['keyed, 100 partitions', 'Writing single records to 100 partitions'],
-  ['96 producers that each await a record', '96 producers that each await a record'],
   ['one 100 B record at a time', 'One producer that awaits each record'],
   ['1 KiB in 128 KiB batches', 'Writing large batches'],
-  ['JSON with lz4', 'Writing compressed JSON'],
   ['fetch from files', 'Reading a backlog of large batches'],
-  ['fetch of single records', 'Reading a backlog of single records'],
+  ['3 replicas over TLS, 96 producers, a group reading', 'Three nodes over TLS, 96 producers'],
 ])
 
-/** Markdown for README. */
+/** Markdown for README. It has rates, because a tie among ratios can look worse than a loss. */
 export function headlineTable(stored: readonly Row[]): string {
+  const systems = [systemOf('Rookery', 'sync'), systemOf('Kafka', 'no sync'), systemOf('Kafka', 'sync')]
   const body = [...headlines].flatMap(([name, title]) => {
     const rows = publishable(brokerRows(stored, (row) => row.name === name))
-    const [defaults, synced] = (['defaults', 'both sync'] as const).map((level) => rows[0] && comparisonOf(rows, level))
-    return defaults ? [[title, defaults.text, (synced?.ratio === undefined ? defaults : synced).text]] : []
+    const { shown } = cases.find((each) => each.name === name)!
+    const rateOf = (system: string) => {
+      const row = rows.find((each) => each.system === system)
+      return row === undefined || row.isSteady === false ? '' : count(mediansOf(row)[shown]!)
+    }
+    return rows.length === 0 ? [] : [[shown === 'records/s' ? title : `${title}, in ${shown}`, ...systems.map(rateOf)]]
   })
-  return markdownTable({ head: ['Load', 'With their defaults', 'If both wait for the disk'], body })
+  const table = markdownTable({
+    head: ['Records a second', 'Rookery', 'Kafka', 'Kafka, if it waits for the disk'],
+    body,
+  })
+  return `${table}\n\n${runsNote(brokerRows(stored, ({ name }) => headlines.has(name)))}`
 }
 
 /** `changes` are Rookery's settings that differ from its defaults. */

@@ -25,7 +25,8 @@
  * takes down what was started before it, and the caller gets its error.
  *
  * Invariants:
- * - Nothing here decides anything about records, metadata or groups: it only connects.
+ * - The rules for records, metadata and groups are in the layers below. Decisions here concern this node itself: its health, its
+ *   clock, whether it is cut off, and the rescue of its metadata.
  * - The listeners are paused until the start has finished.
  * - A control plane is used only through `ControlPlane` and `MetadataQuorum`, never synchronously: it may be in another
  *   thread. It does not send the broker's heartbeats, so a node whose event loop hangs is fenced while its quorum goes

@@ -272,7 +272,7 @@ export const apis = {
   UnregisterController: api(94, 'UnregisterController', UnregisterControllerRequest, UnregisterControllerResponse),
 } as const
 
-/** The APIs that Kafka lacks. Only brokers send them. */
+/** The APIs that Kafka lacks. Brokers send Replicate and Relay, and Rookery's tools send the others. */
 export const ownApis = {
   Replicate: api(ReplicateRequest.apiKey, 'Replicate', ReplicateRequest, ReplicateResponse),
   Relay: api(RelayRequest.apiKey, 'Relay', RelayRequest, RelayResponse),

@@ -130,7 +130,7 @@ function judgeWalk(
   )
 }
 
-/** A log from `logStartOffset` to `logEndOffset` is empty, and starts within the first of the batches: so the log does that they are of. */
+/** True if the log is empty, and its start lies inside the first batch. DeleteRecords can leave a leader's log start there. */
 export function startsWithin(
   { logStartOffset, logEndOffset }: { readonly logStartOffset: Offset; readonly logEndOffset: Offset },
   batches: Buffer,

@@ -15,8 +15,11 @@ const maxEntriesOfTopic = 3000
 
 /**
  * Remembers what mirrors have made in the target, so that they remove that and nothing else. It is stored as fingerprints
- * in the `mirror.copied` setting of the copies, and so reaches the next command. A topic's owner can write that setting:
- * brokers guard the entries for ACLs and quotas, and those for groups need a look at `claimantsOf`.
+ * in the `mirror.copied` setting of the copies, and so reaches the next command.
+ *
+ * A topic's owner can write that setting too, and could forge an entry to make a mirror remove what another team owns. Brokers
+ * refuse such entries for ACLs and quotas. A stored entry for a group is only a claim of the topic that holds it, so the caller
+ * must check the topics of `claimantsOf` before it removes anything.
  */
 export class Ledger {
   readonly #target: Cluster
@@ -29,7 +32,7 @@ export class Ledger {
   readonly #entries = new Map<string, Set<string>>()
   /** The topics that hold each stored entry for a group's setting. */
   #holders = new Map<string, string[]>()
-  /** The entries that this process has added itself, each after its topic and a blank. */
+  /** The entries that this process has added itself, as `<topic> <entry>`. They cannot be forged. */
   readonly #added = new Set<string>()
 
   constructor(target: Cluster, isStored: boolean) {
@@ -87,7 +90,7 @@ export class Ledger {
     }
   }
 
-  /** Entries that find no room are not stored. A promotion names what is then left over. */
+  /** Entries beyond `maxEntriesOfTopic` are not stored. Later commands cannot remove what those stand for, and a promotion names it. */
   async save(): Promise<void> {
     if (!this.#isStored) return
     // A claim stays on its topic. On another one it would pass for the claim of that topic's owners.

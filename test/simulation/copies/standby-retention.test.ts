@@ -22,7 +22,7 @@ test('a standby frees the records that its source has deleted, and expires the c
       const hasSegment = (name: string) =>
         simulation
           .host('t1')
-          .disk.list(`/data/${name}-0`)!
+          .disk.list(`/data/kafka/${name}-0`)!
           .some((file) => /^0+\.log$/.test(file.name))
       expect([await read('dropped', 't1'), names.every(hasSegment)]).toEqual(['abc', true])
       await until(() => !names.some(hasSegment), 60_000)

@@ -7,7 +7,8 @@ import type { LogDirectory } from '../log-directory.ts'
 type Directories = readonly LogDirectory[]
 
 /**
- * Leaves one log of each partition and topic id at the start: the newest. It stays offline if a newer one may be damaged or
+ * A move between log directories that was cut short leaves a partition in both. At the start, this keeps the newest log.
+ * It stays offline if a newer one may be damaged or
  * in a directory that could not be opened. A directory that fails meanwhile reports that itself.
  */
 export async function settleLogs(directories: Directories, areAllOpen: boolean, logger: Logger): Promise<void> {
@@ -47,12 +48,12 @@ async function setAside(name: string, outdated: LogDirectory, kept: LogDirectory
   await outdated.setAside(name, 'second-copy')
 }
 
-/** Call before a log leaves, since the metadata may still name its directory. */
+/** Notes where the partition is now. Call it before the outdated log is removed: the metadata may still name that directory. */
 async function notePeer(name: string, outdated: LogDirectory, kept: LogDirectory): Promise<void> {
   if (outdated.notes.get(name)?.peer === undefined) await outdated.notes.set(name, { peer: kept.directoryId })
 }
 
-/** True if each record of `older` is in `newer`, or below its log start. An epoch has one leader, so one record tells. */
+/** True if each record of `older` is in `newer`, or below its log start. Logs that share an offset's epoch agree up to that offset. */
 function covers(newer: LocalLog, older: LocalLog): boolean {
   const last = older.logEndOffset - 1
   if (last < Math.max(older.logStartOffset, newer.logStartOffset)) return true
@@ -67,7 +68,7 @@ export async function dropNotes(name: string, directories: Directories, assigned
   }
 }
 
-/** Positive if the log in `one` is newer. Between equal logs, one without a peer wins, then the target of a switch. */
+/** Positive if the log in `one` is newer. Of equal logs, one that is in no move wins, and a move's target wins over its source. */
 function compare(name: string, one: LogDirectory, other: LogDirectory): number {
   const [a, b] = [one.replicas.log(name)!, other.replicas.log(name)!]
   const lead = a.latestEpoch - b.latestEpoch || a.logEndOffset - b.logEndOffset || a.logStartOffset - b.logStartOffset
@@ -78,7 +79,11 @@ function compare(name: string, one: LogDirectory, other: LogDirectory): number {
   return lead || rank(one) - rank(other)
 }
 
-/** True if the notes lead, through open directories only, to a log without a peer or to both ends of a switch. */
+/**
+ * True if no newer log of the partition can be in a directory that failed to open. A move leaves a note that names its other
+ * directory, the peer, so this follows the notes from `start`. All peers must be open. The last one must have a log and no
+ * peer, or name a directory that was visited already, as both ends of an unfinished move do.
+ */
 function isTrailComplete(name: string, start: LogDirectory, directories: Directories): boolean {
   const trail = new Set([start])
   for (const directory of trail) {
