@@ -11,7 +11,7 @@ import {
   type StorageError,
 } from '../../log/index.ts'
 import { decodeRecords, emptyImage, type MetadataImage } from '../../metadata/index.ts'
-import type { GivenSocket, GroupMember, GroupProgram, HeapBudget } from '../../platform/index.ts'
+import type { GivenSocket, GroupMember, GroupProgram } from '../../platform/index.ts'
 import { leaderCalls, surveyReplicas } from '../../replication/spread/index.ts'
 import { type Logger, Metrics, type MetricValues, probeLoopDelay, silentLogger } from '../../telemetry/index.ts'
 import { HeapWatch } from '../heap-watch.ts'

@@ -68,7 +68,7 @@ export class Stage {
   state = (topic: string) => this.topic(topic)!.partitions[0]!
   log = (id: number, topic: string) => this.parts(id).logs.get(topic, 0)!
   wait = (ms: number) => pause(this.platform.timers, ms)
-  inSync = (topic: string, count = 3) => this.until(() => this.topic(topic)?.partitions[0]!.isr.length === count)
+  inSync = (topic: string, count = 3) => this.until(() => this.topic(topic)?.partitions[0]?.isr.length === count)
 
   async until(condition: () => boolean | Promise<boolean>): Promise<void> {
     for (let waitedMs = 0; !(await condition()); waitedMs += 20) {
