@@ -7,7 +7,7 @@ import {
 } from '../config/index.ts'
 import type { ConfigChange } from '../control-plane/index.ts'
 import type { ConfigsImage, MetadataImage } from '../metadata/index.ts'
-import { ErrorCode, type OffsetCommitRequest } from '../protocol/index.ts'
+import { apis, ErrorCode, type OffsetCommitRequest } from '../protocol/index.ts'
 import type { RequestContext, ServedApi } from './api.ts'
 
 const key = mirrorTopicKeys.mirrorCopied.name
@@ -51,23 +51,37 @@ export function admitMirrorChanges(
   return { changes: new Map([...changes].filter(([name]) => !isMirrorKey(name))) }
 }
 
-/** Applies the request's `mirrorFence`. A mirror that was cut off during a promotion may send its requests much later. */
+/**
+ * Applies the request's `mirrorFence`. A mirror that was cut off during a promotion may send its requests much later.
+ *
+ * A promotion waits only for the leaders of its topics, so another broker may not know of it yet. That broker catches up before
+ * a change of settings, and before a promotion's last offsets. It then refuses a mirror's frequent offsets without catching up.
+ */
 export function fencedByPromotion(served: ServedApi): ServedApi {
   if (!('mirrorFence' in served.api.request.fields)) return served
+  const isForLeader = served.api.key === apis.DeleteRecords.key
   return {
     ...served,
     handle(request, context) {
-      for (const { topic, lastState } of (request as Pick<OffsetCommitRequest, 'mirrorFence'>).mirrorFence) {
-        const state = context.services.coordination.image.configs
-          .of('topic', topic)
-          .get(mirrorTopicKeys.mirrorState.name)
-        // The refusal must not reveal a hidden topic.
-        if (isPastMirrorState(state, lastState) && context.permissions.has('describe', 'topic', topic))
-          return { body: served.errorResponse(request, ErrorCode.FENCED_STATE_EPOCH, context.apiVersion) }
-      }
-      return served.handle(request, context)
+      const { mirrorFence } = request as Pick<OffsetCommitRequest, 'mirrorFence'>
+      if (mirrorFence.length === 0) return served.handle(request, context)
+      const refuse = (errorCode: ErrorCode) => ({ body: served.errorResponse(request, errorCode, context.apiVersion) })
+      const handle = () =>
+        isFenced(mirrorFence, context) ? refuse(ErrorCode.FENCED_STATE_EPOCH) : served.handle(request, context)
+      if (isForLeader || mirrorFence.every(({ lastState }) => lastState === 'following')) return handle()
+      return context.services.coordination
+        .catchUp()
+        .then((hasCaughtUp) => (hasCaughtUp ? handle() : refuse(ErrorCode.REQUEST_TIMED_OUT)))
     },
   }
+}
+
+function isFenced(fence: OffsetCommitRequest['mirrorFence'], { services, permissions }: RequestContext): boolean {
+  return fence.some(({ topic, lastState }) => {
+    const state = services.coordination.image.configs.of('topic', topic).get(mirrorTopicKeys.mirrorState.name)
+    // The refusal must not reveal a hidden topic.
+    return isPastMirrorState(state, lastState) && permissions.has('describe', 'topic', topic)
+  })
 }
 
 const stored = new WeakMap<ConfigsImage, ReadonlySet<string>>()
