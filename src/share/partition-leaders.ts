@@ -110,6 +110,9 @@ export class PartitionLeaders {
 
   async #open(key: SharePartitionKey): Promise<Opened> {
     const generation = this.#generation
+    const { groupSettings, refreshSettings } = this.#parts
+    // A worker sets read_committed just before it joins. One try is enough, so that the group goes on without a controller.
+    if (groupSettings(key.groupId).shareIsolationLevel !== 'read_committed') await refreshSettings()
     const isChecked = await this.check(key)
     const loaded = this.get(key)
     if (isChecked && loaded !== undefined) return loaded

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest'
+import { alterShareOffsets, Cluster } from '../../../src/client/index.ts'
 import type { LocalLog } from '../../../src/log/local-log.ts'
+import { apis } from '../../../src/protocol/index.ts'
 import { workOn } from '../../../src/queue/worker.ts'
-import { offsets, onStage, type Stage } from './stage.ts'
+import { offsets, onStage, type Stage, transactions } from './stage.ts'
 
 const often = ['log.retention.check.interval.ms=1000', 'log.initial.task.delay.ms=0', 'log.cleaner.backoff.ms=1000']
 const never = ['log.initial.task.delay.ms=3000000']
@@ -142,4 +144,22 @@ test("from: 'earliest' runs the waiting jobs although their leader's metadata is
     await runJobs('creates-the-internal-topic')
     s.network.delay('n4', 'n3', 500)
     await runJobs('g')
+  }))
+
+test("the first worker of a group with offsets runs no aborted job although the leader's metadata is late", () =>
+  onStage({ voterIds: [4] }, async (s) => {
+    for (const topic of [offsets, transactions]) await s.placeCoordinator(topic, 1)
+    await s.create('t', [3, 1, 2])
+    const producer = { ...(await s.newProducer('shop')), transactionalId: 'shop' }
+    await s.write('t', 'aborted', { producer, version: 12 })
+    await s.ask(1, apis.EndTxn, 5, { ...producer, committed: false })
+    await s.write('t', 'real')
+    const admin = await Cluster.connect({ platform: s.platform, bootstrapServers: 'n1', timeoutMs: 30_000 })
+    await alterShareOffsets(admin, 'g', [{ topic: 't', partition: 0, newOffset: 0 }])
+    await s.wait(1000)
+    s.network.delay('n4', 'n3', 500)
+    const jobs: unknown[] = []
+    await workOn(s.platform, { bootstrapServers: 'n1', topic: 't', group: 'g' }, (job) => void jobs.push(job.valueText))
+    await s.until(() => jobs.includes('real'))
+    expect(jobs).toEqual(['real'])
   }))

@@ -32,6 +32,7 @@ async function setUp() {
     brokers: { image: () => ({ topics: { byId: () => ({ name: 'jobs', partitions: [replica] }) } }) },
     replicas: { led: () => replica, leads: () => true },
     groupSettings: () => ({ shareDeliveryCountLimit: 5 }),
+    refreshSettings: async () => true,
     onChange() {},
   } as never)
   const startOfNewSession = async () => {
