@@ -67,6 +67,11 @@ describe('three processes', { tags: 'long' }, () => {
     expect([...logs.values()].join()).toContain('as an observer')
   }, 360_000)
 
+  test('serve kafkajs and our client, which start while a node is cut off for a minute', async () => {
+    const { violations } = await runChaos({ seed: 5, faults: ['cut one off for a minute'], maxFaults: 1 })
+    expect(violations).toEqual([])
+  }, 600_000)
+
   test('are seen to lose what a leader that is cut off acknowledges alone', async () => {
     const { violations } = await runChaos({ seed: 3, faults: ['cut one off'], maxFaults: 2, acks: 1 })
     expect(violations.map(({ property }) => property)).toContain('lost write')

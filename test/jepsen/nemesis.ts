@@ -1,7 +1,9 @@
 import { until } from '../support/condition.ts'
 import { type Way, waysBetween, waysFrom } from '../support/faults/links.ts'
+import { Applications } from './clients/applications.ts'
 import { pause } from './clients/session.ts'
 import { type FaultyCluster, nodeIds } from './cluster.ts'
+import type { Violation } from './judge/history.ts'
 
 /** Uniform in [0, 1), from a seed (mulberry32). */
 export function randomFrom(seed: number): () => number {
@@ -20,6 +22,8 @@ export interface Target {
   readonly random: () => number
   /** Whether every node knows every partition with all its replicas in sync. */
   readonly isInSync: () => Promise<boolean>
+  /** Takes the findings of a fault that brings its own clients. Only such a fault needs it. */
+  readonly report?: (summary: string, violations: readonly Violation[]) => void
 }
 
 interface Means extends Target {
@@ -218,6 +222,30 @@ const faults: Readonly<Record<string, Fault>> = {
   },
 }
 
+/** Their applications have no certificates and no logins. */
+const unsecuredFaults: Readonly<Record<string, Fault>> = {
+  ...faults,
+  'cut one off for a minute': async ({ cluster, pick, between, isInSync, report }) => {
+    await until(isInSync, 'all replicas are in sync before the cut', patienceMs)
+    const [id, topic] = [pick(), `applications-${between(0, 1e9)}`]
+    await cluster.createTopic(topic, nodeIds.length)
+    await using applications = new Applications([...cluster.addresses.values()], topic)
+    applications.startWriters()
+    await applications.untilCommitted(0)
+    await held(cluster, waysBetween([id], others(id)), async () => {
+      // By then the node has given up waiting for the quorum, and serves again.
+      await pause(15_000)
+      const startedMs = performance.now()
+      applications.startWriters()
+      applications.startConsumers()
+      await pause(30_000)
+      await Promise.all([applications.expectProgress(await applications.untilCommitted(startedMs)), pause(15_000)])
+    })
+    await until(isInSync, 'all replicas are in sync after the cut', patienceMs)
+    report!(await applications.finish(), applications.violations)
+  },
+}
+
 const securedFaults: Readonly<Record<string, Fault>> = {
   ...faults,
   'replace certificates': async ({ cluster, isInSync }) => {
@@ -227,7 +255,7 @@ const securedFaults: Readonly<Record<string, Fault>> = {
 }
 
 export function faultNamesOf({ security }: FaultyCluster): readonly string[] {
-  return Object.keys(security === undefined ? faults : securedFaults)
+  return Object.keys(security === undefined ? unsecuredFaults : securedFaults)
 }
 
 /** Throws when the cluster doesn't come to what the fault waits for. */
@@ -238,7 +266,7 @@ export function inflict(name: string, target: Target): Promise<void> {
     return left[Math.floor(random() * left.length)]!
   }
   const between = (minMs: number, maxMs: number) => Math.round(minMs + random() * (maxMs - minMs))
-  return securedFaults[name]!({ ...target, pick, between })
+  return (securedFaults[name] ?? unsecuredFaults[name]!)({ ...target, pick, between })
 }
 
 function others(id: number): number[] {

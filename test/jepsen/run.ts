@@ -207,8 +207,12 @@ class ChaosRun {
     this.#step(name)
     const fromMs = performance.now()
     this.#faults.set(name, (this.#faults.get(name) ?? 0) + 1)
+    const report = (summary: string, violations: readonly Violation[]) => {
+      this.#step(`  ${summary}`)
+      this.#violations.push(...violations)
+    }
     try {
-      await inflict(name, { cluster: this.#cluster, random: this.#random, isInSync: () => this.#isInSync() })
+      await inflict(name, { cluster: this.#cluster, random: this.#random, isInSync: () => this.#isInSync(), report })
     } catch (error) {
       this.#violation('progress', `${(error as Error).message}; ${await this.#describe()}`)
       return false
@@ -379,7 +383,7 @@ class ChaosRun {
         const id = await session.coordinator(group)
         const client = id === undefined ? undefined : await session.connection(id)
         if (client === undefined) return false
-        return (await committedOffsets(this.#world, client, 'final', group, partitions, false)) !== undefined
+        return (await committedOffsets(this.#world, client, 'final', group, partitions)) !== undefined
       }
       await until(readAll, `offsets of ${group} are told`, recoveryMs)
     }

@@ -76,7 +76,6 @@ export async function committedOffsets(
   process: string,
   group: string,
   partitions: readonly number[],
-  mayBeStale: boolean,
 ): Promise<ReadonlyMap<number, Position> | undefined> {
   const { recording, topic } = world
   const invokedMs = recording.now()
@@ -94,7 +93,6 @@ export async function committedOffsets(
         group,
         partition: partitionIndex,
         offset: committedOffset,
-        mayBeStale,
         invokedMs,
         completedMs,
         outcome: 'ok',

@@ -59,7 +59,7 @@ export class Member {
       memberId: this.#memberId,
       generation: joined.generationId,
     }
-    const positions = await committedOffsets(world, client, this.name, membersGroup, partitions, false)
+    const positions = await committedOffsets(world, client, this.name, membersGroup, partitions)
     if (positions === undefined) return
     // A leader of before the epoch of what is committed may not have it: it isn't asked.
     for (const [partition, { leaderEpoch }] of positions) this.#session.atLeastEpoch(partition, leaderEpoch)

@@ -30,7 +30,7 @@ export class Register {
       const next = () => ({ offset: this.#offset++, leaderEpoch: -1 })
       while (!world.isDraining && (await commit(world, client, committer, 0, next()))) {
         this.#acknowledgedCount++
-        if (world.random() < 0.3) await committedOffsets(world, client, this.name, this.name, [0], true)
+        if (world.random() < 0.3) await committedOffsets(world, client, this.name, this.name, [0])
         await pause(30 * world.random())
       }
       await pause(20)

@@ -83,8 +83,6 @@ export interface Committed extends Operation {
   readonly partition: number
   /** -1: nothing. */
   offset: number
-  /** Whether a coordinator that is no longer one may have answered. */
-  readonly mayBeStale: boolean
 }
 
 /** A member was given its partitions in a generation of its group. */

@@ -76,7 +76,7 @@ export function commit(process: string, span: Span, offset: number, facts: Parti
 
 /** What is committed for partition 0 of group g, as somebody was told who may count on it. */
 export function committed(span: Span, offset: number, facts: Partial<Committed> = {}): Committed {
-  return { ...operation('c', span), kind: 'committed', group: 'g', partition: 0, offset, mayBeStale: false, ...facts }
+  return { ...operation('c', span), kind: 'committed', group: 'g', partition: 0, offset, ...facts }
 }
 
 export function assignment(process: string, generation: number, partitions: readonly number[]): Assignment {

@@ -5,8 +5,7 @@ import { type Commit, type Committed, type History, told, type Violation, Violat
  *
  * - **offset from nowhere**: what is told was committed by somebody, or is nothing.
  * - **stale committed offset**: what is told is no older than what was acknowledged before it was asked for: an older one makes a
- *   consumer read again what its group is done with. Where `mayBeStale` a coordinator that was cut off may have answered with what it knew
- *   last: Kafka's do as well. It counts at once after a member was given its generation, which only a true coordinator can store, and in the end.
+ *   consumer read again what its group is done with.
  * - **two owners**: in one generation of a group a partition has one owner.
  */
 export function judgeOffsets(history: Pick<History, 'commits' | 'committed' | 'assignments'>): readonly Violation[] {
@@ -32,7 +31,6 @@ function judgeCommitted(committed: Committed, commits: readonly Commit[], violat
     violations.add('offset from nowhere', `${committed.offset} of ${place} was told to ${told(committed)}`)
     return
   }
-  if (committed.mayBeStale) return
   // The value is right if one of its commits may have taken effect after all that were over before it.
   const lastCompletedMs = same.reduce((last, { completedMs }) => Math.max(last, completedMs), Number.NEGATIVE_INFINITY)
   const newer = commits.find(

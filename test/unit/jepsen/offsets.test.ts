@@ -38,14 +38,6 @@ describe('the judge of committed offsets', () => {
     expect(broken({ commits, committed: [committed([5, 6], -1)] })).toEqual(['stale committed offset'])
   })
 
-  test('lets whoever may be out of date tell an older offset, but none from nowhere', () => {
-    const commits = [commit('a', [1, 2], 10), commit('a', [3, 4], 20)]
-    expect(broken({ commits, committed: [committed([5, 6], 10, { mayBeStale: true })] })).toEqual([])
-    expect(broken({ commits, committed: [committed([5, 6], 11, { mayBeStale: true })] })).toEqual([
-      'offset from nowhere',
-    ])
-  })
-
   test('refuses a partition with two owners in one generation', () => {
     expect(broken({ assignments: [assignment('a', 1, [0, 1]), assignment('b', 1, [2])] })).toEqual([])
     expect(broken({ assignments: [assignment('a', 1, [0]), assignment('b', 2, [0])] })).toEqual([])
