@@ -12,7 +12,7 @@ import { expectCaught, timeout } from './series.ts'
 import { shareBugs } from './share/bugs.ts'
 import { runQueue } from './share/run.ts'
 import { swarmBugs } from './swarm/bugs.ts'
-import { seedsWith } from './swarm/draw.ts'
+import { seedsWith, staleNames } from './swarm/draw.ts'
 import { runSwarm } from './swarm/run.ts'
 import { slipBugs } from './swarm/slips/bugs.ts'
 
@@ -49,7 +49,12 @@ describe.each([
   test.for(Object.entries(bugs))('%s', async ([, bug]) => {
     const seeds = seedsWith(bug.needs, bug.seed)
     // No bug needs these, and the seeds were found without them.
-    const without = ['capped-disks', 'switching-logs', ...(bug.needs.includes('rescue') ? [] : ['rescue'])]
+    const without = [
+      'capped-disks',
+      'switching-logs',
+      ...staleNames,
+      ...(bug.needs.includes('rescue') ? [] : ['rescue']),
+    ]
     await expectCaught(bug, 400, () => runSwarm({ seed: seeds.next().value, without }))
   })
 })

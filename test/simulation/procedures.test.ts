@@ -6,6 +6,7 @@ import { guaranteesTable } from './procedures/guarantees.ts'
 import { pairName, pairs } from './procedures/plan.ts'
 import { runProcedures } from './procedures/run.ts'
 import { expectSeedsPass, timeout } from './series.ts'
+import { staleFixes } from './swarm/stale/fixes.ts'
 
 const textOf = (path: string) => readFileSync(join(import.meta.dirname, '../..', path), 'utf8')
 
@@ -14,7 +15,7 @@ test('the guarantees page has the table that the judge goes by', () => {
 })
 
 test('each fix that the long run takes out is in the sources once', () => {
-  for (const { file, text } of Object.values(fixes))
+  for (const { file, text } of [...Object.values(fixes), ...Object.values(staleFixes).flatMap(({ edits }) => edits)])
     expect(textOf(file).split(text), `${file}: ${text}`).toHaveLength(2)
 })
 

@@ -4,6 +4,7 @@ import { scaled } from '../support/scale.ts'
 import { seriesLength } from '../support/seeds.ts'
 import { runSeedTwice } from './presets.ts'
 import { expectSeedsPass, timeout } from './series.ts'
+import { staleNames } from './swarm/draw.ts'
 
 /** `npm run test:crashes` raises these. */
 const nodeSeeds = scaled(seriesLength(4, 8), 'ROOKERY_NODE_SEEDS')
@@ -75,6 +76,22 @@ describe('a simulated cluster', { timeout }, () => {
 test('the swarm keeps records where tiering, a copy with gaps and a wrong clock meet', { timeout }, async () => {
   const only = ['tiering', 'mirror', 'wrong-clock', 'store-away', 'kill']
   await expectSeedsPass(['swarm'], { seeds: 3, only, least: { acked: 100, objects: 2, gaps: 1 } })
+})
+
+test.for([
+  ['long-cut,roaming,newcomers', { transactionsCommitted: 5, commits: 5, newcomersInCuts: 1 }],
+  ['long-pause,admins,hasty-producers', { confirmedChanges: 20 }],
+  ['late-metadata,recreated-topics,newcomers', { recreatedTopics: 2, newcomers: 2 }],
+  ['stop,slow-calls,sparse-records', { slowCalls: 10, sparseRecords: 10 }],
+] as const)('no node of the swarm acts on stale knowledge with %s', { timeout }, async ([names, least]) => {
+  await expectSeedsPass(['swarm'], { seeds: 2, only: names.split(','), least })
+})
+
+test('the swarm does the same again for a seed with long faults and their clients', {
+  tags: 'long',
+  timeout,
+}, async () => {
+  expect((await runSeedTwice(['swarm'], { seed: 2, only: staleNames })).traceHash).toMatch(/^[\da-f]{16}$/)
 })
 
 test("the swarm keeps records through an operator's slips, and the runbook brings them back", { timeout }, async () => {

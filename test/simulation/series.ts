@@ -1,4 +1,6 @@
 /** Series of seeds in tests: those that must pass, and searches for a planted bug. */
+import { spawnSync } from 'node:child_process'
+import { join } from 'node:path'
 import { expect } from 'vitest'
 import { seedsOf } from '../support/seeds.ts'
 import { commandOf, type Flag, runSeed } from './presets.ts'
@@ -67,4 +69,14 @@ export async function expectCaught(
     takeBack?.()
   }
   return expect.fail([`None of ${seedCount} seeds broke "${property}"`, ...others.slice(0, 10)].join('\n'))
+}
+
+/** Runs `npm run simulate` with one fix taken out. Returns the line of the first failure, or else all of stderr. */
+export function failureWithoutFix(name: string, args: readonly string[]): string {
+  const [hook, main] = ['without-fix.ts', 'main.ts'].map((path) => join(import.meta.dirname, path))
+  const { stderr } = spawnSync(process.execPath, ['--import', hook!, main!, ...args], {
+    env: { ...process.env, ROOKERY_WITHOUT_FIX: name },
+    encoding: 'utf8',
+  })
+  return /^Seed \d+ failed.*/m.exec(stderr)?.[0] ?? stderr
 }

@@ -32,8 +32,8 @@ export function allCheckers(): readonly Checker[] {
   ]
 }
 
-/** Every property that clients of a cluster see. `isSettled`: no node is behind the others. */
-export function clusterCheckers(isSettled: () => boolean): readonly Checker[] {
+/** Every property that clients of a cluster see. */
+export function clusterCheckers(): readonly Checker[] {
   return [
     new ReplicatedOnly(new AcknowledgedRecords()),
     new ReplicatedOnly(new LastOfEachKey()),
@@ -45,7 +45,7 @@ export function clusterCheckers(isSettled: () => boolean): readonly Checker[] {
     new HighWatermark(),
     new PartitionEnds(),
     new ProducerIds(),
-    new CommittedOffsets(isSettled),
+    new CommittedOffsets(),
     new Assignments(),
   ]
 }

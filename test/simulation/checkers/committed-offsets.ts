@@ -9,16 +9,11 @@ interface Commit extends OffsetCommit {
 
 /**
  * Each committed offset is a register: what is fetched is the value of a commit after whose acknowledgement no other commit was
- * sent and acknowledged before the fetch was sent. So an acknowledged commit outlives every crash. Where several nodes coordinate
- * in turn, one that doesn't know yet that its time is over may answer with what was: that counts only while `isSettled`.
+ * sent and acknowledged before the fetch was sent. So an acknowledged commit outlives every crash, and a replaced
+ * coordinator must not answer from memory.
  */
 export class CommittedOffsets implements Checker {
   readonly #commits = new Map<string, Commit[]>()
-  readonly #isSettled: () => boolean
-
-  constructor(isSettled: () => boolean = () => true) {
-    this.#isSettled = isSettled
-  }
 
   on(event: HistoryEvent, now: number): void {
     if (event.kind === 'commit-sent') {
@@ -42,15 +37,13 @@ export class CommittedOffsets implements Checker {
     const settled = commits.filter(({ ackedAt }) => ackedAt <= sentAt)
     const violation = (message: string) => new PropertyViolation('committed offsets stay', `${message} (${key})`)
     if (offset === -1) {
-      if (this.#isSettled() && settled.length > 0)
-        throw violation(`${settled.at(-1)!.metadata} was acknowledged, and nothing is committed`)
+      if (settled.length > 0) throw violation(`${settled.at(-1)!.metadata} was acknowledged, and nothing is committed`)
       return
     }
     const found = commits.find((each) => each.metadata === metadata)
     if (found === undefined || found.offset !== offset)
       throw violation(`${offset} with '${metadata}' was never committed`)
     const newer = settled.find((each) => each.sentAt > found.ackedAt)
-    if (newer !== undefined && this.#isSettled())
-      throw violation(`${newer.metadata} was acknowledged after ${metadata}, which is committed`)
+    if (newer !== undefined) throw violation(`${newer.metadata} was acknowledged after ${metadata}, which is committed`)
   }
 }

@@ -63,7 +63,6 @@ export async function assembleCluster(options: ClusterOptions) {
   const scenario = { ...drawn, ...options.scenario }
   const separateRoles = zookeeper === undefined && (options.separateRoles ?? scenario.hasSeparateRoles)
   if (scenario.isShort) simulation.network.splitShare = 0.02
-  let isSettled = false
   let isWatched = true
   const endings: Checker = {
     on: (event) => {
@@ -75,7 +74,7 @@ export async function assembleCluster(options: ClusterOptions) {
     },
   }
   const starts = new LogStarts(scenario, () => simulation.nowMs)
-  const history = new History([...clusterCheckers(() => isSettled), starts, endings])
+  const history = new History([...clusterCheckers(), starts, endings])
   const controllerNames = options.controllerNames ?? (separateRoles ? separateControllerNames : nodeNames)
   const allNames = [...new Set([...nodeNames, ...controllerNames])]
   const watch = new ClusterWatch(scenario, starts)
@@ -139,16 +138,12 @@ export async function assembleCluster(options: ClusterOptions) {
     simulation,
     () => `at work: ${[...unfinished].join(', ')}; the cluster: ${watch.whyNotWhole() ?? 'it is whole'}`,
   )
-  /** Tells the checkers that no node is behind the others any more. */
-  const settle = () => {
-    isSettled = true
-  }
   /** Another cluster may follow on the same machines, whose terms and indexes start anew. */
   const stopWatching = () => {
     isWatched = false
     watch.onHistoryLost()
   }
-  return { world, controllerNames, unfinished, phase, settle, stopWatching, zookeeper }
+  return { world, controllerNames, unfinished, phase, stopWatching, zookeeper }
 }
 
 export async function untilWhole({ watch, timers, servers }: ClusterWorld): Promise<void> {

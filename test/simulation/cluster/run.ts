@@ -100,7 +100,7 @@ export async function runCluster(options: ClusterRunOptions) {
 }
 
 async function play(
-  { world, controllerNames, unfinished, phase, settle, stopWatching, zookeeper }: AssembledCluster,
+  { world, controllerNames, unfinished, phase, stopWatching, zookeeper }: AssembledCluster,
   workloads: readonly Workload[],
   { aimedFault, lastAct }: ClusterRunOptions,
 ) {
@@ -150,7 +150,6 @@ async function play(
   }
   await phase('replicating the last records', drainMs, untilWhole(world))
   if (zookeeper !== undefined) await phase('reading the znodes', drainMs, zookeeper.verify(world))
-  settle()
   await phase('at the end', drainMs, verify(world, records))
   if (lastAct !== undefined)
     Object.assign(counts, await phase('in the last act', drainMs, lastAct({ nemesis, zookeeper, stopWatching })))

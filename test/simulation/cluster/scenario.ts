@@ -27,6 +27,8 @@ export interface ClusterScenario extends Omit<Scenario, 'faults'> {
   readonly isShort?: boolean
   /** `rookery/client` reads beside the plain consumers, and replaces the writers that do only what a good client does. */
   readonly usesClient?: boolean
+  /** Nodes drop idle producers, for lack of memory or by their timestamps. */
+  readonly forgetsProducers?: boolean
   /** A script makes faults beyond the promise, and judges the records itself. */
   readonly isScripted?: boolean
   /** Share of the rounds in which a second fault is made beside the first. */

@@ -12,6 +12,7 @@ import type { Partition } from '../../../src/replication/index.ts'
 import { getOrMake, PropertyViolation } from '../checkers/checker.ts'
 import type { LogStarts } from './log-starts.ts'
 import { checkLists } from './push-checks.ts'
+import { checkSettings, compareProducers } from './replica-state.ts'
 import type { ClusterScenario } from './scenario.ts'
 import { nodeIdOf, nodeName, nodeNames } from './world.ts'
 
@@ -277,7 +278,7 @@ export class ClusterWatch {
 
   /**
    * All replicas of all partitions are equal in what is committed, from where the last of them begins; of compacted ones, which
-   * each replica compacts by itself, in the last record of each key. For a cluster that is whole.
+   * each replica compacts by itself, in the last record of each key. So are their producers and settings. For a cluster that is whole.
    */
   async compareLogs(): Promise<void> {
     for (const { topic, partition: image, key } of this.#newest === undefined ? [] : placesOf(this.#newest)) {
@@ -289,7 +290,11 @@ export class ClusterWatch {
         if (log === undefined) fail('replicas are equal', `${node} has no log of ${name}`)
         return { node, log }
       })
-      const isCompacted = this.#newest?.configs.of('topic', topic.name).get('cleanup.policy') === 'compact'
+      const overrides = this.#newest!.configs.of('topic', topic.name)
+      for (const replica of replicas) checkSettings(replica, overrides)
+      for (const other of replicas.slice(1))
+        compareProducers(replicas[0]!, other, this.#scenario.forgetsProducers === true)
+      const isCompacted = overrides.get('cleanup.policy') === 'compact'
       const start = Math.max(...replicas.map(({ log }) => log.localStartOffset))
       let first: { readonly node: string; readonly content: Buffer } | undefined
       for (const { node, log } of replicas) {

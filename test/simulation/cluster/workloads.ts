@@ -96,8 +96,7 @@ export function placesOf({ name, partitionCount }: SimulatedTopic): TopicPartiti
   return Array.from({ length: partitionCount }, (_, partition) => ({ topic: name, partition }))
 }
 
-export function transactionsWorkload(world: ClusterWorld): Workload {
-  const history = new TransactionHistory()
+export function transactionsWorkload(world: ClusterWorld, history = new TransactionHistory()): Workload {
   history.committedOffsetOf = (partition) => world.watch.committedOffsetOf({ topic: ledger.topic, partition })
   return {
     async create(admin) {

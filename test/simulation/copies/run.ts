@@ -1,4 +1,7 @@
-/** Two clusters and a store with faults. Two mirrors and a backup copy the source, and are killed at random. */
+/**
+ * Two clusters and a store with faults. Two mirrors and a backup copy the source, and are killed at random. With an even
+ * seed, a node of the source is cut off during the last writes, the promotion and the last backup.
+ */
 import { RookeryError } from '../../../src/base/index.ts'
 import { createTopics } from '../../../src/client/admin/topics.ts'
 import type { Cluster } from '../../../src/client/index.ts'
@@ -8,6 +11,7 @@ import type { Platform } from '../../../src/platform/index.ts'
 import { ErrorCode } from '../../../src/protocol/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'
 import { History } from '../node/history.ts'
+import type { Server } from '../node/server.ts'
 import { sleep } from '../node/world.ts'
 import { createSimulation, type Simulation, SimulationStuckError } from '../platform/index.ts'
 import { faultyStore, type Objects } from './faulty-store.ts'
@@ -17,6 +21,8 @@ import { type Contents, initProducer, places, readContents, topic, writePlain, w
 const mirrorHosts = ['mirror0', 'mirror1']
 const faultsMs = 600_000
 const drainMs = 60_000
+/** A cut-off node serves again after 10 s. */
+const cutMs = 13_000
 
 /** Throws `PropertyViolation`. */
 export function runCopies(seed: number) {
@@ -52,12 +58,15 @@ class CopyRun {
     clients.catch((error: Error) => this.#history.fail(error))
     const counts = await this.#phase('the faults', faultsMs, faults)
     this.#simulation.network.healAll()
+    if (this.#simulation.seed % 2 === 0) await this.#cutOffInSource()
     this.#hasFaults = false
     await this.#phase('the last writes', drainMs, clients)
     await this.#phase('the promotion', drainMs, this.#promote())
+    await this.#phase('the last backup', drainMs, this.#backUpOnce())
+    this.#simulation.network.healAll()
+    await this.#untilInSync(source)
     const original = await this.#read(source)
     expectCopy('the target', await this.#read(target), original, true)
-    await this.#phase('the last backup', drainMs, this.#backUpOnce())
     for (const server of [...source.servers, ...target.servers]) server.end(false)
 
     const earlier = this.#earlierStores.filter((_, index, all) => index === 0 || index === all.length - 1)
@@ -72,6 +81,23 @@ class CopyRun {
     const markers = batches.filter((line) => line.includes('marker')).length
     const restores = earlier.length + 1
     return { faults: counts[0] + counts[1], kills: this.#kills, batches: batches.length, markers, restores }
+  }
+
+  async #cutOffInSource(): Promise<void> {
+    await this.#untilInSync(this.#source)
+    this.#source.cutOffLeader(topic)
+    await this.#simulation.runFor(cutMs)
+  }
+
+  #untilInSync({ servers }: Site): Promise<void> {
+    const isInSync = ({ image }: Server) =>
+      image?.topics.byName(topic) !== undefined &&
+      image.index === servers[0]!.image?.index &&
+      [...image.topics.all()].every(({ partitions }) => partitions.every(({ isr }) => isr.length === servers.length))
+    const wait = async () => {
+      while (!servers.every(isInSync)) await sleep(this.#observer.timers, 100)
+    }
+    return this.#phase('the return of all replicas', drainMs, wait())
   }
 
   async #runClients(): Promise<void> {
@@ -129,7 +155,10 @@ class CopyRun {
   }
 
   async #openMirror(platform: Platform) {
-    const clusters = { source: await this.#source.connect(platform), target: await this.#target.connect(platform) }
+    const clusters = {
+      source: await this.#source.connectAnywhere(platform),
+      target: await this.#target.connectAnywhere(platform),
+    }
     return { clusters, mirror: await Mirror.open({ ...clusters, topics: [], onNotice: this.#onNotice }) }
   }
 
@@ -144,7 +173,7 @@ class CopyRun {
   }
 
   async #openBackupJob(platform: Platform) {
-    const backup = await this.#openBackup(await this.#source.connect(platform))
+    const backup = await this.#openBackup(await this.#source.connectAnywhere(platform))
     return () => backup.follow(1000, () => undefined)
   }
 
@@ -175,7 +204,7 @@ class CopyRun {
 
   #retried<T>(site: Site, work: (cluster: Cluster) => Promise<T>): Promise<T> {
     return this.#untilDone(async () => {
-      const cluster = await site.connect(this.#observer)
+      const cluster = await site.connectAnywhere(this.#observer)
       return await work(cluster).finally(() => cluster.close())
     })
   }

@@ -1,6 +1,7 @@
 import { Cluster } from '../../../src/client/index.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
+import { LongFaults } from '../cluster/long-faults.ts'
 import { memberSettings } from '../cluster/member.ts'
 import { ClusterNemesis } from '../cluster/nemesis.ts'
 import type { Operator } from '../cluster/operator.ts'
@@ -12,6 +13,8 @@ import type { History } from '../node/history.ts'
 import { Server, serverPort } from '../node/server.ts'
 import { Pace } from '../node/world.ts'
 import type { Simulation } from '../platform/index.ts'
+import { Prng, shuffled } from '../platform/prng.ts'
+import { SlowCalls } from '../platform/slow-calls.ts'
 
 interface SiteOptions {
   readonly zookeeper?: SimulatedZooKeeper | undefined
@@ -22,6 +25,7 @@ interface SiteOptions {
 export class Site {
   readonly servers: readonly Server[]
   readonly #world: ClusterWorld
+  #cutOff: Server | undefined
 
   constructor(
     simulation: Simulation,
@@ -80,8 +84,28 @@ export class Site {
       topics: [],
       setup: Promise.resolve(),
     })
+    const { seed } = this.#world.simulation
+    const random = new Prng(seed, `long-faults/${this.address}`)
+    const slowCalls = random.chance(0.5) ? new SlowCalls(seed) : undefined
+    for (const { host } of this.servers) host.disk.slowCalls = slowCalls
     await nemesis.run()
-    return nemesis.faults
+    const longFaults = Object.values(new LongFaults().faults).filter(() => random.chance(0.3))
+    for (const fault of longFaults) await fault(nemesis, random.pick(this.servers))
+    return nemesis.faults + longFaults.length
+  }
+
+  /** Cuts the leader of the topic's first partition off from the others, until the network is healed. Clients still reach it. */
+  cutOffLeader(topic: string): void {
+    const cutOff = this.servers[this.servers[0]!.image!.topics.byName(topic)!.partitions[0]!.leader - 1]!
+    const others = this.servers.filter((each) => each !== cutOff).map(({ host }) => host.name)
+    this.#world.simulation.network.partition([cutOff.host.name], others)
+    this.#cutOff = cutOff
+  }
+
+  /** Connects with the bootstrap servers in any order. A cut-off leader is often the first. */
+  connectAnywhere(platform: Platform): Promise<Cluster> {
+    const first = this.#cutOff !== undefined && platform.random.int(2) === 0 ? [this.#cutOff] : []
+    return this.connect(platform, [...new Set([...first, ...shuffled(platform.random, this.servers)])])
   }
 
   connect(platform: Platform, servers = this.servers): Promise<Cluster> {

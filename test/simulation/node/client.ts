@@ -78,6 +78,10 @@ export class Client {
     this.#router.onRefused(subject)
   }
 
+  close(): void {
+    for (const { connection } of this.#links.values()) connection?.close()
+  }
+
   #connectionTo(node: string): KafkaClient | Promise<KafkaClient | undefined> {
     const link = getOrMake(this.#links, node, (): Link => ({ connection: undefined, connecting: undefined }))
     if (link.connection?.isOpen === true) return link.connection

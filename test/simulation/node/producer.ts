@@ -104,6 +104,9 @@ export class Producer {
         const connection = await this.#client.connection(lane.subject)
         while (!world.isDraining && this.#mayBegin(lane)) lane.open.push(this.#nextBatch(lane, connection))
         await this.#sendOpen(lane, connection)
+        const { restartShare } = this.#plan
+        if (restartShare !== undefined && lane.open.length === 0 && this.#client.chance(restartShare))
+          lane.producerId = -1
       } else if (!world.isDraining) {
         await this.#sendWindow(lane)
       }
@@ -112,10 +115,10 @@ export class Producer {
 
   /**
    * The node knows the last five batches of a producer again: none goes out before the fifth before it was acknowledged. The
-   * first goes alone: a log that doesn't know the producer would take the second for the first, too.
+   * first mostly goes alone: a log that doesn't know the producer would take the second for the first, too.
    */
   #mayBegin({ open, sentCount, isKnown }: Lane): boolean {
-    if (!isKnown && open.length > 0) return false
+    if (!isKnown && open.length > 0 && this.#plan.pipelinesFirstBatch !== true) return false
     const first = open[0]?.batch.sequence ?? sentCount
     return sentCount - first < this.#plan.window
   }
@@ -213,7 +216,7 @@ export class Producer {
     )
     const options: BatchOptions = {
       records: values.map((value) => ({
-        timestamp: clock.now(),
+        timestamp: this.#plan.timestampAt?.(clock.now()) ?? clock.now(),
         key: lane.topic.isCompacted ? Buffer.from(keyOf(value)) : null,
         value: Buffer.from(value),
       })),

@@ -45,6 +45,12 @@ export interface ProducerPlan {
   readonly patienceMs: number
   /** Share of the batches that are sent twice at once (idempotent) or break a rule (others). */
   readonly mischief: number
+  /** An idempotent producer does not wait for the acknowledgement of its first batch. */
+  readonly pipelinesFirstBatch?: boolean
+  /** Share of the acknowledged windows after which it takes a new producer id. */
+  readonly restartShare?: number
+  /** The timestamp of a record; the present time by default. */
+  readonly timestampAt?: (nowMs: number) => number
 }
 
 export type FaultKind = (typeof allFaults)[number]

@@ -111,6 +111,10 @@ export class Server {
     return this.#node?.image
   }
 
+  get controllerId() {
+    return this.#node?.controllerId
+  }
+
   get isUp(): boolean {
     return this.#node !== undefined
   }

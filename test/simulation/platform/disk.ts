@@ -4,6 +4,7 @@ import type { DirectoryEntry } from '../../../src/platform/ports.ts'
 import { DiskFile } from './disk-file.ts'
 import type { PageCache } from './page-cache.ts'
 import type { Prng } from './prng.ts'
+import type { SlowCalls } from './slow-calls.ts'
 
 /** One change of names: all of its steps become durable together. */
 interface NameChange {
@@ -64,6 +65,8 @@ export class SimulatedDisk {
   syncUs: readonly [least: number, most: number] = [200, 1000]
   /** How long any other asynchronous call takes. */
   callUs: readonly [least: number, most: number] = [10, 100]
+  /** It also applies to the tasks that the host offloads. */
+  slowCalls: SlowCalls | undefined
   /** Set by the host's `capDisk`. Its times add to `syncUs` and `callUs`. */
   cache: PageCache | undefined
   /** As on macOS and Windows: a name keeps the case that it was created with, and any spelling finds it. */

@@ -15,6 +15,7 @@ import type { PageCache } from './page-cache.ts'
 import type { Prng } from './prng.ts'
 import type { Process } from './process.ts'
 import type { Scheduler } from './scheduler.ts'
+import type { CallKind } from './slow-calls.ts'
 import type { ThreadPool } from './thread-pool.ts'
 
 /** What the files of one process stand on. */
@@ -33,6 +34,14 @@ interface FilesContext {
 type DiskWork = (cache: PageCache, onDone: () => void) => void
 
 const lockName = '.lock'
+/** The other operations on a path are of the kind 'directory'. */
+const callKinds: Readonly<Record<string, CallKind>> = {
+  open: 'open',
+  read: 'read',
+  stat: 'stat',
+  measure: 'stat',
+  'sync directory': 'sync',
+}
 
 /**
  * The files of one process over the disk of its host. An asynchronous call takes effect when it completes: two that are under
@@ -240,7 +249,7 @@ export class SimulatedFiles implements Files {
     work?: DiskWork,
     latencyUs = this.#context.disk.callUs,
   ): Promise<T> {
-    return perform(this.#context, latencyUs, work, () => {
+    return perform(this.#context, callKinds[operation] ?? 'directory', latencyUs, work, () => {
       this.#record(operation, path)
       return body()
     })
@@ -283,10 +292,14 @@ class SimulatedFileHandle implements FileHandle {
       if (this.#mode === 'direct') cache.writeDirectly(this.#file, position, lengthOf(chunks), onDone)
       else cache.at(cache.write(this.#context.scheduler.nowUs, this.#file, position, lengthOf(chunks)), onDone)
     }
-    return this.#call(() => {
-      this.#begin('write', position, 0, chunks)
-      this.#write(chunks, position)
-    }, work)
+    return this.#call(
+      'write',
+      () => {
+        this.#begin('write', position, 0, chunks)
+        this.#write(chunks, position)
+      },
+      work,
+    )
   }
 
   readSync(target: Uint8Array, position: number): number {
@@ -301,14 +314,18 @@ class SimulatedFileHandle implements FileHandle {
       const way = this.#mode === 'direct' ? 'readDirectly' : 'read'
       cache.at(cache[way](this.#context.scheduler.nowUs, this.#file, position, target.length), onDone)
     }
-    return this.#call(() => {
-      this.#begin('read', position, target.length)
-      return this.#read(target, position)
-    }, work)
+    return this.#call(
+      'read',
+      () => {
+        this.#begin('read', position, target.length)
+        return this.#read(target, position)
+      },
+      work,
+    )
   }
 
   truncate(sizeBytes: number): Promise<void> {
-    return this.#call(() => this.truncateSync(sizeBytes))
+    return this.#call('write', () => this.truncateSync(sizeBytes))
   }
 
   truncateSync(sizeBytes: number): void {
@@ -329,7 +346,7 @@ class SimulatedFileHandle implements FileHandle {
       this.#context.disk.completeSync(this.#file, this.path, covered)
     }
     try {
-      await this.#call(complete, work, this.#context.disk.syncUs)
+      await this.#call('sync', complete, work, this.#context.disk.syncUs)
     } catch (error) {
       if (error instanceof FileError) this.#syncFailure = error
       throw error
@@ -341,7 +358,7 @@ class SimulatedFileHandle implements FileHandle {
       this.#context.process.isDead || this.#inFlight === 0,
       'a file is closed only when no call on it is in flight',
     )
-    return this.#call(() => {
+    return this.#call('open', () => {
       this.#begin('close', 0, 0)
       this.#end()
     })
@@ -391,9 +408,9 @@ class SimulatedFileHandle implements FileHandle {
     process.block(waitUs)
   }
 
-  #call<T>(body: () => T, work?: DiskWork, latencyUs = this.#context.disk.callUs): Promise<T> {
+  #call<T>(kind: CallKind, body: () => T, work?: DiskWork, latencyUs = this.#context.disk.callUs): Promise<T> {
     this.#inFlight++
-    return perform(this.#context, latencyUs, work, () => {
+    return perform(this.#context, kind, latencyUs, work, () => {
       this.#inFlight--
       return body()
     })
@@ -402,17 +419,21 @@ class SimulatedFileHandle implements FileHandle {
 
 /** An asynchronous call. On a capped disk it takes a thread of the pool, and `work` comes between its latency and `body`. */
 function perform<T>(
-  { process, random, disk: { cache }, pool }: FilesContext,
+  { process, random, disk: { cache, slowCalls }, pool }: FilesContext,
+  kind: CallKind,
   latencyUs: readonly [number, number],
   work: DiskWork | undefined,
   body: () => T,
 ): Promise<T> {
+  const call = (delayUs: number): Promise<T> => {
+    if (cache === undefined) return process.perform(delayUs, body)
+    return new Promise((resolve) => {
+      const wait = (onDone: () => void) => (work === undefined ? onDone() : work(cache, onDone))
+      pool.run(delayUs, wait, () => resolve(process.perform(0, body)))
+    })
+  }
   const delayUs = random.between(...latencyUs)
-  if (cache === undefined) return process.perform(delayUs, body)
-  return new Promise((resolve) => {
-    const wait = (onDone: () => void) => (work === undefined ? onDone() : work(cache, onDone))
-    pool.run(delayUs, wait, () => resolve(process.perform(0, body)))
-  })
+  return slowCalls?.run(process, kind, delayUs, call) ?? call(delayUs)
 }
 
 function lengthOf(chunks: readonly Uint8Array[]): number {

@@ -146,7 +146,7 @@ export class SimulatedHost implements NetworkHost {
       random: tracedRandom(this.#random, process, scheduler),
       files,
       network: this.#network.portOf(this, process, { clock, timers }),
-      offload: offloadOf(process, scheduler, this.#latencies),
+      offload: offloadOf(process, scheduler, this.#latencies, this.disk),
       memory: memoryOf(this),
     }
   }
@@ -202,17 +202,21 @@ function tracedRandom(random: Random, process: Process, scheduler: Scheduler): R
 }
 
 /** Runs the task on the spot, some time later, with copies as a worker would have them. */
-function offloadOf(process: Process, scheduler: Scheduler, latencies: Prng): Offload {
+function offloadOf(process: Process, scheduler: Scheduler, latencies: Prng, disk: SimulatedDisk): Offload {
   return {
-    run: (task, input) =>
-      process.perform(latencies.between(50, 2000), () => {
-        scheduler.trace.record(scheduler.nowUs, process.host, 'offload', task.name, 0, 0)
-        try {
-          return structuredClone(task.run(structuredClone(input)))
-        } catch (error) {
-          throw new OffloadError(messageOf(error))
-        }
-      }),
+    run: (task, input) => {
+      const call = (delayUs: number) =>
+        process.perform(delayUs, () => {
+          scheduler.trace.record(scheduler.nowUs, process.host, 'offload', task.name, 0, 0)
+          try {
+            return structuredClone(task.run(structuredClone(input)))
+          } catch (error) {
+            throw new OffloadError(messageOf(error))
+          }
+        })
+      const delayUs = latencies.between(50, 2000)
+      return disk.slowCalls?.run(process, 'offload', delayUs, call) ?? call(delayUs)
+    },
   }
 }
 

@@ -36,6 +36,8 @@ export class SimulatedNetwork {
   localLatencyUs: readonly [least: number, most: number] = [5, 30]
   /** Bytes of one direction that were sent and not yet taken by the peer's handler: the two systems' buffers. */
   windowBytes = 256 * 1024
+  /** After a cut, each connection waits for up to this long until it sends again. So a retry can overtake its request. */
+  maxBackoffMs = 0
   /** May change data on its way. `ports` are those of both ends. */
   tamper: ((from: string, to: string, ports: readonly number[], data: Buffer) => void) | undefined
   readonly #scheduler: Scheduler
@@ -52,6 +54,8 @@ export class SimulatedNetwork {
   readonly #wrongNames = new Map<string, string>()
   /** By caller. */
   readonly #badLookUps = new Map<string, BadLookUps>()
+  /** By receiving host. */
+  readonly #latePorts = new Map<string, { readonly port: number; readonly delayMs: () => number }>()
   #nextPort = firstEphemeralPort
 
   constructor(scheduler: Scheduler, random: Prng) {
@@ -70,7 +74,8 @@ export class SimulatedNetwork {
     for (const socket of this.#stalled) {
       if (socket.host !== from || socket.peerHost !== to) continue
       this.#stalled.delete(socket)
-      socket.resend()
+      if (this.maxBackoffMs === 0) socket.resend()
+      else this.#scheduler.schedule(this.#random.int(this.maxBackoffMs * 1000), undefined, () => socket.resend())
     }
   }
 
@@ -87,6 +92,16 @@ export class SimulatedNetwork {
   /** Adds `delayMs` to a link; 0 takes it away. */
   delay(from: string, to: string, delayMs: number): void {
     this.#delaysUs.set(linkName(from, to), Math.round(delayMs * 1000))
+  }
+
+  /** Delays the data that `host` receives on connections with `port` at either end. The result ends that. */
+  delayPort(host: string, port: number, delayMs: () => number): () => void {
+    this.#latePorts.set(host, { port, delayMs })
+    return () => this.#latePorts.delete(host)
+  }
+
+  resetConnections(host: string): void {
+    for (const socket of [...this.#sockets]) if (socket.host === host) socket.reset()
   }
 
   /** All connections of `host` share this bandwidth, in each direction. Infinity takes the limit away. */
@@ -161,6 +176,12 @@ export class SimulatedNetwork {
   drawLatencyUs(from: string, to: string): number {
     if (from === to) return this.#random.between(...this.localLatencyUs)
     return this.#random.between(...this.latencyUs) + (this.#delaysUs.get(linkName(from, to)) ?? 0)
+  }
+
+  portDelayUs({ host, peerHost, localPort, remotePort }: SimulatedSocket): number {
+    const late = this.#latePorts.get(peerHost)
+    if (late === undefined || host === peerHost) return 0
+    return late.port === localPort || late.port === remotePort ? Math.round(late.delayMs() * 1000) : 0
   }
 
   isLimited(from: string, to: string): boolean {

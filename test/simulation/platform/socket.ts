@@ -305,7 +305,7 @@ export class SimulatedSocket implements Socket {
 
   #planArrival(): void {
     const { network, scheduler } = this.#context
-    const latencyUs = network.drawLatencyUs(this.host, this.peerHost)
+    const latencyUs = network.drawLatencyUs(this.host, this.peerHost) + network.portDelayUs(this)
     // Nobody owns the event: that the peer's process is dead or paused doesn't stop the data on its way.
     scheduler.schedule(latencyUs, undefined, () => {
       if (this.isDropped) return

@@ -74,8 +74,27 @@ const faults = {
   'slip-metadata': 0.12,
 } as const
 
-export type Feature = keyof typeof features
-type Fault = keyof typeof faults
+/**
+ * A node shows stale knowledge only if a fault and the right client meet. So these names come together: their shares
+ * apply to `staleShare` of the seeds, and the other seeds have none of them.
+ */
+const staleShare = 0.3
+const staleFeatures = {
+  'slow-calls': 0.6,
+  roaming: 0.5,
+  'hasty-producers': 0.3,
+  admins: 0.5,
+  'recreated-topics': 0.35,
+  'sparse-records': 0.35,
+  newcomers: 0.45,
+} as const
+/** Each gets a round of its own, after the other rounds. */
+const longFaults = { 'long-cut': 0.45, 'long-pause': 0.25, 'late-metadata': 0.4 } as const
+
+export const staleNames = Object.keys({ ...staleFeatures, ...longFaults })
+
+export type Feature = keyof typeof features | keyof typeof staleFeatures
+type Fault = keyof typeof faults | keyof typeof longFaults
 export type Name = Feature | Fault
 
 /** A name of the second list is dropped from a seed that has one of the first. */
@@ -83,7 +102,7 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   // ZooKeeper mode has no quorum of its own, no eligible leader replicas, and slower fences.
   [
     /^zookeeper$/,
-    /^(separate-roles|tiering|mirror|upgrade|rescue|revote.*|slip-voters|wipe|quorum-bit|.*file.*|metadata-bit|rollback|lasting.*)$/,
+    /^(separate-roles|tiering|mirror|upgrade|rescue|revote.*|slip-voters|wipe|quorum-bit|.*file.*|metadata-bit|rollback|lasting.*|late-metadata)$/,
   ],
   // A lasting fault needs a third replica of everything.
   [/^lasting/, /^(moves|revote.*|slip-voters|clock-jump)$/],
@@ -97,6 +116,16 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   [/^slip-(all-nodes|metadata)$/, /^rescue$/],
   // One wrong clock needs two right ones.
   [/^wrong-clock$/, /^clock-jump$/],
+  // A record without a timestamp expires by the clock that wrote its file.
+  [/^(wrong-clock|clock-jump|lasting-belief)$/, /^(sparse-records|hasty-producers)$/],
+  // Clocks that jump for good shorten a retention of seconds to nothing.
+  [/^clock-jump$/, /^recreated-topics$/],
+  // The limit of 5 s is for one fault at a time.
+  [/^lasting/, /^slow-calls$/],
+  // These keep creating groups, topics and producers, and would be refused as a flood.
+  [/^small-heap$/, /^(newcomers|recreated-topics|hasty-producers)$/],
+  // Its brokers give a job up after three short locks, whether a worker has seen it or not.
+  [/^queues$/, /^newcomers$/],
 ]
 
 export interface Choice {
@@ -108,12 +137,16 @@ export interface Choice {
   readonly only?: readonly string[]
 }
 
-export const names = { features: Object.keys(features) as Feature[], faults: Object.keys(faults) as Fault[] }
+export const names = {
+  features: Object.keys({ ...features, ...staleFeatures }) as Feature[],
+  faults: Object.keys({ ...faults, ...longFaults }) as Fault[],
+}
 
-const shares: Record<Name, number> = { ...features, ...faults }
+const shares: Record<Name, number> = { ...features, ...faults, ...staleFeatures, ...longFaults }
 
 /** Each name has its own random numbers, so leaving one out changes no other. */
 function isDrawn(seed: number, name: Name, attempt: number): boolean {
+  if (staleNames.includes(name) && !new Prng(seed, 'stale').chance(staleShare)) return false
   return new Prng(seed, `${name}/${name in faults ? attempt : 0}`).chance(shares[name])
 }
 
@@ -134,14 +167,16 @@ export function drawNames(seed: number, { with: forced = [], without = [], only 
       features: names.features.filter((name) => drawn.includes(name)),
       faults: names.faults.filter((name) => drawn.includes(name)),
     }
-    if (result.faults.length > 0 || attempt === 10) return result
+    if (result.faults.some((name) => name in faults) || attempt === 10) return result
   }
 }
 
 /** The fault of each round. */
 export function drawRounds(seed: number, drawn: readonly Fault[]): Fault[] {
   const random = new Prng(seed, 'rounds')
-  return Array.from({ length: drawn.length && random.pick([1, 2, 2, 3]) }, () => random.pick(drawn))
+  const short = drawn.filter((name) => name in faults)
+  const rounds = Array.from({ length: short.length && random.pick([1, 2, 2, 3]) }, () => random.pick(short))
+  return [...rounds, ...drawn.filter((name) => name in longFaults)]
 }
 
 /** The seeds from `first` on that have the features of `needs` by themselves, and its faults in that order. */

@@ -14,11 +14,12 @@ import { tieringSettings } from '../tiered/bucket.ts'
 import { crowdWorkload } from './crowd.ts'
 import { damageFaults } from './damage.ts'
 import { cappedDisks, switchingLogs } from './disks.ts'
-import { type Choice, drawNames, drawRounds } from './draw.ts'
+import { type Choice, drawNames, drawRounds, type Name } from './draw.ts'
 import { nodeFaults } from './faults.ts'
 import { floodWorkload } from './flood.ts'
 import { Liveness } from './liveness.ts'
 import { operatorSlips } from './slips/index.ts'
+import { staleKnowledge } from './stale/index.ts'
 import { Tiering } from './tiering.ts'
 import { mirrorWorkload, upgradeWorkload } from './workloads.ts'
 
@@ -32,7 +33,7 @@ export async function runSwarm(options: SwarmOptions) {
   const { seed } = options
   const { features, faults } = drawNames(seed, options)
   const roundFaults = drawRounds(seed, faults)
-  const has = (feature: (typeof features)[number]) => features.includes(feature)
+  const has = (name: Name) => [...features, ...faults].includes(name)
   const random = new Prng(seed, 'swarm')
   const tiering = has('tiering') ? new Tiering() : undefined
   if (tiering) await loadTiering()
@@ -40,6 +41,7 @@ export async function runSwarm(options: SwarmOptions) {
   const slips = operatorSlips(tiering && ((platform) => tiering.storeOf('n0', platform)), has('rescue'))
   const isLasting = faults.some((fault) => fault.startsWith('lasting'))
   const isDamaging = faults.some((fault) => fault in damageFaults)
+  const stale = staleKnowledge(has, isDamaging)
 
   const topicOf = (name: string, configs: Record<string, string>): TopicPlan => ({
     name,
@@ -87,9 +89,17 @@ export async function runSwarm(options: SwarmOptions) {
     isVolatile: false,
     isShort: true,
     usesClient: true,
+    forgetsProducers: has('small-heap') || has('hasty-producers'),
     rounds: roundFaults.length,
     roundFaults: roundFaults as ClusterFault[],
-    ownFaults: { ...nodeFaults, ...damageFaults, ...tiering?.faults, ...liveness.faults, ...slips.faults },
+    ownFaults: {
+      ...nodeFaults,
+      ...damageFaults,
+      ...tiering?.faults,
+      ...liveness.faults,
+      ...slips.faults,
+      ...stale.faults,
+    },
   }
   return await runCluster({
     ...options,
@@ -98,7 +108,8 @@ export async function runSwarm(options: SwarmOptions) {
     faults: faults as ClusterFault[],
     threads: has('threads'),
     zookeeper: has('zookeeper'),
-    transactions: has('transactions'),
+    // The roaming clients bring the other writers along, because all share one history.
+    transactions: has('transactions') && !has('roaming'),
     compaction: has('compaction') && random.chance(0.5),
     consumerGroups: has('consumer-groups'),
     queues: has('queues'),
@@ -115,6 +126,7 @@ export async function runSwarm(options: SwarmOptions) {
       ...(isDamaging ? [`log.scrub.interval.ms=${random.pick([0, 0, 1500])}`] : []),
       ...(has('service') ? serviceSettings : []),
       ...(isLasting ? Liveness.settings : []),
+      ...stale.settings,
     ],
     // Without the cache, every read meets the files.
     ...(random.chance(0.5) && { logSettings: { tailCacheBytes: 0 } }),
@@ -131,6 +143,7 @@ export async function runSwarm(options: SwarmOptions) {
         ...(has('switching-logs') ? [switchingLogs(world, undos)] : []),
         ...(tiering ? [tiering.workload(world)] : []),
         ...(isLasting ? [liveness.workload(world)] : []),
+        ...stale.workloads(world),
       ]
     },
   })

@@ -1,0 +1,101 @@
+/** Faults of stale knowledge that the swarm must find without an aimed script. `../../without-fix.ts` applies the edits. */
+import type { Name } from '../draw.ts'
+
+interface StaleFix {
+  /** Each replaces `text` in its file. Together they take the fix out. */
+  readonly edits: readonly { readonly file: string; readonly text: string; readonly without: string }[]
+  /** In the message of the violation. */
+  readonly property: RegExp
+  /** The search skips the seeds that do not draw these by themselves. */
+  readonly needs: readonly Name[]
+  /** It showed the fault when this was written, so it is tried first. Any change of the sources may change a seed. */
+  readonly seed: number
+}
+
+/** The coordinators of one topic answer without a proof of leadership. */
+const unproven = (topic: string) => ({
+  file: 'src/coordinator-runtime/runtime.ts',
+  text: 'waiter.hasWritten ? result :',
+  without: `waiter.hasWritten || shard.partition.topic === '${topic}' ? result :`,
+})
+
+export const staleFixes: Readonly<Record<string, StaleFix>> = {
+  'replaced-transaction-coordinator': {
+    edits: [unproven('__transaction_state')],
+    property: /lost transaction/,
+    needs: ['roaming', 'long-cut'],
+    seed: 1,
+  },
+  'replaced-group-coordinator': {
+    edits: [unproven('__consumer_offsets')],
+    property: /committed offsets stay|each input has one output/,
+    needs: ['roaming', 'long-cut'],
+    seed: 1,
+  },
+  'replaced-controller': {
+    edits: [
+      {
+        file: 'src/controller/active-controller.ts',
+        text: 'const needsProof =',
+        without: 'const needsProof = false &&',
+      },
+    ],
+    property: /a confirmed change holds/,
+    needs: ['admins', 'long-pause'],
+    seed: 1,
+  },
+  'settings-of-an-opening-log': {
+    edits: [
+      {
+        file: 'src/replication/replica-manager.ts',
+        text: 'get config() {',
+        without: 'config: hosted.config, get unused() {',
+      },
+    ],
+    property: /a log's settings equal the metadata|a record stays for its retention: .* of tenant/,
+    needs: ['recreated-topics'],
+    seed: 1,
+  },
+  'first-offset-of-a-queue': {
+    edits: [{ file: 'src/share/partition-leaders.ts', text: 'await refreshSettings()', without: 'true' }],
+    property: /a new client does all its work: new-worker.* lacks \d@0/,
+    needs: ['newcomers', 'late-metadata'],
+    seed: 1,
+  },
+  'append-during-retention': {
+    edits: [
+      {
+        file: 'src/log/cleaning/retention.ts',
+        text: 'log.logEndOffset > logEndOffset',
+        without: 'log.logEndOffset > steps.stableOffset()',
+      },
+      {
+        file: 'src/log/cleaning/retention.ts',
+        text: 'segments[count]?.baseOffset ?? logEndOffset',
+        without: 'log.segments[count].baseOffset',
+      },
+    ],
+    property: /a record stays for its retention: .* of sparse/,
+    needs: ['sparse-records', 'slow-calls'],
+    seed: 1,
+  },
+  'offset-of-a-deleted-topic': {
+    edits: [{ file: 'src/node/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
+    property: /offsets go with their topic/,
+    needs: ['recreated-topics'],
+    seed: 1,
+  },
+  'client-at-a-cut-off-node': {
+    edits: [
+      {
+        file: 'src/client/cluster-view.ts',
+        text: '  distrustSourceOf(',
+        without: '  distrustSourceOf() {}\n  unusedDistrust(',
+      },
+      { file: 'src/client/cluster-view.ts', text: '  crossCheck(', without: '  crossCheck() {}\n  unusedCheck(' },
+    ],
+    property: /a client that reaches a majority goes on: new-consumer/,
+    needs: ['newcomers', 'long-cut'],
+    seed: 1,
+  },
+}

@@ -1,0 +1,58 @@
+/**
+ * The part of the swarm that searches for one kind of fault: code checks something, time passes, and the code acts on
+ * the old result. `cluster/long-faults.ts` and `platform/slow-calls.ts` make the time pass. The clients here are those
+ * that would notice.
+ */
+import { LongFaults } from '../../cluster/long-faults.ts'
+import type { Workload } from '../../cluster/workloads.ts'
+import type { ClusterWorld } from '../../cluster/world.ts'
+import { SlowCalls } from '../../platform/slow-calls.ts'
+import { transactionSettings } from '../../transactions/workload.ts'
+import type { Name } from '../draw.ts'
+import { adminSettings, adminWorkload } from './admins.ts'
+import { hastyWorkload } from './hasty-producers.ts'
+import { Newcomers, newcomerSettings } from './newcomers.ts'
+import { recreationWorkload } from './recreated-topics.ts'
+import { roamingWorkload } from './roaming.ts'
+import { sparseWorkload } from './sparse-records.ts'
+import { Stage } from './stage.ts'
+
+export function staleKnowledge(has: (name: Name) => boolean, isDamaging: boolean) {
+  const longFaults = new LongFaults()
+  const settings = [
+    ...(has('roaming') || has('recreated-topics') || has('newcomers') ? transactionSettings : []),
+    // ZooKeeper stores no ACLs, so those changes are refused there.
+    ...(has('admins') && !has('zookeeper') ? adminSettings : []),
+    ...(has('newcomers') ? newcomerSettings : []),
+    ...(has('hasty-producers') ? ['producer.id.expiration.check.interval.ms=500'] : []),
+    ...(has('sparse-records') ? ['log.retention.check.interval.ms=300'] : []),
+  ]
+  const workloads = (world: ClusterWorld): Workload[] => {
+    const feature = (name: Name, make: (stage: Stage) => Workload) =>
+      has(name) ? [make(new Stage(world, longFaults, name))] : []
+    return [
+      ...feature('slow-calls', () => slowCalls(world)),
+      ...feature('roaming', (stage) => roamingWorkload(stage, has('transactions'))),
+      ...feature('hasty-producers', hastyWorkload),
+      // A damaged disk must not have the only copy of a record.
+      ...feature('admins', (stage) => adminWorkload(stage, !isDamaging)),
+      ...feature('recreated-topics', recreationWorkload),
+      ...feature('sparse-records', sparseWorkload),
+      ...feature('newcomers', (stage) => new Newcomers(stage)),
+    ]
+  }
+  return { faults: longFaults.faults, settings, workloads }
+}
+
+function slowCalls({ servers, simulation, story }: ClusterWorld): Workload {
+  const calls = new SlowCalls(simulation.seed)
+  story.push(`slow calls: ${calls.kinds}`)
+  for (const { host } of servers) host.disk.slowCalls = calls
+  return {
+    create: async () => ({ clients: [] }),
+    async verify() {
+      for (const { host } of servers) host.disk.slowCalls = undefined
+      return { slowCalls: calls.count }
+    },
+  }
+}

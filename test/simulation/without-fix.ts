@@ -1,0 +1,24 @@
+/**
+ * Takes one fix out of the sources as they are loaded, to show that a simulation would find its fault:
+ *
+ *     ROOKERY_WITHOUT_FIX=cron node --import ./test/simulation/without-fix.ts test/simulation/main.ts --procedures
+ */
+import { registerHooks } from 'node:module'
+import { fixes } from './procedures/fixes.ts'
+import { staleFixes } from './swarm/stale/fixes.ts'
+
+const name = process.env.ROOKERY_WITHOUT_FIX ?? ''
+const edits = name in fixes ? [fixes[name]!] : staleFixes[name]?.edits
+if (edits === undefined)
+  throw new Error(
+    `ROOKERY_WITHOUT_FIX is "${name}", but must be one of ${Object.keys({ ...fixes, ...staleFixes }).join(', ')}`,
+  )
+
+registerHooks({
+  load(url, context, next) {
+    let loaded = next(url, context)
+    for (const { file, text, without } of edits)
+      if (url.endsWith(`/${file}`)) loaded = { ...loaded, source: `${loaded.source}`.replace(text, without) }
+    return loaded
+  },
+})
