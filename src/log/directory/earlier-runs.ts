@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
-import { isUuid, type Uuid } from '../../base/index.ts'
+import { isUuid, type Uuid, zeroUuid } from '../../base/index.ts'
 import { FileError, type Files, replaceFile } from '../../platform/index.ts'
 
 const runsFile = '.rookery-runs'
@@ -44,7 +44,9 @@ export async function noteSeenMetadata(
   seen: SeenMetadata | undefined,
 ): Promise<void> {
   await forEachFile(files, directories, async (lines, directory) => {
-    if (lines !== undefined || seen !== undefined) await write(files, directory, lines?.filter(isUuid) ?? [], seen)
+    // A damaged id stays. A file without any id is that of a node without peers, and would show no rollback.
+    const runs = lines?.filter((line) => line.length === zeroUuid.length && !line.startsWith('metadata ')) ?? []
+    if (lines !== undefined || seen !== undefined) await write(files, directory, runs, seen)
   })
 }
 
@@ -78,7 +80,12 @@ async function readLines(files: Files, directory: string): Promise<string[] | un
   return (await files.readFile(join(directory, runsFile), 64 * 1024))?.toString('latin1').split('\n')
 }
 
-function write(files: Files, directory: string, runs: readonly Uuid[], seen: SeenMetadata | undefined): Promise<void> {
+function write(
+  files: Files,
+  directory: string,
+  runs: readonly string[],
+  seen: SeenMetadata | undefined,
+): Promise<void> {
   return replaceFile(files, directory, runsFile, Buffer.from([...runs, ...(seen ? [lineOf(seen)] : [])].join('\n')))
 }
 

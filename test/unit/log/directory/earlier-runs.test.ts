@@ -26,3 +26,11 @@ test("the metadata's position outlasts a run that never registers, and a damaged
   await replaceFile(files, '/a', '.rookery-runs', Buffer.from(text.replace('abc.7', 'abc.9')))
   expect(await readSeenMetadata(files, ['/a'])).toBeUndefined()
 })
+
+test('a directory whose only run is damaged still shows that it lacks the registered one', async () => {
+  const files = createMemoryFiles()
+  await files.makeDirectory('/a')
+  await replaceFile(files, '/a', '.rookery-runs', Buffer.from(`${run(1).slice(0, -1)}!`))
+  await noteSeenMetadata(files, ['/a'], { position: 'abc.7', term: 3 })
+  expect(await noteRun(files, ['/a'], run(3))).toEqual([])
+})
