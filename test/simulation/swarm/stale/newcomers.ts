@@ -7,7 +7,7 @@ import { workOn } from '../../../../src/queue/worker.ts'
 import { loadShareParts } from '../../../../src/share/share-service.ts'
 import { serviceSettings } from '../../client/service.ts'
 import type { Workload } from '../../cluster/workloads.ts'
-import { nodeNames } from '../../cluster/world.ts'
+import { nodeIdOf, nodeNames } from '../../cluster/world.ts'
 import { createTopic } from '../../node/admin.ts'
 import { Client } from '../../node/client.ts'
 import { sleep } from '../../node/world.ts'
@@ -130,8 +130,9 @@ export class Newcomers implements Workload {
     done: Set<string>,
     errors: Set<string>,
   ): Promise<void> {
-    const { random } = this.#stage
-    const target = { bootstrapServers: shuffled(random, nodeNames), timeoutMs: 4000 }
+    const { random, longFaults } = this.#stage
+    const first = nodeNames.filter((name) => nodeIdOf(name) === longFaults.cut?.nodeId && random.chance(0.5))
+    const target = { bootstrapServers: [...new Set([...first, ...shuffled(random, nodeNames)])], timeoutMs: 4000 }
     const tuning = { isClassic: random.chance(0.4), sessionTimeoutMs }
     const onError = (error: unknown) => void errors.add(`${error}`)
     const options = { group, from: 'earliest', onError } as const
