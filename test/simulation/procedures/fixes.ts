@@ -27,8 +27,8 @@ export const fixes: Readonly<Record<string, Fix>> = {
     property: /(groups|jobs|schedules) are kept|the application goes on/,
   },
   'retention-in-a-copy': {
-    file: 'src/log/local-log.ts',
-    text: 'if (mirror !== undefined) return Promise',
+    file: 'src/retention/keep-reasons.ts',
+    text: 'if (mirror?.hasSource === true) return Promise',
     without: 'if (false) return Promise',
     property: /jobs are kept: Job old\d+ has not run/,
   },

@@ -57,7 +57,7 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     seed: 1,
   },
   'first-offset-of-a-queue': {
-    edits: [{ file: 'src/share/partition-leaders.ts', text: 'await refreshSettings()', without: 'true' }],
+    edits: [{ file: 'src/node/share-service.ts', text: 'await coordination.catchUp()', without: 'true' }],
     property: /a new client does all its work: new-worker.* lacks \d@0/,
     needs: ['newcomers', 'late-metadata'],
     seed: 1,
