@@ -80,6 +80,8 @@ async function startNodes(site: Site, directory: string): Promise<number[]> {
   const env = {
     HOME: directory,
     PATH: `${programs}${delimiter}${process.env.PATH}`,
+    // The script then replaces itself with the server, so that a signal ends the server.
+    RUNNING_UNDER_SYSTEMD: 'true',
     ERL_EPMD_ADDRESS: '127.0.0.1',
     ERL_EPMD_PORT: epmdPort,
     RABBITMQ_ENABLED_PLUGINS_FILE: write('plugins', ['[].']),

@@ -18,10 +18,9 @@ export function isInstalled(program: string, client: string): boolean {
   return existsSync(program) && existsSync(rivalPath(`node_modules/${client}`))
 }
 
-/** The server gets a process group of its own, because RabbitMQ's script has children. */
+/** The server stays in this session, as Rookery's nodes do. Linux would give another session its own share of the processor. */
 export async function startServer({ stack }: Site, program: string, args: readonly string[], env = {}): Promise<void> {
   const child = spawn(program, args, {
-    detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
     env: { ...process.env, ...env },
   })
@@ -32,13 +31,12 @@ export async function startServer({ stack }: Site, program: string, args: readon
       lastOutput = (lastOutput + chunk).slice(-2000)
     })
   }
-  const group = { kill: (signal: NodeJS.Signals) => process.kill(-child.pid!, signal) }
-  killedAtExit.add(group)
+  killedAtExit.add(child)
   const ended = once(child, 'exit').then(() => {
-    if (killedAtExit.delete(group)) console.error(`${program} has ended:\n${lastOutput}`)
+    if (killedAtExit.delete(child)) console.error(`${program} has ended:\n${lastOutput}`)
   })
   stack.defer(async () => {
-    if (killedAtExit.delete(group)) group.kill('SIGKILL')
+    if (killedAtExit.delete(child)) child.kill('SIGKILL')
     await ended
   })
 }
