@@ -165,7 +165,7 @@ export {
   connectProblems,
   defaultTimeoutMs,
 } from './connect-options.ts'
-export { BrokerConnection } from './connection.ts'
+export { BrokerConnection, clientSoftware } from './connection.ts'
 export { type FetchedRecord, recordsOf } from './consumer/batches.ts'
 export { statusOf } from './consumer-status.ts'
 export { deadLetterOf, deadLetterTopicOf, type Failure, failureOf, withoutCopy } from './dead-letter.ts'

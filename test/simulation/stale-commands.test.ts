@@ -16,7 +16,7 @@ import {
 import { Backup, restore } from '../../src/operations/backup/index.ts'
 import { listAllGroups } from '../../src/operations/copy/index.ts'
 import { finishMove, forcePromotion, Mirror, mirrorStatus, promote } from '../../src/operations/mirror/index.ts'
-import { readLayout } from '../../src/operations/rebalance/index.ts'
+import { confirmLayout, readLayout } from '../../src/operations/rebalance/index.ts'
 import { ErrorCode } from '../../src/protocol/index.ts'
 import { type CutStage, onCutStage } from './client/cut-stage.ts'
 import { faultyStore, type Objects } from './copies/faulty-store.ts'
@@ -176,6 +176,14 @@ describe('while the first bootstrap server is cut off from its cluster', () => {
       expect((await readLayout(await tool(), null)).partitions.map(({ topic }) => topic)).toContain('news')
     }))
 })
+
+test('a drain believes the only broker that it reaches, unless that broker is cut off', () =>
+  onCutStage(async ({ network, tool, cutOff }) => {
+    network.partition(['operator'], ['s2', 's3'])
+    await confirmLayout(await tool('s1'))
+    await cutOff()
+    await expect(confirmLayout(await tool('s1'))).rejects.toThrow('may be cut off')
+  }))
 
 test('a mirror leaves a former leader that falls behind', () =>
   onCutStage(async (stage) => {

@@ -12,6 +12,7 @@ import {
 import {
   type BrokerListing,
   brokersWithFixedVoters,
+  confirmLayout,
   expectAllTopicsVisible,
   listBrokers,
   unregisterBroker,
@@ -100,7 +101,7 @@ function previewText({ id, isVoter, isRunning }: Removal): string {
 }
 
 async function expectNoReplicas(cluster: Cluster, ids: readonly number[]): Promise<void> {
-  await cluster.confirmView()
+  await confirmLayout(cluster)
   const topics = await cluster.retrying(() => cluster.allTopics())
   const held = topics.flatMap(({ name: topic, partitions }) =>
     partitions.filter(({ replicas }) => replicas.some((id) => ids.includes(id))).map((each) => ({ topic, ...each })),

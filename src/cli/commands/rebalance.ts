@@ -2,6 +2,7 @@ import { counted, partitionName, someOf, suggested } from '../../base/index.ts'
 import { matchingTopics } from '../../client/index.ts'
 import {
   type ClusterLayout,
+  confirmLayout,
   expectAllTopicsVisible,
   type MovePlan,
   planMoves,
@@ -47,7 +48,7 @@ export async function drain(leaving: readonly number[], options: MoveOptions): P
     }
     if (!(await showAndRun(cluster, plan, options))) return
     for (let round = 1; ; round++) {
-      await cluster.confirmView()
+      await confirmLayout(cluster)
       layout = await readLayout(cluster, null)
       const left = layout.partitions.filter((each) =>
         [...each.original, ...each.replicas].some((id) => leaving.includes(id)),

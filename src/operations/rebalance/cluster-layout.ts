@@ -1,6 +1,8 @@
 import { partitionName } from '../../base/index.ts'
 import type { Cluster, TopicMetadata } from '../../client/index.ts'
 import {
+  askQuorum,
+  clientSoftware,
   isPermissionFault,
   listReassignments,
   type OngoingReassignment,
@@ -65,6 +67,21 @@ export async function readLayout(cluster: Cluster, topics: readonly string[] | n
     }),
   )
   return { brokers, partitions, reassignments, sizes }
+}
+
+/**
+ * `confirmView` for a command that needs only metadata, and so also works through a tunnel to one broker. That broker is
+ * believed if it reaches the quorum's leader, and has all that the leader has committed.
+ */
+export async function confirmLayout(cluster: Cluster): Promise<void> {
+  if ((await cluster.tryConfirmView()) === undefined) return
+  const { quorum } = await askQuorum(cluster)
+  if (quorum === null) return await cluster.confirmView()
+  await cluster.retrying(async () => {
+    const { finalizedFeaturesEpoch } = await (await cluster.any()).callVersion(apis.ApiVersions, 3, clientSoftware)
+    if (finalizedFeaturesEpoch < quorum.highWatermark - 1)
+      throw new RequestRefusedError('Metadata', ErrorCode.LEADER_NOT_AVAILABLE, 'The broker is behind the controller')
+  })
 }
 
 /** True if all log directories of the broker have failed or are full. */

@@ -10,7 +10,7 @@
  */
 export { BatchThrottle } from './batch-throttle.ts'
 export { type BrokerListing, brokersWithFixedVoters, listBrokers, unregisterBroker } from './brokers.ts'
-export { type ClusterLayout, expectAllTopicsVisible, readLayout } from './cluster-layout.ts'
+export { type ClusterLayout, confirmLayout, expectAllTopicsVisible, readLayout } from './cluster-layout.ts'
 export {
   addedReplicas,
   type BrokerChange,
