@@ -1,7 +1,7 @@
 import {
   Hosts,
   localRemote,
-  noteDeploy,
+  notingDeploy,
   ownArchives,
   type Plan,
   planDeploy,
@@ -64,8 +64,9 @@ export async function deploy(options: DeployOptions): Promise<void> {
     const wanted = { ...folder, skipped, releases, ...consentOf(options), nowMs: Date.now() }
     const { steps, hasChanges } = await shown(planDeploy(wanted, states, cluster))
     if (options.dryRun === true || (hasChanges && options.yes !== true && !(await agreed('Go on?')))) return
-    await noteDeploy(hosts, { directory: options.dir, wanted, states, hasChanges })
-    await runSteps(steps, { hosts, members, probes: options.probe, waitSeconds: Math.ceil(options.wait) })
+    await notingDeploy(hosts, { directory: options.dir, wanted, states, hasChanges }, () =>
+      runSteps(steps, { hosts, members, probes: options.probe, waitSeconds: Math.ceil(options.wait) }),
+    )
     const versionOf = (host: string) => {
       const state = states.find((each) => each.host === host)
       return state === undefined || state.fault !== undefined

@@ -28,7 +28,7 @@ export interface InitOptions extends OutputOptions {
   readonly renew?: boolean
   readonly newKeys?: boolean
   readonly newPassword?: readonly string[]
-  readonly applyPasswords?: boolean
+  readonly applyPassword?: readonly string[]
   readonly newCa?: AuthorityStage
 }
 
@@ -49,7 +49,7 @@ export async function init(texts: readonly string[], options: InitOptions): Prom
   if (options.validFor < 3_600_000)
     throw new UsageError(`--valid-for ${options.validFor}ms: expected 1h or more, such as 730d`)
   if (options.newKeys && !options.renew) throw new UsageError('--new-keys needs --renew')
-  if (options.newPassword || options.applyPasswords || options.newCa) {
+  if (options.newPassword || options.applyPassword || options.newCa) {
     if (texts.length > 0)
       throw new UsageError(
         `Passwords and the CA are those of all machines: expected no host, and got ${texts.join(', ')}`,
@@ -84,14 +84,13 @@ function stepsText({ dir }: InitOptions, steps: readonly string[]): string {
   return ['Run this to bring the machines up to date, over ssh:', `  ${deploy}`, ...steps, ''].join('\n')
 }
 
-async function newPasswords({ dir, newPassword: given }: InitOptions): Promise<string[]> {
-  const unknown = given?.find((name) => !['all', ...passwordNames].includes(name))
-  if (unknown !== undefined)
-    throw new UsageError(`--new-password takes a name, and no password: expected ${passwordNames.join(', ')} or all`)
-  const names = await replacePasswords(
-    dir,
-    given && passwordNames.filter((name) => given.includes(name) || given.includes('all')),
-  )
+async function newPasswords({ dir, newPassword, applyPassword = [] }: InitOptions): Promise<string[]> {
+  const given = newPassword ?? applyPassword
+  // The message does not quote the word, which may be a password.
+  if (given.some((name) => !['all', ...passwordNames].includes(name)))
+    throw new UsageError(`The option takes a name, and no password: expected ${passwordNames.join(', ')} or all`)
+  const named = passwordNames.filter((name) => given.includes(name) || given.includes('all'))
+  const names = await replacePasswords(dir, named, newPassword ? 'random' : 'plan')
   const planPath = join(dir, operatorFolder, 'cluster.json')
   if (names.length === 0) return [`The files have the passwords of ${planPath} already.`]
   return [

@@ -3,7 +3,7 @@ import { type Command, Option } from 'commander'
 import type { InitOptions } from '../commands/init.ts'
 import { collectList, duration, wholeNumber } from '../options.ts'
 
-const changes = ['add', 'replace', 'remove', 'renew', 'newPassword', 'applyPasswords', 'newCa']
+const changes = ['add', 'replace', 'remove', 'renew', 'newPassword', 'applyPassword', 'newCa']
 
 function exclusive(option: Option): Option {
   return option.conflicts(changes.filter((name) => name !== option.attributeName()))
@@ -49,7 +49,12 @@ export function addInit(program: Command): void {
       ),
     )
     .addOption(
-      exclusive(new Option('--apply-passwords', 'write the passwords of operator/cluster.json into the other files')),
+      exclusive(
+        new Option(
+          '--apply-password <name>',
+          'write that password of operator/cluster.json into the other files; repeatable',
+        ).argParser(collectList),
+      ),
     )
     .addOption(
       exclusive(

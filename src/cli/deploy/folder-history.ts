@@ -38,13 +38,22 @@ export function hasMissed({ place, deployIds }: FolderHistory, note: DeployNote)
 
 interface AcceptedRun {
   readonly directory: string
-  readonly wanted: Pick<Wanted, 'machines' | 'lacksSharedSettings'>
+  readonly wanted: Pick<Wanted, 'machines' | 'skipped' | 'lacksSharedSettings'>
   readonly states: readonly HostState[]
   readonly hasChanges: boolean
 }
 
-/** Call it before the first step. The folder is written first, so that an interrupted run does not make it look older. */
-export async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges }: AcceptedRun): Promise<void> {
+/** Runs the steps, and notes the deploy. An older copy becomes the current one only once it is deployed to all hosts. */
+export async function notingDeploy(hosts: Hosts, run: AcceptedRun, runSteps: () => Promise<void>): Promise<void> {
+  const history = readHistory(run.directory)
+  const isOlder = run.states.some((each) => each.fault === undefined && each.note && hasMissed(history, each.note))
+  if (!isOlder) await noteDeploy(hosts, run)
+  await runSteps()
+  if (isOlder && run.wanted.skipped.length === 0) await noteDeploy(hosts, run)
+}
+
+/** The folder is written first, so that an interrupted run does not make it look older. */
+async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges }: AcceptedRun): Promise<void> {
   const { place, deployIds } = readHistory(directory)
   const members = states.filter(({ host }) => wanted.machines.some((each) => each.host === host))
   const own = { id: randomUUID(), time: new Date().toISOString(), place }

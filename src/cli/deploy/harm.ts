@@ -1,12 +1,12 @@
 /** The harm that no way back undoes and no probe shows: deleted records, and applications that are locked out. */
 import { counted, listText } from '../../base/index.ts'
-import { type AnyKey, brokerKeys } from '../../config/index.ts'
+import { type AnyKey, brokerKeys, namesSecret } from '../../config/index.ts'
 import { sharedSettingsFile } from '../init/cluster-plan.ts'
-import { certificatesIn, haveSameCertificates, isTrustedBy } from './certificates.ts'
+import { certificatesIn, certificatesOnlyIn, haveSameCertificates, isTrustedBy } from './certificates.ts'
 import { hasMissed, historyFile } from './folder-history.ts'
 import { programOf } from './host-script.ts'
 import type { ClusterView, Target, Wanted } from './model.ts'
-import { changedKeys, listOf, type Settings, settingsOf } from './node-settings.ts'
+import { changedKeys, listOf, type Settings, settingsOf, shownKey } from './node-settings.ts'
 
 interface Findings {
   readonly refusals: readonly string[]
@@ -22,9 +22,13 @@ export function findHarm(wanted: Wanted, targets: readonly Target[], cluster: Cl
   const remedy = `Use the complete, current folder, with its ${historyFile}. If the change is meant, add --allow-deletion`
   const isRefused = doubts.length > 0 && deletions.length > 0 && wanted.allowsDeletion !== true
   return {
-    refusals: [...(isRefused ? [[...doubts, ...deletions, remedy].join('\n')] : []), ...authority.refusals],
+    refusals: [
+      ...(isRefused ? [[...doubts, ...deletions, remedy].join('\n')] : []),
+      ...authority.refusals.map((text) => [...doubts, text].join('\n')),
+    ],
     warnings: [
       ...doubts,
+      ...distinct((target) => returningSecretsOf(wanted, target)),
       ...deletions,
       ...distinct(downgradeOf),
       ...distinct(closedWaysOf),
@@ -52,6 +56,16 @@ function folderDoubts({ history, lacksSharedSettings }: Wanted, { machine, host 
   )
     doubts.push(`${sharedSettingsFile} is missing, so the nodes lose the settings that it had`)
   return doubts
+}
+
+function returningSecretsOf({ history }: Wanted, { machine, host: { note, installed } }: Target): string[] {
+  if (history === undefined || note === undefined || !hasMissed(history, note)) return []
+  const keys = changedKeys(settingsOf(installed.settings), settingsOf(machine.settings)).filter(namesSecret)
+  const names = [
+    ...keys.map(shownKey),
+    ...certificatesOnlyIn(machine.authorities, installed.authorities).map(({ subject }) => subject),
+  ]
+  return names.length === 0 ? [] : [`It may bring back a password or a CA that was replaced: ${listText(names)}`]
 }
 
 /** A setting under which a smaller value deletes more. */
@@ -157,10 +171,39 @@ function downgradeOf({ host: { staged, installed, command }, change: { release }
 /** The probe uses only the admin's listener and mechanism, and nothing tells whether applications use the others. */
 function closedWaysOf({ machine, host }: Target): string[] {
   const [before, after] = [settingsOf(host.installed.settings), settingsOf(machine.settings)]
-  return ['advertised.listeners', 'schema.registry.listeners', 'sasl.enabled.mechanisms'].flatMap((key) =>
-    listOf(before.get(key) ?? '')
-      .filter((item) => !listOf(textOf(after, key)).includes(item))
-      .map((item) => `${item} leaves ${key}, which locks out the applications that use it`),
+  const itemsOf = (key: string, text: string) =>
+    key === 'super.users' ? text.split(';').flatMap((item) => item.trim() || []) : listOf(text)
+  const isOpen = (settings: Settings) =>
+    !settings.get('authorizer.class.name') || settings.get('allow.everyone.if.no.acl.found')?.toLowerCase() === 'true'
+  return [
+    ...['advertised.listeners', 'schema.registry.listeners', 'sasl.enabled.mechanisms', 'super.users'].flatMap((key) =>
+      itemsOf(key, before.get(key) ?? '')
+        .filter((item) => !itemsOf(key, textOf(after, key)).includes(item))
+        .map((item) => `${item} leaves ${key}, which locks out the clients that depend on it`),
+    ),
+    ...(isOpen(before) && !isOpen(after) ? ['Applications without ACLs lose their access'] : []),
+    ...certificatesOnlyIn(host.installed.authorities, machine.authorities).map(
+      ({ subject }) => `The nodes no longer trust the CA ${subject}`,
+    ),
+  ]
+}
+
+/** True if no CA that the host trusts has issued both its present and its new certificate. */
+function changesIssuer({ machine, host: { installed } }: Target): boolean {
+  const chains = [installed.certificate, machine.keyAndCertificate] as const
+  return (
+    !haveSameCertificates(...chains) &&
+    !certificatesIn(installed.authorities).some((authority) =>
+      chains.every((chain) => isTrustedBy(chain, `${authority}`)),
+    )
+  )
+}
+
+export function changesAuthority(target: Target): boolean {
+  const { machine, host } = target
+  return (
+    host.node === 'ready' &&
+    (changesIssuer(target) || certificatesOnlyIn(host.installed.authorities, machine.authorities).length > 0)
   )
 }
 
@@ -170,16 +213,11 @@ function authorityFindings({ allowsLockOut, nowMs }: Wanted, targets: readonly T
     ({ host }) =>
       host.node === 'ready' && (certificatesIn(host.installed.certificate)[0]?.validToDate.getTime() ?? 0) > nowMs,
   )
-  const moving = serving.filter(
-    ({ machine, host: { installed } }) =>
-      !haveSameCertificates(installed.certificate, machine.keyAndCertificate) &&
-      !certificatesIn(installed.authorities).some((authority) =>
-        [installed.certificate, machine.keyAndCertificate].every((chain) => isTrustedBy(chain, `${authority}`)),
-      ),
-  )
+  const moving = serving.filter(changesIssuer)
   if (moving.length === 0) return { refusals: [], warnings: [] }
+  // A host that has missed a stage only catches up with the others.
   const isAtOnce = moving.some(
-    ({ machine, host }) => !isTrustedBy(machine.keyAndCertificate, host.installed.authorities),
+    ({ machine }) => !serving.some(({ host }) => isTrustedBy(machine.keyAndCertificate, host.installed.authorities)),
   )
   if (!isAtOnce || allowsLockOut === true)
     return {
@@ -190,7 +228,7 @@ function authorityFindings({ allowsLockOut, nowMs }: Wanted, targets: readonly T
     }
   const refusal =
     'The certificates come from a CA that the nodes do not trust yet, so running applications would be locked out.\n' +
-    'Have nodes and applications trust that CA first, as in the runbook "Replace passwords and the CA". To switch in one step, add --allow-lock-out'
+    'Have nodes and applications trust that CA first, as in the runbook "Replace passwords and the CA". If all applications trust it already, it is safe to add --allow-lock-out'
   return { refusals: [refusal], warnings: [] }
 }
 

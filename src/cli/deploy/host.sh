@@ -159,12 +159,16 @@ prepare_directory() {
   fi
 }
 
-# Needs authorities and key. The node must trust a CA before it gets a certificate from that CA.
-install_certificates() {
+# Needs authorities.
+install_authorities() {
   begin_step; prepare_home
   printf %s "$authorities" | put "$home/ca.pem" rookery 600
-  printf %s "$key" | put "$home/node.pem" rookery 600
   put "$root/deployed/authorities" root 600 <"$home/ca.pem"
+}
+# Needs authorities and key. The node must trust a CA before it gets a certificate from that CA.
+install_certificates() {
+  install_authorities
+  printf %s "$key" | put "$home/node.pem" rookery 600
   certificates_of "$home/node.pem" | put "$root/deployed/certificate" root 600
 }
 

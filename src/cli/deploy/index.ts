@@ -36,7 +36,7 @@
  * - A deploy succeeds only after a write and a read through the cluster.
  */
 export { ownArchives, readArchive } from './archive.ts'
-export { noteDeploy } from './folder-history.ts'
+export { notingDeploy } from './folder-history.ts'
 export { Hosts } from './hosts.ts'
 export type { Plan } from './model.ts'
 export { planDeploy, planInstall, releaseFor } from './plan.ts'

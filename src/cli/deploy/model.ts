@@ -167,6 +167,8 @@ export interface NodeChange {
   readonly formerSettings: string
   /** The cluster has a controller, so the node has started only when it is ready. */
   readonly mustJoin: boolean
+  /** A healthy node to compare with, if this one cannot be probed with its earlier files. */
+  readonly witnessId?: number | undefined
   /** The differences, for the operator. */
   readonly reasons: readonly string[]
 }
@@ -182,6 +184,8 @@ export interface Target {
 export type Step =
   /** The node reloads them while it runs. */
   | { readonly kind: 'certificates'; readonly machine: WantedMachine }
+  /** Installs only ca.pem. */
+  | { readonly kind: 'trust'; readonly machines: readonly WantedMachine[] }
   | { readonly kind: 'stage'; readonly machine: WantedMachine; readonly release: Release }
   /** Starts nodes that are down, all at once and without waiting for the cluster. */
   | { readonly kind: 'start'; readonly changes: readonly NodeChange[] }

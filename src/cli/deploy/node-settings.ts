@@ -63,9 +63,13 @@ export function differenceLines(keys: readonly string[], before: Settings, after
 
 /** With a backslash too few, a part of a secret becomes an unknown key or its value. With one too many, it joins another value. */
 function shownSetting(key: string, value: string): string {
-  if (!isSecretBrokerKey(key) && !namesSecret(key) && !/(password|secret|\.config|\.key)\s*[=:]/.test(value))
+  if (!isSecretBrokerKey(key) && !namesSecret(key) && !/(password|secret|user_\w+|\.config|\.key)\s*[=:]/.test(value))
     return `${key}=${value}`
-  return /^[\w-]+(\.[\w-]+)+$|^listeners$/.test(key) ? `${key}=(hidden)` : '(a line that is no setting)'
+  return shownKey(key) === key ? `${key}=(hidden)` : shownKey(key)
+}
+
+export function shownKey(key: string): string {
+  return /^[\w-]+(\.[\w-]+)+$|^listeners$/.test(key) ? key : '(a line that is no setting)'
 }
 
 /** Absolute paths, the metadata directory first. */

@@ -2,8 +2,8 @@
 import { counted, listText, suggested } from '../../base/index.ts'
 import { minNotifySystemd, startArguments, unitText } from '../init/unit.ts'
 import type { Release } from './archive.ts'
-import { haveSameCertificates } from './certificates.ts'
-import { findHarm } from './harm.ts'
+import { certificatesOnlyIn, haveSameCertificates, isTrustedBy } from './certificates.ts'
+import { changesAuthority, findHarm } from './harm.ts'
 import { programOf } from './host-script.ts'
 import type {
   ClusterView,
@@ -24,6 +24,7 @@ import {
   differenceLines,
   directoriesOf,
   settingsOf,
+  shownKey,
 } from './node-settings.ts'
 import { hostRefusals, isInstalledNode, unitLines, unmountedAbove } from './refusals.ts'
 
@@ -40,10 +41,11 @@ export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster:
   // The controller goes last, so that the quorum elects a leader only once.
   const rankOf = ({ machine, host: { standing = 'spare' } }: Target) =>
     2 * ['ailing', 'spare', 'needed'].indexOf(standing) + Number(machine.nodeId === cluster?.controllerId)
-  const ordered = targets.toSorted((left, right) => rankOf(left) - rankOf(right))
+  const ordered = withWitness(targets).toSorted((left, right) => rankOf(left) - rankOf(right))
   const logins = planLoginChange(ordered)
   const harm = findHarm(wanted, targets, cluster)
-  if (logins !== undefined && refusals.length === 0) refusals.push(...bystanderRefusals(wanted, targets, cluster))
+  if ((logins !== undefined || targets.some(changesAuthority)) && refusals.length === 0)
+    refusals.push(...bystanderRefusals(wanted, targets, cluster))
   refusals.push(...clockRefusals(targets), ...clusterRefusals(wanted, targets, cluster), ...harm.refusals)
   if (refusals.length > 0) return { refusals }
   const steps = [...fileSteps(ordered), ...nodeSteps(logins?.joining ?? ordered)]
@@ -62,7 +64,8 @@ export function planDeploy(wanted: Wanted, hosts: readonly HostState[], cluster:
       ...voteSteps(targets, cluster),
       ...removalSteps(wanted, hosts, cluster),
       ...steps.filter(({ kind }) => kind === 'restart'),
-      ...(logins?.steps ?? []),
+      // Without the admin's login, the first round of restarts may be the cure.
+      ...(logins?.steps ?? []).filter((step) => !(isSilent && step.kind === 'password' && step.isPresent)),
       // The restarts may be what lets the admin in again.
       ...(isSilent ? adminSteps : []),
       ...(logins !== undefined || adminSteps.length > 0 ? [{ kind: 'users', machines } as const] : []),
@@ -186,17 +189,46 @@ function unitReason({ installed, staged, command }: ReachedHost, release: Releas
   return `version ${former ?? `${command.version || 'unknown'} of install.sh`} -> ${release.name}`
 }
 
+/** Beside an unwell node, a failed probe says nothing about the change. */
+function withWitness(targets: readonly Target[]): Target[] {
+  return targets.map((target) => {
+    const { host, change, needsRestart } = target
+    const others = targets.filter((each) => each !== target)
+    const areWell = others.every(({ host }) => host.node === 'ready' && host.standing !== 'ailing')
+    const lacksBaseline = host.node !== 'ready' || host.isUnfinished
+    return needsRestart && lacksBaseline && areWell
+      ? { ...target, change: { ...change, witnessId: others[0]?.machine.nodeId } }
+      : target
+  })
+}
+
 /** Certificates come first: an expired one may be all that keeps a node down. */
 function fileSteps(targets: readonly Target[]): Step[] {
-  const steps: Step[] = []
+  // If trust and certificates change together, all nodes trust both CAs meanwhile. A failure on one host then splits no cluster.
+  const needsBoth = targets.some(
+    ({ machine, host: { node, installed } }) =>
+      node === 'ready' &&
+      !(
+        isTrustedBy(machine.keyAndCertificate, installed.authorities) &&
+        isTrustedBy(installed.certificate, machine.authorities)
+      ),
+  )
+  const withBoth = ({ machine, host }: Pick<Target, 'machine' | 'host'>) => ({
+    ...machine,
+    authorities: [machine.authorities, ...certificatesOnlyIn(host.installed.authorities, machine.authorities)].join(
+      '\n',
+    ),
+  })
+  const steps: Step[] = needsBoth ? [{ kind: 'trust', machines: targets.map(withBoth) }] : []
   for (const { machine, host } of targets) {
     const isCurrent = [host.installed, host.deployed].every(
       ({ authorities, certificate }) =>
         haveSameCertificates(authorities, machine.authorities) &&
         haveSameCertificates(certificate, machine.keyAndCertificate),
     )
-    if (!isCurrent) steps.push({ kind: 'certificates', machine })
+    if (!isCurrent) steps.push({ kind: 'certificates', machine: needsBoth ? withBoth({ machine, host }) : machine })
   }
+  if (needsBoth) steps.push({ kind: 'trust', machines: targets.map(({ machine }) => machine) })
   for (const { machine, host, change } of targets) {
     const { release } = change
     if (host.staged.every(({ name }) => name !== release.name)) steps.push({ kind: 'stage', machine, release })
@@ -251,7 +283,7 @@ function removalSteps(wanted: Wanted, hosts: readonly HostState[], cluster: Clus
   })
 }
 
-/** A running node that this run leaves alone would keep a password that no other accepts. */
+/** A running node that this run leaves alone would keep a password or a CA that no other accepts. */
 function bystanderRefusals(
   { removed, allowsLockOut }: Wanted,
   targets: readonly Target[],
@@ -262,7 +294,7 @@ function bystanderRefusals(
   const remedy = 'Deploy to it too, stop it first, or add --allow-lock-out'
   return allowsLockOut
     ? []
-    : others.map(({ id }) => `The nodes' new password would lock out node ${id}, which runs. ${remedy}`)
+    : others.map(({ id }) => `The nodes' new password or CA would lock out node ${id}, which runs. ${remedy}`)
 }
 
 function clockRefusals(targets: readonly Target[]): string[] {
@@ -355,7 +387,9 @@ export function notDrainedText(nodeId: number, replicas: number): string {
 
 function checkWarnings(targets: readonly Target[]): string[] {
   const lines = targets.flatMap(({ host }) => host.check?.output.split('\n') ?? [])
-  return [...new Set(lines.flatMap((line) => /^Warning: (.*)/.exec(line)?.[1] ?? []))]
+  const warnings = new Set(lines.flatMap((line) => /^Warning: (.*)/.exec(line)?.[1] ?? []))
+  const shownKeys = (list: string) => list.split(', ').map(shownKey).join(', ')
+  return [...warnings].map((text) => text.replace(/(?<=settings have no effect: ).*/, shownKeys))
 }
 
 function strangerWarnings({ machines, removed }: Wanted, cluster: ClusterView | undefined): string[] {

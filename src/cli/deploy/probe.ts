@@ -164,7 +164,12 @@ type Check = NonNullable<ReachedHost['check']>
 
 /** The lines of the merged file are not those of the operator's files. */
 function withOwnPlaces({ ok, output }: Check, { places }: WantedMachine): Check {
-  return { ok, output: output.replace(/node\.properties line (\d+)/g, (text, line) => places?.[line - 1] ?? text) }
+  // With a backslash too many, a secret is part of the value that an error quotes.
+  const shown = output.replace(
+    /((?:password|secret|user_\w+) *= *)(?!"PASSWORD"|\(hidden)("[^"\n]*"|\S+)/g,
+    '$1(hidden)',
+  )
+  return { ok, output: shown.replace(/node\.properties line (\d+)/g, (text, line) => places?.[line - 1] ?? text) }
 }
 
 export function fileVariables({ settings, users, authorities, keyAndCertificate: key }: WantedMachine) {

@@ -46,6 +46,10 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
   switch (step.kind) {
     case 'certificates':
       return await hosts.call(step.machine.host, ['install_certificates'], fileVariables(step.machine))
+    case 'trust':
+      return await all(
+        step.machines.map(({ host, authorities }) => hosts.call(host, ['install_authorities'], { authorities })),
+      )
     case 'stage':
       await hosts.call(step.machine.host, ['stage'], { release: step.release.name })
       return hosts.programs.set(step.machine.host, programOf(step.release))
@@ -82,9 +86,18 @@ async function runStep(step: Step, run: Run): Promise<unknown> {
 }
 
 function changeNode(mode: Change['mode'], change: NodeChange, { hosts, probes, waitSeconds }: Run): Promise<void> {
-  const { machine, mustJoin, formerSettings } = change
+  const { machine, mustJoin, witnessId, formerSettings } = change
   const [former, next] = [healthAddressOf(settingsOf(formerSettings)), healthAddressOf(settingsOf(machine.settings))]
-  const question = { mode, mustJoin, nodeId: machine.nodeId, former, next, probes, waitMs: waitSeconds * 1000 }
+  const question = {
+    mode,
+    mustJoin,
+    witnessId,
+    nodeId: machine.nodeId,
+    former,
+    next,
+    probes,
+    waitMs: waitSeconds * 1000,
+  }
   return hosts.ask(machine.host, 'change', question, variablesOf(change))
 }
 

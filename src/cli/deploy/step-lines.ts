@@ -10,6 +10,8 @@ export function stepLines(step: Step): string[] {
   switch (step.kind) {
     case 'certificates':
       return [`${step.machine.host}: install its certificates`]
+    case 'trust':
+      return step.machines.map(({ host }) => `${host}: update the CAs that it trusts`)
     case 'stage':
       return [`${step.machine.host}: add version ${step.release.name}`]
     case 'start':

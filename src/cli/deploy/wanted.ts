@@ -1,6 +1,7 @@
 /** Reads the wanted state from the folder of `rookery init`. */
 import { existsSync, readFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
+import { suggested } from '../../base/index.ts'
 import { UsageError } from '../exit.ts'
 import { folderOf, type Machine, operatorFolder, parsePlan, sharedSettingsFile } from '../init/cluster-plan.ts'
 import { nodeProperties } from '../init/machine-files.ts'
@@ -42,7 +43,7 @@ export function readWanted(
     admin.settings,
   ).map(
     (name) =>
-      `passwords.${name} in ${planPath} is not deployed, because the folder's other files have another. \`rookery init --apply-passwords\` writes it into them`,
+      `passwords.${name} in ${planPath} is not deployed, because the folder's other files have another. \`${suggested`rookery init --apply-password ${name}`}\` writes it into them. If theirs is the newer one, copy it to cluster.json`,
   )
   return {
     clusterId: plan.clusterId,

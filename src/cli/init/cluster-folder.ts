@@ -21,6 +21,7 @@ import {
   voterAddresses,
 } from './cluster-plan.ts'
 import { generationKey, machineFiles, nodeProperties, sharedSettings, splitNodeProperties } from './machine-files.ts'
+import { nodePasswordIn, withPassword } from './passwords.ts'
 import { entriesOf, linesOf, settingIn, withSetting } from './properties-text.ts'
 
 export const authorityValidMs = 20 * 365 * 86_400_000
@@ -225,7 +226,12 @@ export class ClusterFolder {
   }
 
   #createMachine(machine: Machine, nodePem: string, addedSettings = ''): Promise<void> {
-    const settings = { 'node.properties': nodeProperties(this.plan, machine) + addedSettings }
+    // The other nodes accept the password of their own files, which the operator may have changed by hand.
+    const [password] = this.plan.machines.flatMap((each) => nodePasswordIn(this.#settingsOf(each)) ?? [])
+    const generated = nodeProperties(this.plan, machine)
+    const settings = {
+      'node.properties': ((password && withPassword(generated, 'node', password)) || generated) + addedSettings,
+    }
     const certificates = { 'node.pem': nodePem, 'ca.pem': this.#authority.certificate }
     return createPrivateFiles(this.pathOf(machine), {
       ...machineFiles(this.plan, machine),

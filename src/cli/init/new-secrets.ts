@@ -24,18 +24,24 @@ function pathsIn(directory: string) {
   }
 }
 
-/** Makes new passwords for `rotated`. Without it, writes those of cluster.json into the other files. Returns the changed ones. */
+/** Writes the named passwords into all files: new ones, or those of cluster.json. Returns the changed ones. */
 export async function replacePasswords(
   directory: string,
-  rotated?: readonly PasswordName[],
+  named: readonly PasswordName[],
+  source: 'random' | 'plan',
 ): Promise<readonly PasswordName[]> {
+  const rotated = source === 'random' ? named : undefined
   const { plan, operator, machines } = pathsIn(directory)
   const [adminPath, nodePaths, sharedPath] = [
     operator('admin.properties'),
     machines('node.properties'),
     join(directory, sharedSettingsFile),
   ]
-  const names = rotated ?? unappliedPasswords(plan, nodePaths.map(readSettingsFile), readSettingsFile(adminPath))
+  const names =
+    rotated ??
+    unappliedPasswords(plan, nodePaths.map(readSettingsFile), readSettingsFile(adminPath)).filter((name) =>
+      named.includes(name),
+    )
   const passwords = {
     ...plan.passwords,
     ...Object.fromEntries((rotated ?? []).map((name) => [name, randomPassword()])),
@@ -74,6 +80,7 @@ export type AuthorityStage = 'trust' | 'use' | 'finish'
 export async function replaceAuthority(directory: string, stage: AuthorityStage, validMs: number): Promise<void> {
   const { plan, operator, machines } = pathsIn(directory)
   const [keyPath, certificatePath] = [operator('next-ca.key'), operator('next-ca.pem')]
+  const oldPath = operator('old-ca.pem')
   const isBegun = existsSync(keyPath) || existsSync(certificatePath)
   if (!isBegun && stage !== 'trust') throw new UsageError('No change of the CA is under way: begin with --new-ca trust')
   const next = isBegun
@@ -85,9 +92,9 @@ export async function replaceAuthority(directory: string, stage: AuthorityStage,
       if (certificatesIn(readSettingsFile(path))[0]?.verify(added[0]!.publicKey) !== true)
         throw new UsageError(`${path} is not from the new CA: run --new-ca use first`)
     }
-    const old = without(certificatesIn(readSettingsFile(operator('ca.pem'))), added)
+    const old = without(certificatesIn(readSettingsFile(oldPath)), added)
     await changeTrust(directory, (trusted) => without(trusted, old))
-    for (const path of [keyPath, certificatePath]) await removePrivateFile(path)
+    for (const path of [keyPath, certificatePath, oldPath]) await removePrivateFile(path)
     return
   }
   const pems = await Promise.all(plan.machines.map(({ host }) => checkedPemOf(next, host, validMs, certificatePath)))
@@ -105,6 +112,16 @@ export async function replaceAuthority(directory: string, stage: AuthorityStage,
   )
   if (wider !== undefined)
     throw new UsageError(`${wider} has more names than this command gives it. To replace it, move it away first`)
+  if (!existsSync(oldPath)) {
+    const read = (paths: string[]) => paths.filter(existsSync).flatMap((path) => certificatesIn(readSettingsFile(path)))
+    const [own, trusted] = [read(machines('node.pem')), read([operator('ca.pem'), ...machines('ca.pem')])]
+    // Only the issuers of the nodes' certificates leave. Another CA may be that of client certificates.
+    const issuers = trusted.filter(({ publicKey }) => own.some((each) => each.verify(publicKey)))
+    await writePrivateFile(
+      oldPath,
+      [...new Set((own.length === 0 ? trusted.slice(0, 1) : issuers).map(String))].join(''),
+    )
+  }
   await writePrivateFile(operator('ca.key'), next.key)
   for (const [index, path] of machines('node.pem').entries()) await writePrivateFile(path, pems[index]!)
 }
@@ -123,7 +140,7 @@ async function checkedPemOf(
   )
 }
 
-/** Changes every list of trusted CAs. The operator's comes last, because it tells a repeated run which CA is the old one. */
+/** Changes every list of trusted CAs. */
 async function changeTrust(
   directory: string,
   change: (trusted: X509Certificate[]) => X509Certificate[],

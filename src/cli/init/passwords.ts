@@ -40,6 +40,10 @@ function passwordIn(text: string, name: PasswordName, key: string): string | und
   return options?.get('username') === name ? options.get('password') : undefined
 }
 
+export function nodePasswordIn(nodeText: string): string | undefined {
+  return passwordIn(nodeText, 'node', nodeLoginKeys[1])
+}
+
 export function adminPasswordIn(adminText: string): string | undefined {
   return passwordIn(adminText, 'admin', passwordKeys.admin[0]!)
 }

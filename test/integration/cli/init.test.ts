@@ -10,6 +10,7 @@ import { inlineCommand } from '../../support/manual/readme.ts'
 import { describeWithPeer } from '../../support/processes/peers.ts'
 import { runPeer } from '../../support/processes/programs.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
+import { certificates } from '../../unit/cli/deploy/certificates.ts'
 
 const folder = await temporaryFolder()
 afterAll(() => folder[Symbol.asyncDispose]())
@@ -295,8 +296,9 @@ test('a password that was edited in cluster.json is reported until it is applied
     cluster.path('operator/cluster.json'),
     JSON.stringify({ ...plan, passwords: { ...plan.passwords, node: password } }),
   )
+  await cluster.init('--apply-password console')
   expect(readWanted(cluster.path()).warnings).toEqual([expect.stringContaining('passwords.node')])
-  await cluster.init('--apply-passwords')
+  await cluster.init('--apply-password node')
   expect(readWanted(cluster.path()).warnings).toEqual([])
   expect(cluster.configOf('kafka-1')).toMatchObject({
     interBrokerLogin: { password },
@@ -311,8 +313,18 @@ test('the CA is replaced in three stages, also for a machine that is added meanw
   const next = cluster.read('operator/next-ca.pem')
   expect(cluster.read('kafka-4/ca.pem')).toBe(first.read('operator/ca.pem') + next)
   expect(await cluster.init('--new-ca finish')).toMatchObject(refusal('--new-ca use first'))
+  const ofClients = certificates.otherAuthority
+  for (const name of ['operator', 'kafka-4']) appendFileSync(cluster.path(`${name}/ca.pem`), ofClients)
   for (const line of ['--new-ca use', '--new-ca finish', '--renew'])
     expect(await cluster.init(line)).toMatchObject({ code: 0, stderr: '' })
-  expect(cluster.read('kafka-4/ca.pem')).toBe(next)
+  expect(cluster.read('kafka-4/ca.pem')).toBe(next + ofClients)
   expect(Object.values(cluster.files()).join()).not.toContain(first.read('operator/ca.pem').split('\n')[1])
+})
+
+test("a new machine gets the nodes' password from the files of the others", async () => {
+  const cluster = copy('by-hand')
+  for (const file of globSync('*/node.properties', { cwd: cluster.path() }))
+    writeFileSync(cluster.path(file), cluster.read(file).replace(/password="\w+"/g, 'password="tea"'))
+  await cluster.init('--add kafka-4')
+  expect(cluster.configOf('kafka-4').controllerLogin?.own.password).toBe('tea')
 })

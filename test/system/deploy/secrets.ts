@@ -38,7 +38,7 @@ export async function newPasswords(operator: Operator): Promise<void> {
     const files = await operator.machines.run(host, "sudo sh -c 'cat /var/lib/rookery/*.* /opt/rookery/deployed/*'")
     doesNotMatch(files, new RegExp([...Object.values(old), 'interim'].join('|')))
   }
-  await operator.run(inlineCommand('rookery init --apply-passwords'))
+  await operator.run(inlineCommand('rookery init --apply-password console'))
   match(await operator.run('rookery deploy'), /Nothing to change/)
 }
 

@@ -8,6 +8,7 @@ import {
   hasReached,
   isWorse,
   judgeChange,
+  mayMend,
   type ProbeResult,
   type Standing,
   standingOf,
@@ -35,6 +36,7 @@ export interface Change {
   readonly mode: 'start' | 'mend' | 'restart'
   readonly mustJoin: boolean
   readonly nodeId: number
+  readonly witnessId?: number | undefined
   readonly former: HealthAddress
   readonly next: HealthAddress
   readonly waitMs: number
@@ -56,6 +58,7 @@ export async function changeNode(host: LocalHost, change: Change): Promise<void>
   try {
     const hasWayBack = (await host.call('draft_change').catch(unchanged))('wayBack') !== ''
     const baseline = (await isServing(host, change)) ? await awaitSpare(host, change) : undefined
+    if (baseline === undefined && change.mode === 'mend') await awaitMend(host, change)
     await host.call('check_lock')
     await host.call('begin_change').catch(async (error: unknown) => {
       if (hasWayBack) await host.call('undo_change')
@@ -71,7 +74,7 @@ export async function changeNode(host: LocalHost, change: Change): Promise<void>
     if (verdict.action === 'leave') throw new DeployError(`${verdict.fault}. Its log:\n${log}`)
     const outcome = (await takeBack(host, change, goal)) ? 'and runs with them' : 'but does not run with them either'
     // The failed probe may have been unable to delete its topic.
-    if (baseline !== undefined && baseline.probe.failedAt !== 'login') await host.probe(change.nodeId)
+    if ('probes' in trial) await host.probe(change.nodeId)
     throw new DeployError(
       `${verdict.fault}. It has its earlier version, unit and settings again, ${outcome}. The log of the failed start:\n${log}`,
     )
@@ -91,6 +94,15 @@ async function isServing(host: LocalHost, { mode, former }: Change): Promise<boo
   if ((await unitState(host)).isRunning && (await host.health(former, false)).ok)
     throw new DeployError('The node has started meanwhile. Run the command again')
   return false
+}
+
+async function awaitMend(host: LocalHost, { former, waitMs: limitMs }: Change): Promise<void> {
+  const tell = problemTeller(host)
+  for (const startMs = host.nowMs(); ; await host.sleep(pollMs)) {
+    const report = await host.health(former, true)
+    if (mayMend(report, { waitedMs: host.nowMs() - startMs, limitMs })) return
+    tell(report)
+  }
 }
 
 async function awaitSpare(host: LocalHost, change: Change): Promise<Baseline> {
@@ -138,12 +150,19 @@ async function tryChange(
   goal: Goal,
   baseline: Baseline | undefined,
 ): Promise<Omit<Trial, 'hasWayBack'>> {
-  const { next: address, waitMs, nodeId } = change
+  const { next: address, waitMs } = change
   await host.call('restart_unit')
   const miss = await awaitGoal(host, { goal, address, limitMs: Math.min(waitMs, maxStartMs) })
-  if (miss !== undefined || baseline === undefined) return { miss }
+  if (miss !== undefined) return { miss }
   // A restarted node only follows, and gets in sync although it may be unable to lead.
-  const before = baseline.probe
+  const probes =
+    (baseline && (await findLoss(host, change, baseline.probe))) ?? (await compareWithWitness(host, change))
+  if (probes !== undefined || baseline === undefined) return { probes }
+  return { miss: await awaitGoal(host, { goal: 'in-sync', address, limitMs: waitMs, before: baseline.report }) }
+}
+
+/** Undefined once a probe is as good as `before`. */
+async function findLoss(host: LocalHost, { nodeId, waitMs }: Change, before: ProbeResult): Promise<Trial['probes']> {
   const endMs = host.nowMs() + Math.min(probeRetryMs, waitMs / 2)
   let furthest: ProbeResult | undefined
   for (let count = 1; before.failedAt !== 'login'; count++) {
@@ -151,10 +170,19 @@ async function tryChange(
     if (!isWorse(before, after)) break
     // A node that cannot lead is soon fenced, which would hide the cause.
     if (furthest === undefined || isWorse(after, furthest)) furthest = after
-    if (count > 1 && host.nowMs() >= endMs) return { probes: { before, after: furthest } }
+    if (count > 1 && host.nowMs() >= endMs) return { before, after: furthest }
     await host.sleep(2 * pollMs)
   }
-  return { miss: await awaitGoal(host, { goal: 'in-sync', address, limitMs: waitMs, before: baseline.report }) }
+  return undefined
+}
+
+async function compareWithWitness(host: LocalHost, change: Change): Promise<Trial['probes']> {
+  if (change.witnessId === undefined || !change.probes) return undefined
+  const loss = await findLoss(host, change, await host.probe(change.witnessId))
+  if (loss?.after.failedAt !== 'login') return loss
+  // Behind NAT, a host reaches every node but its own.
+  host.say(`warning: no write and read has checked this change: ${loss.after.reason}`)
+  return undefined
 }
 
 /** True if the node runs again. */

@@ -75,8 +75,19 @@ export function decideStop(rolling: HealthAnswer, probe: ProbeResult, wait: Wait
   if (probe.failedAt === 'write') harmless.push('only-in-sync-replica', 'partitions-depend')
   // Two nodes with wrong addresses would wait for each other.
   if (codes.includes('own-address-unreachable')) harmless.push('peer-unreachable')
-  if (isOutOfPatience(wait) && codes.every((code) => harmless.includes(code))) return 'stop'
+  // A node without a fault of its own still serves the reads of such partitions, so the others get the whole time.
+  const isWell = probe.failedAt === undefined && !codes.some((code) => ownFaults.includes(code))
+  if (
+    (isWell ? wait.waitedMs >= wait.limitMs : isOutOfPatience(wait)) &&
+    codes.every((code) => harmless.includes(code))
+  )
+    return 'stop'
   return wait.waitedMs < wait.limitMs ? 'wait' : 'refuse'
+}
+
+/** A node that is not ready may still vote. It restarts in the end, because the missing voter may be the next to be mended. */
+export function mayMend(rolling: HealthAnswer, wait: Wait): boolean {
+  return !codesOf(rolling).includes('needed-by-quorum') || isOutOfPatience(wait)
 }
 
 /** `started`: ready, or waiting for peers that may be the next to be mended. `in-sync`: at most other nodes are behind. */

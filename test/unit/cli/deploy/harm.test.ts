@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { ClusterView, DeployNote, HostState, Wanted } from '../../../../src/cli/deploy/model.ts'
 import { planDeploy } from '../../../../src/cli/deploy/plan.ts'
 import { certificates } from './certificates.ts'
-import { bare, healthy, release, running, wantedWith, withB, withoutB } from './hosts.ts'
+import { bare, healthy, outline, release, running, wantedWith, withB, withoutB } from './hosts.ts'
 
 const note: DeployNote = { id: 'second', time: 'Monday', place: 'anna:/a', isInFolder: true, hasSharedSettings: true }
 const current = { history: { place: 'ben:/b', deployIds: ['first', 'second'] } }
@@ -105,6 +105,27 @@ test('a new CA is refused until the nodes trust it', () => {
     })
   const { authority, otherAuthority } = certificates
   expect(remarks(wantedWith(), trusting(otherAuthority))).toMatch(/^refused.*--allow-lock-out$/s)
-  expect(remarks(wantedWith('', { allowsLockOut: true }), trusting(otherAuthority))).toMatch(/^The nodes get/)
-  expect(remarks(wantedWith(), trusting(otherAuthority + authority))).toMatch(/^The nodes get/)
+  expect(remarks(wantedWith('', { allowsLockOut: true }), trusting(otherAuthority))).toMatch(
+    /^The nodes no longer trust the CA CN=ca2\nThe nodes get/,
+  )
+  expect(remarks(wantedWith(), trusting(otherAuthority + authority))).toMatch(/^The nodes get/m)
+  expect(outline(wantedWith(), trusting(otherAuthority + authority))).toMatch(
+    /^trust bca, (certificates ., ){3}trust bca$/,
+  )
+  expect(outline(wantedWith('', { skipped: ['c'] }), trusting(otherAuthority + authority))).toMatch(/lock out node 3/)
+  expect(outline(wantedWith(), running.with(2, trusting(otherAuthority)[2]!))).toContain('certificates c')
+  expect(
+    remarks(
+      wantedWith('', older),
+      trusting(otherAuthority).map((host) => ({ ...host, note })),
+    ),
+  ).toMatch(/^refused: This is an older/)
+})
+
+test.each([
+  ['http.password=new', 'may bring back a password or a CA that was replaced: http.password'],
+  ['super.users=User:admin;User:node;User:shop', 'User:shop leaves super.users'],
+  ['allow.everyone.if.no.acl.found=true', 'without ACLs lose their access'],
+])('an older folder without %s gets a warning', (before, words) => {
+  expect(remarks(wantedWith('', older), hostsWith(before))).toContain(words)
 })

@@ -433,3 +433,10 @@ test.each([
   const { reasons } = changesOf(planDeploy(wantedWith(line), running, healthy))[0]!
   expect(reasons).toEqual([expect.not.stringContaining('top-secret')])
 })
+
+test("the check's warning hides a secret that has become a key", () => {
+  const output = 'Warning: these Kafka settings have no effect: num.io.threads, "top-secret";'
+  expect(planDeploy(wantedWith(), withB({ check: { ok: true, output } }), healthy)).toMatchObject({
+    warnings: ['these Kafka settings have no effect: num.io.threads, (a line that is no setting)'],
+  })
+})

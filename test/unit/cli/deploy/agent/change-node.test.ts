@@ -11,7 +11,7 @@ interface Script {
 }
 
 /** Changes a serving node in virtual time. `starts` has the files of each start. */
-async function change({ failing, unwritable = [], recoveryMs = 0 }: Script) {
+async function change({ failing, unwritable = [], recoveryMs = 0 }: Script, witnessId?: number) {
   const state = { files: 'old', starts: [] as string[], said: '', error: '' }
   let nowMs = 0
   const host: LocalHost = {
@@ -29,7 +29,8 @@ async function change({ failing, unwritable = [], recoveryMs = 0 }: Script) {
       const ok = state.starts.at(-1) !== 'new' || nowMs >= recoveryMs
       return { ok, state: ok ? 'running' : 'recovering', problems: [], warnings: [] }
     },
-    probe: async () => (unwritable.includes(state.starts.at(-1) ?? 'old') ? { failedAt: 'write', reason: 'why' } : {}),
+    probe: async (id) =>
+      id === 1 && unwritable.includes(state.starts.at(-1) ?? 'old') ? { failedAt: 'write', reason: 'why' } : {},
     say(text) {
       state.said += text
     },
@@ -43,6 +44,7 @@ async function change({ failing, unwritable = [], recoveryMs = 0 }: Script) {
     mode: 'restart',
     mustJoin: true,
     nodeId: 1,
+    witnessId,
     former: address,
     next: address,
     waitMs: 60_000,
@@ -80,4 +82,8 @@ test('a node that could not lead a write before keeps its change, with a warning
 
 test('a recovery of logs may take longer than --wait', async () => {
   expect(await change({ recoveryMs: 600_000 })).toMatchObject({ starts: ['new'], error: '' })
+})
+
+test('a node without a baseline goes back if it fails a probe that its witness passes', async () => {
+  expect(await change({ unwritable: ['old', 'new'] }, 2)).toMatchObject({ starts: ['new', 'old'] })
 })

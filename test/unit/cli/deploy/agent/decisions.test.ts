@@ -3,6 +3,7 @@ import {
   decideStop,
   hasReached,
   judgeChange,
+  mayMend,
   type ProbeResult,
   type ProbeStep,
 } from '../../../../../src/cli/deploy/agent/decisions.ts'
@@ -22,6 +23,10 @@ const quorum = 'Without this node, the quorum would lose its majority (voters do
 describe('decideStop', () => {
   const over = (report: HealthAnswer, failedAt?: ProbeStep) =>
     [0, 30_000, limitMs].map((waitedMs) => decideStop(report, probe(failedAt), { waitedMs, limitMs })).join()
+
+  test('gives the others the whole time if only they are behind', () => {
+    expect(over(having('below-min-isr'))).toBe('wait,wait,stop')
+  })
 
   test('stops a node at once if the rolling check passes', () => {
     expect(over(having())).toBe('stop,stop,stop')
@@ -93,4 +98,12 @@ test('a fenced node of 0.10 may stop unless the quorum needed it before it was f
   const fenced = saying('The broker is fenced', 'A disk has stalled, so the broker has given up its partitions')
   const after = (before: HealthAnswer) => decideStop(fenced, probe('write'), { waitedMs: limitMs, limitMs, before })
   expect([after(saying(partitions)), after(saying(quorum))]).toEqual(['stop', 'refuse'])
+})
+
+test('a fenced voter waits for a missing one before it is mended', () => {
+  expect(mayMend(having('fenced'), { waitedMs: 0, limitMs })).toBe(true)
+  expect([0, 30_000].map((waitedMs) => mayMend(having('fenced', 'needed-by-quorum'), { waitedMs, limitMs }))).toEqual([
+    false,
+    true,
+  ])
 })
