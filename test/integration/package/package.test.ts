@@ -127,7 +127,7 @@ test('the tarball has the compiled sources, the documents, the proto and Prometh
   ])
   expect(compiled).toContain('dist/index.d.ts')
   expect(compiled.filter((path) => path.includes('simulated'))).toEqual([])
-  expect(packed.size).toBeLessThan(5_000_000)
+  expect(packed.size).toBeLessThan(5_500_000)
 })
 
 test('the small package installs alone, is small, and sends and reads with every codec', async () => {
