@@ -91,7 +91,7 @@ export async function olderFolder(operator: Operator): Promise<void> {
   )
   const own = 'rookery-cluster/kafka-2/node.properties'
   const { down } = await load.during(() =>
-    operator.fails(`echo num.partitions=2 >>${own}\nrookery deploy`, 1, /the node was not stopped/),
+    operator.fails(`echo num.partitions=7 >>${own}\nrookery deploy`, 1, /the node was not stopped/),
   )
   deepEqual(down, [])
   await machines.run('kafka-2', `sudo umount ${units}`)
