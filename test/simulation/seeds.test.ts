@@ -80,7 +80,7 @@ test('the swarm keeps records where tiering, a copy with gaps and a wrong clock 
 
 test.for([
   ['long-cut,roaming,newcomers', { transactionsCommitted: 5, commits: 5, newcomersInCuts: 1 }],
-  ['long-pause,admins,hasty-producers', { confirmedChanges: 20 }],
+  ['long-pause,admins,hasty-producers,snapshots', { confirmedChanges: 20, snapshotsApplied: 1 }],
   ['late-metadata,recreated-topics,newcomers', { recreatedTopics: 2, newcomers: 2 }],
   ['stop,slow-calls,sparse-records', { slowCalls: 10, sparseRecords: 10 }],
 ] as const)('no node of the swarm acts on stale knowledge with %s', { timeout }, async ([names, least]) => {

@@ -1,4 +1,5 @@
 import { partitionName } from '../../../src/base/index.ts'
+import { ClusterView } from '../../../src/client/cluster-view.ts'
 import { Archive } from '../../../src/operations/backup/archive.ts'
 import { RecordCopier } from '../../../src/operations/backup/record-copier.ts'
 import { Scrubber } from '../../../src/operations/backup/scrubber.ts'
@@ -29,6 +30,14 @@ export const copyBugs: Readonly<Record<string, CopyBug>> = {
     install: () =>
       replacing(TargetLog, 'append', async (append, [chunks], log) => append(await unconditional(log, chunks))),
     property: /^no partition stops/,
+  },
+  'a command believes a cut-off node': {
+    install: () =>
+      together(
+        replacing(ClusterView, 'confirm', async () => undefined),
+        replacing(ClusterView, 'crossCheck', () => undefined),
+      ),
+    property: /^a copy is complete/,
   },
   'a failed append passes for a gap': {
     install: () =>

@@ -81,6 +81,7 @@ const faults = {
 const staleShare = 0.3
 const staleFeatures = {
   'slow-calls': 0.6,
+  snapshots: 0.5,
   roaming: 0.5,
   'hasty-producers': 0.3,
   admins: 0.5,
@@ -102,7 +103,7 @@ const conflicts: readonly (readonly [RegExp, RegExp])[] = [
   // ZooKeeper mode has no quorum of its own, no eligible leader replicas, and slower fences.
   [
     /^zookeeper$/,
-    /^(separate-roles|tiering|mirror|upgrade|rescue|revote.*|slip-voters|wipe|quorum-bit|.*file.*|metadata-bit|rollback|lasting.*|late-metadata)$/,
+    /^(separate-roles|tiering|mirror|upgrade|rescue|revote.*|slip-voters|wipe|quorum-bit|.*file.*|metadata-bit|rollback|lasting.*|late-metadata|snapshots)$/,
   ],
   // A lasting fault needs a third replica of everything.
   [/^lasting/, /^(moves|revote.*|slip-voters|clock-jump)$/],

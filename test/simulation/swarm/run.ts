@@ -143,7 +143,7 @@ export async function runSwarm(options: SwarmOptions) {
         ...(has('switching-logs') ? [switchingLogs(world, undos)] : []),
         ...(tiering ? [tiering.workload(world)] : []),
         ...(isLasting ? [liveness.workload(world)] : []),
-        ...stale.workloads(world),
+        ...stale.workloads(world, undos),
       ]
     },
   })

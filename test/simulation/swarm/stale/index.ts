@@ -3,7 +3,10 @@
  * the old result. `cluster/long-faults.ts` and `platform/slow-calls.ts` make the time pass. The clients here are those
  * that would notice.
  */
+import { RaftStorage } from '../../../../src/raft/storage/raft-storage.ts'
+import { ReplicaManager } from '../../../../src/replication/index.ts'
 import { LongFaults } from '../../cluster/long-faults.ts'
+import { replacing } from '../../cluster/replacing.ts'
 import type { Workload } from '../../cluster/workloads.ts'
 import type { ClusterWorld } from '../../cluster/world.ts'
 import { SlowCalls } from '../../platform/slow-calls.ts'
@@ -23,15 +26,17 @@ export function staleKnowledge(has: (name: Name) => boolean, isDamaging: boolean
     ...(has('roaming') || has('recreated-topics') || has('newcomers') ? transactionSettings : []),
     // ZooKeeper stores no ACLs, so those changes are refused there.
     ...(has('admins') && !has('zookeeper') ? adminSettings : []),
+    ...(has('snapshots') ? ['metadata.log.max.record.bytes.between.snapshots=1000'] : []),
     ...(has('newcomers') ? newcomerSettings : []),
     ...(has('hasty-producers') ? ['producer.id.expiration.check.interval.ms=500'] : []),
     ...(has('sparse-records') ? ['log.retention.check.interval.ms=300'] : []),
   ]
-  const workloads = (world: ClusterWorld): Workload[] => {
+  const workloads = (world: ClusterWorld, undos: (() => void)[]): Workload[] => {
     const feature = (name: Name, make: (stage: Stage) => Workload) =>
       has(name) ? [make(new Stage(world, longFaults, name))] : []
     return [
       ...feature('slow-calls', () => slowCalls(world)),
+      ...feature('snapshots', () => snapshots(undos)),
       ...feature('roaming', (stage) => roamingWorkload(stage, has('transactions'))),
       ...feature('hasty-producers', hastyWorkload),
       // A damaged disk must not have the only copy of a record.
@@ -42,6 +47,21 @@ export function staleKnowledge(has: (name: Name) => boolean, isDamaging: boolean
     ]
   }
   return { faults: longFaults.faults, settings, workloads }
+}
+
+/** A node keeps a thousand entries before its snapshot, more than a seed writes. Here it keeps two. */
+function snapshots(undos: (() => void)[]): Workload {
+  const started = new WeakSet<ReplicaManager>()
+  let snapshotsApplied = 0
+  undos.push(
+    replacing(RaftStorage, 'saveSnapshot', (save, [index, data, kept]) => save(index, data, Math.min(kept, 2))),
+    replacing(ReplicaManager, 'applyDelta', (apply, [delta, image], manager) => {
+      if (delta.isSnapshot && started.has(manager)) snapshotsApplied++
+      started.add(manager)
+      apply(delta, image)
+    }),
+  )
+  return { create: async () => ({ clients: [] }), verify: async () => ({ snapshotsApplied }) }
 }
 
 function slowCalls({ servers, simulation, story }: ClusterWorld): Workload {
