@@ -36,6 +36,7 @@ export const copyBugs: Readonly<Record<string, CopyBug>> = {
       together(
         replacing(ClusterView, 'confirm', async () => undefined),
         replacing(ClusterView, 'crossCheck', () => undefined),
+        replacing(ClusterView, 'distrustSourceOf', () => undefined),
       ),
     property: /^a copy is complete/,
   },

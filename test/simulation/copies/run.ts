@@ -122,6 +122,8 @@ class CopyRun {
       this.#keepKilling('backup', (platform) => this.#openBackupJob(platform), keepStore),
     ])
     await this.#retried(this.#source, initProducer)
+    // No job runs any more, so only the promotion and the last backup can copy these.
+    for (let count = 0; count < 4; count++) await this.#retried(this.#source, writePlain)
   }
 
   /** `open` may fail, as a command may at its start. The job that it returns must run until it is killed. */
