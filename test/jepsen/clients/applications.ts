@@ -68,7 +68,9 @@ const libraries = {
       const kafka = await connect({ bootstrapServers, timeoutMs: requestTimeoutMs })
       return {
         commit: (topic, value) =>
-          kafka.transaction(({ send }) => send(topic, { key: value, value }), { timeoutMs: transactionTimeoutMs }),
+          kafka.transaction(({ send }) => send(topic, { key: value, value: Buffer.from(value) }), {
+            timeoutMs: transactionTimeoutMs,
+          }),
         close: () => kafka.close(),
       }
     },
@@ -163,7 +165,9 @@ export class Applications implements AsyncDisposable {
     const gaps = () =>
       consumers.flatMap(({ library, firstBroker, values }) => {
         const missing = wanted.filter((value) => !values.has(value))
-        return missing.length === 0 ? [] : [`A consumer on ${library} that began at ${firstBroker} lacks ${missing}`]
+        return missing.length === 0
+          ? []
+          : [`A consumer on ${library} that began at ${firstBroker} lacks ${missing.length}: ${missing.slice(0, 5)}`]
       })
     await until(() => gaps().length === 0, 'consumers get all values', 60_000).catch(() => {
       this.violations.push(...gaps().map((message) => ({ property, message })))
