@@ -1,4 +1,4 @@
-import { Prng, shuffled } from './prng.ts'
+import { Prng } from './prng.ts'
 import type { Process } from './process.ts'
 
 const kinds = ['open', 'read', 'write', 'stat', 'sync', 'directory', 'offload'] as const
@@ -17,8 +17,9 @@ export class SlowCalls {
 
   constructor(seed: number) {
     this.#random = new Prng(seed, 'slow-calls')
-    this.kinds = shuffled(this.#random, kinds, this.#random.between(2, 4))
-    this.#share = this.#random.pick([0.1, 0.3, 0.6])
+    // A look at a file is the usual check before an action.
+    this.kinds = kinds.filter((kind) => this.#random.chance(kind === 'stat' || kind === 'read' ? 0.7 : 0.35))
+    this.#share = this.#random.pick([0.2, 0.4, 0.7])
   }
 
   /** Runs `call` with a latency. A slow call either takes effect late, or returns a result that is old by then. */

@@ -7,8 +7,8 @@ import { planOf, type Stage, writeOnce } from './stage.ts'
 const topic = 'sparse'
 const retentionMs = 400
 /** The timestamps that each partition gets in turn. */
-const stamps = [['none'], ['none', 'now'], ['old', 'now']] as const
-const maxWrites = 40
+const stamps = [['none'], ['none'], ['none'], ['none', 'now'], ['old', 'now']] as const
+const maxWrites = 30
 
 /** Records come about as often as they expire, so retention keeps deleting the segment that takes the appends. */
 export function sparseWorkload({ world, random, name }: Stage): Workload {
