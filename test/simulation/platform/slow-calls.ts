@@ -7,6 +7,8 @@ export type CallKind = (typeof kinds)[number]
 const slowness = 1000
 /** A disk that is silent for longer counts as stalled, which is another fault. */
 const maxDelayUs = 600_000
+/** Some faults wait for a moment without an uncommitted record, which a busy cluster on slow disks may never have. */
+const endUs = 90_000_000
 
 /** A few kinds of asynchronous call are sometimes a thousand times slower, so that any `await` can be overtaken. */
 export class SlowCalls {
@@ -26,7 +28,7 @@ export class SlowCalls {
   run<T>(process: Process, kind: CallKind, latencyUs: number, call: (latencyUs: number) => Promise<T>): Promise<T> {
     // Every acknowledgement waits for writes and syncs, and those must stay fast enough to overtake something.
     const share = kind === 'sync' || kind === 'write' ? this.#share / 60 : this.#share
-    if (!this.kinds.includes(kind) || !this.#random.chance(share)) return call(latencyUs)
+    if (process.nowUs > endUs || !this.kinds.includes(kind) || !this.#random.chance(share)) return call(latencyUs)
     this.count++
     const delayUs = Math.min(latencyUs * slowness, maxDelayUs)
     if (this.#random.chance(0.5)) return call(delayUs)
