@@ -24,13 +24,13 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     edits: [unproven('__transaction_state')],
     property: /lost transaction/,
     needs: ['roaming', 'long-cut'],
-    seed: 1,
+    seed: 29,
   },
   'replaced-group-coordinator': {
     edits: [unproven('__consumer_offsets')],
     property: /committed offsets stay|each input has one output/,
     needs: ['roaming', 'long-cut'],
-    seed: 1,
+    seed: 48,
   },
   'replaced-controller': {
     edits: [
@@ -42,7 +42,7 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     ],
     property: /a confirmed change holds/,
     needs: ['admins', 'long-pause'],
-    seed: 1,
+    seed: 200,
   },
   'settings-of-an-opening-log': {
     edits: [
@@ -54,13 +54,13 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     ],
     property: /a log's settings equal the metadata|a record stays for its retention: .* of tenant/,
     needs: ['recreated-topics'],
-    seed: 1,
+    seed: 58,
   },
   'first-offset-of-a-queue': {
     edits: [{ file: 'src/node/share-service.ts', text: 'await coordination.catchUp()', without: 'true' }],
     property: /a new client does all its work: new-worker.* lacks \d@0/,
     needs: ['newcomers', 'late-metadata'],
-    seed: 1,
+    seed: 10,
   },
   'append-during-retention': {
     edits: [
@@ -77,13 +77,13 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     ],
     property: /a record stays for its retention: .* of sparse/,
     needs: ['sparse-records', 'slow-calls'],
-    seed: 1,
+    seed: 193,
   },
   'offset-of-a-deleted-topic': {
     edits: [{ file: 'src/node/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
     property: /offsets go with their topic/,
     needs: ['recreated-topics'],
-    seed: 1,
+    seed: 31,
   },
   'client-at-a-cut-off-node': {
     edits: [
@@ -96,6 +96,6 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     ],
     property: /a client that reaches a majority goes on: new-consumer/,
     needs: ['newcomers', 'long-cut'],
-    seed: 1,
+    seed: 31,
   },
 }
