@@ -1,6 +1,8 @@
 /** Writes the slices of a backup to the partitions of the target. */
+
 import { forEachBounded, freeBuffer, type Offset, partitionName, type TopicPartition } from '../../base/index.ts'
 import type { Cluster } from '../../client/index.ts'
+import { BatchView } from '../../protocol/index.ts'
 import type { TargetLog } from '../copy/index.ts'
 import { endOffsets, MirrorError, noBytes, PartitionWriter } from '../copy/index.ts'
 import type { Archive } from './archive.ts'
@@ -51,17 +53,16 @@ async function fillPartition(
   onSlice: (sizeBytes: number) => void,
 ): Promise<RestoredPartition> {
   let [endOffset, lastTimeMs] = [startOffset, -1]
+  const run = new SliceRun(writer)
   for (const slice of slices) {
     onSlice(slice.sizeBytes)
     if (isSurelyBefore(slice, untilMs)) {
-      if (slice.endOffset > writer.endOffset) {
-        const batches = await archive.readSlice(slice)
-        if ((await writer.append(batches, slice.endOffset)) === 'sent-once') freeBuffer(batches)
-      }
+      if (slice.endOffset > writer.endOffset) await run.add(await archive.readSlice(slice), slice.endOffset)
       endOffset = slice.endOffset
       lastTimeMs = Math.max(lastTimeMs, slice.maxTimestamp)
       continue
     }
+    await run.flush()
     const batches = await archive.readSlice(slice)
     const prefix = await prefixUntil(slice, batches, untilMs)
     endOffset = Math.max(endOffset, prefix.endOffset)
@@ -69,6 +70,7 @@ async function fillPartition(
     await writer.append(batches.subarray(0, prefix.sizeBytes), endOffset)
     if (!prefix.isWhole) break
   }
+  await run.flush()
   await writer.append(noBytes, endOffset)
   if (writer.endOffset > endOffset) {
     throw new MirrorError(
@@ -76,6 +78,39 @@ async function fillPartition(
     )
   }
   return { topic, partition, startOffset, endOffset, lastTimeMs: lastTimeMs < 0 ? null : lastTimeMs }
+}
+
+const runLimits = { bytes: 256 * 1024, slices: 256 }
+
+/** Joins small slices that follow each other into one append. A quiet partition has very many, and each append costs a sync. */
+class SliceRun {
+  readonly #writer: PartitionWriter
+  readonly #parts: Buffer[] = []
+  #sizeBytes = 0
+  #endOffset: Offset = 0
+
+  constructor(writer: PartitionWriter) {
+    this.#writer = writer
+  }
+
+  async add(batches: Buffer, endOffset: Offset): Promise<void> {
+    const isSmall = batches.length > 0 && batches.length < runLimits.bytes
+    // The writer deals with a gap or an overlap only at the start of an append.
+    if (!isSmall || new BatchView(batches).baseOffset !== this.#endOffset) await this.flush()
+    this.#parts.push(batches)
+    this.#sizeBytes += batches.length
+    this.#endOffset = endOffset
+    if (!isSmall || this.#sizeBytes >= runLimits.bytes || this.#parts.length >= runLimits.slices) await this.flush()
+  }
+
+  async flush(): Promise<void> {
+    const parts = this.#parts.splice(0)
+    this.#sizeBytes = 0
+    if (parts.length === 0) return
+    const batches = parts.length === 1 ? parts[0]! : Buffer.concat(parts)
+    if ((await this.#writer.append(batches, this.#endOffset)) === 'sent-once')
+      for (const part of parts) freeBuffer(part)
+  }
 }
 
 /** The offset at which `fill` would end the partition. */
