@@ -14,7 +14,9 @@ const partitions = 12
 const timeoutMs = 120_000 + 2 * sliceCount
 
 async function rookery(...args: string[]) {
-  const program = startProgram(process.execPath, [`--max-old-space-size=${heapMb}`, rookeryMain, ...args, '--json'])
+  // V8 collects without a pause if the young generation is larger than the room in the old one.
+  const limits = [`--max-old-space-size=${heapMb}`, '--max-semi-space-size=4']
+  const program = startProgram(process.execPath, [...limits, rookeryMain, ...args, '--json'])
   const { exitCode, stdout, output } = await program.ended(timeoutMs)
   expect(exitCode, output).toBe(0)
   return JSON.parse(stdout)
