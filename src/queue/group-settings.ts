@@ -7,6 +7,7 @@ import {
   isPermissionFault,
   RequestRefusedError,
 } from '../client/index.ts'
+import { within } from '../platform/index.ts'
 import { ErrorCode } from '../protocol/index.ts'
 import { QueueError } from './errors.ts'
 
@@ -67,7 +68,10 @@ export class GroupSettings {
         if (refusal !== undefined) throw refusal
       }
       try {
-        return void (await this.#cluster.retrying(set))
+        // The retries count from the first failure, which may itself take the whole timeout. They go on after this wait.
+        const { awake, timeoutMs } = this.#cluster
+        if ((await within(awake.timers, timeoutMs, this.#cluster.retrying(set))) !== 'overdue') return undefined
+        return this.#uncommitted(`and that could not be changed within ${timeoutMs} ms`)
       } catch (error) {
         if (!(error instanceof RookeryError)) throw error
         if (!isLasting(error)) return this.#uncommitted(`and that could not be changed: ${error.message}`)
