@@ -16,7 +16,7 @@ export interface Comparison {
   readonly views: readonly BrokerView[]
   /** The brokers that `newest` lists, and that have not answered. */
   readonly silentIds: readonly number[]
-  /** `newest` lists no other broker, or at least two and at least half of its brokers have answered. */
+  /** `newest` lists no other broker, or more than half of its brokers have answered. */
   readonly isConfirmed: boolean
 }
 
@@ -95,7 +95,7 @@ function compare(views: readonly BrokerView[]): Comparison {
   const { brokers } = newest.metadata
   const answered = new Set(views.map(({ address }) => addressText(address)))
   const silentIds = brokers.filter((broker) => !answered.has(addressText(broker))).map(({ nodeId }) => nodeId)
-  const isConfirmed = brokers.length <= 1 || brokers.length - silentIds.length >= Math.max(2, silentIds.length)
+  const isConfirmed = brokers.length <= 1 || brokers.length - silentIds.length > silentIds.length
   return { newest, views: [...views], silentIds, isConfirmed }
 }
 
