@@ -45,6 +45,7 @@ export async function remove(options: QuotaOptions): Promise<void> {
   const entity = requiredEntity(options)
   const named = namedQuotas(options)
   await withCluster(options, async (cluster: Cluster) => {
+    await cluster.tryConfirmView([])
     const [found] = await listQuotas(cluster, entity, { strict: true })
     const deleted = Object.keys(found?.quotas ?? {}).filter((key) => named.size === 0 || named.has(key))
     if (deleted.length === 0) {

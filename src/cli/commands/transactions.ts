@@ -84,6 +84,7 @@ export async function abort(ids: readonly string[], options: AbortOptions): Prom
 async function abortByIds(cluster: Cluster, ids: readonly string[], options: AbortOptions): Promise<void> {
   const question = `Abort the open transactions of ${ids.join(', ')} and fence their producers?`
   if (options.yes !== true && !(await confirmed(question))) return
+  await cluster.tryConfirmView([])
   const results: { readonly transactionalId: string; readonly aborted: boolean }[] = []
   for (const transaction of await describeKnown(cluster, ids)) {
     const aborted = transaction.state === 'Ongoing'

@@ -40,6 +40,7 @@ export async function add(name: string, options: AddOptions): Promise<void> {
   if (given === '') throw new UsageError('The password is empty: pass it with --password or on standard input')
   const mechanisms: ScramName[] = options.mechanism ? [options.mechanism] : ['SCRAM-SHA-256', 'SCRAM-SHA-512']
   await withCluster(options, async (cluster, target) => {
+    await cluster.tryConfirmView([])
     const [before] = await listUsers(cluster, [name])
     const password = given ?? (before === undefined ? newRandomPassword() : await readPresentPassword(name))
     const writeSettings =

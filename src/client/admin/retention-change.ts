@@ -48,6 +48,7 @@ export async function retentionChanges(
   const found: RetentionChanges = { partitions: [], uncheckedTopics: new Set() }
   const mayDelete = (key: Key) => changeOf(key) !== undefined && changeOf(key)!.value?.trim() !== '-1'
   if (!keys.some(mayDelete)) return found
+  await cluster.tryConfirmView([])
   const topics = (await cluster.allTopics()).filter(({ name }) => isOfBrokers || has('topic', name))
   const partitionsByTopic = new Map(topics.map(({ name, partitions }) => [name, partitions]))
   const ids = [...cluster.addresses.keys()]
