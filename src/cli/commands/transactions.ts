@@ -108,9 +108,13 @@ async function abortAllHanging(cluster: Cluster, options: AbortOptions): Promise
   try {
     for (const each of hanging) {
       if (each.outcome === 'unknown') {
+        const reason =
+          each.transactionalId === null
+            ? "it may still be running: this user lacks Describe on transactional id '*'"
+            : `${printable(each.transactionalId)} may have committed it before the rescue`
         note(
           `rookery: The transaction at offset ${each.startOffset} of ${partitionName(each)} stays open, because ` +
-            `${printable(each.transactionalId ?? '')} may have committed it before the rescue. Check its records, and add --if-unknown commit or --if-unknown abort`,
+            `${reason}. Check its records, and add --if-unknown commit or --if-unknown abort`,
         )
         process.exitCode = exitCodes.fault
       } else if (await endHanging(cluster, each, each.outcome)) ended.push(each)

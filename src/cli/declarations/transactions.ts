@@ -39,7 +39,7 @@ export function addTransactions(program: Command): void {
     .addOption(
       new Option(
         '--if-unknown <outcome>',
-        'with --hanging: how to end one whose outcome was lost in a quorum rescue',
+        'with --hanging: how to end one whose outcome is unknown, as after a quorum rescue',
       ).choices(['abort', 'commit']),
     )
     .option('-y, --yes', skipsQuestion)

@@ -17,7 +17,7 @@ export interface OpenTransaction extends TopicPartition {
 }
 
 export interface HangingTransaction extends OpenTransaction {
-  /** Both are null if no coordinator knows the producer. */
+  /** Both are null if no coordinator shows the producer to this user. */
   readonly transactionalId: string | null
   readonly coordinatorState: string | null
   /** The marker that it lacks. */
@@ -42,6 +42,7 @@ export async function findHanging(
     (each) =>
       !coordinated.get(each.producerId)?.partitions.some((place) => partitionName(place) === partitionName(each)),
   )
+  const mayBeHidden = orphans.some(({ producerId }) => !coordinated.has(producerId)) && (await hidesIds(cluster))
   // A transaction that ended between the two questions looks orphaned too.
   return (await stillOpen(cluster, orphans)).map((each) => {
     const known = coordinated.get(each.producerId)
@@ -49,7 +50,7 @@ export async function findHanging(
       ...each,
       transactionalId: known?.transactionalId ?? null,
       coordinatorState: known?.state ?? null,
-      outcome: outcomeOf(each, known),
+      outcome: known === undefined && mayBeHidden ? 'unknown' : outcomeOf(each, known),
     }
   })
 }
@@ -120,6 +121,13 @@ async function coordinatorStates(
     return described
   }
   return new Map(await listAtCoordinators(cluster, transactionsTopic, describeAll, ([producerId]) => `${producerId}`))
+}
+
+/** A listing silently leaves out the ids that the user may not describe. Any broker checks that permission first. */
+async function hidesIds(cluster: Cluster): Promise<boolean> {
+  const request = { transactionalIds: ['0-rookery-permission-check'] }
+  const answer = await cluster.retrying(async () => (await cluster.any()).call(apis.DescribeTransactions, request))
+  return answer.transactionStates[0]?.errorCode === ErrorCode.TRANSACTIONAL_ID_AUTHORIZATION_FAILED
 }
 
 async function stillOpen(cluster: Cluster, known: readonly OpenTransaction[]): Promise<readonly OpenTransaction[]> {

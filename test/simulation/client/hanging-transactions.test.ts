@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { createAcls } from '../../../src/client/admin/acls/index.ts'
 import {
   alterReassignments,
   Cluster,
@@ -15,8 +16,11 @@ const places = [{ topic: 'orders', partition: 0 }]
 const transactionalId = 'billing'
 
 /** Node 1 is the coordinator, node 3 has the topic, and node 4 is the controller. */
-async function setUp() {
-  const nodes = await HandRunCluster.start({ voterIds: [4], settings: ['transaction.state.log.num.partitions=1'] })
+async function setUp(settings: readonly string[] = []) {
+  const nodes = await HandRunCluster.start({
+    voterIds: [4],
+    settings: ['transaction.state.log.num.partitions=1', ...settings],
+  })
   const { simulation } = nodes
   const { platform } = simulation.host('client')
   const connect = (id: number) =>
@@ -74,4 +78,19 @@ test('a running transaction does not count as hanging because a cut-off coordina
   await simulation.runFor(5000)
   simulation.network.healAll()
   expect(await simulation.run(search)).toEqual([])
+})
+
+test('the outcome of a running transaction is unknown to a user who may not describe its id', async () => {
+  const { simulation, connect } = await setUp([
+    'authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer',
+    'allow.everyone.if.no.acl.found=true',
+  ])
+  const client = await connect(3)
+  await simulation.run(beginTransaction(client))
+  const ids = { resourceType: 'transactionalId', patternType: 'literal', resourceName: '*' } as const
+  await simulation.run(
+    createAcls(client, [{ ...ids, permission: 'allow', principal: 'User:app', host: '*', operation: 'write' }]),
+  )
+  await simulation.runFor(1000)
+  expect(await simulation.run(findHanging(client, places, 0))).toMatchObject([{ outcome: 'unknown' }])
 })
