@@ -1,4 +1,6 @@
 import { type Uuid, zeroUuid } from '../../base/index.ts'
+import { offsetsTopic } from '../../config/index.ts'
+import { partitionFor } from '../../coordinator-runtime/index.ts'
 import type { OffsetFetchResponse as FetchedGroup, FetchedOffset } from '../../group/index.ts'
 import {
   apis,
@@ -43,6 +45,9 @@ export const offsetFetch = defineApi({
       })),
       () => context.connection.loop.nextReadTurn(),
     )
+    // After NOT_COORDINATOR, librdkafka never reads the partitions of an assign(). After a close, it asks again.
+    if (context.session.isLibrdkafka && fetched.some((group) => lacksProof(group, context)))
+      return { close: 'The coordinator cannot prove that it still leads' }
     const { apiVersion } = context
     if (apiVersion < 8) return { body: singleAnswer(asked[0]!, fetched[0]!, context) }
     return { body: { groups: asked.map((group, i) => groupAnswer(group, fetched[i]!, context)) } }
@@ -92,6 +97,13 @@ function groupsOf(request: OffsetFetchRequest, { apiVersion, services }: Request
             },
       ) ?? null,
   }))
+}
+
+/** True if the group was refused although this broker's metadata names this broker as its coordinator. */
+function lacksProof(fetched: FetchedGroup, { services }: RequestContext): boolean {
+  if (fetched.ok || fetched.reason !== 'not-coordinator') return false
+  const partitions = services.coordination.image.topics.byName(offsetsTopic)?.partitions
+  return partitions?.[partitionFor(fetched.groupId, partitions.length)]?.leader === services.brokerId
 }
 
 function known(topics: AskedGroup['topics']): { topic: string; partitions: readonly number[] }[] | null {

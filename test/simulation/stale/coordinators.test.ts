@@ -133,3 +133,19 @@ test('an offset whose topic is deleted while its transaction is checked is not s
     await s.create('t', [1, 2, 3])
     expect(await s.committed('t', 2)).toBe(-1)
   }))
+
+test('a coordinator without a proof closes the connection of librdkafka, which would not ask for its offsets again', () =>
+  onStage({ voterIds: [4] }, async (s) => {
+    await commitAtNode1(s)
+    const fetchAt = async (id: number) => {
+      const client = await s.connect(id, 'rdkafka')
+      await s.ask(client, apis.ApiVersions, 3, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2.16.2' })
+      return errorName((await s.ask(client, apis.OffsetFetch, 7, { groupId: 'g', topics: null })).errorCode)
+    }
+    expect([await fetchAt(1), await fetchAt(2)]).toEqual(['NONE', 'NOT_COORDINATOR'])
+    s.cluster.kill([2, 3])
+    await s.inSync(offsets, 1)
+    s.cluster.kill([4])
+    await expect(fetchAt(1)).rejects.toThrow('closed')
+    expect(await s.committed('t', 1)).toBe('NOT_COORDINATOR')
+  }))
