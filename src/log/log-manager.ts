@@ -195,7 +195,9 @@ export class DirectoryLogManager implements LogManager {
       this.#onEachOnline((directory) => directory.checkpoints.saveChangedHighWatermarks()),
     )
     const expirationIntervalMs = values.producerIdExpirationCheckIntervalMs
-    this.#every(expirationIntervalMs, expirationIntervalMs, () => producers.expire(), this.#retentionTimers)
+    const hasManualClock = this.#retentionTimers !== this.#environment.platform.timers
+    const expire = () => producers.expire({ hasManualClock })
+    this.#every(expirationIntervalMs, expirationIntervalMs, expire, this.#retentionTimers)
     const segments = heap.open('segments')
     const buffers = heap.openOutside('segments')
     this.#every(memoryCheckMs, memoryCheckMs, () => {

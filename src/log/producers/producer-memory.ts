@@ -86,10 +86,6 @@ export class ProducerMemory {
   /** The logs whose oldest arrival was below `#idleBefore`, the oldest last. An entry's arrival may be outdated. */
   #idleLogs: { readonly log: HeldProducers; readonly arrival: number }[] = []
   #idleBefore = Number.NEGATIVE_INFINITY
-  /** The wall clock minus the monotonic one, at the last expiry. */
-  #wallLeadMs: number
-  /** The wall time and the arrival of the recent expiries, the oldest first. */
-  readonly #expiries: { readonly wallMs: number; readonly arrival: number }[] = []
   #nextNumber = 0
   #replayedUntilCheck = 0
   #warnedMs = Number.NEGATIVE_INFINITY
@@ -97,7 +93,6 @@ export class ProducerMemory {
   constructor(options: ProducerMemoryOptions, settings: ProducerSettings) {
     this.#options = options
     this.settings = settings
-    this.#wallLeadMs = options.clock.now() - options.clock.monotonic()
     this.#account = options.heap.open('producers')
     this.#refused = new RefusedProducers(options.clock)
   }
@@ -160,25 +155,16 @@ export class ProducerMemory {
     while (this.makeRoom(producersPerTurn)) await nextTurn(this.#options.timers)
   }
 
-  /** Forgets the expired producers of all logs. */
-  expire(): Promise<void> {
-    const untilArrival = this.#lastIdleArrival()
+  /** Forgets the expired producers of all logs. A test's manual clock ages no arrival, so only the timestamps count then. */
+  expire({ hasManualClock }: { readonly hasManualClock: boolean }): Promise<void> {
+    if (hasManualClock) return this.expireIn([...this.#logs])
+    const idleMs = Math.min(this.settings.producerIdRetryWindowMs, this.settings.producerIdExpirationMs)
+    const untilArrival = Math.floor((this.#options.clock.monotonic() - idleMs) / 1000)
     // A log that was replayed since then has only estimates of its arrivals.
     return this.expireIn(
       [...this.#logs].filter((log) => log.oldestArrival <= untilArrival),
       untilArrival,
     )
-  }
-
-  /** A test's manual clock moves only the wall time, and that counts as idle time too. */
-  #lastIdleArrival(): number {
-    const { clock } = this.#options
-    const idleMs = Math.min(this.settings.producerIdRetryWindowMs, this.settings.producerIdExpirationMs)
-    const [wallMs, monotonicMs] = [clock.now(), clock.monotonic()]
-    this.#expiries.push({ wallMs: monotonicMs + this.#wallLeadMs, arrival: this.arrival })
-    this.#wallLeadMs = wallMs - monotonicMs
-    const passed = this.#expiries.splice(0, this.#expiries.findLastIndex((each) => each.wallMs <= wallMs - idleMs) + 1)
-    return Math.max(Math.floor((monotonicMs - idleMs) / 1000), passed.at(-1)?.arrival ?? earliestArrival)
   }
 
   /** Forgets the producers of `logs` whose timestamps have expired, and whose arrival is at most `untilArrival`. */
