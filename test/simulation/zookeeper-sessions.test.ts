@@ -288,14 +288,16 @@ describe('requests under /admin', () => {
   test('invalid ones are deleted', async () => {
     const { zookeeper, create, put, until, view } = await startBrokers(1)
     await create([1])
-    const before = view().state
+    const [before, { topics }] = [view().state, view().image]
     for (const path of ['/admin/reassign_partitions', '/admin/preferred_replica_election']) {
       for (const partitions of ['none', [{ ...place, replicas: [9] }], [{ ...place, partition: -1, replicas: [] }]]) {
         await put(path, { partitions })
         await until(() => !zookeeper.json(path))
       }
     }
-    expect(view().state).toEqual(before)
+    // Each of the four requests that reach the controller is refused with a fenced write.
+    expect(view().state).toEqual({ ...before, appliedIndex: before.appliedIndex + 4 })
+    expect([...view().image.topics.all()]).toEqual([...topics.all()])
   })
 })
 

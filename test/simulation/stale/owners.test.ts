@@ -20,10 +20,12 @@ test('a member that releases partitions in two steps cannot commit for those of 
   withTopics(async (s) => {
     const owner = consumerMember(s, 'owner')
     expect(await owner.beat()).toBe('abc')
-    await consumerMember(s, 'second').beat()
+    const [second, third] = [consumerMember(s, 'second'), consumerMember(s, 'third')]
+    await second.beat()
     const kept = await owner.beat()
-    await consumerMember(s, 'third').beat()
+    await third.beat()
     expect([kept.length, (await owner.beat()).length]).toEqual([2, 1])
+    expect((await second.beat()) + (await third.beat())).toHaveLength(1)
     for (const name of 'abc')
       expect(await s.commit(name, 3, owner)).toBe(kept.includes(name) ? 'NONE' : 'STALE_MEMBER_EPOCH')
   }))
