@@ -57,7 +57,7 @@ const roundOf = (direction: Restart['direction'], killedId?: number): Restart[] 
   [1, 2, 3].map((id) => ({ direction, id, isKilled: id === killedId }))
 
 test(
-  'a cluster of fb1dee3a is upgraded and one node is taken back, under transactions, groups and jobs',
+  'a cluster of c19591f3 is upgraded and one node is taken back, under transactions, groups and jobs',
   {
     timeout: 600_000,
   },
@@ -65,7 +65,7 @@ test(
 )
 
 test(
-  'a cluster of fb1dee3a is upgraded, taken back and upgraded again, under transactions, groups and jobs',
+  'a cluster of c19591f3 is upgraded, taken back and upgraded again, under transactions, groups and jobs',
   {
     tags: 'long',
     timeout: 600_000,
@@ -83,7 +83,7 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
     'authorizer.class.name': 'org.apache.kafka.metadata.authorizer.StandardAuthorizer',
     'super.users': 'User:ANONYMOUS',
   }
-  await using cluster = await startReleased('fb1dee3a', config, ['--config', settingsFile])
+  await using cluster = await startReleased('c19591f3', config, ['--config', settingsFile])
   const { workload } = await putUnderLoad(cluster)
   const topics = ['payments', 'jobs'].map((name) => ({
     name,
@@ -103,7 +103,7 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
     await workload.untilAllProgress()
   }
   // A settings file keeps the keys of this release when its node goes back.
-  await writeFile(settingsFile, 'mirror.settings.protected=true\n')
+  await writeFile(settingsFile, 'node.generation=1\n')
 
   for (const { direction, id, isKilled } of restarts) {
     await untilHealthy()
@@ -114,7 +114,7 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
     const isUnknown = cluster
       .node(id)
       .logLines()
-      .some(({ msg, keys }) => msg === 'these Kafka settings have no effect' && `${keys}`.includes('mirror.settings'))
+      .some(({ msg, keys }) => msg === 'these Kafka settings have no effect' && `${keys}`.includes('node.generation'))
     expect(isUnknown, `node ${id} ignores the new key only with the earlier release`).toBe(direction === 'downgrade')
   }
   await untilHealthy()
@@ -133,7 +133,7 @@ async function expectRestartsUnderLoad(restarts: readonly Restart[]) {
   expect(globSync('*/*-stray', { cwd: cluster.folder })).toEqual([])
 }
 
-for (const release of ['207053eb', '9f8846fd', '38307d28'] as const) {
+for (const release of ['fb1dee3a', '207053eb', '9f8846fd', '38307d28'] as const) {
   test(`a cluster of ${release} is upgraded node by node under load, and a killed node replays its old journal`, {
     tags: 'long',
     timeout: 300_000,

@@ -24,6 +24,7 @@ export type Release =
   | '9f8846fd'
   | '207053eb'
   | 'fb1dee3a'
+  | 'c19591f3'
 
 const root = join(import.meta.dirname, '../../..')
 const cache = join(root, 'node_modules/.cache/released')
