@@ -62,6 +62,10 @@ export const loseMajority: LastAct = async ({ nemesis, stopWatching }) => {
   const regrets = nemesis.chance(0.35)
   const planned = regrets ? runbook.slice(0, runbook.length - others.length) : runbook
   for (const step of nemesis.chance(0.5) ? nemesis.shuffled([...planned, ...someOf(slips)]) : planned) await step()
+  if (!regrets && operator.wasToldToStopNode && operator.counts.rescues === 0) {
+    await bringDown(nemesis, wiped)
+    await operator.rescue(chosen)
+  }
   await (regrets || operator.counts.rescues > 1 ? operator.formAnew() : operator.finishRescue())
   await operator.check('after the rescue')
 
@@ -74,6 +78,8 @@ export const loseMajority: LastAct = async ({ nemesis, stopWatching }) => {
 class Rescuer {
   readonly stock = new Stock(topic)
   readonly counts = { rescues: 0, refusals: 0, refilled: 0, discarded: 0, keptLogs: 0 }
+  /** A rescue was refused, because a node that had started too early did not describe itself. */
+  wasToldToStopNode = false
   readonly #nemesis: ClusterNemesis
   readonly #servers: readonly Server[]
   /** The epoch that the last rescue has printed. Before that, the operator takes the one that a first rescue has. */
@@ -107,7 +113,11 @@ class Rescuer {
 
   rescue(server: Server): Promise<void> {
     return this.#onStopped('rescue', server, async (node) => {
-      this.#epoch = (await rescueQuorum(node, { survivors: [], execute: true })).epoch!
+      const { epoch } = await rescueQuorum(node, { survivors: [], execute: true }).catch((error: Error) => {
+        this.wasToldToStopNode ||= error.message.includes('or stop that node')
+        throw error
+      })
+      this.#epoch = epoch!
       this.#rescued = server
       this.counts.rescues++
     })
