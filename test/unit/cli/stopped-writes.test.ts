@@ -13,7 +13,7 @@ test('confirmedDespite() warns of a failed check, and goes on without a terminal
 
 test('a failed check leads to a question only if the change may delete records', async () => {
   const refused = new RequestRefusedError('Topic orders', ErrorCode.TOPIC_AUTHORIZATION_FAILED)
-  const cluster = { allTopics: () => Promise.reject(refused) } as unknown as Cluster
+  const cluster = { tryConfirmView() {}, allTopics: () => Promise.reject(refused) } as unknown as Cluster
   const warningsOf = (...changes: ConfigChange[]) =>
     settingsWarnings(cluster, [{ kind: 'topic', name: 'orders' }], changes)
   const retention = { operation: 'set', key: 'retention.ms', value: '1' } as const
