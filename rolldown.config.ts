@@ -120,6 +120,8 @@ function clientBundle(format: 'esm' | 'cjs') {
     platform: 'node',
     external: (id) => id !== 'node:util' && external.test(id),
     plugins: [selfContained, lazyUtil],
+    // The small package has the code twice, so only the ES modules name their source files.
+    ...(format === 'cjs' && { experimental: { attachDebugInfo: 'none' } }),
     treeshake: { moduleSideEffects: false },
     output: {
       dir: 'dist',
