@@ -112,6 +112,17 @@ const lazyUtil: Plugin = {
   load: (id) => (id === 'node:util' ? "export const { inspect, types } = process.getBuiltinModule('node:util')" : null),
 }
 
+/** The small package has the code twice, so the CommonJS names only the folder that each part comes from. */
+const shortMarks: Plugin = {
+  name: 'short-marks',
+  generateBundle({ format }, bundle) {
+    if (format !== 'cjs') return
+    for (const file of Object.values(bundle)) {
+      if (file.type === 'chunk') file.code = file.code.replace(/^(\/\/(?:#region)? src\/[\w-]+\/).*/gm, '$1')
+    }
+  },
+}
+
 /** `rookery/client` and `rookery/queue`. The main package and the small one get the same files. */
 function clientBundle(format: 'esm' | 'cjs') {
   const extension = format === 'esm' ? 'js' : 'cjs'
@@ -119,9 +130,7 @@ function clientBundle(format: 'esm' | 'cjs') {
     input: { client: 'src/client.ts', queue: 'src/queue.ts' },
     platform: 'node',
     external: (id) => id !== 'node:util' && external.test(id),
-    plugins: [selfContained, lazyUtil],
-    // The small package has the code twice, so only the ES modules name their source files.
-    ...(format === 'cjs' && { experimental: { attachDebugInfo: 'none' } }),
+    plugins: [selfContained, lazyUtil, shortMarks],
     treeshake: { moduleSideEffects: false },
     output: {
       dir: 'dist',
