@@ -2,6 +2,7 @@ import { totalmem } from 'node:os'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import { memoryLimitsFor } from '../memory-limits.ts'
 import type { MemoryLimits } from '../ports.ts'
+import { isNode } from './runtime.ts'
 
 const mebibyte = 1024 * 1024
 /** V8's limit includes the young generation, which holds no state. By default it has at most this size and share. */
@@ -17,7 +18,7 @@ export function realMemoryLimits(): MemoryLimits {
 
 /** Only the old generation can run out. Bun and Deno have other heaps, for which this is 0. */
 export function heapUse(): number {
-  if (process.versions.bun !== undefined || process.versions.deno !== undefined) return 0
+  if (!isNode) return 0
   const old = getHeapSpaceStatistics().filter(({ space_name: name }) => !name.startsWith('new_'))
   return old.reduce((sum, space) => sum + space.space_used_size, 0) / oldGenerationBytes(processFacts())
 }

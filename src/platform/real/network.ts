@@ -5,6 +5,7 @@ import type { ConnectOptions, Listener, ListenOptions, Network, Socket, SocketHa
 import type { Resolver } from '../resolver.ts'
 import { lookUpInSystem } from './look-up.ts'
 import { nativeTimers } from './native-timers.ts'
+import { isNode } from './runtime.ts'
 import { endAndLinger, firstReadBytes, maybeReset, plainAddress, queueMarkBytes, tcpSocket } from './tcp.ts'
 
 /** Tries to find one port that is free on both addresses of localhost. */
@@ -27,8 +28,6 @@ function readBuffer(): Buffer {
 
 /** Idle time before TCP keep-alive probes begin. A vanished peer is closed about ten seconds later. */
 const keepAliveInitialDelay = 60_000
-
-const isNode = process.versions.bun === undefined && process.versions.deno === undefined
 
 const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay, highWaterMark: queueMarkBytes }
 

@@ -7,6 +7,7 @@ import { lookUpInSystem } from './look-up.ts'
 import { heapUse, realMemoryLimits } from './memory-limits.ts'
 import { RealNetwork } from './network.ts'
 import { RealOffload } from './offload.ts'
+import { isNode } from './runtime.ts'
 
 /** One for the thread's Kafka and gRPC connections. */
 export const realResolver = new Resolver(createClientPlatform(), lookUpInSystem)
@@ -26,7 +27,7 @@ export function createRealPlatform(): Platform {
 
 /** Bun, Deno and early releases of Node 22 lack one of the two sources. */
 function loopTimes(): LoopTimes {
-  if (process.versions.bun !== undefined || process.versions.deno !== undefined) return { busyMs: 0, cpuMs: 0 }
+  if (!isNode) return { busyMs: 0, cpuMs: 0 }
   const { user, system } = process.threadCpuUsage?.() ?? process.cpuUsage()
   return { busyMs: performance.eventLoopUtilization().active, cpuMs: (user + system) / 1000 }
 }

@@ -1,6 +1,7 @@
 /** Shared by sockets with and without TLS. */
 import type { Socket } from 'node:net'
 import { nativeTimers } from './native-timers.ts'
+import { isNode } from './runtime.ts'
 
 /**
  * `write` returns false when more than this is queued. A few replies of a fetch; less would stop and start too often.
@@ -31,6 +32,5 @@ export function plainAddress(address: string | undefined): string {
 
 /** Closes with a TCP reset, which drops the system's unsent bytes. Other runtimes than Node may lack the call. */
 export function maybeReset(socket: Socket): void {
-  const isNode = process.versions.bun === undefined && process.versions.deno === undefined
   if (isNode && socket.writable) socket.resetAndDestroy()
 }
