@@ -7,3 +7,8 @@ export function partitionFor(key: string, partitionCount: number): number {
   for (let i = 0; i < key.length; i++) hash = (Math.imul(31, hash) + key.charCodeAt(i)) | 0
   return hash === -(2 ** 31) ? 0 : Math.abs(hash) % partitionCount
 }
+
+/** The one of an internal topic's `partitions` that holds a key. Undefined while the topic does not exist. */
+export function partitionHolding<P>(key: string, partitions: readonly P[] | undefined): P | undefined {
+  return partitions?.[partitionFor(key, partitions.length)]
+}

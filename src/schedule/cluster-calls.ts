@@ -1,6 +1,6 @@
 import type { BrokerId, ProducerEpoch, ProducerId } from '../base/index.ts'
 import { transactionsTopic } from '../config/index.ts'
-import { partitionFor } from '../coordinator-runtime/index.ts'
+import { partitionHolding } from '../coordinator-runtime/index.ts'
 import { noLeader } from '../metadata/index.ts'
 import { apis, ErrorCode, errorName } from '../protocol/index.ts'
 import { addingProduceVersion, type ReplicaService } from '../replication/index.ts'
@@ -40,7 +40,7 @@ export class ClusterCalls {
     const { brokers, ensureTransactionsTopic } = this.#options
     const message = request.kind === 'init' ? await ensureTransactionsTopic() : undefined
     const shards = brokers.image().topics.byName(transactionsTopic)?.partitions
-    const leader = shards?.[partitionFor(request.transactionalId, shards.length)]?.leader ?? noLeader
+    const leader = partitionHolding(request.transactionalId, shards)?.leader ?? noLeader
     if (leader === noLeader || message !== undefined) return { ok: false, reason: 'coordinator-not-available', message }
     return await (leader === brokers.localId ? this.#coordinateHere(request) : this.#coordinateAt(leader, request))
   }

@@ -1,6 +1,6 @@
 import { type BrokerId, messageOf, RepeatedLines } from '../base/index.ts'
 import { shareStateTopic } from '../config/index.ts'
-import { partitionFor } from '../coordinator-runtime/index.ts'
+import { partitionHolding } from '../coordinator-runtime/index.ts'
 import { noLeader } from '../metadata/index.ts'
 import { nextTurn, pause } from '../platform/index.ts'
 import { type Api, ErrorCode, type ErrorName, errorName } from '../protocol/index.ts'
@@ -95,7 +95,7 @@ export class StateClient {
     const { brokers } = this.#options
     const shards = brokers.image().topics.byName(shareStateTopic)?.partitions
     this.#hasTopic = shards !== undefined
-    const leader = shards?.[partitionFor(coordinatorKeyOf(key), shards.length)]?.leader ?? noLeader
+    const leader = partitionHolding(coordinatorKeyOf(key), shards)?.leader ?? noLeader
     if (leader === noLeader) return unavailable
     if (leader === brokers.localId) return this.#local.call(call, key, input)
     const name = `${leader} ${call} ${key.groupId}`

@@ -1,6 +1,6 @@
 import { type BrokerId, partitionName, type TopicPartition } from '../base/index.ts'
 import { transactionsTopic } from '../config/index.ts'
-import { partitionFor } from '../coordinator-runtime/index.ts'
+import { partitionHolding } from '../coordinator-runtime/index.ts'
 import { noLeader } from '../metadata/index.ts'
 import { apis, ErrorCode } from '../protocol/index.ts'
 import type {
@@ -68,7 +68,7 @@ export class Membership implements TransactionMembership {
 
   #confirmAll(request: MembershipRequest, partitions: readonly TopicPartition[]): Outcomes | Promise<Outcomes> {
     const shards = this.#brokers.image().topics.byName(transactionsTopic)?.partitions
-    const leader = shards?.[partitionFor(request.transactionalId, shards.length)]?.leader ?? noLeader
+    const leader = partitionHolding(request.transactionalId, shards)?.leader ?? noLeader
     if (leader === noLeader) return () => ({ ok: false, reason: 'coordinator-not-available' })
     if (leader === this.#brokers.localId) return this.#confirmHere(request, partitions)
     return this.#confirmAt(leader, request, partitions)

@@ -1,6 +1,6 @@
 import { type BrokerId, isUuid } from '../../base/index.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../config/index.ts'
-import { partitionFor } from '../../coordinator-runtime/index.ts'
+import { partitionHolding } from '../../coordinator-runtime/index.ts'
 import { hasTransactions, noLeader, type PartitionImage } from '../../metadata/index.ts'
 import { pause } from '../../platform/index.ts'
 import {
@@ -151,7 +151,7 @@ async function hasTopic(topic: string, context: RequestContext): Promise<boolean
 
 function partitionOf(topic: string, key: string, { services }: RequestContext): PartitionImage | undefined {
   const partitions = services.coordination.image.topics.byName(topic)?.partitions
-  return partitions?.[partitionFor(key, partitions.length)]
+  return partitionHolding(key, partitions)
 }
 
 /** A cut-off broker names itself only to an operator's tools, which show what the last node of a cluster knows. */

@@ -1,6 +1,6 @@
 import { type Uuid, zeroUuid } from '../../base/index.ts'
 import { offsetsTopic } from '../../config/index.ts'
-import { partitionFor } from '../../coordinator-runtime/index.ts'
+import { partitionHolding } from '../../coordinator-runtime/index.ts'
 import type { OffsetFetchResponse as FetchedGroup, FetchedOffset } from '../../group/index.ts'
 import {
   apis,
@@ -103,7 +103,7 @@ function groupsOf(request: OffsetFetchRequest, { apiVersion, services }: Request
 function lacksProof(fetched: FetchedGroup, { services }: RequestContext): boolean {
   if (fetched.ok || fetched.reason !== 'not-coordinator') return false
   const partitions = services.coordination.image.topics.byName(offsetsTopic)?.partitions
-  return partitions?.[partitionFor(fetched.groupId, partitions.length)]?.leader === services.brokerId
+  return partitionHolding(fetched.groupId, partitions)?.leader === services.brokerId
 }
 
 function known(topics: AskedGroup['topics']): { topic: string; partitions: readonly number[] }[] | null {
