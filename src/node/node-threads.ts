@@ -41,7 +41,7 @@ export interface NodeThreads {
   openDataPlanes(dispatcher: Dispatcher, scheduler: LoopScheduler): Promise<void>
   /** Call with every change of the metadata, before any response can show it. */
   publish(delta: MetadataDelta, image: MetadataImage): void
-  /** This method and the next six concern the other threads only. */
+  /** This method and the next seven concern the other threads only. */
   compareClocks(comparison: ClockComparison): void
   /** The facts arrive after the metadata that was published before. */
   setRetentionFacts(facts: BrokerFacts): void
