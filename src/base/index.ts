@@ -27,6 +27,7 @@ export {
   type ReceivedRecord,
   type TlsOptions,
 } from './client-api.ts'
+export { Coalesced } from './coalesced.ts'
 export { copyBytes, copyChunks } from './copy-bytes.ts'
 export { Deque } from './deque.ts'
 export { parseDuration } from './duration.ts'
@@ -76,11 +77,10 @@ export {
 export { hasKeyMaterial, splitSetting, withoutKeyMaterial } from './secrets.ts'
 export { isObject, type Shape, shapes } from './shapes.ts'
 export { SharedArena } from './shared-arena.ts'
-export { sharedRuns } from './shared-runs.ts'
 export { Slots } from './slots.ts'
 export { nameText, noSafeCommand, suggested } from './suggested-command/index.ts'
 export { counted, dashed, isBase64, isTrue, listText, sizeText, someOf } from './text.ts'
 export { byteOrderMarkOf, decodeTextFile } from './text-file.ts'
-export { isLegalTopicName, metadataTopic, topicNameError } from './topic-name.ts'
+export { isLegalTopicName, maxTopicLength, metadataTopic, topicNameError } from './topic-name.ts'
 export { isUnderReplicated } from './under-replicated.ts'
 export { allFinished, type Deferred, deferred, maxTimerMs, unlessAborted } from './waiting.ts'

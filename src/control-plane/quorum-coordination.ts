@@ -2,11 +2,11 @@ import {
   assert,
   type BrokerEpoch,
   type BrokerId,
+  Coalesced,
   type ControllerEpoch,
   errorOf,
   maxTimerMs,
   type ProducerId,
-  sharedRuns,
 } from '../base/index.ts'
 import {
   type AlterPartitionResult,
@@ -104,6 +104,7 @@ class QuorumCoordination implements Coordination {
   readonly #listeners: MetadataListener[] = []
   readonly #faultListeners: ((error: Error) => void)[] = []
   readonly #currentListeners: ((atMs: number) => void)[] = []
+  readonly #catchUps = new Coalesced(() => this.#catchUpOnce())
   /** The first heartbeat response whose entry the image lacks. A newer one does not replace it, or a busy image would never have it. */
   #awaitedHead: { readonly index: number; readonly sentAtMs: number } | undefined
   #published: MetadataImage = emptyImage
@@ -275,7 +276,11 @@ class QuorumCoordination implements Coordination {
     throw new CoordinationError('not-registered', 'The controller does not know this broker epoch')
   }
 
-  readonly catchUp = sharedRuns(async (): Promise<boolean> => {
+  catchUp(): Promise<boolean> {
+    return this.#catchUps.run()
+  }
+
+  async #catchUpOnce(): Promise<boolean> {
     if (this.#lifecycle?.brokerEpoch === undefined || this.outage !== undefined) return false
     const deadlineMs = this.#options.platform.clock.monotonic() + catchUpTimeoutMs
     try {
@@ -284,7 +289,7 @@ class QuorumCoordination implements Coordination {
       this.#logger.debug({ error }, 'metadata has not caught up')
       return false
     }
-  })
+  }
 
   async alterPartitions(changes: readonly IsrChange[]): Promise<AlterPartitionResult> {
     if (this.#lifecycle?.brokerEpoch === undefined) return { ok: false, reason: 'stale-broker-epoch' }

@@ -80,7 +80,6 @@ export { startsWithin } from './appends/batch-validator.ts'
 export { firstCopiedProducerId } from './appends/copied-batches.ts'
 export { FlushScheduler } from './appends/flush-scheduler.ts'
 export type { KeptLog, RetentionHold, RetentionKeeper, RetentionPause } from './cleaning/retention-keeper.ts'
-export { Coalesced } from './coalesced.ts'
 export {
   highWatermarkFile,
   logStartFile,

@@ -1,6 +1,7 @@
+import { Coalesced } from '../base/index.ts'
 import type { Coordination } from '../control-plane/index.ts'
 import { type Counters, hasSkipped } from '../controller/index.ts'
-import { Coalesced, noteSeenCounters, noteSeenMetadata } from '../log/index.ts'
+import { noteSeenCounters, noteSeenMetadata } from '../log/index.ts'
 import { type MetadataDelta, type MetadataImage, positionOf } from '../metadata/index.ts'
 import type { Files } from '../platform/index.ts'
 

@@ -1,3 +1,4 @@
+import { maxTopicLength } from '../base/index.ts'
 import { type AclTable, aclCodes, clusterResourceName, type MetadataImage } from '../metadata/index.ts'
 import { decide, type Operation, Requester, type ResourceType, sampleTopics, type Verdict } from './acls.ts'
 import type { DenialLog } from './denial-log.ts'
@@ -65,9 +66,8 @@ export class Authorizer {
   }
 }
 
-/** These bound the memory of one connection. */
+/** With `maxTopicLength`, this bounds the memory of one connection. */
 const maxWritable = 32
-const maxTopicLength = 249
 
 class AclPermissions implements Permissions {
   readonly #acls: AclTable

@@ -1,6 +1,5 @@
 import { join } from 'node:path'
-import type { Offset } from '../../base/index.ts'
-import { Coalesced } from '../coalesced.ts'
+import { Coalesced, type Offset } from '../../base/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { SyncNotes } from '../integrity/sync-notes.ts'
 import { type DirectoryFiles, ownsEntry } from '../log-share.ts'

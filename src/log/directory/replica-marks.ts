@@ -1,8 +1,7 @@
 import { join } from 'node:path'
-import type { LeaderEpoch, Offset, Uuid } from '../../base/index.ts'
+import { Coalesced, type LeaderEpoch, type Offset, type Uuid } from '../../base/index.ts'
 import type { TopicConfig } from '../../config/index.ts'
 import type { Files, Timers } from '../../platform/index.ts'
-import { Coalesced } from '../coalesced.ts'
 import type { DirectoryFiles } from '../log-share.ts'
 import { linesInTurns, readLines } from './checkpoint-files.ts'
 

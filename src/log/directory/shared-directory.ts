@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { Coalesced } from '../coalesced.ts'
+import { Coalesced } from '../../base/index.ts'
 import type { LogEnvironment } from '../environment.ts'
 import type { DirectoryFiles, LinesFile, OpenedDirectory } from '../log-share.ts'
 import { Mutex } from '../mutex.ts'

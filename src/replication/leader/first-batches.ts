@@ -1,4 +1,4 @@
-import type { ProducerId, TopicPartition } from '../../base/index.ts'
+import { maxTopicLength, type ProducerId, type TopicPartition } from '../../base/index.ts'
 import { type PartitionLog, RefusedProducers } from '../../log/index.ts'
 import type { Clock, HeapClient } from '../../platform/index.ts'
 import { BatchView, batchHeaderBytes } from '../../protocol/index.ts'
@@ -9,9 +9,6 @@ interface SentBatch extends TopicPartition {
   readonly client: HeapClient
   readonly log?: Pick<PartitionLog, 'hasProducer'> | undefined
 }
-
-/** A client may name any topic, but none of a greater length can come to exist. */
-const maxTopicLength = 249
 
 /**
  * Keeps an idempotent producer's first batches in order when one is refused before it reaches the log, for example because the
@@ -54,6 +51,7 @@ export const overtakingRefusal = {
 } as const
 
 function viewIfUnknown({ topic, records, log }: SentBatch): BatchView | undefined {
+  // A client may name any topic, but none of a greater length can come to exist.
   if (records === null || records.length < batchHeaderBytes || topic.length > maxTopicLength) return undefined
   const view = new BatchView(records)
   return view.producerId < 0 || log?.hasProducer(view.producerId as ProducerId) === true ? undefined : view

@@ -1,9 +1,9 @@
 import {
   type BrokerId,
+  Coalesced,
   deferred,
   type LeaderEpoch,
   partitionName,
-  sharedRuns,
   type TopicPartition,
 } from '../../base/index.ts'
 import { pause, type Time, within } from '../../platform/index.ts'
@@ -48,7 +48,7 @@ const retryMs = 100
 export class LeadershipProofs {
   readonly #options: LeadershipProofsOptions
   /** By partition. Only the coordinators' partitions need proofs, so there are few. */
-  readonly #rounds = new Map<string, { readonly epoch: LeaderEpoch; readonly join: () => Promise<Finding> }>()
+  readonly #rounds = new Map<string, { readonly epoch: LeaderEpoch; readonly shared: Coalesced<Finding> }>()
   /** Brokers that have left a question unanswered. The quorum is asked at once until they respond. */
   readonly #silent = new Set<BrokerId>()
   #isStopped = false
@@ -64,21 +64,21 @@ export class LeadershipProofs {
     const name = partitionName(target)
     let rounds = this.#rounds.get(name)
     if (rounds?.epoch !== epoch) {
-      rounds = { epoch, join: sharedRuns(() => this.#round(target, epoch)) }
+      rounds = { epoch, shared: new Coalesced(() => this.#round(target, epoch)) }
       this.#rounds.set(name, rounds)
     }
-    return this.#repeat(target, epoch, rounds.join)
+    return this.#repeat(target, epoch, rounds.shared)
   }
 
   stop(): void {
     this.#isStopped = true
   }
 
-  async #repeat(target: TopicPartition, epoch: LeaderEpoch, join: () => Promise<Finding>): Promise<boolean> {
+  async #repeat(target: TopicPartition, epoch: LeaderEpoch, shared: Coalesced<Finding>): Promise<boolean> {
     const { time, isCutOff, timeoutMs } = this.#options
     const deadlineMs = time.clock.monotonic() + timeoutMs
     for (;;) {
-      const finding = await join()
+      const finding = await shared.run()
       if (this.#possibleSuccessors(target, epoch) === undefined) return false
       if (finding !== 'unknown') return finding === 'confirmed'
       if (isCutOff() || time.clock.monotonic() >= deadlineMs) return false

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
-import { type Uuid, zeroUuid } from '../../../base/index.ts'
+import { Coalesced, type Uuid, zeroUuid } from '../../../base/index.ts'
 import type { Files } from '../../../platform/index.ts'
-import { Coalesced } from '../../coalesced.ts'
 import type { DirectoryFiles } from '../../log-share.ts'
 import { damagedLine, readLines } from '../checkpoint-files.ts'
 

@@ -1,15 +1,15 @@
 /** Repeatable work that runs once at a time. All calls made during a run share the next run. */
-export class Coalesced {
-  readonly #work: () => Promise<void>
-  #running: Promise<void> = Promise.resolve()
-  #next: Promise<void> | undefined
+export class Coalesced<T = void> {
+  readonly #work: () => Promise<T>
+  #running: Promise<unknown> = Promise.resolve()
+  #next: Promise<T> | undefined
 
-  constructor(work: () => Promise<void>) {
+  constructor(work: () => Promise<T>) {
     this.#work = work
   }
 
-  /** Resolves when a run that began after this call is done. */
-  run(): Promise<void> {
+  /** Resolves with the result of a run that began after this call. */
+  run(): Promise<T> {
     if (this.#next === undefined) {
       const next = this.#running.then(() => {
         this.#next = undefined
