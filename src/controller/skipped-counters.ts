@@ -6,7 +6,7 @@
  *     leader epochs   a repeated epoch hides a divergence. A share coordinator and Java's client refuse a lower one
  *
  * The same copy may be put back twice, and would skip to the same place. So each broker notes how far the counters have
- * skipped (`node/seen-metadata.ts`), and the next skip begins there. Where no such note survives, a spread separates two skips.
+ * skipped (`node/replicas/seen-metadata.ts`), and the next skip begins there. Where no such note survives, a spread separates two skips.
  */
 import { crc32 } from 'node:zlib'
 import type { BrokerEpoch, BrokerId, LeaderEpoch, ProducerId, Uuid } from '../base/index.ts'

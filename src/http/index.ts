@@ -4,7 +4,7 @@
  *   http-listener.ts    `openConsole`: the socket and the table of routes
  *   guard.ts            the password, requests from other sites, and when the console is off
  *   route.ts            `Route`: a request in, a reply out
- *   health.ts           /livez, /readyz, /readyz?rolling; `node/health.ts` decides the answers
+ *   health.ts           /livez, /readyz, /readyz?rolling; `node/monitoring/health.ts` decides the answers
  *   metrics/            /metrics; loaded with the first scrape
  *   console/            the page's files and /api/; loaded with the first visitor
  *   console/api/        one function for each call of the page; `calls.ts` lists them

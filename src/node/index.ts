@@ -37,21 +37,21 @@
  */
 
 export { memoryRaftStorage, type RaftStorageRequest, raftStorageOnDisk } from '../control-plane/index.ts'
-export { brokerClientOptions } from './broker-client.ts'
-export { BrokerLinks } from './broker-links.ts'
-export { credentialOf, parseUser, parseUserLines } from './first-users.ts'
-export type { HealthCheck, HealthCode, HealthReport } from './health.ts'
-export { checkCertificates } from './listener-certificates.ts'
-export type { ThreadReport } from './node-threads.ts'
-export type { NodeTime } from './node-time.ts'
+export type { NodeTime } from './clock/node-time.ts'
+export { brokerClientOptions } from './inter-broker/broker-client.ts'
+export { BrokerLinks } from './inter-broker/broker-links.ts'
+export { checkCertificates } from './listeners/listener-certificates.ts'
+export type { HealthCheck, HealthCode, HealthReport } from './monitoring/health.ts'
 export type { BrokerParts, NodeOptions, NodeParts, NodeView, RunningNode } from './running-node.ts'
-export type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from './schema-registry.ts'
+export type { RegistryRequest, SchemaRegistry, SchemaRegistryHost } from './services/schema-registry.ts'
 export { startNode } from './start-node.ts'
-export type { InlineParts } from './threads/thread-calls.ts'
+export { credentialOf, parseUser, parseUserLines } from './startup/first-users.ts'
 export {
   createDeclaredTopics,
   parseTopicList,
   parseTopicsFile,
   type TopicDeclaration,
   topicRequests,
-} from './topic-declarations.ts'
+} from './startup/topic-declarations.ts'
+export type { ThreadReport } from './threads/node-threads.ts'
+export type { InlineParts } from './threads/thread-calls.ts'

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { BrokerId } from '../../src/base/index.ts'
 import { findCredential, snapshotRecords } from '../../src/metadata/index.ts'
-import { credentialOf } from '../../src/node/first-users.ts'
+import { credentialOf } from '../../src/node/startup/first-users.ts'
 import { apis, ErrorCode, scramMechanisms } from '../../src/protocol/index.ts'
 import type { ProduceError } from '../support/clients/producing.ts'
 import { aclOf, standardAuthorizer } from '../support/security/acls.ts'

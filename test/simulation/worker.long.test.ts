@@ -8,7 +8,7 @@ import {
   latest,
   listOffsets,
 } from '../../src/client/index.ts'
-import { loadSchedules } from '../../src/node/schedule-host.ts'
+import { loadSchedules } from '../../src/node/services/schedule-host.ts'
 import type { Job, JobHandler, WorkOptions } from '../../src/queue/index.ts'
 import { openQueueOn } from '../../src/queue/queue.ts'
 import { workOn } from '../../src/queue/worker.ts'

@@ -7,7 +7,7 @@ import { pause } from '../../platform/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { NodeDescription, RpcTarget } from '../../rpc/index.ts'
 import { Metrics } from '../../telemetry/index.ts'
-import { interBrokerSecurity, ListenerCertificates } from '../listener-certificates.ts'
+import { interBrokerSecurity, ListenerCertificates } from '../listeners/listener-certificates.ts'
 import type { RescueEnvironment, StoppedNode } from './stopped-node.ts'
 
 export interface Survey {

@@ -14,15 +14,14 @@ import { decodeRecords, emptyImage, type MetadataImage } from '../../metadata/in
 import type { GivenSocket, GroupMember, GroupProgram } from '../../platform/index.ts'
 import { leaderCalls, surveyReplicas } from '../../replication/spread/index.ts'
 import { type Logger, Metrics, type MetricValues, probeLoopDelay, silentLogger } from '../../telemetry/index.ts'
-import { HeapWatch } from '../heap-watch.ts'
-import { ListenerCertificates } from '../listener-certificates.ts'
-import type { Listeners } from '../listeners.ts'
-import { ThreadBase } from '../thread-base.ts'
-import { assembleThread, type ThreadParts } from '../thread-parts.ts'
+import { ListenerCertificates } from '../listeners/listener-certificates.ts'
+import type { Listeners } from '../listeners/listeners.ts'
+import { HeapWatch } from '../monitoring/heap-watch.ts'
 import type { ThreadTiering } from '../tiering/thread-tiering.ts'
 import { forwardingTo } from './forwarded-requests.ts'
 import { Loop } from './loop.ts'
 import { StepGate } from './step-gate.ts'
+import { ThreadBase } from './thread-base.ts'
 import type {
   DataThreadCalls,
   DataThreadInput,
@@ -32,6 +31,7 @@ import type {
   SocketNote,
   Step,
 } from './thread-calls.ts'
+import { assembleThread, type ThreadParts } from './thread-parts.ts'
 
 /** A data thread: its share of the logs and replicas, and a server for the connections that it is given. */
 export const dataProgram: GroupProgram<DataThreadInput> = {

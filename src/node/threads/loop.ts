@@ -4,7 +4,7 @@ import { type DirectoryFiles, type LogManager, type LogShare, type PacedIo, Stor
 import { type Clock, ThreadChannel, type ThreadPort, type Time } from '../../platform/index.ts'
 import type { ReplicaService } from '../../replication/index.ts'
 import { PartitionThreads, type ReplicaCalls, replicaCalls, SpreadReplicas } from '../../replication/spread/index.ts'
-import type { Replicas, ReplicasThread } from '../replicas.ts'
+import type { Replicas, ReplicasThread } from '../replicas/replicas.ts'
 import { SharedUsage } from './shared-usage.ts'
 import type { LoopCalls } from './thread-calls.ts'
 

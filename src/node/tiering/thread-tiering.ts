@@ -8,7 +8,7 @@ import { type HeapBudget, type ObjectStore, openObjectStore, type Platform, with
 import type { ReplicaManager } from '../../replication/index.ts'
 import type { Logger, Metrics } from '../../telemetry/index.ts'
 import { createTieredStorage, type TieredStorage } from '../../tiered/index.ts'
-import { logPlatformOf, type NodeTime, waitPlatformOf } from '../node-time.ts'
+import { logPlatformOf, type NodeTime, waitPlatformOf } from '../clock/node-time.ts'
 import { DeletedGenerations } from './deleted-generations.ts'
 import { TieringProbe } from './probe.ts'
 import { StoreWatch } from './store-watch.ts'

@@ -1,6 +1,6 @@
 /** The settings and the start of one node in a simulated cluster. */
 import { type NodeOptions, type RunningNode, startNode } from '../../../src/node/index.ts'
-import { loadDataThreads } from '../../../src/node/threads-loading.ts'
+import { loadDataThreads } from '../../../src/node/threads/threads-loading.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import { serverPort, simulatedNode } from '../node/server.ts'
 import type { SimulatedHost } from '../platform/index.ts'

@@ -1,4 +1,4 @@
-import { loadSchedules } from '../../../src/node/schedule-host.ts'
+import { loadSchedules } from '../../../src/node/services/schedule-host.ts'
 import { loadShareParts } from '../../../src/share/share-service.ts'
 import { silentLogger } from '../../../src/telemetry/index.ts'
 import { PropertyViolation } from '../checkers/checker.ts'

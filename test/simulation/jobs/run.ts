@@ -4,7 +4,7 @@
  */
 import { RookeryError } from '../../../src/base/index.ts'
 import { Cluster, createTopics, QueueSurvey, wholeTopicScan } from '../../../src/client/index.ts'
-import { loadSchedules } from '../../../src/node/schedule-host.ts'
+import { loadSchedules } from '../../../src/node/services/schedule-host.ts'
 import type { Platform } from '../../../src/platform/index.ts'
 import type { AddOptions, Job, Queue, Worker } from '../../../src/queue/index.ts'
 import { openQueueOn } from '../../../src/queue/queue.ts'

@@ -1,5 +1,5 @@
 import type { LogManager, LogManagerOptions } from '../../../src/log/index.ts'
-import { loadDataThreads } from '../../../src/node/threads-loading.ts'
+import { loadDataThreads } from '../../../src/node/threads/threads-loading.ts'
 import type { Clock, Platform } from '../../../src/platform/index.ts'
 import { type Logger, silentLogger } from '../../../src/telemetry/index.ts'
 import { allCheckers } from '../checkers/all.ts'

@@ -1,6 +1,6 @@
 import { Cluster } from '../../../src/client/index.ts'
 import type { MetadataImage } from '../../../src/metadata/index.ts'
-import { loadSchedules } from '../../../src/node/schedule-host.ts'
+import { loadSchedules } from '../../../src/node/services/schedule-host.ts'
 import type { Platform, Random } from '../../../src/platform/index.ts'
 import { loadShareParts } from '../../../src/share/share-service.ts'
 import { PropertyViolation } from '../checkers/checker.ts'

@@ -1,7 +1,7 @@
 /** Faults that release 0.4 had. Each takes a fix out of today's sources. The swarm must find it without an aimed fault. */
 import { crc32 } from 'node:zlib'
 import { KafkaClient } from '../../../src/network/index.ts'
-import { NodeClock } from '../../../src/node/node-clock.ts'
+import { NodeClock } from '../../../src/node/clock/node-clock.ts'
 import { FrameCheck } from '../../../src/protocol/frame-checksum.ts'
 import { BatchView, ownApis, type ReplicateResponse, responseChecksum } from '../../../src/protocol/index.ts'
 import { MissedDeletions } from '../../../src/replication/follower/missed-deletions.ts'

@@ -1,6 +1,6 @@
 import { isTieredTopic, tieringGenerationOf } from '../../../src/config/index.ts'
 import type { PartitionLog } from '../../../src/log/index.ts'
-import { loadTiering } from '../../../src/node/tiering-loading.ts'
+import { loadTiering } from '../../../src/node/tiering/tiering-loading.ts'
 import { loadShareParts } from '../../../src/share/share-service.ts'
 import type { ClusterOptions } from '../cluster/assembly.ts'
 import { assembleForScript, Script, type ScriptOptions, topic } from '../cluster/script.ts'

@@ -57,7 +57,7 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     seed: 58,
   },
   'first-offset-of-a-queue': {
-    edits: [{ file: 'src/node/share-service.ts', text: 'await coordination.catchUp()', without: 'true' }],
+    edits: [{ file: 'src/node/services/share-service.ts', text: 'await coordination.catchUp()', without: 'true' }],
     property: /a new client does all its work: new-worker.* lacks \d@0/,
     needs: ['newcomers', 'late-metadata'],
     seed: 10,
@@ -80,7 +80,7 @@ export const staleFixes: Readonly<Record<string, StaleFix>> = {
     seed: 193,
   },
   'offset-of-a-deleted-topic': {
-    edits: [{ file: 'src/node/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
+    edits: [{ file: 'src/node/services/coordinators.ts', text: 'fateOf:', without: 'unused:' }],
     property: /offsets go with their topic/,
     needs: ['recreated-topics'],
     seed: 31,

@@ -1,6 +1,6 @@
 import { RookeryError } from '../../../../src/base/index.ts'
 import { offsetsTopic, shareStateTopic, transactionsTopic } from '../../../../src/config/index.ts'
-import { loadSchedules } from '../../../../src/node/schedule-host.ts'
+import { loadSchedules } from '../../../../src/node/services/schedule-host.ts'
 import type { Platform } from '../../../../src/platform/index.ts'
 import { connectOn } from '../../../../src/public-client/client.ts'
 import { workOn } from '../../../../src/queue/worker.ts'

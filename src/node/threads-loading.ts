@@ -1,7 +1,0 @@
-let loading: Promise<typeof import('./threads/data-threads.ts')> | undefined
-
-/** Loads the data threads once. A simulation calls it before it runs, because an import takes real time. */
-export function loadDataThreads(): NonNullable<typeof loading> {
-  loading ??= import('./threads/data-threads.ts')
-  return loading
-}
