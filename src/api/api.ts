@@ -1,7 +1,7 @@
 import type { CloseAnswer, ConnectionFacts } from '../network/index.ts'
 import type { Api, ApiMessage, ErrorCode, ErrorName, MessageInput, MessageType } from '../protocol/index.ts'
 import type { Permissions } from '../security/index.ts'
-import type { Access } from './access.ts'
+import type { Access } from './access/access.ts'
 import type { ApiServices, DataServices } from './services.ts'
 import type { Session } from './session.ts'
 

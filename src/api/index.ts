@@ -33,15 +33,15 @@
  * - A malformed request closes the connection. A request for a missing resource gets an error code.
  */
 
-export { type Fields, joinAnswers, type Split, splitRequest, type TopicNames, topicOf } from './access.ts'
+export { type Fields, joinAnswers, type Split, splitRequest, type TopicNames, topicOf } from './access/access.ts'
 export type { Reply, RequestContext, ServedApi } from './api.ts'
-export { type ClientAccess, ClientSteering, type SteeringOrder } from './client-steering.ts'
 export { Dispatcher, type Interceptor } from './dispatcher.ts'
 export type { Forward, ForwardedClient, Forwarding } from './forwarding.ts'
 export { finalEpoch, replicaOf } from './handlers/fetch.ts'
 export { writeMarker } from './handlers/write-txn-markers.ts'
-export { ProducerIds } from './producer-ids.ts'
+export { ProducerIds } from './producers/producer-ids.ts'
 export { nodeApis, servedApis } from './registry.ts'
+export { type ClientAccess, ClientSteering, type SteeringOrder } from './routing/client-steering.ts'
 export {
   type ApiServices,
   type ApiThreads,

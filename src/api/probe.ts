@@ -1,6 +1,6 @@
 import { type ApiMessage, ErrorCode, errorName } from '../protocol/index.ts'
 import type { Counter, Metrics } from '../telemetry/index.ts'
-import type { Fields } from './access.ts'
+import type { Fields } from './access/access.ts'
 
 /** The places of the error codes in a response, or in one element of its lists. */
 interface ErrorPlaces {

@@ -1,3 +1,4 @@
+import { fencedByPromotion } from './access/mirror-access.ts'
 import type { ServedApi } from './api.ts'
 import { createAcls, deleteAcls, describeAcls } from './handlers/acls.ts'
 import { addOffsetsToTxn } from './handlers/add-offsets-to-txn.ts'
@@ -69,7 +70,6 @@ import { unregisterBroker } from './handlers/unregister-broker.ts'
 import { unregisterController } from './handlers/unregister-controller.ts'
 import { updateFeatures } from './handlers/update-features.ts'
 import { writeTxnMarkers } from './handlers/write-txn-markers.ts'
-import { fencedByPromotion } from './mirror-access.ts'
 
 /** Every API that is served, by key. ApiVersions and the table in the manual come from this list. */
 export const servedApis: readonly ServedApi[] = [

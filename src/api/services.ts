@@ -18,8 +18,8 @@ import type { Authenticator } from '../security/index.ts'
 import type { ShareService } from '../share/index.ts'
 import { AuditLog, type Logger, type Metrics } from '../telemetry/index.ts'
 import type { Brokers, TransactionCoordinator } from '../transaction/index.ts'
-import { type AccessServices, createAccessServices } from './access-services.ts'
-import type { ProducerIds } from './producer-ids.ts'
+import { type AccessServices, createAccessServices } from './access/access-services.ts'
+import type { ProducerIds } from './producers/producer-ids.ts'
 import { TopicCreator } from './topic-creator.ts'
 
 /** The group coordinator's methods that the APIs use. */

@@ -2,8 +2,8 @@ import type { TopicPartition } from '../base/index.ts'
 import type { ConnectionFacts } from '../network/index.ts'
 import { FrameCheck } from '../protocol/index.ts'
 import { anonymous, type Principal } from '../security/index.ts'
-import type { Handshake } from './audience.ts'
-import { RequestMeter } from './request-meter.ts'
+import type { Handshake } from './access/audience.ts'
+import { RequestMeter } from './quotas/request-meter.ts'
 
 /** The state of one client connection that outlasts a request. */
 export class Session {

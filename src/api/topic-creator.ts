@@ -2,7 +2,7 @@ import { internalTopics, isInternalTopic, type ParsedConfig } from '../config/in
 import type { Coordination, CreateTopicRequest, CreateTopicResult } from '../control-plane/index.ts'
 import type { TopicImage } from '../metadata/index.ts'
 import type { Timers } from '../platform/index.ts'
-import { unlessOutage } from './outage.ts'
+import { unlessOutage } from './routing/outage.ts'
 
 /** A topic as this broker's image has it, or why there is none. */
 type EnsuredTopic = TopicImage | Extract<CreateTopicResult, { ok: false }> | typeof outage

@@ -3,8 +3,8 @@
  * The client refreshes its metadata only after errors. ROOKERY_LIVENESS_SEEDS is the number of seeds for each fault.
  */
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { ClientSteering } from '../../src/api/client-steering.ts'
-import { RefusedBatches } from '../../src/api/refused-batches.ts'
+import { RefusedBatches } from '../../src/api/producers/refused-batches.ts'
+import { ClientSteering } from '../../src/api/routing/client-steering.ts'
 import { KafkaClient } from '../../src/network/index.ts'
 import { ErrorCode } from '../../src/protocol/index.ts'
 import { FollowerWatch } from '../../src/replication/leader/follower-watch.ts'

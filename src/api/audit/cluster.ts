@@ -2,7 +2,7 @@
 import { addressText } from '../../base/index.ts'
 import { decodeAcl } from '../../metadata/index.ts'
 import { apis, configOperations, ownApis, resourceTypes, scramMechanisms } from '../../protocol/index.ts'
-import type { AskedResource } from '../config-resources.ts'
+import type { AskedResource } from '../configs/config-resources.ts'
 import { type Attempt, type AuditRule, codesBy, defineRule, shownSetting } from './rule.ts'
 
 export const clusterRules: readonly AuditRule[] = [

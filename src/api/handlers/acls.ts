@@ -4,7 +4,7 @@ import { type AclBinding, type AclFilter, matchesAclFilter } from '../../metadat
 import { aclResourceFields, apis, ErrorCode, encodeArray, type MessageType } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorFieldsOf, outcomeFieldsOf } from '../errors.ts'
-import { heapClientOf } from '../heap-client.ts'
+import { heapClientOf } from '../limits/heap-client.ts'
 
 const versions = { min: 1, max: 3 }
 /** Kafka's own words: tools look for them. */

@@ -3,7 +3,7 @@ import { type AddPartitionsToTxnRequest, apis, ErrorCode } from '../../protocol/
 import { hasPartition, producerOf } from '../../transaction/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf, transactionErrorCode } from '../errors.ts'
-import { writeInTurns } from '../in-turns.ts'
+import { writeInTurns } from '../limits/in-turns.ts'
 
 /**
  * AddPartitionsToTxn, 0 to 5. Clients send up to 3, brokers from 4 on.

@@ -1,6 +1,6 @@
 import { apis } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
-import { allRefused, alterResources } from '../config-resources.ts'
+import { allRefused, alterResources } from '../configs/config-resources.ts'
 
 /**
  * AlterConfigs, 0 to 2.

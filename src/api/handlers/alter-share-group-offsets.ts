@@ -2,8 +2,8 @@ import { type Offset, zeroUuid } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { withinGroupBudget } from '../group-budget.ts'
-import { refusalFields, shareGroupsOff } from '../share-group-errors.ts'
+import { refusalFields, shareGroupsOff } from '../groups/share-group-errors.ts'
+import { withinGroupBudget } from '../limits/group-budget.ts'
 
 /**
  * AlterShareGroupOffsets, 0.

@@ -1,11 +1,11 @@
 import type { DescribeConsumerGroupResponse } from '../../group/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import type { Permissions } from '../../security/index.ts'
+import { authorizedOperations, operationsNotAsked } from '../access/authorized-operations.ts'
 import { defineApi } from '../api.ts'
-import { authorizedOperations, operationsNotAsked } from '../authorized-operations.ts'
-import { distinct } from '../distinct.ts'
 import { errorCodeOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
+import { distinct } from '../limits/distinct.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 /**
  * ConsumerGroupDescribe, 0 to 1.

@@ -1,8 +1,8 @@
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { withinGroupBudget } from '../group-budget.ts'
-import { awaitsPromotion } from '../promoting-groups.ts'
+import { awaitsPromotion } from '../groups/promoting-groups.ts'
+import { withinGroupBudget } from '../limits/group-budget.ts'
 
 /**
  * ConsumerGroupHeartbeat, 0 to 1: the only request of a member of a consumer group (KIP-848).

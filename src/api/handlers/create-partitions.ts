@@ -9,7 +9,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
-import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
+import { mutationQuotaMessage, withinMutationQuota } from '../quotas/mutation-quota.ts'
 
 /**
  * CreatePartitions, 0 to 3.

@@ -8,12 +8,12 @@ import {
   ErrorCode,
   type MessageInput,
 } from '../../protocol/index.ts'
+import { audienceOf } from '../access/audience.ts'
+import { targetDenial } from '../access/indirect-writes.ts'
+import { admitMirrorChanges, mirrorLedgerDenial } from '../access/mirror-access.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { audienceOf } from '../audience.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
-import { targetDenial } from '../indirect-writes.ts'
-import { admitMirrorChanges, mirrorLedgerDenial } from '../mirror-access.ts'
-import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
+import { mutationQuotaMessage, withinMutationQuota } from '../quotas/mutation-quota.ts'
 
 /**
  * CreateTopics, 2 to 7.

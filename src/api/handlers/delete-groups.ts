@@ -1,7 +1,7 @@
 import { apis } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
-import { distinct } from '../distinct.ts'
 import { errorCodeOf } from '../errors.ts'
+import { distinct } from '../limits/distinct.ts'
 
 /**
  * DeleteGroups, 0 to 3.

@@ -8,7 +8,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { writeInTurns } from '../in-turns.ts'
+import { writeInTurns } from '../limits/in-turns.ts'
 
 /**
  * DeleteRecords, 0 to 2.

@@ -1,9 +1,9 @@
 import { type Uuid, zeroUuid } from '../../base/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
-import { distinct } from '../distinct.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { type ErrorFields, refusalFields, shareGroupsOff } from '../share-group-errors.ts'
+import { type ErrorFields, refusalFields, shareGroupsOff } from '../groups/share-group-errors.ts'
+import { distinct } from '../limits/distinct.ts'
 
 /**
  * DeleteShareGroupOffsets, 0.

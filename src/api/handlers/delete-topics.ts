@@ -9,7 +9,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
-import { mutationQuotaMessage, withinMutationQuota } from '../mutation-quota.ts'
+import { mutationQuotaMessage, withinMutationQuota } from '../quotas/mutation-quota.ts'
 
 /**
  * DeleteTopics, 1 to 6.

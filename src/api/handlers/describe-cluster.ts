@@ -3,10 +3,10 @@ import { rescueNoteOf, retentionResumesMs } from '../../metadata/index.ts'
 import { releaseVersion } from '../../platform/index.ts'
 import { apis, type DescribeClusterResponse, ErrorCode, type MessageInput } from '../../protocol/index.ts'
 import { lastRescueTerm } from '../../raft/index.ts'
+import { authorizedOperations, operationsNotAsked } from '../access/authorized-operations.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { authorizedOperations, operationsNotAsked } from '../authorized-operations.ts'
-import { controllerIdOf, endpointOf, liveEndpoints } from '../endpoints.ts'
 import { errorMessageOf } from '../errors.ts'
+import { controllerIdOf, endpointOf, liveEndpoints } from '../routing/endpoints.ts'
 
 /**
  * DescribeCluster, 0 to 2.

@@ -16,13 +16,13 @@ import {
   type MessageInput,
   resourceTypes,
 } from '../../protocol/index.ts'
+import { audienceOf } from '../access/audience.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { audienceOf } from '../audience.ts'
-import { describeLoggers } from '../broker-loggers.ts'
-import { brokerNameFault } from '../config-resources.ts'
-import { ElementCache } from '../element-cache.ts'
+import { describeLoggers } from '../configs/broker-loggers.ts'
+import { brokerNameFault } from '../configs/config-resources.ts'
 import { errorMessageOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
+import { inTurns } from '../limits/in-turns.ts'
+import { ElementCache } from '../routing/element-cache.ts'
 
 /**
  * DescribeConfigs, 1 to 4.

@@ -1,10 +1,10 @@
 import type { DescribeGroupResponse } from '../../group/index.ts'
 import { apis, type DescribeGroupsResponse, ErrorCode, type MessageInput } from '../../protocol/index.ts'
+import { authorizedOperations, operationsNotAsked } from '../access/authorized-operations.ts'
 import { defineApi } from '../api.ts'
-import { authorizedOperations, operationsNotAsked } from '../authorized-operations.ts'
-import { distinct } from '../distinct.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
+import { distinct } from '../limits/distinct.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 /**
  * DescribeGroups, 0 to 6.

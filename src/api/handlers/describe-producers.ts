@@ -1,9 +1,9 @@
 import { isLegalTopicName } from '../../base/index.ts'
 import { apis, type DescribeProducersResponse, ErrorCode, type MessageInput } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { distinct } from '../distinct.ts'
 import { errorCodeOf, errorMessageOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
+import { distinct } from '../limits/distinct.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 /**
  * DescribeProducers, 0.

@@ -4,7 +4,7 @@ import type { MetadataImage } from '../../metadata/index.ts'
 import { apis, type DescribeQuorumResponse, ErrorCode, type MessageInput } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorMessageOf } from '../errors.ts'
-import { unlessOutage } from '../outage.ts'
+import { unlessOutage } from '../routing/outage.ts'
 
 /**
  * DescribeQuorum, 0 to 2.

@@ -10,10 +10,10 @@ import {
 } from '../../protocol/index.ts'
 import type { SurveyBudget } from '../../share/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { distinct } from '../distinct.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
-import { refusalFields, shareGroupsOff } from '../share-group-errors.ts'
+import { refusalFields, shareGroupsOff } from '../groups/share-group-errors.ts'
+import { distinct } from '../limits/distinct.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 const maxSurveyBytes = 16 * 1024 * 1024
 

@@ -8,10 +8,10 @@ import {
   ErrorCode,
   type MessageInput,
 } from '../../protocol/index.ts'
+import { authorizedOperations } from '../access/authorized-operations.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { authorizedOperations } from '../authorized-operations.ts'
-import { liveEndpoints } from '../endpoints.ts'
-import { partitionAnswer } from '../partition-answer.ts'
+import { liveEndpoints } from '../routing/endpoints.ts'
+import { partitionAnswer } from '../routing/partition-answer.ts'
 
 /**
  * DescribeTopicPartitions, 0.

@@ -1,9 +1,9 @@
 import { rescueNoteOf } from '../../metadata/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
-import { distinct } from '../distinct.ts'
 import { errorCodeOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
+import { distinct } from '../limits/distinct.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 /** DescribeTransactions, 0 (KIP-664). */
 export const describeTransactions = defineApi({

@@ -13,12 +13,12 @@ import {
   type FetchSessionId,
 } from '../../replication/index.ts'
 import { type Quota, unrestricted } from '../../security/index.ts'
+import { currentPermissions } from '../access/enforcement.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
-import { LeaderHints } from '../endpoints.ts'
-import { currentPermissions } from '../enforcement.ts'
 import { errorCodeOf } from '../errors.ts'
-import { PreferredReplicas } from '../preferred-replicas.ts'
-import { charge, quotaOf } from '../throttling.ts'
+import { charge, quotaOf } from '../quotas/throttling.ts'
+import { LeaderHints } from '../routing/endpoints.ts'
+import { PreferredReplicas } from '../routing/preferred-replicas.ts'
 
 /**
  * Fetch, 4 to 18.

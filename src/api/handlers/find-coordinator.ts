@@ -12,11 +12,11 @@ import {
   type MessageInput,
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { toolClientIds } from '../client-steering.ts'
-import { endpointOf, type NodeEndpoint } from '../endpoints.ts'
 import { errorMessageOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
-import { shareFeatureFault } from '../share-requests.ts'
+import { shareFeatureFault } from '../groups/share-requests.ts'
+import { inTurns } from '../limits/in-turns.ts'
+import { toolClientIds } from '../routing/client-steering.ts'
+import { endpointOf, type NodeEndpoint } from '../routing/endpoints.ts'
 
 /**
  * FindCoordinator, 0 to 6.

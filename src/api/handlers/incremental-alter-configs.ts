@@ -1,7 +1,7 @@
 import type { ConfigChange } from '../../control-plane/index.ts'
 import { apis, configOperations } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
-import { allRefused, alterResources } from '../config-resources.ts'
+import { allRefused, alterResources } from '../configs/config-resources.ts'
 
 /**
  * IncrementalAlterConfigs, 0 to 1.

@@ -5,7 +5,7 @@ import { producerOf } from '../../transaction/index.ts'
 import { defineApi } from '../api.ts'
 import { actorOf } from '../audit/rule.ts'
 import { transactionErrorCode } from '../errors.ts'
-import { heapClientOf } from '../heap-client.ts'
+import { heapClientOf } from '../limits/heap-client.ts'
 
 /**
  * InitProducerId, 0 to 5. (6 must not be offered: Java clients would use it, and it is not stable.)

@@ -1,8 +1,8 @@
 import { apis, ErrorCode, type JoinGroupResponse, type MessageInput } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { withinGroupBudget } from '../group-budget.ts'
-import { awaitsPromotion } from '../promoting-groups.ts'
+import { awaitsPromotion } from '../groups/promoting-groups.ts'
+import { withinGroupBudget } from '../limits/group-budget.ts'
 
 /**
  * JoinGroup, 0 to 9.

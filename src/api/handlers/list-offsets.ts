@@ -9,7 +9,7 @@ import {
 import type { ListOffsetRequest } from '../../replication/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 /**
  * ListOffsets, 1 to 11.

@@ -1,7 +1,7 @@
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
-import { withinGroupBudget } from '../group-budget.ts'
-import { commitKnownOffsets, refusedCommit } from '../offset-commits.ts'
+import { commitKnownOffsets, refusedCommit } from '../groups/offset-commits.ts'
+import { withinGroupBudget } from '../limits/group-budget.ts'
 
 /**
  * OffsetCommit, 2 to 10.

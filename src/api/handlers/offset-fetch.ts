@@ -10,8 +10,8 @@ import {
   type OffsetFetchResponse,
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { distinct } from '../distinct.ts'
 import { errorCodeOf } from '../errors.ts'
+import { distinct } from '../limits/distinct.ts'
 
 /**
  * OffsetFetch, 1 to 10.

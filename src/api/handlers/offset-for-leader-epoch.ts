@@ -8,7 +8,7 @@ import {
 } from '../../protocol/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 /**
  * OffsetForLeaderEpoch, 2 to 4.

@@ -13,12 +13,12 @@ import {
   overtakingRefusal,
   type TopicBatches,
 } from '../../replication/index.ts'
+import { schedulesPastDeny } from '../access/indirect-writes.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
-import { LeaderHints } from '../endpoints.ts'
 import { errorCodeOf, type Refusal } from '../errors.ts'
-import { heapClientOf } from '../heap-client.ts'
-import { schedulesPastDeny } from '../indirect-writes.ts'
-import { charge, quotaOf } from '../throttling.ts'
+import { heapClientOf } from '../limits/heap-client.ts'
+import { charge, quotaOf } from '../quotas/throttling.ts'
+import { LeaderHints } from '../routing/endpoints.ts'
 
 /**
  * Produce, 3 to 13; advertised from 0, since older librdkafka compresses nothing when 0 isn't in the range. 0 to 2 close the

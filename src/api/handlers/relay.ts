@@ -8,8 +8,8 @@ import {
   ownApis,
   type ProduceRequest,
 } from '../../protocol/index.ts'
+import { isPermittedWhole } from '../access/enforcement.ts'
 import { defineApi, type ServedApi } from '../api.ts'
-import { isPermittedWhole } from '../enforcement.ts'
 import { addPartitionsToTxn } from './add-partitions-to-txn.ts'
 import { apiVersions } from './api-versions.ts'
 import { endTxn } from './end-txn.ts'

@@ -1,8 +1,8 @@
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
-import { LeaderHints } from '../endpoints.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { checkShareRequest, responsesOf, resultFieldsOf } from '../share-requests.ts'
+import { checkShareRequest, responsesOf, resultFieldsOf } from '../groups/share-requests.ts'
+import { LeaderHints } from '../routing/endpoints.ts'
 
 /**
  * ShareAcknowledge, 1 to 2 (KIP-932).

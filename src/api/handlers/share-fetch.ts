@@ -1,10 +1,10 @@
 import { apis, ErrorCode, type ShareFetchRequest, shareAcquireModes } from '../../protocol/index.ts'
 import type { PartitionAnswer, ShareStateResult } from '../../share/index.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { LeaderHints } from '../endpoints.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { checkShareRequest, responsesOf, resultFieldsOf } from '../share-requests.ts'
-import { charge, quotaOf } from '../throttling.ts'
+import { checkShareRequest, responsesOf, resultFieldsOf } from '../groups/share-requests.ts'
+import { charge, quotaOf } from '../quotas/throttling.ts'
+import { LeaderHints } from '../routing/endpoints.ts'
 
 /**
  * ShareFetch, 1 to 2 (KIP-932).

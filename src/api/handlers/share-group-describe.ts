@@ -1,10 +1,10 @@
 import { apis, ErrorCode, type MessageInput } from '../../protocol/index.ts'
+import { authorizedOperations, operationsNotAsked } from '../access/authorized-operations.ts'
 import { defineApi, type RequestContext } from '../api.ts'
-import { authorizedOperations, operationsNotAsked } from '../authorized-operations.ts'
-import { distinct } from '../distinct.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { inTurns } from '../in-turns.ts'
-import { type ErrorFields, refusalFields, shareGroupsOff } from '../share-group-errors.ts'
+import { type ErrorFields, refusalFields, shareGroupsOff } from '../groups/share-group-errors.ts'
+import { distinct } from '../limits/distinct.ts'
+import { inTurns } from '../limits/in-turns.ts'
 
 /**
  * ShareGroupDescribe, 1.

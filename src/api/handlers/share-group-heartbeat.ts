@@ -1,9 +1,9 @@
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { defineApi } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { withinGroupBudget } from '../group-budget.ts'
-import { isBeingPromoted } from '../promoting-groups.ts'
-import { type ErrorFields, refusalFields, shareGroupsOff } from '../share-group-errors.ts'
+import { isBeingPromoted } from '../groups/promoting-groups.ts'
+import { type ErrorFields, refusalFields, shareGroupsOff } from '../groups/share-group-errors.ts'
+import { withinGroupBudget } from '../limits/group-budget.ts'
 
 /**
  * ShareGroupHeartbeat, 1.

@@ -3,8 +3,8 @@ import type { Api, ErrorCode } from '../../protocol/index.ts'
 import { type StateCall, stateApis } from '../../share/index.ts'
 import { defineApi, type ServedApi } from '../api.ts'
 import { errorFieldsOf } from '../errors.ts'
-import { writeInTurns } from '../in-turns.ts'
-import { resultFieldsOf, shareFeatureFault } from '../share-requests.ts'
+import { resultFieldsOf, shareFeatureFault } from '../groups/share-requests.ts'
+import { writeInTurns } from '../limits/in-turns.ts'
 
 /**
  * The share coordinator's APIs, which only brokers send: InitializeShareGroupState, ReadShareGroupState and

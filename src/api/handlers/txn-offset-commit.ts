@@ -2,8 +2,8 @@ import type { TxnOffsetCommitResponse } from '../../group/index.ts'
 import { apis } from '../../protocol/index.ts'
 import { producerOf } from '../../transaction/index.ts'
 import { defineApi } from '../api.ts'
-import { withinGroupBudget } from '../group-budget.ts'
-import { commitKnownOffsets, refusedCommit } from '../offset-commits.ts'
+import { commitKnownOffsets, refusedCommit } from '../groups/offset-commits.ts'
+import { withinGroupBudget } from '../limits/group-budget.ts'
 
 /**
  * TxnOffsetCommit, 0 to 6.

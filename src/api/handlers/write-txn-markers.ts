@@ -5,7 +5,7 @@ import { apis, ErrorCode, type MessageType, type TransactionMarker } from '../..
 import { producerOf } from '../../transaction/index.ts'
 import { defineApi } from '../api.ts'
 import { errorCodeOf } from '../errors.ts'
-import { writeInTurns } from '../in-turns.ts'
+import { writeInTurns } from '../limits/in-turns.ts'
 import type { ApiServices } from '../services.ts'
 
 /**
