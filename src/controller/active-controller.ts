@@ -2,19 +2,24 @@ import { type BrokerId, failureLimits } from '../base/index.ts'
 import { activationRecords, type BrokerImage, type MetadataImage, type MetadataRecord } from '../metadata/index.ts'
 import type { Clock, Random } from '../platform/index.ts'
 import type { Metrics } from '../telemetry/index.ts'
-import { BrokerClocks } from './broker-clocks.ts'
-import { BrokerSessions } from './broker-sessions.ts'
-import { fenceBroker } from './brokers.ts'
+import { BrokerClocks } from './brokers/broker-clocks.ts'
+import { BrokerSessions } from './brokers/broker-sessions.ts'
+import { fenceBroker } from './brokers/brokers.ts'
+import { StepBacks } from './brokers/step-backs.ts'
 import { clusterStart } from './cluster-start.ts'
+import {
+  hasDefaultMinInSync,
+  type MinInSyncOutcome,
+  minInSyncRecords,
+  partitionBelow,
+} from './configs/default-min-in-sync.ts'
 import type { ConfigRules, ControllerSettings } from './decision.ts'
-import { hasDefaultMinInSync, type MinInSyncOutcome, minInSyncRecords, partitionBelow } from './default-min-in-sync.ts'
-import { balanceLeaders, electUncleanLeaders } from './election.ts'
-import { growInternalTopics } from './internal-topics.ts'
-import { ReplicaReports } from './known-reports.ts'
+import { balanceLeaders, electUncleanLeaders } from './elections/election.ts'
+import { ReplicaReports } from './elections/known-reports.ts'
+import { keepsElr } from './elections/partition-change.ts'
 import { type ControllerAnswer, ControllerLoop, type Decide } from './loop/controller-loop.ts'
 import { ControllerProbe } from './loop/probe.ts'
 import type { RecordSink } from './loop/record-sink.ts'
-import { keepsElr } from './partition-change.ts'
 import {
   type DecisionContext,
   type MetadataRequestKind,
@@ -23,7 +28,7 @@ import {
   reliesOnCurrentState,
 } from './request-table.ts'
 import type { BrokerRegistration, BrokerRun } from './requests.ts'
-import { StepBacks } from './step-backs.ts'
+import { growInternalTopics } from './topics/internal-topics.ts'
 
 export interface ActiveControllerOptions {
   readonly sink: RecordSink

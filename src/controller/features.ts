@@ -13,12 +13,12 @@ import {
   tieredStorageVersion,
   transactionVersion,
 } from '../metadata/index.ts'
+import { minInSyncRecords } from './configs/default-min-in-sync.ts'
 import type { ControllerSettings, Decision } from './decision.ts'
-import { minInSyncRecords } from './default-min-in-sync.ts'
-import { minInSyncKey } from './partition-change.ts'
+import { minInSyncKey } from './elections/partition-change.ts'
 import type { FeatureUpdate, UpdateFeaturesResult } from './requests.ts'
-import { scheduleTopicsOf } from './schedule-topics.ts'
-import { tieringRequirement } from './tiered-topics.ts'
+import { scheduleTopicsOf } from './topics/schedule-topics.ts'
+import { tieringRequirement } from './topics/tiered-topics.ts'
 
 type Refusal = Extract<UpdateFeaturesResult, { ok: false }>
 

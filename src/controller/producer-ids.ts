@@ -1,6 +1,6 @@
 import { assert, type ProducerId } from '../base/index.ts'
 import type { MetadataImage } from '../metadata/index.ts'
-import { registeredRun } from './brokers.ts'
+import { registeredRun } from './brokers/brokers.ts'
 import type { Decision } from './decision.ts'
 import type { BrokerRun, ProducerIdsResult } from './requests.ts'
 

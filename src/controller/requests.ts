@@ -14,7 +14,7 @@ import type {
   ReplicaReport,
   SupportedFeature,
 } from '../metadata/index.ts'
-import type { Counters } from './skipped-counters.ts'
+import type { Counters } from './recovery/skipped-counters.ts'
 
 export interface CreateTopicRequest {
   readonly name: string

@@ -1,6 +1,6 @@
 import type { LeaderEpoch, Offset, Uuid } from '../base/index.ts'
 
-/** A broker's description of one of its replicas, for the controller. `controller/report-codec.ts` has its wire form. */
+/** A broker's description of one of its replicas, for the controller. `controller/elections/report-codec.ts` has its wire form. */
 export type ReportedLog =
   | ReadableLog
   | DamagedLog

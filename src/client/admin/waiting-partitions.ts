@@ -46,7 +46,7 @@ export function waitsOf(waiting: readonly WaitingPartition[], allDown?: Readonly
   })
 }
 
-/** The reasons are those of `controller/election-table.ts`. */
+/** The reasons are those of `controller/elections/election-table.ts`. */
 function explain(
   reason: string,
   brokers: string,

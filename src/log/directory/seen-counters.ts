@@ -5,7 +5,7 @@ import { FileError, type Files, replaceFile } from '../../platform/index.ts'
 /** A file of its own, because earlier releases would take another line of `.rookery-runs` for a run. */
 const countersFile = '.rookery-counters'
 
-/** The metadata's counters after their last skip. See `controller/skipped-counters.ts`. */
+/** The metadata's counters after their last skip. See `controller/recovery/skipped-counters.ts`. */
 interface SeenCounters {
   readonly leaderEpoch: number
   readonly nextProducerId: number

@@ -6,7 +6,7 @@
  *     survey.ts            asks the other nodes
  *     stored-records.ts    compares the node's partitions with the bucket, for the plan
  *
- * `controller/rescue.ts` makes the new metadata. `metadata/rescue-note.ts` tells the running cluster what is left to do.
+ * `controller/recovery/rescue.ts` makes the new metadata. `metadata/rescue-note.ts` tells the running cluster what is left to do.
  *
  * Invariants:
  * - A metadata log is copied to `cut-records/` before it is replaced. A crash leaves the old log or the new one.

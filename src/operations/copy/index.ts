@@ -24,7 +24,7 @@
  *     schedules        stay                    paused                    paused in the source  paused in both, and a
  *                                                                        or after a restore    delay becomes a time
  *
- * Counters skip in `controller/skipped-counters.ts`. "Mapped" means through a `PositionMap`: `sameOffsets` where the copy keeps
+ * Counters skip in `controller/recovery/skipped-counters.ts`. "Mapped" means through a `PositionMap`: `sameOffsets` where the copy keeps
  * the offsets, and the offsets that the source assigns on the way back. A schedule refers to no offset, only to its own log.
  *
  * Invariants:

@@ -1,5 +1,5 @@
+import { PartitionRules } from '../../../src/controller/elections/partition-change.ts'
 import { ActiveController } from '../../../src/controller/index.ts'
-import { PartitionRules } from '../../../src/controller/partition-change.ts'
 import { ReplicaMarks } from '../../../src/log/directory/replica-marks.ts'
 import { SyncNotes } from '../../../src/log/integrity/sync-notes.ts'
 import { LocalLog } from '../../../src/log/local-log.ts'

@@ -1,5 +1,5 @@
 import type { BrokerId } from '../../../src/base/index.ts'
-import { PartitionRules } from '../../../src/controller/partition-change.ts'
+import { PartitionRules } from '../../../src/controller/elections/partition-change.ts'
 import { openLogManager } from '../../../src/log/index.ts'
 import { Followers } from '../../../src/raft/core/followers.ts'
 import { type LogIndex, RaftCore } from '../../../src/raft/index.ts'

@@ -9,7 +9,7 @@ interface Fix {
 
 export const fixes: Readonly<Record<string, Fix>> = {
   counters: {
-    file: 'src/controller/restored-metadata.ts',
+    file: 'src/controller/recovery/restored-metadata.ts',
     text: 'if (!lacksPosition &&',
     without: 'if (true ||',
     property: /(records|groups|jobs|schedules) are kept|the application goes on/,

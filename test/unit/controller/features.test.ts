@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { unregisterController } from '../../../src/controller/brokers.ts'
+import { unregisterController } from '../../../src/controller/brokers/brokers.ts'
 import { type FeatureUpdate, registerController, updateFeatures } from '../../../src/controller/index.ts'
 import type { MetadataImage, MetadataRecord, SupportedFeature } from '../../../src/metadata/index.ts'
 import { supportedFeatures } from '../../../src/metadata/index.ts'

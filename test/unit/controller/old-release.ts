@@ -1,5 +1,5 @@
 /** The reports and elections of release 0.6, copied from it so that a rolling upgrade can be compared with it. */
-import { longestLog } from '../../../src/controller/longest-log.ts'
+import { longestLog } from '../../../src/controller/elections/longest-log.ts'
 import type { PartitionImage, ReadableLog, ReportedLog } from '../../../src/metadata/index.ts'
 import { brokerId } from '../metadata/support.ts'
 

@@ -1,7 +1,7 @@
 /** Faults of earlier releases, in which an operator's mistake cost records. Each takes all the fixes out that prevent it. */
 import { MetadataDirectory } from '../../../../src/control-plane/raft/metadata-directory.ts'
 import { Ensemble } from '../../../../src/control-plane/zookeeper/ensemble.ts'
-import { PartitionRules } from '../../../../src/controller/partition-change.ts'
+import { PartitionRules } from '../../../../src/controller/elections/partition-change.ts'
 import type { BrokerImage } from '../../../../src/metadata/index.ts'
 import { PersistentCluster } from '../../../../src/metadata/persistent-image.ts'
 import { BestReplica } from '../../../../src/operations/refill/best-replica.ts'
