@@ -8,8 +8,8 @@ import type { BuildOptions, ChunkingContext, Plugin } from 'rolldown'
 
 /** Workers look up their tasks by export name, and only an entry keeps all its exports. */
 const workerTasks = {
-  'chunks/recode-task': 'src/protocol/recode.ts',
-  'chunks/walk-task': 'src/protocol/compressed-walk.ts',
+  'chunks/recode-task': 'src/protocol/compression/recode.ts',
+  'chunks/walk-task': 'src/protocol/compression/compressed-walk.ts',
   'chunks/schema-task': 'src/schemas/tasks.ts',
 }
 
@@ -20,9 +20,9 @@ const workerTasks = {
 const layers = {
   base: 'src/base/index.ts',
   platform: 'src/platform/index.ts',
-  records: 'src/protocol/records.ts',
-  'unpack-limits': 'src/protocol/unpack-limits.ts',
-  walk: 'src/protocol/compressed-walk.ts',
+  records: 'src/protocol/batches/records.ts',
+  'unpack-limits': 'src/protocol/compression/unpack-limits.ts',
+  walk: 'src/protocol/compression/compressed-walk.ts',
   protocol: 'src/protocol/index.ts',
   telemetry: 'src/telemetry/index.ts',
   'kafka-client': 'src/network/kafka-client.ts',
@@ -94,7 +94,7 @@ const selfContained: Plugin = {
   load(id) {
     // Key stores are read only from files, and the client takes PEM text.
     if (/platform[\\/]real[\\/](jks|pkcs12)\.ts$/.test(id)) return 'export {}'
-    if (!/protocol[\\/]codec-libraries\.ts$/.test(id)) return null
+    if (!/compression[\\/]codec-libraries\.ts$/.test(id)) return null
     const entry = createRequire(import.meta.url).resolve('@platformatic/wasm-utils')
     // Deflated, because the small package has it twice: as an ES module and as CommonJS.
     const base64 = deflateSync(readFileSync(join(dirname(entry), 'native.wasm'))).toString('base64')

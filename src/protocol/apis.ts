@@ -1,4 +1,4 @@
-import type { ApiMessage } from './message.ts'
+import type { ApiMessage } from './encoding/message.ts'
 import { AddOffsetsToTxnRequest, AddOffsetsToTxnResponse } from './messages/add-offsets-to-txn.ts'
 import { AddPartitionsToTxnRequest, AddPartitionsToTxnResponse } from './messages/add-partitions-to-txn.ts'
 import { AddRaftVoterRequest, AddRaftVoterResponse } from './messages/add-raft-voter.ts'

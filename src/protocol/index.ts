@@ -43,8 +43,8 @@
  */
 
 export { type Api, apiByKey, apiName, apis, ownApis } from './apis.ts'
-export { type BatchOptions, type BatchStamps, buildBatch, type RecordInput } from './batch-builder.ts'
-export { batchChecker, findSoundRun } from './batch-run.ts'
+export { type BatchOptions, type BatchStamps, buildBatch, type RecordInput } from './batches/batch-builder.ts'
+export { batchChecker, findSoundRun } from './batches/batch-run.ts'
 export {
   BatchView,
   batchCrcFrom,
@@ -54,19 +54,64 @@ export {
   checkBatchShape,
   endOffsetOf,
   isTransactionalBatch,
-} from './batch-view.ts'
-export { type CompressedWalk, checkedMaxTimestamp, walkCompressed } from './compressed-walk.ts'
-export { type Codec, type CompressionCodec, codecById, codecId, compress } from './compression.ts'
+} from './batches/batch-view.ts'
 export {
   buildControlBatch,
   buildMarkerBatch,
   parseControlRecord,
   readMarker,
   type TransactionMarker,
-} from './control-record.ts'
-export { crc32 } from './crc32.ts'
-export { crc32c } from './crc32c.ts'
-export { decodeElement, encodeArray, encodeElement } from './encoded-array.ts'
+} from './batches/control-record.ts'
+export { GrowingBatch, partLength, type RecordPart, type RecordParts, setPart } from './batches/growing-batch.ts'
+export { maxRebaseGrowthBytes, RecordCursor } from './batches/record-cursor.ts'
+export {
+  headersAt,
+  type KafkaRecord,
+  openRecordBytes,
+  type RecordContent,
+  type RecordHeader,
+  readRecords,
+  walkRecords,
+} from './batches/records.ts'
+export { crc32 } from './checksums/crc32.ts'
+export { crc32c } from './checksums/crc32c.ts'
+export { FrameCheck, takesChecksum } from './checksums/frame-checksum.ts'
+export { requestChecksum, responseChecksum } from './checksums/replicate-checksum.ts'
+export { type CompressedWalk, checkedMaxTimestamp, walkCompressed } from './compression/compressed-walk.ts'
+export { type Codec, type CompressionCodec, codecById, codecId, compress } from './compression/compression.ts'
+export { hasLinkedLz4Blocks } from './compression/lz4-chunks.ts'
+export { openRecordBytesOff, recode } from './compression/recode.ts'
+export { maxConsumedBatchBytes, maxUnpackedBytes } from './compression/unpack-limits.ts'
+export { decodeElement, encodeArray, encodeElement } from './encoding/encoded-array.ts'
+export {
+  encodeRequest,
+  encodeResponse,
+  type RequestHeader,
+  readRequestHeader,
+  readResponseHeader,
+} from './encoding/frames.ts'
+export { int16At, int32At, int64At, setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './encoding/int64.ts'
+export { cutToFit, isStorable, stringSizeFault } from './encoding/long-strings.ts'
+export {
+  type ApiMessage,
+  decodeMessage,
+  encodeMessage,
+  type Message,
+  type MessageInput,
+  type MessageType,
+} from './encoding/message.ts'
+export { maxStringBytes, Reader } from './encoding/reader.ts'
+export type { EncodedArray, EncodedElement } from './encoding/schema.ts'
+export {
+  decodeRecordKey,
+  decodeVersioned,
+  encodeRecordKey,
+  encodeVersioned,
+  readRecordType,
+} from './encoding/stored.ts'
+export { VarintReader } from './encoding/varint.ts'
+export type { VersionRange } from './encoding/versions.ts'
+export { Writer } from './encoding/writer.ts'
 export {
   acknowledgeTypes,
   configOperations,
@@ -85,21 +130,7 @@ export {
   MissingCodecError,
   UnsupportedFieldError,
 } from './faults.ts'
-export { FrameCheck, takesChecksum } from './frame-checksum.ts'
-export { encodeRequest, encodeResponse, type RequestHeader, readRequestHeader, readResponseHeader } from './frames.ts'
-export { GrowingBatch, partLength, type RecordPart, type RecordParts, setPart } from './growing-batch.ts'
-export { int16At, int32At, int64At, setInt16, setInt32, setInt64, tooHighInt64, tooLowInt64 } from './int64.ts'
 export { kernelFault } from './kernels/kernels.ts'
-export { cutToFit, isStorable, stringSizeFault } from './long-strings.ts'
-export { hasLinkedLz4Blocks } from './lz4-chunks.ts'
-export {
-  type ApiMessage,
-  decodeMessage,
-  encodeMessage,
-  type Message,
-  type MessageInput,
-  type MessageType,
-} from './message.ts'
 export { AddPartitionsToTxnRequest } from './messages/add-partitions-to-txn.ts'
 export {
   AlterPartitionReassignmentsRequest,
@@ -155,19 +186,6 @@ export { shareGroupMessages } from './messages/share-group-records.ts'
 export { ShareSnapshotKey, ShareSnapshotValue } from './messages/share-group-state.ts'
 export { TransactionLogKey, TransactionLogValue } from './messages/transaction-log-record.ts'
 export { UpdateFeaturesRequest, UpdateFeaturesResponse } from './messages/update-features.ts'
-export { maxStringBytes, Reader } from './reader.ts'
-export { openRecordBytesOff, recode } from './recode.ts'
-export { maxRebaseGrowthBytes, RecordCursor } from './record-cursor.ts'
-export {
-  headersAt,
-  type KafkaRecord,
-  openRecordBytes,
-  type RecordContent,
-  type RecordHeader,
-  readRecords,
-  walkRecords,
-} from './records.ts'
-export { requestChecksum, responseChecksum } from './replicate-checksum.ts'
 export type { SaslCredentials } from './sasl/credentials.ts'
 export { isSameSecret, SaslError, type SaslSend } from './sasl/exchange.ts'
 export { decodeBearerToken, sendBearerToken } from './sasl/oauth-bearer.ts'
@@ -183,9 +201,3 @@ export {
   scramKeys,
   scramMechanisms,
 } from './sasl/scram.ts'
-export type { EncodedArray, EncodedElement } from './schema.ts'
-export { decodeRecordKey, decodeVersioned, encodeRecordKey, encodeVersioned, readRecordType } from './stored.ts'
-export { maxConsumedBatchBytes, maxUnpackedBytes } from './unpack-limits.ts'
-export { VarintReader } from './varint.ts'
-export type { VersionRange } from './versions.ts'
-export { Writer } from './writer.ts'

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, int16, int32, int64, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, boolean, int16, int32, int64, string } from '../encoding/schema.ts'
 
 const topic = { name: string(), partitions: arrayOf(int32()) }
 const topicResult = {

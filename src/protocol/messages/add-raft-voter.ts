@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, boolean, int16, int32, string, uint16, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, boolean, int16, int32, string, uint16, uuid } from '../encoding/schema.ts'
 
 export const AddRaftVoterRequest = request({
   apiKey: 80,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, int16, int32, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, int16, int32, string } from '../encoding/schema.ts'
 
 export const AlterReplicaLogDirsRequest = request({
   apiKey: 34,

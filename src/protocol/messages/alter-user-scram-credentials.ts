@@ -1,5 +1,5 @@
-import { request, response } from '../message.ts'
-import { array, bytes, int8, int16, int32, string } from '../schema.ts'
+import { request, response } from '../encoding/message.ts'
+import { array, bytes, int8, int16, int32, string } from '../encoding/schema.ts'
 
 export const AlterUserScramCredentialsRequest = request({
   apiKey: 51,

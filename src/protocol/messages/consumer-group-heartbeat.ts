@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, int16, int32, string, struct, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, int16, int32, string, struct, uuid } from '../encoding/schema.ts'
 
 const topicPartitions = { topicId: uuid(), partitions: arrayOf(int32()) }
 const unchanged = { nullable: true, default: null } as const

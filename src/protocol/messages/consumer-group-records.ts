@@ -1,5 +1,5 @@
-import { data, recordKey } from '../message.ts'
-import { array, arrayOf, bytes, int8, int32, int64, string, struct, uuid } from '../schema.ts'
+import { data, recordKey } from '../encoding/message.ts'
+import { array, arrayOf, bytes, int8, int32, int64, string, struct, uuid } from '../encoding/schema.ts'
 
 const ofGroup = { groupId: string() }
 const ofMember = { groupId: string(), memberId: string() }

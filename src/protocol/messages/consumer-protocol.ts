@@ -1,5 +1,5 @@
-import { data, type MessageType } from '../message.ts'
-import { array, arrayOf, bytes, int32, string } from '../schema.ts'
+import { data, type MessageType } from '../encoding/message.ts'
+import { array, arrayOf, bytes, int32, string } from '../encoding/schema.ts'
 
 export const ConsumerProtocolSubscription = data({
   name: 'ConsumerProtocolSubscription',

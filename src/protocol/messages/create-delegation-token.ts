@@ -1,5 +1,5 @@
-import { request, response } from '../message.ts'
-import { array, bytes, int16, int32, int64, string } from '../schema.ts'
+import { request, response } from '../encoding/message.ts'
+import { array, bytes, int16, int32, int64, string } from '../encoding/schema.ts'
 
 export const CreateDelegationTokenRequest = request({
   apiKey: 38,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, int8, int16, int32, string, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, boolean, int8, int16, int32, string, uuid } from '../encoding/schema.ts'
 
 export const CreateTopicsRequest = request({
   apiKey: 19,

@@ -1,5 +1,5 @@
-import { request, response } from '../message.ts'
-import { array, boolean, float64, int8, int16, int32, string } from '../schema.ts'
+import { request, response } from '../encoding/message.ts'
+import { array, boolean, float64, int8, int16, int32, string } from '../encoding/schema.ts'
 
 export const DescribeClientQuotasRequest = request({
   apiKey: 48,

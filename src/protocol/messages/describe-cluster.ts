@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, float64, int8, int16, int32, int64, string, struct } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, boolean, float64, int8, int16, int32, int64, string, struct } from '../encoding/schema.ts'
 
 export const DescribeClusterRequest = request({
   apiKey: 60,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, int16, int32, int64, longArray, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, int16, int32, int64, longArray, string } from '../encoding/schema.ts'
 
 export const DescribeProducersRequest = request({
   apiKey: 61,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, int16, int32, int64, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, int16, int32, int64, string } from '../encoding/schema.ts'
 
 export const DescribeTransactionsRequest = request({
   apiKey: 65,

@@ -1,5 +1,17 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, int8, int16, int32, int64, int64Wide, records, string, struct, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import {
+  array,
+  arrayOf,
+  int8,
+  int16,
+  int32,
+  int64,
+  int64Wide,
+  records,
+  string,
+  struct,
+  uuid,
+} from '../encoding/schema.ts'
 
 export const FetchRequest = request({
   apiKey: 1,

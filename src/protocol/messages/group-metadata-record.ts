@@ -1,5 +1,5 @@
-import { data, type MessageType, recordKey } from '../message.ts'
-import { array, bytes, int32, int64, string } from '../schema.ts'
+import { data, type MessageType, recordKey } from '../encoding/message.ts'
+import { array, bytes, int32, int64, string } from '../encoding/schema.ts'
 
 export const GroupMetadataKey = recordKey({
   recordType: 2,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { boolean, int16, int32, int64, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { boolean, int16, int32, int64, string } from '../encoding/schema.ts'
 
 export const InitProducerIdRequest = request({
   apiKey: 22,

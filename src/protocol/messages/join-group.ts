@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, boolean, bytes, int16, int32, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, boolean, bytes, int16, int32, string } from '../encoding/schema.ts'
 
 export const JoinGroupRequest = request({
   apiKey: 11,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, int8, int16, int32, int64, int64Wide, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, int8, int16, int32, int64, int64Wide, string } from '../encoding/schema.ts'
 
 export const ListOffsetsRequest = request({
   apiKey: 2,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { arrayOf, int16, int32, int64, longArray, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { arrayOf, int16, int32, int64, longArray, string } from '../encoding/schema.ts'
 
 export const ListTransactionsRequest = request({
   apiKey: 66,

@@ -1,4 +1,4 @@
-import { array, string } from '../schema.ts'
+import { array, string } from '../encoding/schema.ts'
 
 /**
  * Only Rookery has this field. A mirror names the copies that a request changes, each with the last `mirror.state` in which

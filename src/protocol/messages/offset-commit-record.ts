@@ -1,5 +1,5 @@
-import { data, type MessageType, recordKey } from '../message.ts'
-import { int32, int64, string, uuid } from '../schema.ts'
+import { data, type MessageType, recordKey } from '../encoding/message.ts'
+import { int32, int64, string, uuid } from '../encoding/schema.ts'
 
 /** Record type 0, which old brokers wrote, has the same fields. */
 export const OffsetCommitKey = recordKey({

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, int16, int32, int64, string, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, int16, int32, int64, string, uuid } from '../encoding/schema.ts'
 import { mirrorFence } from './mirror-fence.ts'
 
 export const OffsetCommitRequest = request({

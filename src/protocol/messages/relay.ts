@@ -1,5 +1,5 @@
-import { request, response } from '../message.ts'
-import { bytes, int16, int32 } from '../schema.ts'
+import { request, response } from '../encoding/message.ts'
+import { bytes, int16, int32 } from '../encoding/schema.ts'
 
 /** Rookery's own API: a broker has a third one send its request, because its own link to the target is cut. */
 export const RelayRequest = request({

@@ -1,5 +1,5 @@
-import { request, response } from '../message.ts'
-import { bytes, int16, int32, int64 } from '../schema.ts'
+import { request, response } from '../encoding/message.ts'
+import { bytes, int16, int32, int64 } from '../encoding/schema.ts'
 
 export const RenewDelegationTokenRequest = request({
   apiKey: 39,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, int16, int32, int64, records, struct, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, int16, int32, int64, records, struct, uuid } from '../encoding/schema.ts'
 
 /** Rookery's own API, between brokers. docs/internals/replication.md describes it. */
 export const ReplicateRequest = request({

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { bytes, int16, int64, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { bytes, int16, int64, string } from '../encoding/schema.ts'
 
 export const SaslAuthenticateRequest = request({
   apiKey: 36,

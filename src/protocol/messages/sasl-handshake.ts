@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { arrayOf, int16, string } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { arrayOf, int16, string } from '../encoding/schema.ts'
 
 export const SaslHandshakeRequest = request({
   apiKey: 17,

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, int8, int16, int32, int64, string, struct, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, boolean, int8, int16, int32, int64, string, struct, uuid } from '../encoding/schema.ts'
 
 /** Fields that ShareFetch has too. */
 export const acknowledgementBatches = array({

@@ -1,5 +1,17 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, int8, int16, int32, int64, records, string, struct, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import {
+  array,
+  arrayOf,
+  boolean,
+  int8,
+  int16,
+  int32,
+  int64,
+  records,
+  string,
+  struct,
+  uuid,
+} from '../encoding/schema.ts'
 import { acknowledgementBatches, currentLeader, nodeEndpoints } from './share-acknowledge.ts'
 import { retry } from './share-group-state.ts'
 

@@ -1,5 +1,5 @@
-import { type MessageType, request, response } from '../message.ts'
-import { array, arrayOf, boolean, bytes, int16, int32, int64, string, struct, uuid } from '../schema.ts'
+import { type MessageType, request, response } from '../encoding/message.ts'
+import { array, arrayOf, boolean, bytes, int16, int32, int64, string, struct, uuid } from '../encoding/schema.ts'
 import { mirrorFence } from './mirror-fence.ts'
 
 const error = { errorCode: int16(), errorMessage: string({ nullable: true, default: null }) }

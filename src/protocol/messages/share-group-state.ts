@@ -1,5 +1,5 @@
-import { data, recordKey, request, response } from '../message.ts'
-import { array, boolean, type Fields, int8, int16, int32, int64, string, struct, uuid } from '../schema.ts'
+import { data, recordKey, request, response } from '../encoding/message.ts'
+import { array, boolean, type Fields, int8, int16, int32, int64, string, struct, uuid } from '../encoding/schema.ts'
 import { mirrorFence } from './mirror-fence.ts'
 
 /** The five APIs of the share coordinator, and the records of its topic. */

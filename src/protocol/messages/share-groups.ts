@@ -1,5 +1,5 @@
-import { request, response } from '../message.ts'
-import { array, arrayOf, boolean, int16, int32, string, struct, uuid } from '../schema.ts'
+import { request, response } from '../encoding/message.ts'
+import { array, arrayOf, boolean, int16, int32, string, struct, uuid } from '../encoding/schema.ts'
 
 export const ShareGroupHeartbeatRequest = request({
   apiKey: 76,

@@ -1,6 +1,6 @@
 /** Rookery's own APIs for the logs that a broker has set aside. */
-import { request, response } from '../message.ts'
-import { array, boolean, bytes, int16, int32, int64, string, uuid } from '../schema.ts'
+import { request, response } from '../encoding/message.ts'
+import { array, boolean, bytes, int16, int32, int64, string, uuid } from '../encoding/schema.ts'
 
 const outcome = { errorCode: int16(), errorMessage: string({ nullable: true, default: null }) }
 

@@ -1,5 +1,5 @@
-import { data, recordKey } from '../message.ts'
-import { array, arrayOf, int8, int16, int32, int64, string } from '../schema.ts'
+import { data, recordKey } from '../encoding/message.ts'
+import { array, arrayOf, int8, int16, int32, int64, string } from '../encoding/schema.ts'
 
 export const TransactionLogKey = recordKey({
   recordType: 0,

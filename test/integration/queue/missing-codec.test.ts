@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect } from '../../../src/client.ts'
 import { startBroker } from '../../../src/index.ts'
-import { codecLibraries } from '../../../src/protocol/codec-libraries.ts'
+import { codecLibraries } from '../../../src/protocol/compression/codec-libraries.ts'
 import { MissingCodecError } from '../../../src/protocol/index.ts'
 import { work } from '../../../src/queue.ts'
 import { until } from '../../support/condition.ts'

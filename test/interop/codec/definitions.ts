@@ -2,9 +2,9 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { inflateRawSync } from 'node:zlib'
 import { zeroUuid } from '../../../src/base/index.ts'
+import type { Field, Fields } from '../../../src/protocol/encoding/schema.ts'
+import { inRange, type VersionRange, versionRange } from '../../../src/protocol/encoding/versions.ts'
 import type { Message } from '../../../src/protocol/index.ts'
-import type { Field, Fields } from '../../../src/protocol/schema.ts'
-import { inRange, type VersionRange, versionRange } from '../../../src/protocol/versions.ts'
 
 /** A message as Kafka defines it: the JSON file in the jar of its clients. */
 export interface Definition {

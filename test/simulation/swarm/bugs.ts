@@ -2,7 +2,7 @@
 import { crc32 } from 'node:zlib'
 import { KafkaClient } from '../../../src/network/index.ts'
 import { NodeClock } from '../../../src/node/clock/node-clock.ts'
-import { FrameCheck } from '../../../src/protocol/frame-checksum.ts'
+import { FrameCheck } from '../../../src/protocol/checksums/frame-checksum.ts'
 import { BatchView, ownApis, type ReplicateResponse, responseChecksum } from '../../../src/protocol/index.ts'
 import { MissedDeletions } from '../../../src/replication/follower/missed-deletions.ts'
 import { Partition } from '../../../src/replication/index.ts'

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { uuidFromBytes } from '../../../src/base/index.ts'
-import { tooHighInt64, tooLowInt64 } from '../../../src/protocol/int64.ts'
-import type { Field, Fields } from '../../../src/protocol/schema.ts'
-import { inRange } from '../../../src/protocol/versions.ts'
+import { tooHighInt64, tooLowInt64 } from '../../../src/protocol/encoding/int64.ts'
+import type { Field, Fields } from '../../../src/protocol/encoding/schema.ts'
+import { inRange } from '../../../src/protocol/encoding/versions.ts'
 
 /** Values of every field that `version` has, as decoding gives them: absent fields have their default. */
 export function arbitraryValue(fields: Fields, version: number): fc.Arbitrary<Record<string, unknown>> {

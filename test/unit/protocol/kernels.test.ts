@@ -3,6 +3,8 @@ import lz4 from 'lz4-napi'
 import { expect, test } from 'vitest'
 import { messageOf } from '../../../src/base/index.ts'
 import { selectBatches } from '../../../src/log/segments/select-batches.ts'
+import { walkChunks } from '../../../src/protocol/batches/records.ts'
+import { Lz4BlockDecoder } from '../../../src/protocol/compression/lz4-block.ts'
 import {
   BatchView,
   batchChecker,
@@ -13,8 +15,6 @@ import {
   walkRecords,
 } from '../../../src/protocol/index.ts'
 import { kernels, withoutKernels } from '../../../src/protocol/kernels/kernels.ts'
-import { Lz4BlockDecoder } from '../../../src/protocol/lz4-block.ts'
-import { walkChunks } from '../../../src/protocol/records.ts'
 import { Prng } from '../../simulation/platform/prng.ts'
 import { firstSeed, seriesLength } from '../../support/seeds.ts'
 

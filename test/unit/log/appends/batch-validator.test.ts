@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { validateBatch } from '../../../../src/log/appends/batch-validator.ts'
 import { createRealPlatform } from '../../../../src/platform/index.ts'
-import { walkTask } from '../../../../src/protocol/compressed-walk.ts'
+import { walkTask } from '../../../../src/protocol/compression/compressed-walk.ts'
 import {
   BatchView,
   batchHeaderBytes,
