@@ -93,7 +93,7 @@ const selfContained: Plugin = {
   name: 'self-contained',
   load(id) {
     // Key stores are read only from files, and the client takes PEM text.
-    if (/platform[\\/]real[\\/](jks|pkcs12)\.ts$/.test(id)) return 'export {}'
+    if (/real[\\/]certificates[\\/](jks|pkcs12)\.ts$/.test(id)) return 'export {}'
     if (!/compression[\\/]codec-libraries\.ts$/.test(id)) return null
     const entry = createRequire(import.meta.url).resolve('@platformatic/wasm-utils')
     // Deflated, because the small package has it twice: as an ES module and as CommonJS.
@@ -148,7 +148,7 @@ const requiredDependencies: Plugin = {
   name: 'required-dependencies',
   resolveId: (id, importer) => (importer && external.test(id) && !id.startsWith('node:') ? `\0required:${id}` : null),
   load(id) {
-    if (/platform[\\/]real[\\/]level-binding\.ts$/.test(id)) return 'export {}' // it opens no metadata log
+    if (/real[\\/]disk[\\/]level-binding\.ts$/.test(id)) return 'export {}' // it opens no metadata log
     const [, name] = id.split('\0required:')
     return name && `export default process.getBuiltinModule('node:module').createRequire(import.meta.url)('${name}')`
   },
@@ -182,8 +182,8 @@ export default [
       vitest: 'src/vitest.ts',
       'cli/main': 'src/cli/main.ts',
       // Beside the chunks that start them, as their sources are. The CommonJS build starts the same files.
-      'chunks/offload-worker': 'src/platform/real/offload-worker.ts',
-      'chunks/thread-main': 'src/platform/real/thread-main.ts',
+      'chunks/offload-worker': 'src/platform/real/threads/offload-worker.ts',
+      'chunks/thread-main': 'src/platform/real/threads/thread-main.ts',
       'chunks/control-program': 'src/control-plane/thread/control-program.ts',
       'chunks/data-program': 'src/node/threads/data-program.ts',
       ...workerTasks,

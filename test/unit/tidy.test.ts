@@ -258,7 +258,7 @@ describe('the rules', () => {
       "import { Server } from '@grpc/grpc-js'",
       "const grpc = await import('@grpc/grpc-js')",
     ])
-    expectAllowed(confinedPackages, 'src/platform/real/level-binding.ts', ["import { Level } from 'level'"])
+    expectAllowed(confinedPackages, 'src/platform/real/disk/level-binding.ts', ["import { Level } from 'level'"])
     expectAllowed(confinedPackages, 'src/rpc/server.ts', ["import { Server } from '@grpc/grpc-js'"])
   })
 

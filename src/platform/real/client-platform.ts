@@ -2,7 +2,7 @@ import { maxTimerMs } from '../../base/index.ts'
 import type { ClientPlatform, Clock, Timer, Timers } from '../ports.ts'
 import { ByteRandom } from '../random.ts'
 import { nativeTimers } from './native-timers.ts'
-import { RealNetwork } from './network.ts'
+import { RealNetwork } from './network/network.ts'
 import { fillWithRandomBytes } from './random-bytes.ts'
 
 /** The real platform without files and workers, which would keep a client from being bundled. */

@@ -2,12 +2,12 @@ import { performance } from 'node:perf_hooks'
 import type { LoopTimes, Platform } from '../ports.ts'
 import { Resolver } from '../resolver.ts'
 import { createClientPlatform } from './client-platform.ts'
-import { RealFiles } from './files.ts'
-import { lookUpInSystem } from './look-up.ts'
+import { RealFiles } from './disk/files.ts'
 import { heapUse, realMemoryLimits } from './memory-limits.ts'
-import { RealNetwork } from './network.ts'
-import { RealOffload } from './offload.ts'
+import { lookUpInSystem } from './network/look-up.ts'
+import { RealNetwork } from './network/network.ts'
 import { isNode } from './runtime.ts'
+import { RealOffload } from './threads/offload.ts'
 
 /** One for the thread's Kafka and gRPC connections. */
 export const realResolver = new Resolver(createClientPlatform(), lookUpInSystem)

@@ -50,7 +50,7 @@ const rows: Readonly<Record<string, number>> = {
 }
 
 /** The one file that may load Level. */
-const levelAdapter = 'src/platform/real/level-binding.ts'
+const levelAdapter = 'src/platform/real/disk/level-binding.ts'
 
 /** Where effects happen: the platform itself, gRPC's own, and the programs around a node. */
 const effectsAllowed = ['src/platform/', 'src/rpc/', 'src/cli/', 'src/http/', 'src/registry/']
@@ -219,7 +219,7 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
     'a destructive call of node:fs',
     /(?<![.\w#])(?:fs\s*\.\s*)?(?:rm|rmdir|unlink|rename|f?truncate|writeFile|cp|copyFile)(?:Sync)?\s*\(|\bcreateWriteStream\b/,
     // Profiles are in the command line's own directory, and need file modes, which the platform lacks.
-    /^src\/(?:platform\/real\/(?:files|directory-lock)|cli\/private-files)\.ts$/,
+    /^src\/(?:platform\/real\/disk\/(?:files|directory-lock)|cli\/private-files)\.ts$/,
   ],
 ]
 

@@ -1,0 +1,108 @@
+/** Reads signing keys and tokens from an OAuth identity provider, or from files. */
+import { readFile } from 'node:fs/promises'
+import type { IncomingMessage } from 'node:http'
+import type { RequestOptions } from 'node:https'
+import { decodeTextFile, messageOf } from '../../../base/index.ts'
+import type { TlsConfig } from '../../tls.ts'
+import { machineFiles } from '../disk/files.ts'
+import { nativeTimers } from '../native-timers.ts'
+import { loadTlsIdentity } from '../tls/load-tls.ts'
+
+const timeoutMs = 10_000
+const maxBytes = 1024 * 1024
+/** The part of its lifetime for which a token is reused. */
+const reuseShare = 0.5
+
+interface UrlRequest {
+  /** Its files are read for each request, so renewed ones apply. Undefined: Node's defaults. */
+  readonly tls?: TlsConfig | undefined
+  readonly signal?: AbortSignal
+  /** Makes the request a POST. */
+  readonly form?: URLSearchParams
+  readonly authorization?: string
+}
+
+/** The text at a `file:` or web address. Redirects are not followed: they could lead away from https. */
+export async function readUrl(url: string, request: UrlRequest = {}): Promise<string> {
+  const timeout = AbortSignal.timeout(timeoutMs)
+  try {
+    if (url.startsWith('file:')) return decodeTextFile(await readFile(new URL(url)))
+    const response = await send(url, request, AbortSignal.any([timeout, ...(request.signal ? [request.signal] : [])]))
+    const chunks: Buffer[] = []
+    let bytes = 0
+    for await (const chunk of response as AsyncIterable<Buffer>) {
+      bytes += chunk.length
+      if (bytes > maxBytes) throw new Error(`the response has more than ${maxBytes} bytes`)
+      chunks.push(chunk)
+    }
+    if (response.statusCode! >= 300) throw new Error(`HTTP status ${response.statusCode}`)
+    return Buffer.concat(chunks).toString()
+  } catch (error) {
+    const cause = error instanceof AggregateError ? (error.errors[0] as unknown) : error
+    throw new Error(`Cannot read ${url}: ${timeout.aborted ? `no response in ${timeoutMs} ms` : messageOf(cause)}`)
+  }
+}
+
+/** Not `fetch`, which takes no certificates. */
+async function send(url: string, { tls, form, authorization }: UrlRequest, signal: AbortSignal) {
+  const isSecure = url.startsWith('https:')
+  const { request } = isSecure ? await import('node:https') : await import('node:http')
+  const options: RequestOptions = {
+    ...(isSecure && tls && (await tlsOptionsOf(tls))),
+    method: form === undefined ? 'GET' : 'POST',
+    headers: {
+      accept: 'application/json, */*',
+      'user-agent': 'rookery',
+      connection: 'close',
+      ...(authorization && { authorization }),
+      ...(form && { 'content-type': 'application/x-www-form-urlencoded' }),
+    },
+    signal,
+  }
+  return await new Promise<IncomingMessage>((resolve, reject) => {
+    request(url, options, resolve).on('error', reject).end(form?.toString())
+  })
+}
+
+async function tlsOptionsOf(config: TlsConfig): Promise<RequestOptions> {
+  const surroundings = { files: machineFiles, nowMs: Date.now(), listens: false }
+  const { context, checksHostNames } = await loadTlsIdentity(config, surroundings)
+  return { ...context, ...(!checksHostNames && { checkServerIdentity: () => undefined }) }
+}
+
+interface TokenEndpoint {
+  readonly url: string
+  readonly clientId: string
+  readonly clientSecret: string
+  readonly scope: string | undefined
+  readonly tls: TlsConfig | undefined
+}
+
+/** Tokens from a file, or by the client credentials grant (RFC 6749, 4.4). Reads nothing before the first call. */
+export function tokenSource(endpoint: TokenEndpoint): () => Promise<string> {
+  if (endpoint.url.startsWith('file:')) return async () => (await readUrl(endpoint.url)).trim()
+  let cached = { token: '', untilMs: Number.NEGATIVE_INFINITY }
+  return async () => {
+    const nowMs = nativeTimers.monotonicMs()
+    if (nowMs >= cached.untilMs) {
+      const { token, lifetimeMs } = await requestToken(endpoint)
+      cached = { token, untilMs: nowMs + lifetimeMs * reuseShare }
+    }
+    return cached.token
+  }
+}
+
+async function requestToken({ url, clientId, clientSecret, scope, tls }: TokenEndpoint) {
+  const text = await readUrl(url, {
+    tls,
+    authorization: `Basic ${Buffer.from(`${clientId}:${clientSecret}`).toString('base64')}`,
+    form: new URLSearchParams({ grant_type: 'client_credentials', ...(scope && { scope }) }),
+  })
+  try {
+    const { access_token: token, expires_in: seconds } = JSON.parse(text) as Record<string, unknown>
+    if (typeof token === 'string') return { token, lifetimeMs: (Number(seconds) || 0) * 1000 }
+  } catch {
+    // The parser's message would quote the answer, which may hold a token.
+  }
+  throw new Error(`The response of ${url} has no access_token`)
+}

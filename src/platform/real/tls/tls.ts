@@ -1,0 +1,131 @@
+import { constants, type X509Certificate } from 'node:crypto'
+import { createSecureContext, getCACertificates, type SecureContextOptions } from 'node:tls'
+import type { Files } from '../../ports.ts'
+import { subjectOf, type TlsConfig, type TlsIdentity, withoutExpiredEnd } from '../../tls.ts'
+import { type KeyStore, readKeyStore, readTrustStore, type Store, storeFault } from '../certificates/tls-stores.ts'
+
+/** Extended key usages (RFC 5280, 4.2.1.12), by their names in openssl. */
+const purposes = {
+  clientAuth: '1.3.6.1.5.5.7.3.2',
+  serverAuth: '1.3.6.1.5.5.7.3.1',
+} as const
+const anyPurpose = '2.5.29.37.0'
+
+interface Surroundings {
+  readonly files: Pick<Files, 'readFile'>
+  readonly nowMs: number
+  /** The identity serves a listener. */
+  readonly listens: boolean
+  /** The identity opens connections. True by default. */
+  readonly connects?: boolean
+}
+
+/** Reads the files that the settings name. Throws `TlsError` if one is unusable or has expired. */
+export async function readTls(
+  config: TlsConfig,
+  { files, nowMs, listens, connects = true }: Surroundings,
+): Promise<TlsIdentity> {
+  const { clientAuth, checksHostNames, ciphers } = config
+  const trusted = config.trustStore && (await readTrustStore(config.trustStore, files))
+  if (trusted !== undefined) checkTrusted(trusted, nowMs)
+  const stored = config.keyStore && (await readKeyStore(config.keyStore, files))
+  const pruned = config.trustsKeyStore && stored?.others ? withValidIssuers(stored, nowMs) : stored
+  const own = pruned && {
+    ...pruned,
+    certificates: withoutExpiredEnd(pruned.certificates, trusted?.certificates ?? [], nowMs),
+  }
+  const expired = pruned?.certificates.slice(own?.certificates.length) ?? []
+  const alsoTrusted = config.trustsKeyStore && trusted ? rootedAuthorities(own?.others ?? [], trusted.certificates) : []
+  if (own !== undefined) {
+    checkDates(own, nowMs)
+    if (listens) checkPurpose(own, 'serverAuth')
+    if (connects && clientAuth !== 'none') checkPurpose(own, 'clientAuth')
+  }
+  const versions = config.versions.toSorted()
+  const context: SecureContextOptions = {
+    ca: trusted?.certificates.concat(alsoTrusted).map(String) ?? (connects ? systemAuthorities() : []),
+    // As in Java, every certificate of a trust store is an anchor, not only a root.
+    allowPartialTrustChain: trusted !== undefined,
+    ...(own && { key: own.privateKey.export({ type: 'pkcs8', format: 'pem' }), cert: own.certificates.join('') }),
+    ...(ciphers && { ciphers: ciphers.join(':'), dhparam: 'auto' }),
+    minVersion: versions[0],
+    maxVersion: versions.at(-1),
+    honorCipherOrder: true,
+    // A resumed session would skip the check of the certificate, and a renegotiation could change it.
+    secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
+  }
+  const certificates = { chain: own?.certificates ?? [], trusted: trusted?.certificates ?? [], alsoTrusted, expired }
+  try {
+    return { context, secureContext: createSecureContext(context), ...certificates, clientAuth, checksHostNames }
+  } catch (error) {
+    if (own === undefined) throw error
+    checkKeySizes(own)
+    throw storeFault(own.origin, 'OpenSSL rejects it', error)
+  }
+}
+
+/** Call it after OpenSSL has refused the store: Node 22 still accepts 1024 bits. */
+function checkKeySizes({ certificates, origin }: Store): void {
+  for (const certificate of certificates) {
+    const bits = certificate.publicKey.asymmetricKeyDetails?.modulusLength
+    if (bits === undefined || bits >= 2048) continue
+    const problem = `its certificate ${subjectOf(certificate)} has an RSA key of ${bits} bits`
+    throw storeFault(origin, `${problem}; expected 2048 bits or more`)
+  }
+}
+
+/** 0.1.0 started with an expired CA in a PKCS#12 key store. Peers may have a renewed copy of it. */
+function withValidIssuers(store: KeyStore, nowMs: number): KeyStore {
+  const isValid = ({ validFromDate, validToDate }: X509Certificate): boolean =>
+    validFromDate.getTime() <= nowMs && nowMs < validToDate.getTime()
+  const certificates = store.certificates.filter((each, index) => index === 0 || isValid(each))
+  return { ...store, certificates, others: store.others?.filter(isValid) ?? [] }
+}
+
+/** The candidates that `trusted` lacks, and that lead to a self-signed or trusted certificate. */
+function rootedAuthorities(
+  candidates: readonly X509Certificate[],
+  trusted: readonly X509Certificate[],
+): X509Certificate[] {
+  const isIssuedBy = (certificate: X509Certificate, issuer: X509Certificate): boolean =>
+    certificate.issuer === issuer.subject && certificate.verify(issuer.publicKey)
+  const rooted = new Set([...trusted, ...candidates.filter((each) => isIssuedBy(each, each))])
+  for (const issuer of rooted) {
+    for (const each of candidates) if (isIssuedBy(each, issuer)) rooted.add(each)
+  }
+  return [...rooted].filter(({ raw }) => !trusted.some((each) => each.raw.equals(raw)))
+}
+
+/** Node's own list with NODE_EXTRA_CA_CERTS, and the operating system's. */
+function systemAuthorities(): string[] {
+  return [...new Set([...getCACertificates('default'), ...getCACertificates('system')])]
+}
+
+/** Some may have expired, because CAs are rotated one at a time. */
+function checkTrusted({ certificates, origin }: Store, nowMs: number): void {
+  if (certificates.some(({ validToDate }) => validToDate.getTime() > nowMs)) return
+  const subjects = certificates.map(subjectOf).join(', ')
+  throw storeFault(origin, `all its certificates have expired: ${subjects}; expected valid ones`)
+}
+
+function checkDates({ certificates, origin }: Store, nowMs: number): void {
+  for (const certificate of certificates) {
+    const { validFromDate, validToDate } = certificate
+    if (validToDate.getTime() <= nowMs) {
+      const what = `its certificate ${subjectOf(certificate)} has expired, on ${validToDate.toISOString()}`
+      throw storeFault(origin, `${what}; expected one that is valid`)
+    }
+    if (validFromDate.getTime() > nowMs) {
+      const what = `its certificate ${subjectOf(certificate)} is not valid before ${validFromDate.toISOString()}`
+      throw storeFault(origin, `${what}; expected one that is valid now, or is the clock of this machine wrong?`)
+    }
+  }
+}
+
+function checkPurpose({ certificates, origin }: Store, purpose: keyof typeof purposes): void {
+  const leaf = certificates[0]!
+  const named = leaf.keyUsage ?? [] // Node's name for the extended one
+  if (named.length === 0 || named.includes(anyPurpose) || named.includes(purposes[purpose])) return
+  const what = `its certificate ${subjectOf(leaf)} is not for ${purpose}`
+  throw storeFault(origin, `${what}; expected one with extendedKeyUsage=serverAuth,clientAuth, or without it`)
+}
