@@ -1,5 +1,5 @@
 import { constants } from 'node:os'
-import { isUnderNohup } from './nohup.ts'
+import { isUnderNohup } from './process/nohup.ts'
 
 export { UsageError } from '../base/index.ts'
 

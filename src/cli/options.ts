@@ -26,7 +26,7 @@ export function connected(command: Command, json = 'print JSON instead of a tabl
         command.setOptionValue('mixesFileAndVariable', true)
       }
       if (options.profile === undefined && options.bootstrapServer !== undefined) return
-      const { applyProfile } = await import('./profiles.ts')
+      const { applyProfile } = await import('./connection/profiles.ts')
       applyProfile(command)
     })
 }

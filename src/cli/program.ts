@@ -23,8 +23,8 @@ import { addStrays } from './declarations/strays.ts'
 import { addOffsets, addTopics } from './declarations/topics.ts'
 import { addTransactions } from './declarations/transactions.ts'
 import { endSignals, exitCodes } from './exit.ts'
-import { addHelp } from './help.ts'
-import { endWithReader, note } from './output.ts'
+import { addHelp } from './terminal/help.ts'
+import { endWithReader, note } from './terminal/output.ts'
 
 /**
  * cli: the `rookery` program. This file lists the commands. Their options are declared in `declarations/`, which is
@@ -86,7 +86,7 @@ export async function run(args: readonly string[]): Promise<void> {
       return
     }
     // Loaded late, because it imports the errors of every part.
-    const { reportOf } = await import('./fault-report.ts')
+    const { reportOf } = await import('./terminal/fault-report.ts')
     const { exitCode, text } = reportOf(error)
     note(`rookery: ${text}`)
     process.exitCode = exitCode

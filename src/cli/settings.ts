@@ -22,7 +22,7 @@ export async function readProperties(path: string | undefined, texts?: readonly 
   const given = parseSettings('Property', texts)
   if (path === undefined) return given
   const { parseProperties } = await import('../config/index.ts')
-  const { readSettingsFile } = await import('./settings-files.ts')
+  const { readSettingsFile } = await import('./local-files/settings-files.ts')
   const saved = readSettingsFile(path)
   const content = saved.startsWith(literalValuesComment) ? saved.replaceAll('\\', '\\\\') : saved
   try {

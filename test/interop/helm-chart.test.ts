@@ -3,7 +3,7 @@ import { cp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { parse, parseAllDocuments, stringify } from 'yaml'
-import { javaProperties } from '../../src/cli/client-files.ts'
+import { javaProperties } from '../../src/cli/connection/client-files.ts'
 import { connect } from '../../src/client.ts'
 import {
   checkout,

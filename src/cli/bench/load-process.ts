@@ -2,8 +2,8 @@
 import { fork } from 'node:child_process'
 import { type Deferred, deferred } from '../../base/index.ts'
 import { BenchError, Load, type LoadHandle, type LoadSpec } from '../../operations/bench/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
-import { reportOf } from '../fault-report.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
+import { reportOf } from '../terminal/fault-report.ts'
 
 type Call =
   | { readonly method: 'open'; readonly target: ClusterCommandOptions; readonly spec: LoadSpec }

@@ -2,8 +2,8 @@
 import { counted, percentText } from '../../base/index.ts'
 import type { BenchProgress, BenchResult, BenchStep } from '../../operations/bench/index.ts'
 import { maxStolenShare } from '../../platform/index.ts'
-import { durationText, sizeText, table } from '../output.ts'
-import { type Column, printable } from '../table.ts'
+import { durationText, sizeText, table } from '../terminal/output.ts'
+import { type Column, printable } from '../terminal/table.ts'
 
 export interface NamedResult {
   readonly name: string

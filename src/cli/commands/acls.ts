@@ -2,11 +2,11 @@ import { isIP } from 'node:net'
 import { counted, dashed } from '../../base/index.ts'
 import { type AclFilter, createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import { type Acl, aclPatternOf, aclPrincipalOf } from '../../metadata/index.ts'
-import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acl-text.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
+import { grantLines, noteSchedulesOfAcls } from '../acls/schedule-grants.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { confirmed, note, show, table } from '../output.ts'
-import { grantLines, noteSchedulesOfAcls } from '../schedule-grants.ts'
+import { confirmed, note, show, table } from '../terminal/output.ts'
 
 export interface AclOptions extends ClusterCommandOptions, ResourceOptions {
   readonly user?: readonly string[]

@@ -8,13 +8,13 @@ import {
   verifyBackup,
 } from '../../operations/backup/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
-import { runCopyJob } from '../copy-job.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
+import { runCopyJob } from '../copying/copy-job.ts'
+import { linesOf, listed, pausedLines, timeOption } from '../copying/mirror-text.ts'
+import { type StoreOptions, withPrivateStore, withStore } from '../copying/store.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { linesOf, listed, pausedLines, timeOption } from '../mirror-text.ts'
-import { note, type OutputOptions, Progress, show, sizeText, table, timeText, write } from '../output.ts'
-import { type StoreOptions, withPrivateStore, withStore } from '../store.ts'
-import { printableJson } from '../table.ts'
+import { note, type OutputOptions, Progress, show, sizeText, table, timeText, write } from '../terminal/output.ts'
+import { printableJson } from '../terminal/table.ts'
 
 export interface CreateOptions extends ClusterCommandOptions, StoreOptions {
   readonly to: string

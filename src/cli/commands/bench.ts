@@ -14,11 +14,11 @@ import type { Codec } from '../../protocol/index.ts'
 import { openLoadProcess } from '../bench/load-process.ts'
 import { pageOf, pageStart } from '../bench/page.ts'
 import { type NamedResult, progressText, reportText, stepText } from '../bench/report.ts'
-import { targetOf } from '../client-settings.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { targetOf } from '../connection/client-settings.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { endSignals, exitCodeOfSignal, exitCodes, UsageError } from '../exit.ts'
-import { confirmed, note, Progress, show } from '../output.ts'
 import { type Properties, readProperties } from '../settings.ts'
+import { confirmed, note, Progress, show } from '../terminal/output.ts'
 
 export interface BenchOptions extends ClusterCommandOptions {
   readonly rate?: number

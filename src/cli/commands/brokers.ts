@@ -18,11 +18,11 @@ import {
   unregisterBroker,
 } from '../../operations/rebalance/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { noteFixedVoters } from '../cluster-changes/fixed-voters.ts'
+import { UnsafeOperationError } from '../cluster-changes/moves.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { noteFixedVoters } from '../fixed-voters.ts'
-import { UnsafeOperationError } from '../moves.ts'
-import { brokersText, note, show, sizeColumn, table } from '../output.ts'
+import { brokersText, note, show, sizeColumn, table } from '../terminal/output.ts'
 
 export async function list(options: ClusterCommandOptions): Promise<void> {
   await withCluster(options, async (cluster) => {

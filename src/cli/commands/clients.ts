@@ -1,9 +1,9 @@
 import { counted, loopStateText, percentText, totalShareOf } from '../../base/index.ts'
 import { type ClusterLoad, describeLoad } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
-import { note, show, sizeColumn, table } from '../output.ts'
-import type { Column } from '../table.ts'
+import { note, show, sizeColumn, table } from '../terminal/output.ts'
+import type { Column } from '../terminal/table.ts'
 
 export interface ClientsOptions extends ClusterCommandOptions {
   readonly max?: number

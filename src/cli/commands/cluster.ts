@@ -6,10 +6,10 @@ import {
   missingVoteText,
   type NodeDescription,
 } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
-import { note, show, table } from '../output.ts'
-import { printable } from '../table.ts'
+import { note, show, table } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export interface ClusterOptions extends ClusterCommandOptions {
   readonly apis?: boolean

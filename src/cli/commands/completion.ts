@@ -2,9 +2,9 @@ import { text } from 'node:stream/consumers'
 import type { Command } from 'commander'
 import { type Candidate, complete } from '../completion/candidates.ts'
 import { filesAnswer, scripts } from '../completion/scripts.ts'
+import { chooseTarget, profileNames, type TargetChoice } from '../connection/profiles.ts'
 import { UsageError } from '../exit.ts'
-import { endWithReader, write } from '../output.ts'
-import { chooseTarget, profileNames, type TargetChoice } from '../profiles.ts'
+import { endWithReader, write } from '../terminal/output.ts'
 
 export type Shell = keyof typeof scripts
 
@@ -59,7 +59,7 @@ async function names(
   await Promise.all(
     kind === 'subjects'
       ? [import('../schemas/registry-client.ts')]
-      : [import('../client-settings.ts'), import('../completion/cluster-calls.ts')],
+      : [import('../connection/client-settings.ts'), import('../completion/cluster-calls.ts')],
   )
   const ending = setTimeout(() => process.exit(0), timeoutMs)
   try {
@@ -78,7 +78,7 @@ async function namesInCluster(
   typed: TargetChoice,
   variables: TargetChoice,
 ): Promise<string[]> {
-  const { targetOf } = await import('../client-settings.ts')
+  const { targetOf } = await import('../connection/client-settings.ts')
   const { Cluster, listGroups, registeredBrokers } = await import('../completion/cluster-calls.ts')
   const cluster = await Cluster.connect({ ...(await targetOf(chooseTarget(typed, variables))), timeoutMs })
   const listings = {

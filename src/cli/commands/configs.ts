@@ -8,13 +8,13 @@ import {
   titleOf,
 } from '../../client/index.ts'
 import { isAlterable } from '../../config/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { confirmedDespite } from '../cluster-changes/stopped-writes.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
 import { collectList } from '../options.ts'
-import { note, show, table } from '../output.ts'
 import { parseSettings } from '../settings.ts'
-import { confirmedDespite } from '../stopped-writes.ts'
-import { printable } from '../table.ts'
+import { note, show, table } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export type ConfigKind = Exclude<ConfigResource['kind'], 'brokerLogger'>
 

@@ -18,12 +18,12 @@ import {
   startingOffsetsEach,
   tailReader,
 } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
-import { type DataFormat, formatData, parseData, schemaParts } from '../data-format.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { endSignals, UsageError } from '../exit.ts'
-import { isTerminal, note, Progress, whenReaderIsGone, write } from '../output.ts'
-import { compilePattern, formatJson, formatText, type PrintedRecord } from '../record-text.ts'
-import type { SchemaReading } from '../schema-data.ts'
+import { type DataFormat, formatData, parseData, schemaParts } from '../records/data-format.ts'
+import { compilePattern, formatJson, formatText, type PrintedRecord } from '../records/record-text.ts'
+import type { SchemaReading } from '../records/schema-data.ts'
+import { isTerminal, note, Progress, whenReaderIsGone, write } from '../terminal/output.ts'
 
 export interface ConsumeOptions extends ClusterCommandOptions {
   /** Defaults to the beginning for a bounded read, and to new records otherwise. */
@@ -67,7 +67,9 @@ export async function consume(topics: readonly string[], options: ConsumeOptions
     let reading: Reading | undefined
     const parts = schemaParts(options)
     const schemas =
-      parts.length === 0 ? undefined : await (await import('../schema-data.ts')).SchemaReading.open(cluster, parts)
+      parts.length === 0
+        ? undefined
+        : await (await import('../records/schema-data.ts')).SchemaReading.open(cluster, parts)
     const printer = new Printer(print, schemas, options, () => reading?.stop())
     const names = await matchingTopics(cluster, topics)
     reading = await createReading(cluster, names, { from, until }, options, printer)

@@ -12,9 +12,9 @@ import {
   placesAllowed,
   startingOffsetsEach,
 } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { note, show, table } from '../output.ts'
+import { note, show, table } from '../terminal/output.ts'
 
 export interface DeleteRecordsOptions extends ClusterCommandOptions {
   readonly before: string

@@ -17,8 +17,8 @@ import {
 } from '../deploy/index.ts'
 import { UsageError } from '../exit.ts'
 import { parseHost } from '../init/cluster-plan.ts'
-import { agreed, note, table, write } from '../output.ts'
-import { printableLines } from '../table.ts'
+import { agreed, note, table, write } from '../terminal/output.ts'
+import { printableLines } from '../terminal/table.ts'
 
 interface SharedOptions {
   readonly archive?: readonly string[]

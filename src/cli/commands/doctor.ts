@@ -1,6 +1,6 @@
 import { Cluster, connectionFaultText } from '../../client/index.ts'
-import { targetOf } from '../client-settings.ts'
-import type { ClusterCommandOptions } from '../connect.ts'
+import { targetOf } from '../connection/client-settings.ts'
+import type { ClusterCommandOptions } from '../connection/connect.ts'
 import {
   checkClock,
   checkConditions,
@@ -20,8 +20,8 @@ import { checkSchedules } from '../doctor/schedules.ts'
 import { checkOpenListeners, checkPermissions, missingOnCluster } from '../doctor/security.ts'
 import { checkTiering } from '../doctor/tiering.ts'
 import { exitCodes } from '../exit.ts'
-import { endWithReader, hasColors, write } from '../output.ts'
-import { printable, printableJson } from '../table.ts'
+import { endWithReader, hasColors, write } from '../terminal/output.ts'
+import { printable, printableJson } from '../terminal/table.ts'
 
 export interface DoctorOptions extends ClusterCommandOptions {
   readonly config?: string

@@ -1,7 +1,7 @@
 import { highestKnownLevel, listFeatures, upgradeFeature } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { show, table } from '../output.ts'
+import { show, table } from '../terminal/output.ts'
 
 export async function list(options: ClusterCommandOptions): Promise<void> {
   await withCluster(options, async (cluster) => {

@@ -11,9 +11,9 @@ import {
   planReset,
   shiftedReset,
 } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { note, show, table } from '../output.ts'
+import { note, show, table } from '../terminal/output.ts'
 
 export interface CopyOptions extends ClusterCommandOptions {
   readonly topic?: readonly string[]

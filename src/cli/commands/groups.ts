@@ -11,10 +11,10 @@ import {
   listGroups,
   RequestRefusedError,
 } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
-import { agoText, confirmed, note, show, table } from '../output.ts'
-import { printable } from '../table.ts'
+import { agoText, confirmed, note, show, table } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export type GroupsOptions = ClusterCommandOptions
 
@@ -57,7 +57,7 @@ export async function describe(ids: readonly string[], options: GroupsOptions): 
       }
     }
     // Loaded only here, because it needs the broker's codec of group records.
-    const { findCommitTimes } = await import('../commit-times.ts')
+    const { findCommitTimes } = await import('../records/commit-times.ts')
     const times = await findCommitTimes(
       cluster,
       groups.filter(({ type }) => type !== 'share'),

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
+import { askHealth, type HealthQuestion } from '../connection/health-request.ts'
 import { exitCodes } from '../exit.ts'
-import { askHealth, type HealthQuestion } from '../health-request.ts'
-import { note, type OutputOptions, show } from '../output.ts'
+import { note, type OutputOptions, show } from '../terminal/output.ts'
 
 export interface HealthOptions extends OutputOptions, HealthQuestion {
   /** Seconds to keep asking. */

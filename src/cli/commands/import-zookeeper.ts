@@ -3,9 +3,9 @@ import { applyReset, describeGroup, planImport } from '../../client/index.ts'
 import { parseZooKeeperConnect } from '../../config/index.ts'
 import { readZooKeeperGroup } from '../../control-plane/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { note, show, table } from '../output.ts'
+import { note, show, table } from '../terminal/output.ts'
 
 export interface ImportOptions extends ClusterCommandOptions {
   readonly zookeeper: string

@@ -13,8 +13,8 @@ import {
 } from '../init/cluster-plan.ts'
 import { startCommand } from '../init/machine-files.ts'
 import { type AuthorityStage, replaceAuthority, replacePasswords } from '../init/new-secrets.ts'
-import { type OutputOptions, show, table } from '../output.ts'
-import { randomPassword } from '../private-files.ts'
+import { randomPassword } from '../local-files/private-files.ts'
+import { type OutputOptions, show, table } from '../terminal/output.ts'
 
 export interface InitOptions extends OutputOptions {
   readonly dir: string

@@ -11,11 +11,11 @@ import {
   type Placement,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
-import { stakesOf, stakesText } from '../election-stakes.ts'
+import { stakesOf, stakesText } from '../cluster-changes/election-stakes.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { confirmed, note, show } from '../output.ts'
-import { showPartitionOutcomes } from '../partition-outcomes.ts'
+import { confirmed, note, show } from '../terminal/output.ts'
+import { showPartitionOutcomes } from '../terminal/partition-outcomes.ts'
 
 export interface ElectOptions extends ClusterCommandOptions {
   /** All when left out. */

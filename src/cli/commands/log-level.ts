@@ -1,7 +1,7 @@
 import { alterConfigs, type Cluster, type ConfigChange, describeConfigs } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { note, show, table } from '../output.ts'
+import { note, show, table } from '../terminal/output.ts'
 
 export interface LogLevelOptions extends ClusterCommandOptions {
   /** All live brokers when left out. */

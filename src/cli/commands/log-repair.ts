@@ -3,11 +3,11 @@ import type { Uuid } from '../../base/index.ts'
 import { cutRecordsFolder, executeRepair, type PartitionRepair, planRepair, type RepairPlan } from '../../log/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
-import { keepingOwners } from '../directory-owner.ts'
 import { exitCodes, UsageError } from '../exit.ts'
+import { keepingOwners } from '../local-files/directory-owner.ts'
 import { lockHolderOf, logDirectoryOf, openLogPath } from '../log-files/folder.ts'
-import { note, type OutputOptions, show, sizeText } from '../output.ts'
-import { printable } from '../table.ts'
+import { note, type OutputOptions, show, sizeText } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export interface RepairOptions extends OutputOptions {
   readonly execute?: boolean

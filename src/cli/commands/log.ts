@@ -7,6 +7,7 @@ import { type Finding, Findings } from '../log-files/findings.ts'
 import { type LogPath, lockHolderOf, logDirectoryOf, openLogPath, type PartitionFolder } from '../log-files/folder.ts'
 import { journalNotes } from '../log-files/journal.ts'
 import { readCheckpoints, verifyDirectory, verifyPartition } from '../log-files/verify.ts'
+import { formatJson, formatText } from '../records/record-text.ts'
 import {
   BufferedOutput,
   endWithReader,
@@ -16,9 +17,8 @@ import {
   show,
   sizeText,
   timeText,
-} from '../output.ts'
-import { formatJson, formatText } from '../record-text.ts'
-import { printable, printableJson } from '../table.ts'
+} from '../terminal/output.ts'
+import { printable, printableJson } from '../terminal/table.ts'
 
 export interface DumpOptions extends OutputOptions {
   readonly records?: boolean

@@ -17,12 +17,12 @@ import {
   mirrorStatus,
   promote as promoteMirror,
 } from '../../operations/mirror/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
-import { progressOf, runCopyJob } from '../copy-job.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
+import { withOtherCluster } from '../connection/other-cluster.ts'
+import { progressOf, runCopyJob } from '../copying/copy-job.ts'
+import { backText, checkText, finishText, promotionText, statusText, timeOption } from '../copying/mirror-text.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { backText, checkText, finishText, promotionText, statusText, timeOption } from '../mirror-text.ts'
-import { withOtherCluster } from '../other-cluster.ts'
-import { confirmed, note, Progress, show, write } from '../output.ts'
+import { confirmed, note, Progress, show, write } from '../terminal/output.ts'
 
 export interface SourceOptions extends ClusterCommandOptions {
   readonly from?: string

@@ -10,10 +10,10 @@ import {
   placesAllowed,
   startingOffsetsEach,
 } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { note, show, table } from '../output.ts'
-import type { Column } from '../table.ts'
+import { note, show, table } from '../terminal/output.ts'
+import type { Column } from '../terminal/table.ts'
 
 export interface OffsetsOptions extends ClusterCommandOptions {
   readonly at?: string

@@ -3,13 +3,13 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { counted } from '../../base/index.ts'
 import { ensureScheduleTopic, knownOrCreated, TopicWriter } from '../../client/index.ts'
 import type { Codec } from '../../protocol/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
-import { type DataFormat, parseData, schemaParts } from '../data-format.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { endSignals, UsageError } from '../exit.ts'
-import { type InputLine, type LineInput, openLineInput, readLines } from '../line-input.ts'
-import { clearProgress, note, Progress, show } from '../output.ts'
-import { type LineFormat, type LineRecord, parseHeader, parseJsonLine, parseTextLine } from '../record-text.ts'
-import { scheduledLines } from '../scheduled-lines.ts'
+import { type DataFormat, parseData, schemaParts } from '../records/data-format.ts'
+import { type LineFormat, type LineRecord, parseHeader, parseJsonLine, parseTextLine } from '../records/record-text.ts'
+import { scheduledLines } from '../records/scheduled-lines.ts'
+import { type InputLine, type LineInput, openLineInput, readLines } from '../terminal/line-input.ts'
+import { clearProgress, note, Progress, show } from '../terminal/output.ts'
 
 export interface ProduceOptions extends ClusterCommandOptions {
   readonly file?: string
@@ -128,7 +128,7 @@ function lineParser(options: ProduceOptions): LineParser {
 async function withSchemas(parse: LineParser, topic: string, options: ProduceOptions): Promise<LineParser> {
   const parts = schemaParts(options)
   if (parts.length === 0) return parse
-  const { openEncoders } = await import('../schema-data.ts')
+  const { openEncoders } = await import('../records/schema-data.ts')
   const choices = new Map(
     parts.map((part) => [part, { schema: options[`${part}Schema`], messageName: options[`${part}Message`] }]),
   )

@@ -4,14 +4,20 @@ import { PropertiesEditor } from 'properties-file/editor'
 import { hasKeyMaterial, suggested } from '../../base/index.ts'
 import { parseBootstrapServers } from '../../client/index.ts'
 import { passwordSettings } from '../../config/index.ts'
-import { targetOf } from '../client-settings.ts'
+import { targetOf } from '../connection/client-settings.ts'
+import {
+  currentProfile,
+  currentProfileFile,
+  existingProfilePath,
+  profileNames,
+  profilePath,
+} from '../connection/profiles.ts'
 import { UsageError } from '../exit.ts'
-import { confirmed, type OutputOptions, show, table } from '../output.ts'
-import { readPassword } from '../password-input.ts'
-import { readIfLatin1, removePrivateFile, writePrivateFile } from '../private-files.ts'
-import { currentProfile, currentProfileFile, existingProfilePath, profileNames, profilePath } from '../profiles.ts'
+import { readIfLatin1, removePrivateFile, writePrivateFile } from '../local-files/private-files.ts'
+import { readSettingsFile } from '../local-files/settings-files.ts'
 import { type Properties, parseSettings, readProperties } from '../settings.ts'
-import { readSettingsFile } from '../settings-files.ts'
+import { confirmed, type OutputOptions, show, table } from '../terminal/output.ts'
+import { readPassword } from '../terminal/password-input.ts'
 
 export async function list(options: OutputOptions): Promise<void> {
   const current = currentProfile()

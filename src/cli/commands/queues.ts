@@ -13,10 +13,10 @@ import {
   wholeTopicScan,
 } from '../../client/index.ts'
 import { retryRiskOf } from '../../operations/writers/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes } from '../exit.ts'
-import { agreed, note, show, table, timeText } from '../output.ts'
-import { printable } from '../table.ts'
+import { agreed, note, show, table, timeText } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export interface ListJobsOptions extends ClusterCommandOptions {
   readonly max: number

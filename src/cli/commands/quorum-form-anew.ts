@@ -2,10 +2,10 @@ import { counted } from '../../base/index.ts'
 import { findBelongings, formAnew } from '../../control-plane/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
-import { keepingOwners } from '../directory-owner.ts'
 import { UsageError } from '../exit.ts'
-import { type OutputOptions, show } from '../output.ts'
-import { stoppedNodeConfig } from '../stopped-node-config.ts'
+import { keepingOwners } from '../local-files/directory-owner.ts'
+import { stoppedNodeConfig } from '../local-files/stopped-node-config.ts'
+import { type OutputOptions, show } from '../terminal/output.ts'
 import { listed } from './quorum-rescue.ts'
 
 export interface FormAnewOptions extends OutputOptions {

@@ -4,9 +4,9 @@ import { raftStorageOnDisk } from '../../control-plane/index.ts'
 import { type RescueResult, rejoinQuorum, rescueQuorum } from '../../node/rescue/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
 import { silentLogger } from '../../telemetry/index.ts'
-import { keepingOwners } from '../directory-owner.ts'
-import { agoText, type OutputOptions, show } from '../output.ts'
-import { stoppedNodeConfig } from '../stopped-node-config.ts'
+import { keepingOwners } from '../local-files/directory-owner.ts'
+import { stoppedNodeConfig } from '../local-files/stopped-node-config.ts'
+import { agoText, type OutputOptions, show } from '../terminal/output.ts'
 
 export interface RescueOptions extends OutputOptions {
   readonly config?: string

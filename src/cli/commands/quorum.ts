@@ -12,10 +12,10 @@ import {
 } from '../../client/index.ts'
 import { pause } from '../../platform/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { noteFixedVoters } from '../cluster-changes/fixed-voters.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { noteFixedVoters } from '../fixed-voters.ts'
-import { note, show, table } from '../output.ts'
+import { note, show, table } from '../terminal/output.ts'
 
 const registrationWaitMs = 5000
 

@@ -1,8 +1,8 @@
 import { alterQuotas, type Cluster, type EntityQuotas, listQuotas, type QuotaEntity } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { note, show, sizeText, table } from '../output.ts'
-import { printable } from '../table.ts'
+import { note, show, sizeText, table } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export interface QuotaOptions<Value = true> extends ClusterCommandOptions {
   readonly user?: string

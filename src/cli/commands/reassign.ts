@@ -25,12 +25,12 @@ import {
   planReassignments,
   readLayout,
 } from '../../operations/rebalance/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { confirmedDespite } from '../cluster-changes/stopped-writes.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { note, Progress, show, sizeText, table, write } from '../output.ts'
-import { showPartitionOutcomes } from '../partition-outcomes.ts'
-import { confirmedDespite } from '../stopped-writes.ts'
-import { printable } from '../table.ts'
+import { note, Progress, show, sizeText, table, write } from '../terminal/output.ts'
+import { showPartitionOutcomes } from '../terminal/partition-outcomes.ts'
+import { printable } from '../terminal/table.ts'
 
 export type ReassignOptions = ClusterCommandOptions
 

@@ -8,10 +8,10 @@ import {
   planMoves,
   readLayout,
 } from '../../operations/rebalance/index.ts'
-import { withCluster } from '../connect.ts'
+import { type MoveOptions, obstacleOf, runPlan, showAndRun, UnsafeOperationError } from '../cluster-changes/moves.ts'
+import { withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { type MoveOptions, obstacleOf, runPlan, showAndRun, UnsafeOperationError } from '../moves.ts'
-import { brokersText, note } from '../output.ts'
+import { brokersText, note } from '../terminal/output.ts'
 
 export interface RebalanceOptions extends MoveOptions {
   readonly exclude?: readonly number[]

@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 import { counted, parseExactJson, suggested } from '../../base/index.ts'
 import type { SchemaReference } from '../../schemas/index.ts'
+import { applyProfile } from '../connection/profiles.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { confirmed, endWithReader, isTerminal, note, type OutputOptions, show, table } from '../output.ts'
-import { applyProfile } from '../profiles.ts'
 import { RegistryClient, type RegistryOptions, RegistryRequestError } from '../schemas/registry-client.ts'
 import { readSchemaFile } from '../schemas/schema-file.ts'
-import { printable, printableLines } from '../table.ts'
+import { confirmed, endWithReader, isTerminal, note, type OutputOptions, show, table } from '../terminal/output.ts'
+import { printable, printableLines } from '../terminal/table.ts'
 
 type Options = RegistryOptions & OutputOptions
 

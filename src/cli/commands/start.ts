@@ -3,6 +3,7 @@ import { addressText } from '../../base/index.ts'
 import { type ParsedConfig, parseConfig } from '../../config/index.ts'
 import type { HttpListener } from '../../http/index.ts'
 import type { RunningNode } from '../../node/index.ts'
+import { sizeThreadPool } from '../process/thread-pool.ts'
 import { threadBannerLines, wantedThreadCount } from '../start/data-threads.ts'
 import { httpBannerLines } from '../start/http.ts'
 import { exitDespiteUnreadOutput, logStyleOf, openLog, withQuietQuorum } from '../start/log-output.ts'
@@ -17,7 +18,6 @@ import {
   warnOfOpenListeners,
 } from '../start/settings.ts'
 import { reportStartToSystemd } from '../start/systemd.ts'
-import { sizeThreadPool } from '../thread-pool.ts'
 
 /**
  * Runs a broker until a signal or a fault ends it. Resolves when it has stopped cleanly, with the exit code set. Throws

@@ -15,12 +15,22 @@ import {
   refill as refillTopics,
 } from '../../operations/refill/index.ts'
 import { createRealPlatform, type ObjectStore } from '../../platform/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
+import { linesOf, listed } from '../copying/mirror-text.ts'
+import { type StoreOptions, withStore } from '../copying/store.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { linesOf, listed } from '../mirror-text.ts'
-import { brokersText, confirmed, note, Progress, show, sizeColumn, sizeText, table, timeText } from '../output.ts'
 import { parseSettings } from '../settings.ts'
-import { type StoreOptions, withStore } from '../store.ts'
+import {
+  brokersText,
+  confirmed,
+  note,
+  Progress,
+  show,
+  sizeColumn,
+  sizeText,
+  table,
+  timeText,
+} from '../terminal/output.ts'
 
 export interface FindOptions extends ClusterCommandOptions {
   readonly broker?: readonly number[]

@@ -18,12 +18,12 @@ import {
   UnknownTopicError,
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { confirmedDespite } from '../cluster-changes/stopped-writes.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { confirmed, note, show, sizeColumn, sizeText, table } from '../output.ts'
 import { parseSettings } from '../settings.ts'
-import { confirmedDespite } from '../stopped-writes.ts'
-import { printable } from '../table.ts'
+import { confirmed, note, show, sizeColumn, sizeText, table } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export type TopicsOptions = ClusterCommandOptions
 

@@ -9,10 +9,10 @@ import {
   listTransactions,
   type TransactionDescription,
 } from '../../client/index.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { agoText, confirmed, durationText, note, show, table } from '../output.ts'
-import { printable } from '../table.ts'
+import { agoText, confirmed, durationText, note, show, table } from '../terminal/output.ts'
+import { printable } from '../terminal/table.ts'
 
 export interface ListOptions extends ClusterCommandOptions {
   readonly hanging?: boolean

@@ -1,14 +1,14 @@
 import { deleteUser, listUsers, type ScramName, type ScramUser, setPassword } from '../../client/index.ts'
-import { canLogIn } from '../can-log-in.ts'
-import { prepareClientFiles } from '../client-files.ts'
-import type { Target } from '../client-settings.ts'
-import { type ClusterCommandOptions, withCluster } from '../connect.ts'
+import { noteSchedulesOfUsers } from '../acls/schedule-grants.ts'
+import { canLogIn } from '../connection/can-log-in.ts'
+import { prepareClientFiles } from '../connection/client-files.ts'
+import type { Target } from '../connection/client-settings.ts'
+import { type ClusterCommandOptions, withCluster } from '../connection/connect.ts'
 import { exitCodes, UsageError } from '../exit.ts'
-import { canAsk, confirmed, note, show, table } from '../output.ts'
-import { hasRedirectedInput, readPassword, readPipedPassword } from '../password-input.ts'
-import { randomPassword } from '../private-files.ts'
-import { noteSchedulesOfUsers } from '../schedule-grants.ts'
-import { printable } from '../table.ts'
+import { randomPassword } from '../local-files/private-files.ts'
+import { canAsk, confirmed, note, show, table } from '../terminal/output.ts'
+import { hasRedirectedInput, readPassword, readPipedPassword } from '../terminal/password-input.ts'
+import { printable } from '../terminal/table.ts'
 
 export async function list(options: ClusterCommandOptions): Promise<void> {
   const users = await withCluster(options, (cluster) => listUsers(cluster))

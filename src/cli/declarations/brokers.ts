@@ -1,11 +1,11 @@
 /** Declares `brokers` and `rebalance`. */
 
 import { Argument, type Command } from 'commander'
+import type { MoveOptions } from '../cluster-changes/moves.ts'
 import type { RemoveOptions } from '../commands/brokers.ts'
 import type { LogLevelOptions } from '../commands/log-level.ts'
 import type { RebalanceOptions } from '../commands/rebalance.ts'
-import type { ClusterCommandOptions } from '../connect.ts'
-import type { MoveOptions } from '../moves.ts'
+import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { collectList, collectNumbers, connected, durationIn, moving, topicPatterns } from '../options.ts'
 
 export function addBrokers(program: Command): void {

@@ -4,7 +4,7 @@ import type { ClientsOptions } from '../commands/clients.ts'
 import type { ClusterOptions } from '../commands/cluster.ts'
 import type { DoctorOptions } from '../commands/doctor.ts'
 import type { UpgradeOptions } from '../commands/features.ts'
-import type { ClusterCommandOptions } from '../connect.ts'
+import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { collect, collectList, connected, wholeNumber } from '../options.ts'
 
 export function addCluster(program: Command): void {

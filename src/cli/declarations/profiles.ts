@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import type * as profileCommands from '../commands/profiles.ts'
 import { choice, collect, skipsQuestion } from '../options.ts'
-import type { OutputOptions } from '../output.ts'
+import type { OutputOptions } from '../terminal/output.ts'
 
 export function addProfiles(program: Command): void {
   const profiles = program.command('profiles').description('keep the addresses and logins of clusters under names')

@@ -1,7 +1,7 @@
 /** Declares `queues`. */
 import type { Command } from 'commander'
 import type { ListJobsOptions, RetryOptions } from '../commands/queues.ts'
-import type { ClusterCommandOptions } from '../connect.ts'
+import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { connected, wholeNumber } from '../options.ts'
 
 export function addQueues(program: Command): void {

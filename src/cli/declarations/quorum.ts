@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import type { AddVoterOptions, RemoveVoterOptions } from '../commands/quorum.ts'
 import type { FormAnewOptions } from '../commands/quorum-form-anew.ts'
 import type { RescueOptions } from '../commands/quorum-rescue.ts'
-import type { ClusterCommandOptions } from '../connect.ts'
+import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { collect, collectNumbers, connected, directoryId, durationIn, wholeNumber } from '../options.ts'
 
 export function addQuorum(program: Command): void {

@@ -2,7 +2,6 @@
 import type { Command } from 'commander'
 import type { ConsumeOptions } from '../commands/consume.ts'
 import type { ProduceOptions } from '../commands/produce.ts'
-import { dataFormats, parseSeparator } from '../data-format.ts'
 import {
   choice,
   collect,
@@ -14,6 +13,7 @@ import {
   topicPatterns,
   wholeNumber,
 } from '../options.ts'
+import { dataFormats, parseSeparator } from '../records/data-format.ts'
 
 export function addProduce(program: Command): void {
   const command = program

@@ -2,7 +2,7 @@ import { type Command, Option } from 'commander'
 import type { AclOptions } from '../commands/acls.ts'
 import type { QuotaOptions } from '../commands/quotas.ts'
 import type * as userCommands from '../commands/users.ts'
-import type { ClusterCommandOptions } from '../connect.ts'
+import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { choice, collect, collectList, connected, percentage, size, skipsQuestion, wholeNumber } from '../options.ts'
 
 /** Declares `users`, `acls` and `quotas`. */

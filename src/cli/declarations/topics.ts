@@ -1,9 +1,9 @@
 /** Declares `topics` and `offsets`. */
 import { type Command, Option } from 'commander'
+import type { MoveOptions } from '../cluster-changes/moves.ts'
 import type { DeleteRecordsOptions } from '../commands/delete-records.ts'
 import type { OffsetsOptions } from '../commands/offsets.ts'
 import type * as topicCommands from '../commands/topics.ts'
-import type { MoveOptions } from '../moves.ts'
 import {
   collect,
   collectList,

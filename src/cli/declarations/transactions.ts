@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander'
 import type * as transactionCommands from '../commands/transactions.ts'
-import type { ClusterCommandOptions } from '../connect.ts'
+import type { ClusterCommandOptions } from '../connection/connect.ts'
 import { collectList, connected, durationIn, skipsQuestion } from '../options.ts'
 
 export function addTransactions(program: Command): void {

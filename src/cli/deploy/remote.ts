@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process'
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Readable } from 'node:stream'
-import { createPrivateFiles, temporaryPrivateFolder } from '../private-files.ts'
+import { createPrivateFiles, temporaryPrivateFolder } from '../local-files/private-files.ts'
 
 export interface Remote {
   /**

@@ -30,7 +30,7 @@ import {
 } from '../../client/index.ts'
 import { offsetsTopic, transactionsTopic } from '../../config/index.ts'
 import { apis } from '../../protocol/index.ts'
-import { durationText, sizeText } from '../output.ts'
+import { durationText, sizeText } from '../terminal/output.ts'
 import { adviceText, causesText, partitionCauses } from './causes.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 

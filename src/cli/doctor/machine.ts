@@ -13,8 +13,8 @@ const fewOpenFiles = 4096
 /** The log folders that a configuration file names. Throws `ConfigError` for one that can't be read or used. */
 export async function configuredFolders(file: string): Promise<readonly string[]> {
   const { parseConfig } = await import('../../config/index.ts')
-  const { configInputOf } = await import('../settings-files.ts')
-  const { enterNodeFolder } = await import('../stopped-node-config.ts')
+  const { configInputOf } = await import('../local-files/settings-files.ts')
+  const { enterNodeFolder } = await import('../local-files/stopped-node-config.ts')
   const [input, here] = [configInputOf(file), process.cwd()]
   enterNodeFolder(input)
   try {

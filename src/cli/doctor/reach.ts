@@ -13,8 +13,8 @@ import {
 } from '../../client/index.ts'
 import { type LookUp, type Network, realResolver } from '../../platform/index.ts'
 import { apis } from '../../protocol/index.ts'
-import type { Target } from '../client-settings.ts'
-import { connectionFlags } from '../fault-report.ts'
+import type { Target } from '../connection/client-settings.ts'
+import { connectionFlags } from '../terminal/fault-report.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 import { expiryFindings, securityFindings } from './security.ts'
 

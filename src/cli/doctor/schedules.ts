@@ -8,7 +8,7 @@ import {
 } from '../../client/index.ts'
 import { isUnpromotedCopy, scheduleTargetOf } from '../../config/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
-import { durationText } from '../output.ts'
+import { durationText } from '../terminal/output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 
 const check = 'schedules'

@@ -10,8 +10,8 @@ import {
 import { type Acl, aclCodes, aclOperations, grantCommand } from '../../metadata/index.ts'
 import { authorityOf } from '../../platform/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
-import type { Target } from '../client-settings.ts'
-import { durationText } from '../output.ts'
+import type { Target } from '../connection/client-settings.ts'
+import { durationText } from '../terminal/output.ts'
 import { reachableBroker } from './cluster-checks.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 

@@ -1,6 +1,6 @@
 import { counted, listText, partitionName, suggested } from '../../base/index.ts'
 import { type Cluster, describeTiering, type TieringDescription } from '../../client/index.ts'
-import { durationText, sizeText } from '../output.ts'
+import { durationText, sizeText } from '../terminal/output.ts'
 import { type DoctorFinding, fail, ok, warn } from './finding.ts'
 
 type Replicas = TieringDescription['tieredReplicas']

@@ -4,11 +4,11 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { messageOf } from '../../base/index.ts'
 import { certificateFault, createAuthority, issueCertificate, type KeyAndCertificate } from '../../platform/index.ts'
-import { javaProperties } from '../client-files.ts'
+import { javaProperties } from '../connection/client-files.ts'
 import { UsageError } from '../exit.ts'
-import { note } from '../output.ts'
-import { claimPrivateFolder, createPrivateFiles, writePrivateFile } from '../private-files.ts'
-import { readSettingsFile } from '../settings-files.ts'
+import { claimPrivateFolder, createPrivateFiles, writePrivateFile } from '../local-files/private-files.ts'
+import { readSettingsFile } from '../local-files/settings-files.ts'
+import { note } from '../terminal/output.ts'
 import {
   type ClusterPlan,
   checkMachines,

@@ -2,9 +2,9 @@ import type { Command } from 'commander'
 import { createAcls, deleteAcls, listAcls } from '../../client/admin/acls/index.ts'
 import type { Cluster } from '../../client/index.ts'
 import type { Acl } from '../../metadata/index.ts'
-import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acl-text.ts'
+import { checkOperation, namedResources, parseOperation, type ResourceOptions } from '../acls/acl-text.ts'
 import { UsageError } from '../exit.ts'
-import { confirmed } from '../output.ts'
+import { confirmed } from '../terminal/output.ts'
 import { exactlyOne, printLines, repeated, required, type ToolOptions, toolCommand, withToolCluster } from './tool.ts'
 
 type ListFlag = 'principal' | 'operation' | `${'allow' | 'deny'}${'Principal' | 'Host'}`

@@ -10,9 +10,9 @@ import {
   startingOffsets,
 } from '../../client/index.ts'
 import { UsageError } from '../exit.ts'
-import { isTerminal, note, whenReaderIsGone, write } from '../output.ts'
 import { type Properties, readProperties } from '../settings.ts'
-import { printableLines } from '../table.ts'
+import { isTerminal, note, whenReaderIsGone, write } from '../terminal/output.ts'
+import { printableLines } from '../terminal/table.ts'
 import { IdleLimit } from './idle-limit.ts'
 import {
   exactlyOne,

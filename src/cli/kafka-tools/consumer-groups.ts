@@ -11,7 +11,7 @@ import {
 } from '../../client/index.ts'
 import { ErrorCode } from '../../protocol/index.ts'
 import { UsageError } from '../exit.ts'
-import { note } from '../output.ts'
+import { note } from '../terminal/output.ts'
 import { deleteOffsets, type OffsetOptions, parseDateTime, parseDuration, resetOffsets } from './group-offsets.ts'
 import { printTable } from './group-table.ts'
 import { exactlyOne, integer, printLines, repeated, type ToolOptions, toolCommand, withToolCluster } from './tool.ts'

@@ -12,7 +12,7 @@ import {
 } from '../../client/index.ts'
 import { apis } from '../../protocol/index.ts'
 import { UsageError } from '../exit.ts'
-import { note } from '../output.ts'
+import { note } from '../terminal/output.ts'
 import { printTable, type Row } from './group-table.ts'
 import { exactlyOne, printLines, required } from './tool.ts'
 

@@ -1,8 +1,8 @@
 /** The parts that the two perf-test tools share. */
 import { InvalidArgumentError } from 'commander'
 import { listText } from '../../base/index.ts'
-import { note } from '../output.ts'
 import type { Properties } from '../settings.ts'
+import { note } from '../terminal/output.ts'
 import { integer } from './tool.ts'
 
 /** Kafka's tools call this a MB. */

@@ -5,7 +5,7 @@
  */
 import { type Command, CommanderError } from 'commander'
 import { UsageError } from '../exit.ts'
-import { note } from '../output.ts'
+import { note } from '../terminal/output.ts'
 
 const tools = new Map<string, () => Promise<{ command(): Command }>>([
   ['kafka-acls', () => import('./acls.ts')],
@@ -30,7 +30,7 @@ export async function runKafkaTool(fileName: string, args: readonly string[]): P
     return 0
   } catch (error) {
     if (error instanceof CommanderError) return error.exitCode
-    const { reportOf } = await import('../fault-report.ts')
+    const { reportOf } = await import('../terminal/fault-report.ts')
     note(`Error: ${reportOf(error).text}`)
     return 1
   }

@@ -2,11 +2,11 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, InvalidArgumentError } from 'commander'
 import { dashed, messageOf } from '../../base/index.ts'
 import { type Cluster, ClusterUnreachableError } from '../../client/index.ts'
-import { withCluster } from '../connect.ts'
+import { withCluster } from '../connection/connect.ts'
 import { UsageError } from '../exit.ts'
-import { isTerminal, note, write } from '../output.ts'
 import { type Properties, readProperties } from '../settings.ts'
-import { printableLines } from '../table.ts'
+import { isTerminal, note, write } from '../terminal/output.ts'
+import { printableLines } from '../terminal/table.ts'
 
 export interface ToolOptions {
   readonly bootstrapServer?: string

@@ -12,8 +12,8 @@ import {
 } from '../../client/index.ts'
 import { apis, ErrorCode } from '../../protocol/index.ts'
 import { UsageError } from '../exit.ts'
-import { note } from '../output.ts'
 import { parseSettings } from '../settings.ts'
+import { note } from '../terminal/output.ts'
 import {
   exactlyOne,
   integer,

@@ -2,7 +2,7 @@ import { stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readJournal, segmentFileName } from '../../log/index.ts'
 import { createRealPlatform } from '../../platform/index.ts'
-import { sizeText } from '../output.ts'
+import { sizeText } from '../terminal/output.ts'
 
 /**
  * Notes, by partition name, on records that the directory's journal holds beyond the end of their segment. Throws if the

@@ -5,8 +5,8 @@ import { messageOf, RookeryError } from '../../base/index.ts'
 import { parseRegistryClientSettings, type RegistryClientSettings } from '../../config/index.ts'
 import { loadTlsIdentity, machineFiles, TlsError, tlsText, tokenSource } from '../../platform/index.ts'
 import { UsageError } from '../exit.ts'
+import { readSettingsFile } from '../local-files/settings-files.ts'
 import { readProperties } from '../settings.ts'
-import { readSettingsFile } from '../settings-files.ts'
 
 export interface RegistryOptions {
   /** Comma-separated. */

@@ -3,7 +3,7 @@ import { buffer } from 'node:stream/consumers'
 import { decodeTextFile, messageOf } from '../../base/index.ts'
 import { type SchemaType, withoutComments } from '../../schemas/index.ts'
 import { UsageError } from '../exit.ts'
-import { readSettingsFile } from '../settings-files.ts'
+import { readSettingsFile } from '../local-files/settings-files.ts'
 
 const typesByExtension: Readonly<Record<string, SchemaType>> = {
   '.avsc': 'AVRO',

@@ -9,7 +9,7 @@ import { checkControlPlaneStart } from '../../control-plane/index.ts'
 import { readMetaProperties } from '../../log/index.ts'
 import { checkCertificates } from '../../node/index.ts'
 import { createRealPlatform, directoryLockHolder, FileError, type Platform } from '../../platform/index.ts'
-import { note, write } from '../output.ts'
+import { note, write } from '../terminal/output.ts'
 
 /** The settings have been parsed already. Throws `ConfigError` with all other problems. */
 export async function checkStart(config: ParsedConfig): Promise<void> {

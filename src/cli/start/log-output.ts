@@ -1,7 +1,7 @@
 import type { Writable } from 'node:stream'
 import { createRealPlatform } from '../../platform/index.ts'
 import { createLogger, type LogFields, type Logger, type LogLevel, LogLevels } from '../../telemetry/index.ts'
-import { clearProgress, hasColors } from '../output.ts'
+import { clearProgress, hasColors } from '../terminal/output.ts'
 import type { StartOptions } from './settings.ts'
 
 /** Time for a slow reader to take the last lines. */

@@ -1,6 +1,6 @@
 import { counted } from '../../base/index.ts'
 import type { NodeView } from '../../node/index.ts'
-import { Progress } from '../output.ts'
+import { Progress } from '../terminal/output.ts'
 
 const pollMs = 100
 

@@ -2,9 +2,9 @@ import { CoordinationError } from '../../control-plane/index.ts'
 import type { HttpListener } from '../../http/index.ts'
 import { type NodeOptions, type NodeView, type RunningNode, raftStorageOnDisk, startNode } from '../../node/index.ts'
 import { createRealPlatform, createRealThreads, type Platform } from '../../platform/index.ts'
-import { tuneCollector } from '../collector.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../exit.ts'
-import { note } from '../output.ts'
+import { tuneCollector } from '../process/collector.ts'
+import { note } from '../terminal/output.ts'
 import { usableThreadCount } from './data-threads.ts'
 import { openHttpListener } from './http.ts'
 import { usablePoolThreads } from './pool-threads.ts'
@@ -71,7 +71,7 @@ async function startUnlessSignalled(
     try {
       await running.stop({ handsOver: clusterStop?.aborted !== true })
     } catch (error) {
-      const { reportOf } = await import('../fault-report.ts')
+      const { reportOf } = await import('../terminal/fault-report.ts')
       note(`rookery: ${reportOf(error).text}`)
       process.exitCode = exitCodes.fault
     }

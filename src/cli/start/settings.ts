@@ -8,7 +8,7 @@ import {
 } from '../../config/index.ts'
 import type { NodeOptions } from '../../node/index.ts'
 import type { Logger, LogLevel } from '../../telemetry/index.ts'
-import { configInputOf, readSettingsFile } from '../settings-files.ts'
+import { configInputOf, readSettingsFile } from '../local-files/settings-files.ts'
 
 export interface StartOptions {
   readonly nodes?: number

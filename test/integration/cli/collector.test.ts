@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 test('V8 takes the flags of rookery start, and keeps a semi-space at 16 MiB while many objects survive', async () => {
   const program = `
     import { getHeapSpaceStatistics } from 'node:v8'
-    import { tuneCollector } from ${JSON.stringify(new URL('../../../src/cli/collector.ts', import.meta.url))}
+    import { tuneCollector } from ${JSON.stringify(new URL('../../../src/cli/process/collector.ts', import.meta.url))}
     tuneCollector(1)
     const kept = []
     let mostBytes = 0

@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { maxLineBytes } from '../../../src/cli/lines.ts'
+import { maxLineBytes } from '../../../src/cli/terminal/lines.ts'
 import { type Broker, startBroker } from '../../../src/index.ts'
 import { rookeryInProcess } from '../../support/in-process/rookery-in-process.ts'
 import { rookery } from '../../support/processes/rookery-process.ts'

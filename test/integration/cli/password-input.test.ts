@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { runProgram } from '../../support/processes/programs.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
-const module = new URL('../../../src/cli/password-input.ts', import.meta.url)
+const module = new URL('../../../src/cli/terminal/password-input.ts', import.meta.url)
 const reader = [
   process.execPath,
   '-e',

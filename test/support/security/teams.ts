@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished } from 'vitest'
-import { javaProperties } from '../../../src/cli/client-files.ts'
+import { javaProperties } from '../../../src/cli/connection/client-files.ts'
 import type { BrokerOptions } from '../../../src/index.ts'
 import { KafkaClient } from '../../../src/network/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'

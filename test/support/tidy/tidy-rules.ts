@@ -219,7 +219,7 @@ const destructiveCalls: readonly (readonly [name: string, pattern: RegExp, allow
     'a destructive call of node:fs',
     /(?<![.\w#])(?:fs\s*\.\s*)?(?:rm|rmdir|unlink|rename|f?truncate|writeFile|cp|copyFile)(?:Sync)?\s*\(|\bcreateWriteStream\b/,
     // Profiles are in the command line's own directory, and need file modes, which the platform lacks.
-    /^src\/(?:platform\/real\/disk\/(?:files|directory-lock)|cli\/private-files)\.ts$/,
+    /^src\/(?:platform\/real\/disk\/(?:files|directory-lock)|cli\/local-files\/private-files)\.ts$/,
   ],
 ]
 

@@ -1,5 +1,5 @@
 import { Cluster, SecurityError } from '../../../client/index.ts'
-import { type Target, targetOf } from '../../client-settings.ts'
+import { type Target, targetOf } from '../../connection/client-settings.ts'
 import { DeployError } from '../host-calls.ts'
 
 const timeoutMs = 8000

@@ -1,6 +1,6 @@
 /** Changes the node on this host, and takes the change back if it does harm. decisions.ts says when. */
 import { messageOf } from '../../../base/index.ts'
-import type { HealthAnswer } from '../../health-request.ts'
+import type { HealthAnswer } from '../../connection/health-request.ts'
 import { DeployError, type Results } from '../host-calls.ts'
 import {
   decideStop,

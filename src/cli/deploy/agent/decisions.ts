@@ -1,6 +1,6 @@
 /** The decisions to stop a node and to take its change back, as pure functions. */
 import type { HealthCode } from '../../../node/index.ts'
-import type { HealthAnswer } from '../../health-request.ts'
+import type { HealthAnswer } from '../../connection/health-request.ts'
 
 /** The steps of the probe, in their order. Each needs those before it. */
 const probeSteps = ['login', 'create', 'write', 'read'] as const

@@ -16,7 +16,7 @@ import {
 } from '../../../config/index.ts'
 import { createRealPlatform, NetworkError } from '../../../platform/index.ts'
 import { UsageError } from '../../exit.ts'
-import { readSettingsFile } from '../../settings-files.ts'
+import { readSettingsFile } from '../../local-files/settings-files.ts'
 import { wantedThreadCount } from '../data-threads.ts'
 import { schemaRegistryOverrides } from '../schema-registry.ts'
 import type { CommandLineInput } from '../settings.ts'

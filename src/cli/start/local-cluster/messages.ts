@@ -3,7 +3,7 @@
  * channel closes, which also happens when the supervisor is killed.
  */
 import type { ParsedConfig } from '../../../config/index.ts'
-import type { FaultReport } from '../../fault-report.ts'
+import type { FaultReport } from '../../terminal/fault-report.ts'
 import type { LogStyle } from '../log-output.ts'
 import type { Settings } from '../settings.ts'
 import type { NodeInput } from './layout.ts'

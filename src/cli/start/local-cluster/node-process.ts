@@ -1,6 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { exitCodes } from '../../exit.ts'
-import type { FaultReport } from '../../fault-report.ts'
+import type { FaultReport } from '../../terminal/fault-report.ts'
 import type { NodeMessage, ServingMessage, StartMessage, SupervisorMessage } from './messages.ts'
 
 /** The supervisor's handle for the process of one node. None of its promises rejects. */

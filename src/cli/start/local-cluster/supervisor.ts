@@ -7,8 +7,8 @@
  */
 import type { Logger } from '../../../telemetry/index.ts'
 import { endSignals, exitCodeOfSignal, exitCodes } from '../../exit.ts'
-import { note } from '../../output.ts'
-import { sizeThreadPool } from '../../thread-pool.ts'
+import { sizeThreadPool } from '../../process/thread-pool.ts'
+import { note } from '../../terminal/output.ts'
 import { threadBannerLines } from '../data-threads.ts'
 import { httpBannerLines } from '../http.ts'
 import { exitDespiteUnreadOutput, type LogStyle, logStyleOf, openLog } from '../log-output.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { AssertionError } from '../../../../src/base/index.ts'
-import { reportOf } from '../../../../src/cli/fault-report.ts'
+import { reportOf } from '../../../../src/cli/terminal/fault-report.ts'
 import { ConfigError } from '../../../../src/config/index.ts'
 import { CoordinationError } from '../../../../src/control-plane/index.ts'
 import { receivedError, type SentError, sentError } from '../../../../src/control-plane/thread/sent-error.ts'

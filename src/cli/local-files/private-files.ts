@@ -1,0 +1,57 @@
+/** Writes and removes profiles and generated settings. They may hold passwords, so only their owner can read them. */
+import { isUtf8 } from 'node:buffer'
+import { randomBytes, randomUUID } from 'node:crypto'
+import { mkdir, mkdtemp, readdir, readFile, realpath, rename, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { UsageError } from '../exit.ts'
+
+/** The text of a file that is neither UTF-8 nor UTF-16, with one character for each byte. Undefined for other files. */
+export async function readIfLatin1(path: string): Promise<string | undefined> {
+  const bytes = await readFile(path)
+  return isUtf8(bytes) || bytes.includes(0) ? undefined : bytes.toString('latin1')
+}
+
+/** Replaces the file as a whole. A symbolic link stays, and its target is replaced. */
+export async function writePrivateFile(path: string, content: string | Buffer): Promise<void> {
+  await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+  const target = await realpath(path).catch(() => path)
+  const temporary = `${target}.${randomUUID()}.tmp`
+  try {
+    await writeFile(temporary, content, { mode: 0o600, flag: 'wx', flush: true })
+    await rename(temporary, target)
+  } finally {
+    await rm(temporary, { force: true })
+  }
+}
+
+/** Creates a folder that only its owner can open. Throws `UsageError` if it exists and is not empty. */
+export async function claimPrivateFolder(path: string, remedy: string): Promise<void> {
+  const names = await readdir(path).catch((error: NodeJS.ErrnoException) =>
+    error.code === 'ENOENT' ? [] : [error.code],
+  )
+  if (names.length > 0) throw new UsageError(`${path} is in use: expected a new or empty folder. ${remedy}`)
+  await mkdir(path, { recursive: true, mode: 0o700 })
+}
+
+/** Writes new files, by their names. Fails rather than replace one. */
+export async function createPrivateFiles(folder: string, files: Readonly<Record<string, string>>): Promise<void> {
+  await mkdir(folder, { recursive: true, mode: 0o700 })
+  for (const [name, text] of Object.entries(files))
+    await writeFile(join(folder, name), text, { mode: 0o600, flag: 'wx', flush: true })
+}
+
+export async function temporaryPrivateFolder(prefix: string): Promise<{ path: string; remove(): Promise<void> }> {
+  const path = await mkdtemp(join(tmpdir(), prefix))
+  return { path, remove: () => rm(path, { recursive: true, force: true }) }
+}
+
+/** 192 random bits, in characters that no settings file, URL or shell interprets. */
+export function randomPassword(): string {
+  return randomBytes(24).toString('hex')
+}
+
+/** Of a symbolic link, removes only the link. */
+export async function removePrivateFile(path: string): Promise<void> {
+  await rm(path, { force: true })
+}
