@@ -1,4 +1,4 @@
-/** Real processes whose machine changes under them. `test/simulation/hosts.test.ts` has the cases that need no real system. */
+/** Real processes whose machine changes under them. `test/simulation/failover/hosts.test.ts` has the cases that need no real system. */
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
