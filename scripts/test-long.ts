@@ -2,8 +2,8 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { runLong } from '../test/long/run.ts'
-import { explorations, requiredSteps } from '../test/long/steps.ts'
+import { runLong } from '../test/support/long-run/run.ts'
+import { explorations, requiredSteps } from '../test/support/long-run/steps.ts'
 
 const usage = `npm run test:long -- [--minutes N] [--once] [--resume] [--jobs N] [--directory DIR]
 

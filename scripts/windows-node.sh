@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs Node for Windows, and the project's packages for it, into node_modules/.cache/windows-node.
-# test/deploy/windows runs them under Wine.
+# test/platforms/windows runs them under Wine.
 # usage: scripts/windows-node.sh    needs GNU ld
 set -euo pipefail
 

@@ -15,7 +15,7 @@ export const tiers = {
   interop: ['interop', 'oracle', 'apps', 'prometheus'],
   system: ['system', 'jepsen'],
   /** Only in `npm run test:long`, as are the tests with the tag `long` in the files of other tiers. */
-  long: ['soak', 'deploy', 'upstream'],
+  long: ['soak', 'platforms', 'upstream'],
 } as const
 
 type Tier = (typeof tiers)[keyof typeof tiers]

@@ -79,5 +79,5 @@ jobs:
       # The install comes first, because it empties node_modules, where the application is built.
       - run: node scripts/ensure-installed.cjs && scripts/build-apps.sh testcontainers
       - run: >-
-          npm test -- --maxWorkers=1 test/deploy/engine.test.ts test/deploy/chart.test.ts
+          npm test -- --maxWorkers=1 test/platforms/engine.test.ts test/platforms/chart.test.ts
           ROOKERY_TEST_DOCKER_HOST=unix:///var/run/docker.sock ROOKERY_TEST_KUBECONFIG="$HOME/.kube/config"

@@ -1,4 +1,4 @@
-/** docker/chart, as Helm renders it and as Rookery reads the result. test/deploy installs it. */
+/** docker/chart, as Helm renders it and as Rookery reads the result. test/platforms installs it. */
 import { cp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
@@ -12,7 +12,7 @@ import {
   readDockerFile,
   type StatefulSet,
   variablesOf,
-} from '../deploy/docker-files.ts'
+} from '../platforms/docker-files.ts'
 import { openGuideShell } from '../support/manual/guide-shell.ts'
 import { freePorts } from '../support/processes/free-ports.ts'
 import { describeWithPeer } from '../support/processes/peers.ts'

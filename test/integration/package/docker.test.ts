@@ -13,7 +13,7 @@ import {
   podConfigs,
   readDockerFile as read,
   type StatefulSet,
-} from '../../deploy/docker-files.ts'
+} from '../../platforms/docker-files.ts'
 import { root } from '../../support/manual/readme.ts'
 
 // As far as it goes without a container engine: what is in the files is read as Rookery, and sh, would read it.

@@ -1,7 +1,7 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { type LongRunOptions, runLong, type Step } from '../../long/run.ts'
+import { type LongRunOptions, runLong, type Step } from '../../support/long-run/run.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 /** Steps that record their seeds. One whose name begins with `bad` fails until the directory has the file `mended`. */

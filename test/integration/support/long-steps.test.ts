@@ -2,8 +2,8 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createVitest } from 'vitest/node'
-import { filesThatLoad, longTag } from '../../long/imports.ts'
-import { requiredSteps } from '../../long/steps.ts'
+import { filesThatLoad, longTag } from '../../support/long-run/imports.ts'
+import { requiredSteps } from '../../support/long-run/steps.ts'
 import { temporaryFolder } from '../../support/temporary-folder.ts'
 
 test('the long run finds the same tagged files as vitest, also where an imported suite has the tag', async () => {

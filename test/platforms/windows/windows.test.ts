@@ -40,7 +40,7 @@ describeWithPeer('namespaces', 'Windows', (namespaces) => {
     }
 
     test('the embedded broker, rookery start and the commands work', { timeout: 2 * timeoutMs }, async () => {
-      const { output } = await runNode('test/deploy/windows/cases.mjs')
+      const { output } = await runNode('test/platforms/windows/cases.mjs')
       expect(output.match(/^case .*: ok$/gm), output).toHaveLength(5)
     })
 

@@ -48,13 +48,13 @@ async function startLoad() {
   const pod = '--image rookery --image-pull-policy Never --restart Never --command -- sleep infinity'
   await run(`kubectl run load --overrides {"spec":{"terminationGracePeriodSeconds":0}} ${pod}`)
   await run('kubectl wait pod/load --for condition=Ready --timeout 5m')
-  const files = ['package.json', 'src', 'test/support', 'test/deploy/load']
+  const files = ['package.json', 'src', 'test/support', 'test/platforms/load']
   await run(
     'kubectl exec -i load -- tar xz -C /tmp',
     execFileSync('tar', ['cz', ...files], { ...options, maxBuffer: 1 << 26 }),
   )
   await run('kubectl exec load -- ln -s /opt/rookery/node_modules /tmp')
-  const command = `exec -i load -- node /tmp/test/deploy/load/main.ts rookery-bootstrap.${namespace}.svc:9092`
+  const command = `exec -i load -- node /tmp/test/platforms/load/main.ts rookery-bootstrap.${namespace}.svc:9092`
   const load = startProgram('kubectl', ['--namespace', namespace, ...command.split(' ')], options)
   onTestFinished(() => load.kill('SIGKILL'))
   return load

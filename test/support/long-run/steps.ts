@@ -2,11 +2,11 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { testFilesMatching, testFilesOf, tiers } from '../tiers.ts'
+import { testFilesMatching, testFilesOf, tiers } from '../../tiers.ts'
 import { filesThatLoad, longTag } from './imports.ts'
 import type { Step } from './run.ts'
 
-const root = join(import.meta.dirname, '../..')
+const root = join(import.meta.dirname, '../../..')
 /** For each preset of the simulation, in one step. */
 const simulateSeconds = 20
 
