@@ -5,26 +5,18 @@
  *   api.ts           `defineApi`: declares an API; `RequestContext`: the input of its handler
  *   services.ts      `ApiServices`: the services that handlers call
  *   dispatcher.ts    `Dispatcher`: from a frame to its API and back
- *   login-gate.ts    `LoginGate`: the SASL login of a connection
  *   session.ts       `Session`: the state of one connection
- *   client-steering.ts  moves clients away from a failed broker; with refused-batches.ts
- *   access.ts        `Access`: the resources that an API touches, and the ACL operations that it needs
- *   enforcement.ts   applies those rules; access-services.ts creates the authorizer and the quotas
- *   audit/           the log line of each change: a rule for each API that makes changes
- *   throttling.ts    counts a request against its client's quota; request-quota.ts and mutation-quota.ts add the rules of two kinds
  *   errors.ts        the one map from outcomes to error codes
- *   endpoints.ts     the broker addresses that clients get
- *   config-resources.ts  topics and brokers, to which configs belong
- *   lock-outs.ts     refuses a connection limit that would ban its own sender, or a broker
- *   distinct.ts      removes duplicates from requests
  *   topic-creator.ts topics that are made when a request needs them
- *   offset-commits.ts  shared by OffsetCommit and TxnOffsetCommit
- *   share-requests.ts  shared by ShareFetch and ShareAcknowledge
- *   producer-ids.ts  ids from the controller's blocks
- *   outage.ts        stops waiting for the controller during an outage
  *   forwarding.ts    the APIs that a data thread serves, and its port for the others
  *   probe.ts         metrics
  *   handlers/        the APIs. Versions, what trips clients, where it differs from Kafka: in the header of each
+ *   access/          a connection's SASL login, the ACL operations that each API needs, and their enforcement
+ *   audit/           the log line of each change: a rule for each API that makes changes
+ *   quotas/          counts a request against its client's quotas
+ *   limits/          bounds on the memory and the time that one request takes
+ *   routing/         the leaders and addresses that clients get, also while a broker or the controller has failed
+ *   configs/, groups/, producers/   code that the handlers of one subject share
  *
  * Runs on the event loop, per request. Invariants:
  * - An answer is in the version of its request. Only served versions are advertised, except the one range that old clients

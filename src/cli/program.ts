@@ -31,15 +31,20 @@ import { endWithReader, note } from './terminal/output.ts'
  * always loaded and imports little. Each command is implemented in `commands/`, and loaded when it is called.
  *
  *     main.ts        entry: what must be set before anything is loaded
- *     thread-pool.ts the size of libuv's pool
+ *     options.ts     options and value parsers that several commands share; settings.ts parses key=value texts
+ *     exit.ts        exit codes
  *     declarations/  arguments, options and help texts, one file for each family of commands
  *     commands/      the implementations
- *     options.ts     options and value parsers that several commands share
- *     client-settings.ts   --command-config: addresses, TLS and login
- *     profiles.ts, private-files.ts   named files of client settings
- *     moves.ts       shows and runs a plan that moves replicas
+ *     connection/    where and how a command connects: --command-config, profiles, TLS and logins
+ *     terminal/      input and output: tables, JSON lines, prompts, help, and a sentence for each fault
+ *     process/       libuv's pool, the garbage collector and nohup
+ *     local-files/   settings files, files with passwords, and the owner of a node's directories
+ *     records/       records as text and JSON, both ways
+ *     acls/          ACLs on a command line
+ *     cluster-changes/  previews and questions before a move of replicas, an election or a change of voters
+ *     copying/       what mirror, backup and restore share
  *     start/         parts of `rookery start`: its settings, its log output, the local cluster of --nodes
- *     init/          the files of `rookery init`; client-files.ts has those of an application
+ *     init/          the files of `rookery init`
  *     deploy/        `rookery deploy`: from that folder to the machines
  *     kafka-tools/   kafka-topics and eight more of Kafka's tools, with Kafka's flags and output
  *     log-files/     a data folder read without a broker: batches, and whether all is as it should be
@@ -47,11 +52,6 @@ import { endWithReader, note } from './terminal/output.ts'
  *     doctor/        what the doctor looks at
  *     bench/         the load processes of `rookery bench`, its table and its page
  *     completion/    scripts for shells, and the candidates that they ask the program for
- *     record-text.ts, data-format.ts, lines.ts, line-input.ts   records as text and JSON, both ways
- *     help.ts        examples in --help, and hints for usage errors
- *     settings.ts    key=value texts
- *     table.ts, output.ts        results for people and for programs
- *     exit.ts, fault-report.ts   exit codes, and a sentence for each fault
  *
  * Results go to the standard output, remarks to the standard error. Exit codes: 0, 1 something failed, 2 settings or
  * arguments can't be used.

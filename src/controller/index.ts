@@ -8,7 +8,16 @@
  * request's shape, retry rule and decision), `ActiveController` (supplies the decisions' impure inputs),
  * `ControllerActivation` (its periodic work), `ReplicaReports` (what brokers have said about their logs).
  *
- * `election-table.ts` says which replica leads, or what a partition waits for. Read it before you change an election.
+ *   topics/     creates and deletes topics, and adds partitions
+ *   configs/    changes the settings of topics and brokers
+ *   placement/  chooses a partition's brokers, at first and in a reassignment
+ *   brokers/    registration, heartbeats, fencing and log directories
+ *   elections/  leaders, ISRs and eligible replicas
+ *   access/     ACLs, credentials and quotas
+ *   recovery/   metadata that has gone back: an older copy, or a rescued quorum
+ *   loop/       runs the decisions in order
+ *
+ * `elections/election-table.ts` says which replica leads, or what a partition waits for. Read it before you change an election.
  *
  * Invariants:
  * - `tiered.storage.version` is on exactly while a topic is tiered, and a topic's generation never falls (`TieredTopics`).

@@ -1,24 +1,22 @@
 /**
  * node: puts the parts together. Settings go in, a node that serves comes out.
  *
- *   start-node.ts         `startNode`: which part gets what, the order of start and stop; `slow-step.ts` logs a long wait
- *   data-plane.ts         the parts that serve Kafka requests: replicas, coordinators, API services, listeners
- *   thread-base.ts        the clock, log options and tiering of any thread; `thread-parts.ts` adds what serves requests
- *   replicas.ts           the replica manager of one thread, with its quotas and log directories
- *   node-threads.ts       the node's event loops behind one interface; `single-thread.ts` is the usual case
- *   threads/              data threads; loaded only if there are several. Read `data-threads.ts` first
- *   tiering/              the store of tiered topics, its metrics and deletions; loaded only on a broker with a store
- *   coordinators.ts       the coordinators, each with its internal topic
- *   listeners.ts          the Kafka listeners, which can be paused
- *   schema-registry.ts    the ports to the schema registry, and the mark on its topic
- *   health.ts             whether the node is ready, and whether the cluster can spare it
- *   instruments.ts        the parts that /metrics reads
- *   running-node.ts       `NodeOptions`, `RunningNode`
- *   broker-links.ts       `BrokerLinks`: Kafka requests to other brokers
- *   partition-store.ts    the coordinators' port to the partitions, made of `replication/`
- *   topic-declarations.ts topics that are declared up front
- *   first-users.ts        the users that a cluster starts with
- *   feature-upgrades.ts   raises the feature levels of a single node
+ *   start-node.ts    `startNode`: which part gets what, and the order of start and stop
+ *   running-node.ts  `NodeOptions`, `RunningNode`
+ *   data-plane.ts    the parts that serve Kafka requests: replicas, coordinators, API services, listeners
+ *   startup/         single steps of the start: checks, first users, declared topics, a single node's feature levels
+ *   listeners/       the Kafka listeners, with their addresses, certificates and connection limits
+ *   replicas/        the replica manager of one thread, and what it tells the controller
+ *   services/        what runs on top of topics: coordinators, share groups, schedules and the schema registry
+ *   inter-broker/    Kafka requests to other brokers, and the routes that they take
+ *   failover/        notices that this broker is cut off or another is fenced, and moves clients on
+ *   threads/         the node's event loops behind `node-threads.ts`. `single-thread.ts` is the usual case, and
+ *                    `data-threads.ts` is loaded only if there are several
+ *   tiering/         the store of tiered topics, its metrics and deletions; loaded only on a broker with a store
+ *   monitoring/      whether the node is ready or can be spared, and the parts that /metrics reads
+ *   load/            what clients and partitions cost: processor time, heap and open files
+ *   clock/           the node's time, and jumps of it
+ *   rescue/          makes a quorum of the last node's metadata
  *
  * Start: identity, logs (lock, ownership, recovery), metadata quorum, replicas and coordinators, listeners (requests
  * wait), registration, declared topics; then requests are answered. Stop is the reverse. A part that fails to start

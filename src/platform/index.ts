@@ -6,11 +6,11 @@
  *
  *   ports.ts        the contract: read it first; every comment there binds both implementations
  *   errors.ts       the error classes
- *   tls.ts          TLS settings and `TlsIdentity`; real/tls.ts reads and checks the files
+ *   tls.ts          TLS settings and `TlsIdentity`; real/tls/ reads and checks the files
  *   tls-failures.ts explanations of failed handshakes
  *   disk-room.ts    whether a disk that was full has room again
  *   replace-file.ts a small file as a whole, over the port; open-if-exists.ts opens a file that may be missing
- *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/s3-store.ts implement it
+ *   object-store.ts the port for backups and tiered storage; directory-store.ts and real/object-stores/ implement it
  *   resolver.ts     look-ups of host names that survive a slow or dead name server
  *   waiting.ts      pauses, deadlines and turns of the event loop, over the port
  *   loop-clock.ts   time without this event loop's pauses, for failure detectors

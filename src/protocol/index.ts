@@ -3,17 +3,15 @@
  * decides nothing: which versions are served, who may ask and what is stored are questions for the layers above.
  *
  * Messages, in reading order:
- * - `messages/*.ts`   one file per API: its request and response, declared as data with the functions of schema.ts.
+ * - `messages/*.ts`   one file per API: its request and response, declared as data with the functions of encoding/schema.ts.
  *                     `FetchRequest` is both the declaration and the type of what decoding it gives.
- * - `message.ts`      `decodeMessage`, `encodeMessage`; a codec is generated (compile.ts) for each (message, version)
- *                     when it is first used.
- * - `frames.ts`       request and response headers, whole frames. `frame-checksum.ts` guards those between brokers.
  * - `apis.ts`         every declared API by name and by key.
- * - `stored.ts`       messages in internal topics and in consumers' group metadata.
- * - `reader.ts`, `writer.ts`  primitive types, for formats that are no declared message.
  * - `errors.ts`       Kafka's error codes.
+ * - `encoding/`       `decodeMessage` and `encodeMessage`, whose codec is generated for each (message, version) when it is
+ *                     first used. Also headers and frames, messages in internal topics, and primitive types.
+ * - `checksums/`      those of batches, and those that guard frames between brokers.
  *
- * Record batches:
+ * Record batches, in `batches/` and `compression/`:
  * - `BatchView`       the header of a batch, read and modified in place (layout in batch-view.ts).
  * - `checkBatch`      verifies length, format and CRC. Call it first on untrusted bytes.
  * - `batchChecker`, `findSoundRun`  do the same for many small batches at a time.
