@@ -1,5 +1,8 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { parseConfig } from '../../../src/config/index.ts'
+import { NodeMark } from '../../../src/control-plane/raft/node-mark.ts'
+import { readSeenCounters } from '../../../src/log/directory/seen-counters.ts'
 import { listStrayLogs } from '../../../src/log/index.ts'
 import { createRealPlatform } from '../../../src/platform/index.ts'
 import { apis } from '../../../src/protocol/index.ts'
@@ -101,4 +104,12 @@ test('release 0.2.0 refuses a data directory with the new groups as newer', asyn
   })
   const { exitCode, output } = await released.program.ended()
   expect([exitCode, output]).toEqual([1, expect.stringMatching(/^rookery: .*newer/m)])
+})
+
+test('the counters and the node mark of release 0.10 are read', async () => {
+  const { files } = createRealPlatform()
+  const folder = join(import.meta.dirname, '../../fixtures/marks-0.10')
+  expect(await readSeenCounters(files, [folder])).toEqual({ leaderEpoch: 100_007, nextProducerId: 1_002_000 })
+  const mark = NodeMark.of(files, parseConfig({ file: `node.mark.file=${join(folder, 'has-run')}` }))!
+  expect(await mark.formerClusterId()).toBe('MkU3OEVBNTcwNTJENDM2Qg')
 })
