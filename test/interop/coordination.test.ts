@@ -250,7 +250,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
       }),
     )
 
-    test('when the controller is paused past its session, and it writes nothing afterwards', { tags: 'long' }, () =>
+    test('when the controller is paused past its session, and it writes nothing afterwards', () =>
       underLoad('paused', async (workload) => {
         const { brokerid } = (await read('/controller')).content
         const old = await read('/controller_epoch')
@@ -283,8 +283,7 @@ describeWithPeer('zookeeper', 'ZooKeeper mode on a real ensemble', (kafka) => {
         )
         const write = () => writer.write([[{ type: 'create', path: '/stale', data: null }]])
         await expect(write()).rejects.toMatchObject({ reason: 'bad-version', operationIndex: 0 })
-      }),
-    )
+      }))
 
     test("when the ensemble's leader dies", { tags: 'long' }, () =>
       underLoad('leader', async () => ensemble.kill(await ensemble.leader())),

@@ -83,7 +83,7 @@ await describeWithSmallDisk('a node whose disk is full', () => {
     },
   )
 
-  test('the runbook for a full disk brings a broker of a cluster back', { tags: 'long' }, async () => {
+  test('the runbook for a full disk brings a broker of a cluster back', async () => {
     await using disk = await SmallDisk.make(64)
     await using cluster = await ClusterProcesses.prepare({
       nodeCount: 3,

@@ -91,9 +91,7 @@ else {
       client.close()
     })
 
-    test('two of three nodes serve after a power loss of all, and the third repairs a flipped bit', {
-      tags: 'long',
-    }, async () => {
+    test('two of three nodes serve after a power loss of all, and the third repairs a flipped bit', async () => {
       await using disks = new AsyncDisposableStack()
       const all: VolatileDisk[] = []
       for (let i = 0; i < 3; i++) all.push(disks.use(await VolatileDisk.make()))

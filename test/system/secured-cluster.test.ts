@@ -5,7 +5,6 @@ import { runPeer } from '../support/processes/programs.ts'
 
 describeWithPeer('namespaces', 'the cluster of rookery init', (namespaces) => {
   test('keeps strangers out, and loses nothing through a renewal, a killed node and its replacement', {
-    tags: 'long',
     timeout: 600_000,
   }, async () => {
     const main = join(import.meta.dirname, 'secured-cluster/main.ts')

@@ -3,6 +3,7 @@ import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { generatedFiles, withGeneratedParts } from '../../scripts/generate-docs.ts'
 import { guidePages, manualPages, readmeExamples, root } from '../support/manual/readme.ts'
+import { testFilesOf, tiers } from '../tiers.ts'
 
 const documents = manualPages()
 const forContributors = ['CONTRIBUTING.md', 'bench/README.md'].map((name) => ({ name, text: page(name) }))
@@ -48,6 +49,11 @@ test('the manual installs the files of the version in package.json', () => {
   const text = [...documents.map((each) => each.text), page('scripts/client-readme.md')].join('\n')
   const versions = text.match(/(?<=\brookery-(client-)?)[\d[*][^\s-]*?(?=\.tgz|-linux)/g)
   expect([...new Set(versions)]).toEqual([JSON.parse(page('package.json')).version])
+})
+
+test('the guarantees page names no file that only the long run has', () => {
+  const named = page('docs/guarantees.md').match(/[\w./-]+\.test\.ts/g)!
+  expect(testFilesOf(tiers.long).filter((path) => named.includes(path.slice('test/'.length)))).toEqual([])
 })
 
 test('what is taken for a path, or for the name of a test, in the documents', () => {

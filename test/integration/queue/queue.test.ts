@@ -52,7 +52,7 @@ async function produce(target: Target, values: readonly string[], partitions = 1
 const failsOnce: JobHandler = (job) => void (job.deliveryCount === 1 && job.retryAfter(0))
 
 describe.concurrent('a worker in trouble', () => {
-  test('works off a queue on three nodes while each is killed or paused in turn', { tags: 'long' }, async () => {
+  test('works off a queue on three nodes while each is killed or paused in turn', async () => {
     await using cluster = await startCluster({ topics: ['jobs:3'], config: queueBrokerConfig })
     await using admin = await QueueAdmin.connect(cluster.bootstrapServers)
     // The worker's short timeout must not include the creation of the offsets topic.

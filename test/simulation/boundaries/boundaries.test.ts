@@ -40,61 +40,55 @@ const settings = [
 ]
 const yearMs = 365 * 86_400_000
 
-test.each(seedsOf(scaled(seriesLength(1, 3))))(
-  'a node stays usable after boundary values, seed %i',
-  { tags: 'long' },
-  async (seed) => {
-    const cluster = await HandRunCluster.start({ brokerIds: [1], settings, seed })
-    const { simulation } = cluster
-    const { platform } = simulation.host('client')
-    const { topics } = await cluster.withClient(1, async (client) => {
-      const metadata = await client.request(apis.Metadata, 12, {
-        topics: [{ name: sharedTopic }],
-        allowAutoTopicCreation: true,
-      })
-      for (const keyType of [0, 1]) await client.request(apis.FindCoordinator, 3, { key: 'any', keyType })
-      await write(client, platform.clock.now(), 'first')
-      return metadata
+test.each(seedsOf(scaled(seriesLength(1, 3))))('a node stays usable after boundary values, seed %i', async (seed) => {
+  const cluster = await HandRunCluster.start({ brokerIds: [1], settings, seed })
+  const { simulation } = cluster
+  const { platform } = simulation.host('client')
+  const { topics } = await cluster.withClient(1, async (client) => {
+    const metadata = await client.request(apis.Metadata, 12, {
+      topics: [{ name: sharedTopic }],
+      allowAutoTopicCreation: true,
     })
-    // A sweep may begin to write without end in any step.
-    simulation.checkAfterEachEvent(() => {
-      const sizeBytes = cluster.node(1) && cluster.parts.logs.get('__consumer_offsets', 0)?.sizeBytes
-      if ((sizeBytes ?? 0) > 64 * 2 ** 20) throw new Error('The node writes to __consumer_offsets without end')
-    })
-    await simulation.run(new Sender(platform, topics[0]!.topicId).send(seriesLength(1, 3)))
-    // The batches are still in the active segment, as the leader stored them.
-    for (const { bytes, codecId } of await cluster.withClient(1, readBatches)) {
-      const limits = { maxBytes: maxUnpackedBytes, maxRecordBytes: maxUnpackedBytes }
-      if (codecId !== 0)
-        expect(walkTask.run({ bytes: new Uint8Array(bytes), limits })).toMatchObject({ ok: true, flaw: undefined })
-    }
-    await expectListings(cluster)
-    await expectBackup(cluster)
-    await expectIdle(cluster)
+    for (const keyType of [0, 1]) await client.request(apis.FindCoordinator, 3, { key: 'any', keyType })
+    await write(client, platform.clock.now(), 'first')
+    return metadata
+  })
+  // A sweep may begin to write without end in any step.
+  simulation.checkAfterEachEvent(() => {
+    const sizeBytes = cluster.node(1) && cluster.parts.logs.get('__consumer_offsets', 0)?.sizeBytes
+    if ((sizeBytes ?? 0) > 64 * 2 ** 20) throw new Error('The node writes to __consumer_offsets without end')
+  })
+  await simulation.run(new Sender(platform, topics[0]!.topicId).send(seriesLength(1, 3)))
+  // The batches are still in the active segment, as the leader stored them.
+  for (const { bytes, codecId } of await cluster.withClient(1, readBatches)) {
+    const limits = { maxBytes: maxUnpackedBytes, maxRecordBytes: maxUnpackedBytes }
+    if (codecId !== 0)
+      expect(walkTask.run({ bytes: new Uint8Array(bytes), limits })).toMatchObject({ ok: true, flaw: undefined })
+  }
+  await expectListings(cluster)
+  await expectBackup(cluster)
+  await expectIdle(cluster)
 
-    // A single node believes its clock at a start, so every retention and expiry has passed.
-    cluster.kill([1])
-    for (const host of [cluster.host(1), simulation.host('client')]) host.jumpClock(yearMs)
-    await cluster.serve([1])
-    await cluster.withClient(1, (client) => write(client, platform.clock.now(), 'last'))
-    await expectIdle(cluster)
-    await expectListings(cluster)
-    await cluster.withClient(1, expectExpired)
-    const keys = (await cluster.withClient(1, readBatches))
-      .filter(({ isControl }) => !isControl)
-      .flatMap((batch) =>
-        Array.from(readRecords(batch, openRecordBytes(batch, maxUnpackedBytes)), ({ key }) => `${key}`),
-      )
-    expect(keys.toSorted(), 'the keys after compaction').toEqual(['first', 'key', 'last'])
+  // A single node believes its clock at a start, so every retention and expiry has passed.
+  cluster.kill([1])
+  for (const host of [cluster.host(1), simulation.host('client')]) host.jumpClock(yearMs)
+  await cluster.serve([1])
+  await cluster.withClient(1, (client) => write(client, platform.clock.now(), 'last'))
+  await expectIdle(cluster)
+  await expectListings(cluster)
+  await cluster.withClient(1, expectExpired)
+  const keys = (await cluster.withClient(1, readBatches))
+    .filter(({ isControl }) => !isControl)
+    .flatMap((batch) => Array.from(readRecords(batch, openRecordBytes(batch, maxUnpackedBytes)), ({ key }) => `${key}`))
+  expect(keys.toSorted(), 'the keys after compaction').toEqual(['first', 'key', 'last'])
 
-    await cluster.stop([1])
-    await cluster.serve([1])
-    await expectListings(cluster)
-    expect(
-      cluster.lines.filter(({ level, message }) => level === 'error' || (/compact/.test(message) && level === 'warn')),
-    ).toEqual([])
-  },
-)
+  await cluster.stop([1])
+  await cluster.serve([1])
+  await expectListings(cluster)
+  expect(
+    cluster.lines.filter(({ level, message }) => level === 'error' || (/compact/.test(message) && level === 'warn')),
+  ).toEqual([])
+})
 
 function write(client: KafkaClient, timestamp: number, key: string): Promise<number> {
   return produceBatch(client, sharedTopic, 0, {

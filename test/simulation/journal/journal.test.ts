@@ -19,7 +19,7 @@ async function run(options: JournalRun) {
 describe('with the write-ahead journal, no acknowledged record is lost and no removed record comes back', {
   timeout: 3_600_000,
 }, () => {
-  test('after a crash at any step of a workload', { tags: 'long' }, async () => {
+  test('after a crash at any step of a workload', async () => {
     for (const seed of seedsOf(sweptSeeds)) {
       const { workloadEvents } = await run({ seed })
       expect(workloadEvents).toBeGreaterThan(300)
@@ -27,7 +27,7 @@ describe('with the write-ahead journal, no acknowledged record is lost and no re
     }
   })
 
-  test('after a power loss at every step of a journal replay', { tags: 'long' }, async () => {
+  test('after a power loss at every step of a journal replay', async () => {
     for (const seed of seedsOf(sweptSeeds)) {
       const options = { seed, crashAfter: crashPointOf(seed), changes: ['truncate'] as const }
       let replayCrashAfter = 0

@@ -111,12 +111,12 @@ export function describeWithPeer(
     describe(title, options, () => body(found))
     return
   }
-  skipOrFail(title, `${found.missing} is not on this machine; \`${found.remedy}\` brings it`)
+  skipOrFail(title, `${found.missing} is not on this machine; \`${found.remedy}\` brings it`, options.tags)
 }
 
 /** Stands in for tests that can't run on this machine: one skipped test, or with ROOKERY_REQUIRE_PEERS=1 a failed one. */
-export function skipOrFail(title: string, reason: string): void {
-  test(title, ({ skip }) => {
+export function skipOrFail(title: string, reason: string, tags: SuiteOptions['tags'] = []): void {
+  test(title, { tags }, ({ skip }) => {
     if (process.env.ROOKERY_REQUIRE_PEERS === '1') throw new Error(reason)
     skip(reason)
   })

@@ -59,7 +59,7 @@ describeWithPeer('openssl', 'three processes with TLS, logins and ACLs', () => {
   })
 })
 
-describe('three processes', { tags: 'long' }, () => {
+describe('three processes', () => {
   test('keep what was acknowledged while votes move and a disk is lost', async () => {
     const faults = ['vote taken and given', 'wiped disk', 'vote taken before the disk is wiped']
     const { violations, logs } = await runChaos({ seed: 4, faults, maxFaults: faults.length })
@@ -67,25 +67,27 @@ describe('three processes', { tags: 'long' }, () => {
     expect([...logs.values()].join()).toContain('as an observer')
   }, 360_000)
 
-  test('serve kafkajs and our client, which start while a node is cut off for a minute', async () => {
+  test('serve kafkajs and our client, which start while a node is cut off for a minute', {
+    tags: 'long',
+    timeout: 600_000,
+  }, async () => {
     const { violations } = await runChaos({ seed: 5, faults: ['cut one off for a minute'], maxFaults: 1 })
     expect(violations).toEqual([])
-  }, 600_000)
+  })
 
-  test('are seen to lose what a leader that is cut off acknowledges alone', async () => {
+  test('are seen to lose what a leader that is cut off acknowledges alone', { tags: 'long' }, async () => {
     const { violations } = await runChaos({ seed: 3, faults: ['cut one off'], maxFaults: 2, acks: 1 })
     expect(violations.map(({ property }) => property)).toContain('lost write')
   })
 
-  test(
-    'show producers no error while each in turn is restarted',
-    async () => {
-      const { violations, history } = await runChaos({ seed: 2, faults: ['rolling restart'], maxFaults: rolls })
-      expect(violations).toEqual([])
-      expect(history.appends.filter(({ outcome }) => outcome === 'ok').length).toBeGreaterThan(200)
-    },
-    360_000 * rolls,
-  )
+  test('show producers no error while each in turn is restarted', {
+    tags: 'long',
+    timeout: 360_000 * rolls,
+  }, async () => {
+    const { violations, history } = await runChaos({ seed: 2, faults: ['rolling restart'], maxFaults: rolls })
+    expect(violations).toEqual([])
+    expect(history.appends.filter(({ outcome }) => outcome === 'ok').length).toBeGreaterThan(200)
+  })
 })
 
 describeWithPeer('kcat', 'kcat', (kcat) => {

@@ -41,12 +41,17 @@ function useKafka(peer: Peer): void {
   })
 }
 
-describeWithPeer('all-apps', 'Kafka 4 as the source', (peer) => {
-  useKafka(peer)
-  test('a mirror and a restored backup have the same records as Kafka', slow, expectEqualCopies)
-  test('Kafka as the target is refused', expectKafkaRefused)
-  test('a Streams application and a kafkajs group move under load, and back', slow, expectMoveAndBack)
-})
+describeWithPeer(
+  'all-apps',
+  'Kafka 4 as the source',
+  (peer) => {
+    useKafka(peer)
+    test('a mirror and a restored backup have the same records as Kafka', slow, expectEqualCopies)
+    test('Kafka as the target is refused', expectKafkaRefused)
+    test('a Streams application and a kafkajs group move under load, and back', slow, expectMoveAndBack)
+  },
+  { tags: 'long' },
+)
 
 describeWithPeer('zookeeper', 'Kafka 3.9 as the source', (peer) => {
   useKafka(peer)
