@@ -6,7 +6,7 @@ import { seconds, summarize } from './failover/analysis.ts'
 import { readAttempts } from './failover/attempts.ts'
 import { chartOf } from './failover/chart.ts'
 import { reportOf } from './failover/report.ts'
-import { publishedJobTables } from './jobs/tables.ts'
+import { publishedJobTables, serviceHeadline } from './jobs/tables.ts'
 import { markdownTable, reportText } from './report/print.ts'
 import { type Row, readRows, resultsPath } from './report/rows.ts'
 import { ofOneMachine, publishedTable } from './report/table.ts'
@@ -25,7 +25,7 @@ export const benchParts = {
   // The manual shows no earlier version.
   ...applicationTables(stored('applications').filter(({ system }) => system !== 'before')),
   failover: failoverTable(),
-  headline: headlineTable(rates),
+  headline: `${headlineTable(rates)} ${serviceHeadline(stored('jobs'))}`,
   rates: publishedRates(rates, isHeadline),
   'more-rates': publishedRates(brokerRows(rates), (row) => !isHeadline(row)),
   cloud: cloudTable(

@@ -34,7 +34,7 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
     'cluster-members': members('Member', 'cluster-types.ts', 'Cluster'),
     'node-members': members('Member', 'cluster-types.ts', 'ClusterNode'),
   },
-  'docs/reference/benchmarks.md': measured('failover', 'rates', 'applications', 'cloud', 'start'),
+  'docs/reference/benchmarks.md': measured('failover', 'rates', 'applications', 'jobs', 'cloud', 'start'),
   'docs/reference/commands.md': { commands },
   'docs/reference/node-consumer.md': {
     'consume-options': members('Option', '../public-client/consume-types.ts', 'ConsumeOptions'),

@@ -2,7 +2,7 @@ import { count, distinct } from '../report/numbers.ts'
 import { markdownTable, type Table } from '../report/print.ts'
 import { mediansOf, originText, type Row } from '../report/rows.ts'
 import { publishable, runsText } from '../report/table.ts'
-import { kindOf } from './cases.ts'
+import { caseName, kindOf, loads } from './cases.ts'
 
 /** One table for streams and one for queues. There are more systems than cases, so each system has a line. */
 export function jobTables(rows: readonly Row[]): Table[] {
@@ -18,9 +18,19 @@ export function jobTables(rows: readonly Row[]): Table[] {
 }
 
 export function publishedJobTables(rows: readonly Row[]): string {
-  if (rows.length === 0) return 'No run is stored.'
   const origin = `Medians of ${distinct(rows, runsText)} runs. ${originText(rows)}`
   return [...jobTables(publishable(rows)).map(markdownTable), origin].join('\n\n')
+}
+
+/** README's sentence: the stream of a busy service on three nodes. */
+export function serviceHeadline(stored: readonly Row[]): string {
+  const load = loads[0]!
+  const rows = publishable(stored.filter((row) => row.case === caseName(false, 3, load)))
+  const rateOf = (name: RegExp) => count(mediansOf(rows.find(({ system }) => name.test(system))!)['messages/s']!)
+  return (
+    `On three nodes, a Node service with ${load.name} sends and reads ${rateOf(/^Rookery, 1 /)} messages a second with one partition, and ${rateOf(/^Rookery, 12 /)} with twelve. ` +
+    `RabbitMQ reaches ${rateOf(/^RabbitMQ/)}, and NATS ${rateOf(/^NATS.*no sync/)}, or ${rateOf(/^NATS.*syncs/)} if it waits for the disk.`
+  )
 }
 
 function cellOf(row: Row | undefined): string {
