@@ -54,8 +54,10 @@ const parts: Readonly<Record<string, Record<string, () => string>>> = {
   },
 }
 
-/** Returns the document's text with its generated parts rewritten. Throws when a marker is missing. */
+/** Returns the document's text with its generated parts rewritten. Throws when a marker is missing or unknown. */
 export function withGeneratedParts(document: string, text: string): string {
+  for (const [, name] of text.matchAll(/<!-- generated: (\S+) -->/g))
+    if (parts[document]?.[name!] === undefined) throw new Error(`Nothing generates the part ${name} of ${document}`)
   let result = text
   for (const [name, generate] of Object.entries(parts[document] ?? {})) {
     const begin = `<!-- generated: ${name} -->\n`

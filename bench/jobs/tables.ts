@@ -1,7 +1,7 @@
-import { count, distinct } from '../report/numbers.ts'
+import { count } from '../report/numbers.ts'
 import { markdownTable, type Table } from '../report/print.ts'
 import { mediansOf, originText, type Row } from '../report/rows.ts'
-import { publishable, runsText } from '../report/table.ts'
+import { publishable } from '../report/table.ts'
 import { caseName, kindOf, loads } from './cases.ts'
 
 /** One table for streams and one for queues. There are more systems than cases, so each system has a line. */
@@ -18,7 +18,7 @@ export function jobTables(rows: readonly Row[]): Table[] {
 }
 
 export function publishedJobTables(rows: readonly Row[]): string {
-  const origin = `Medians of ${distinct(rows, runsText)} runs. ${originText(rows)}`
+  const origin = `Medians of at least ${Math.min(...rows.map(({ samples }) => samples.length))} runs. ${originText(rows)}`
   return [...jobTables(publishable(rows)).map(markdownTable), origin].join('\n\n')
 }
 
