@@ -408,6 +408,11 @@ export class Cluster {
     this.#view.topics.forget()
   }
 
+  /** Drops the cached metadata of one topic, if it is older than `maxAgeMs`. */
+  expireTopic(name: string, maxAgeMs: number): void {
+    this.#view.topics.expire(name, maxAgeMs)
+  }
+
   /** From now on an unreachable broker fails a call at once, because the caller wants to exit. */
   stopWaiting(): void {
     this.#waits = false

@@ -87,6 +87,11 @@ export class KnownTopics {
     for (const entry of this.#entries.values()) entry.isCurrent = false
   }
 
+  expire(name: string, maxAgeMs: number): void {
+    const entry = this.#entries.get(name)
+    if (entry !== undefined && this.#clock.monotonic() - entry.toldAtMs > maxAgeMs) entry.isCurrent = false
+  }
+
   sourceOf(name: string): Address | undefined {
     return this.#entries.get(name)?.source
   }

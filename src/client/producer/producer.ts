@@ -168,6 +168,8 @@ export class Producer {
   #topicOf(name: string): TopicQueue {
     let topic = this.#topics.get(name)
     if (topic === undefined) {
+      // The first load takes the cache's entry for fresh, and keys would go by an old number of partitions.
+      this.#cluster.expireTopic(name, metadataMaxAgeMs)
       topic = new TopicQueue(this.#cluster, name, this.#settings)
       this.#topics.set(name, topic)
     }
