@@ -292,7 +292,6 @@ export class ShareSession {
   /** Locks the acquired records and adds them to `deliveries`. Returns the error of a partition, if any has one. */
   #take(response: ShareFetchResponse, deliveries: Delivery[]): RequestRefusedError | undefined {
     if (response.acquisitionLockTimeoutMs > 0) this.#lockDurationMs = response.acquisitionLockTimeoutMs
-    this.canWatch = response.watch !== null
     if (response.jobs !== null) this.#options.onJobsKnown()
     const nowMs = this.#nowMs
     let failure: RequestRefusedError | undefined
@@ -326,6 +325,8 @@ export class ShareSession {
         if (damage !== undefined) this.#options.onProblem(damage)
       }
     }
+    // A watch reads no records. It would succeed between two fetches that fail, and so hide their outage.
+    this.canWatch = response.watch !== null && failure === undefined
     return failure
   }
 

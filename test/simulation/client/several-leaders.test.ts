@@ -2,8 +2,10 @@
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { BrokerConnection } from '../../../src/client/connection.ts'
 import { Producer } from '../../../src/client/index.ts'
+import { LocalLog } from '../../../src/log/local-log.ts'
 import { apis } from '../../../src/protocol/index.ts'
 import { workOn } from '../../../src/queue/worker.ts'
+import { storeError } from '../../../src/tiered/errors.ts'
 import { numbers } from './consumer-stage.ts'
 import { type CutStage, onCutStage } from './cut-stage.ts'
 
@@ -22,6 +24,12 @@ async function openJobs({ client, wait }: CutStage) {
   await wait(500)
   let count = 0
   return (value: unknown) => kafka.send('jobs', { key: `${count++}`, value })
+}
+
+/** Lets time pass for one host at once. */
+function skipTime({ clock }: { readonly clock: { monotonic(): number } }, skippedMs: number) {
+  const monotonic = clock.monotonic.bind(clock)
+  vi.spyOn(clock, 'monotonic').mockImplementation(() => monotonic() + skippedMs)
 }
 
 describe('a producer', () => {
@@ -63,27 +71,46 @@ describe('a producer', () => {
       await producer.send('orders', { value: 'a' })
       await producer.send('news', { value: 'x' })
       await wait(1000)
-      const { clock } = cluster.platform
-      const monotonic = clock.monotonic.bind(clock)
-      vi.spyOn(clock, 'monotonic').mockImplementation(() => monotonic() + 3_600_000)
+      skipTime(cluster.platform, 3_600_000)
       await producer.send('news', { value: 'x' })
       await wait(100)
       expect(cluster.lastKnownTopic('orders')).toBeUndefined()
       await producer.send('orders', { value: 'b' })
       expect([await read(), found]).toEqual(['ab', ['orders', 'news', 'orders']])
     }))
+
+  test.each(['send', 'transaction'])('uses the partitions that an idle topic has gained, in its next %s', (call) =>
+    onCutStage(async ({ client, create, wait, admin, platformOf }) => {
+      await create('news', [2, 3])
+      const kafka = await client()
+      const sendKeys = ({ send }: Pick<typeof kafka, 'send'>) =>
+        Promise.all(numbers(20).map((key) => send('orders', { key: `${key}`, value: 0 })))
+      const write = () => (call === 'send' ? sendKeys(kafka) : kafka.transaction(sendKeys))
+      await kafka.send('news', { value: 0 })
+      await write()
+      const topics = [{ name: 'orders', count: 2, assignments: null }]
+      await (await admin.any()).call(apis.CreatePartitions, { topics, timeoutMs: 5000, validateOnly: false })
+      await wait(1000)
+      await kafka.send('news', { value: 0 })
+      await wait(1000)
+      skipTime(platformOf('app'), 360_000)
+      await kafka.send('news', { value: 0 })
+      expect(new Set((await write()).map(({ partition }) => partition)).size).toBe(2)
+    }),
+  )
 })
 
 describe('workers with one slot each', () => {
   async function startWorkers(stage: CutStage, count: number, jobMs = 0) {
     const send = await openJobs(stage)
     const runs: { worker: number; delayMs: number }[] = []
+    const errors: unknown[] = []
     const options = {
       bootstrapServers: 's1',
       topic: 'jobs',
       group: 'mailers',
       from: 'earliest',
-      onError: () => undefined,
+      onError: (error: unknown) => void errors.push(error),
     } as const
     for (const worker of numbers(count)) {
       await workOn(stage.platformOf(`w${worker}`), options, async (job) => {
@@ -100,7 +127,7 @@ describe('workers with one slot each', () => {
       await stage.until(() => runs.length === total)
       return Math.max(...runs.slice(-jobCount).map(({ delayMs }) => delayMs))
     }
-    return { runs, add }
+    return { runs, errors, send, add }
   }
 
   test('get a job from any leader at once', () =>
@@ -124,6 +151,23 @@ describe('workers with one slot each', () => {
       expect(new Set(runs.map(({ worker }) => worker)).size).toBe(10)
     }),
   )
+
+  test('report a job that the broker cannot read, ask less and less often, and run it in the end', () =>
+    onCutStage(async (stage) => {
+      const { send, runs, errors } = await startWorkers(stage, 1)
+      const { read } = LocalLog.prototype
+      const failing = vi.spyOn(LocalLog.prototype, 'read').mockImplementation(function (this: LocalLog, options) {
+        if (this.topic === 'jobs' && options.withAborted === true) throw storeError('The store is down')
+        return read.call(this, options)
+      })
+      const requests = spyOnRequests(apis.ShareFetch)
+      await send(0)
+      await stage.wait(10_000)
+      expect.soft(errors).toHaveLength(1)
+      expect.soft(requests().length).toBeLessThan(80)
+      failing.mockRestore()
+      await stage.until(() => runs.length === 1)
+    }))
 
   test('take over the call of one that has fallen silent', () =>
     onCutStage(async (stage) => {
