@@ -7,6 +7,8 @@ import type { Files, Random } from './ports.ts'
 /** A network file system recovers from these. */
 const passingCodes = ['EIO', 'ESTALE', 'ETIMEDOUT', 'EAGAIN', 'EBUSY', 'EMFILE', 'ENFILE']
 const pageSize = 1000
+/** A listing that continues another reads all names of a directory again. So it returns up to this many times its limit. */
+const limitFactor = 10
 
 /** Objects as files. A crash may leave a `.tmp` file, which no listing shows. Links are never followed in a listing. */
 export class DirectoryStore implements ObjectStore {
@@ -63,16 +65,19 @@ export class DirectoryStore implements ObjectStore {
     })
   }
 
-  list(prefix: string, { after = '', onPage }: ListOptions = {}): Promise<readonly StoredObject[]> {
+  list(prefix: string, options: ListOptions = {}): Promise<readonly StoredObject[]> {
+    const { after = '', limit = Number.POSITIVE_INFINITY, onPage } = options
+    const maxCount = limit * limitFactor
     return this.#attempt(async () => {
       const found: StoredObject[] = []
       const take = onPage ?? ((objects: readonly StoredObject[]) => found.push(...objects))
       const keys: string[] = []
-      for await (const key of this.#keysBelow(prefix)) {
-        if (key > after && keys.push(key) === pageSize) take(await this.#describe(keys.splice(0)))
+      for await (const key of this.#keysBelow(prefix, after)) {
+        if (keys.push(key) >= Math.min(pageSize, maxCount)) take(await this.#describe(keys.splice(0)))
+        if (found.length >= maxCount) break
       }
       take(await this.#describe(keys))
-      return found.sort((left, right) => (left.key < right.key ? -1 : 1))
+      return found
     })
   }
 
@@ -89,18 +94,21 @@ export class DirectoryStore implements ObjectStore {
 
   close(): void {}
 
-  /** One directory at a time, so that only its names are in memory. */
-  async *#keysBelow(prefix: string): AsyncGenerator<string> {
-    for (const { name, kind, isLink } of (await this.#files.list(join(this.url, prefix))) ?? []) {
-      const key = `${prefix}${name}`
-      if (isLink === true || name.endsWith('.tmp')) continue
-      if (kind !== 'directory') yield key
+  /** The keys after `after`, sorted. It reads one directory at a time, so that only its names are in memory. */
+  async *#keysBelow(prefix: string, after: string): AsyncGenerator<string> {
+    const names = ((await this.#files.list(join(this.url, prefix))) ?? [])
+      .filter(({ name, isLink }) => isLink !== true && !name.endsWith('.tmp'))
+      .map(({ name, kind }) => (kind === 'directory' ? `${name}/` : name))
+    for (const name of names.sort()) {
+      const [key, isDirectory] = [`${prefix}${name}`, name.endsWith('/')]
+      if (key <= after && !(isDirectory && after.startsWith(key))) continue
+      if (!isDirectory) yield key
       // Keys are made of ids and numbers. Any other directory, such as lost+found or .snapshot, may be unreadable.
-      else if (/^[\w-]+$/.test(name)) {
+      else if (/^[\w-]+\/$/.test(name)) {
         try {
-          yield* this.#keysBelow(`${key}/`)
+          yield* this.#keysBelow(key, after)
         } catch (error) {
-          throwUnlessForeign(key, error)
+          throwUnlessForeign(key.slice(0, -1), error)
         }
       }
     }
