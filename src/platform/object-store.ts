@@ -15,6 +15,8 @@ export interface ListOptions {
   readonly limit?: number
   /** For a long listing. The store may pass objects to this function, in any order, and leave them out of its result. */
   readonly onPage?: (objects: readonly StoredObject[]) => void
+  /** Runs the request for each page after the first. It may repeat the request, so that a failure does not lose the pages before. */
+  readonly retrying?: <T>(request: () => Promise<T>) => Promise<T>
 }
 
 /** A bucket or a directory. Calls throw `ObjectStoreError`. A bucket's call ends when `signal` is aborted, or after two minutes without one. */

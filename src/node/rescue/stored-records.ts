@@ -4,7 +4,7 @@ import { forEachBounded, messageOf, type Offset, partitionName } from '../../bas
 import { hasTieredStorage, isTieredTopic, tieringGenerationOf } from '../../config/index.ts'
 import { openStoredLogs, type ReadableLog } from '../../log/index.ts'
 import type { MetadataImage } from '../../metadata/index.ts'
-import { openObjectStore } from '../../platform/index.ts'
+import { type ObjectStore, openObjectStore, type StoredObject, type Timers } from '../../platform/index.ts'
 import { BatchView, checkBatch } from '../../protocol/index.ts'
 import { PartitionKeys, rootOf } from '../../tiered/index.ts'
 import type { RescueEnvironment } from './stopped-node.ts'
@@ -22,7 +22,7 @@ const chunkBytes = 1024 * 1024
 /** A longer batch has a damaged length. */
 const maxBatchBytes = 128 * chunkBytes
 const maxConcurrentReads = 16
-const listingTimeoutMs = 10_000
+const pageTimeoutMs = 10_000
 
 /** `epochsAhead` is the most by which a log's leader epoch exceeds that in `image`, as after an earlier rescue. */
 export async function inspectRecords(
@@ -100,13 +100,35 @@ async function findInBucket(
       partition,
       tieringGenerationOf(configs.of('topic', name)),
     )
-    const overdue = new AbortController()
-    const timer = platform.timers.set(listingTimeoutMs, () => overdue.abort())
-    const listed = await store.list(keys.prefix, {}, overdue.signal).finally(() => timer.cancel())
-    const slices = listed.map((each) => keys.objectOf(each)).filter((each) => each?.kind === 'slice')
-    const startOffset = Math.max(endOffsets.get(partitionName(name, partition)) ?? 0, slices[0]?.firstOffset ?? 0)
-    const endOffset = slices.reduce((end, slice) => Math.max(end, slice.endOffset), 0)
+    const { firstOffset, endOffset } = await uploadedRange(store, keys, platform.timers)
+    const startOffset = Math.max(endOffsets.get(partitionName(name, partition)) ?? 0, firstOffset)
     if (endOffset > startOffset) found.push({ partition: partitionName(name, partition), startOffset, endOffset })
   }).finally(() => store.close())
   return found.sort((a, b) => a.partition.localeCompare(b.partition))
+}
+
+/** Keeps no page, because a partition may have very many slices. Without any, the range is empty. */
+async function uploadedRange(
+  store: ObjectStore,
+  keys: PartitionKeys,
+  timers: Timers,
+): Promise<{ firstOffset: Offset; endOffset: Offset }> {
+  const range = { firstOffset: Number.POSITIVE_INFINITY, endOffset: 0 }
+  const overdue = new AbortController()
+  const startTimer = () => timers.set(pageTimeoutMs, () => overdue.abort())
+  let timer = startTimer()
+  const onPage = (objects: readonly StoredObject[]) => {
+    timer.cancel()
+    timer = startTimer()
+    for (const slice of objects.map((each) => keys.objectOf(each))) {
+      if (slice?.kind !== 'slice') continue
+      range.firstOffset = Math.min(range.firstOffset, slice.firstOffset)
+      range.endOffset = Math.max(range.endOffset, slice.endOffset)
+    }
+  }
+  await store
+    .list(keys.prefix, { onPage }, overdue.signal)
+    .then(onPage)
+    .finally(() => timer.cancel())
+  return range
 }

@@ -171,7 +171,7 @@ class S3Store implements ObjectStore {
   async *#pages(
     prefix: string,
     Delimiter: string | undefined,
-    { after, limit = Number.POSITIVE_INFINITY }: ListOptions,
+    { after, limit = Number.POSITIVE_INFINITY, retrying }: ListOptions,
     signal: AbortSignal | undefined,
   ): AsyncGenerator<sdk.ListObjectsV2CommandOutput> {
     const { Bucket, Key: Prefix } = this.#named(prefix)
@@ -189,7 +189,8 @@ class S3Store implements ObjectStore {
       }
       tokens.add(ContinuationToken)
       const command = new this.#sdk.ListObjectsV2Command({ Bucket, Prefix, Delimiter, StartAfter, ContinuationToken })
-      page = await this.#attempt('list', signal, (options) => this.#client.send(command, options))
+      const request = () => this.#attempt('list', signal, (options) => this.#client.send(command, options))
+      page = await (page === undefined || retrying === undefined ? request() : retrying(request))
       count += page.Contents?.length ?? 0
       yield page
     } while (page.IsTruncated === true && count < limit)

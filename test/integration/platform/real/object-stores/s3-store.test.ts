@@ -3,13 +3,17 @@ import { createServer, type IncomingMessage } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { inspectRecords } from '../../../../../src/node/rescue/stored-records.ts'
+import { patientStore } from '../../../../../src/operations/backup/patient-store.ts'
 import { createRealPlatform, openObjectStore } from '../../../../../src/platform/index.ts'
+import { sliceKey } from '../../../../../src/tiered/slices/index.ts'
 import { temporaryFolder } from '../../../../support/temporary-folder.ts'
 
 interface Reply {
   readonly status: number
   readonly code?: string
   readonly message?: string
+  readonly body?: string
   readonly headers?: Record<string, string>
 }
 
@@ -36,8 +40,8 @@ async function setUp(replyTo: (request: IncomingMessage) => Reply, config = '') 
   const scopes: string[] = []
   const server = createServer((request, response) => {
     scopes.push(/Credential=(\w+)\/\d+\/([\w-]+)/.exec(request.headers.authorization!)!.slice(1).join(' '))
-    const { status, code, message = code, headers } = replyTo(request)
-    const body = code && `<Error><Code>${code}</Code><Message>${message}</Message></Error>`
+    const { status, code, message = code, headers, body: content } = replyTo(request)
+    const body = code === undefined ? content : `<Error><Code>${code}</Code><Message>${message}</Message></Error>`
     request.resume().on('end', () => response.writeHead(status, headers).end(body))
   })
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
@@ -45,7 +49,7 @@ async function setUp(replyTo: (request: IncomingMessage) => Reply, config = '') 
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const store = await openObjectStore(createRealPlatform(), 's3://bucket', { endpoint })
   onTestFinished(() => store.close())
-  return { store, scopes, useKey }
+  return { store, endpoint, scopes, useKey }
 }
 
 test('a bucket takes the region of the profile, and a rotated key from the credentials file', async () => {
@@ -80,4 +84,54 @@ test('a deletion succeeds for a missing object, fails for a missing bucket, and 
   reply = { status: 204, headers: { 'x-amz-delete-marker': 'true' } }
   await store.delete('key')
   expect(store.keepsDeleted).toBe(true)
+})
+
+/** One of five pages, each with one object. */
+function pageFor(url: string, keyOf: (page: number) => string): Reply {
+  const page = Number(/continuation-token=(\d+)/.exec(url)?.[1] ?? 0)
+  const next = `<IsTruncated>${page < 4}</IsTruncated><NextContinuationToken>${page + 1}</NextContinuationToken>`
+  return {
+    status: 200,
+    body: `<ListBucketResult>${next}<Contents><Key>${keyOf(page)}</Key></Contents></ListBucketResult>`,
+  }
+}
+
+test("a backup's listing repeats a page that has failed, and not the pages before it", async () => {
+  let requestCount = 0
+  const { store } = await setUp(({ url }) => {
+    if (++requestCount % 3 === 0) return { status: 503, code: 'SlowDown' }
+    return pageFor(url!, String)
+  }, '[profile shop]\nmax_attempts = 1\n')
+  const objects = await patientStore(store, createRealPlatform().timers).list('')
+  expect([objects.map(({ key }) => key).join(''), requestCount]).toEqual(['01234', 7])
+})
+
+test("a rescue's plan finds the end of a partition whose listing takes 20 s", async () => {
+  const place = { topicId: 'A'.repeat(22), partition: 0, generation: 0, leaderEpoch: 0, maxTimestamp: 1 }
+  let nowMs = 0
+  const dueTimes = new Map<() => void, number>()
+  const set = (delayMs: number, onDue: () => void) => {
+    dueTimes.set(onDue, nowMs + delayMs)
+    return { cancel: () => dueTimes.delete(onDue) }
+  }
+  const { endpoint } = await setUp(({ url }) => {
+    nowMs += 4000
+    for (const [onDue, dueMs] of dueTimes) if (dueMs <= nowMs) onDue()
+    return pageFor(url!, (page) => sliceKey('tiered/shop', { ...place, firstOffset: page + 3, endOffset: page + 4 }))
+  })
+  const values = {
+    remoteLogStorageSystemEnable: true,
+    remoteLogStorageUrl: 's3://bucket',
+    remoteLogStorageEndpoint: endpoint,
+  }
+  const environment = { config: { logDirs: [], values }, platform: { timers: { set } } }
+  const image = {
+    clusterId: 'shop',
+    topics: { all: () => [{ name: 'orders', topicId: place.topicId, partitions: [place] }] },
+    configs: { of: () => new Map([['remote.storage.enable', 'true']]) },
+  }
+  expect(await inspectRecords(environment as never, image as never)).toMatchObject({
+    onlyInBucket: [{ partition: 'orders-0', startOffset: 3, endOffset: 8 }],
+    unread: [],
+  })
 })
