@@ -1,4 +1,5 @@
 import { partitionName } from '../../base/index.ts'
+import type { Timer } from '../../platform/index.ts'
 import { apis, ErrorCode, type ProduceResponse } from '../../protocol/index.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
@@ -34,6 +35,8 @@ const maxRequestsInFlight = 8
 const maxRequestBytes = 1_000_000
 /** A link starts with requests of this size, and a slow one stays there, so that each is answered within its attempt. */
 const minRequestBytes = 64 * 1024
+/** A response that takes longer may wait for a failed follower, which the held records' partitions need not have. */
+const maxHoldMs = 50
 
 /** A producer's requests to one broker. The producers of a `Cluster` share the connection. */
 export class BrokerLink {
@@ -45,6 +48,8 @@ export class BrokerLink {
   #connection: BrokerConnection | undefined
   #isConnecting = false
   #inFlightCount = 0
+  #holdsUntilMs = 0
+  #holdTimer: Timer | undefined
   #delay = new LinkDelay()
   /** Requests have overlapped, so it matters where the delay is. */
   #hasOverlapped = false
@@ -86,10 +91,19 @@ export class BrokerLink {
    * replication, so a near broker is faster with few. A lone record and a request of `minRequestBytes` never wait.
    */
   holdsBack(queues: readonly PartitionQueue[], nowMs: number): boolean {
-    if (this.#inFlightCount === 0) return false
+    if (this.#inFlightCount === 0 || nowMs >= this.#holdsUntilMs) return false
     // A probe needs an idle connection, which a busy link would never have.
     if (!this.#delay.isBrokerBound && !(this.#hasOverlapped && this.#delay.isProbeDue(nowMs))) return false
-    return queues.reduce((sum, { unsentBytes }) => sum + unsentBytes, 0) < minRequestBytes
+    const bytes = queues.reduce((sum, { unsentBytes }) => sum + unsentBytes, 0)
+    if (bytes === 0 || bytes >= minRequestBytes) return false
+    this.#holdTimer ??= this.#cluster.platform.timers.set(Math.ceil(this.#holdsUntilMs - nowMs), () => this.#endHold())
+    return true
+  }
+
+  #endHold(): void {
+    this.#holdTimer?.cancel()
+    this.#holdTimer = undefined
+    this.#handlers.onChange()
   }
 
   /** `queues` wait for the connection. */
@@ -134,6 +148,7 @@ export class BrokerLink {
     if (this.#inFlightCount > 0) this.#hasOverlapped = true
     else if (this.#hasOverlapped && this.#delay.isProbeDue(start.sentAtMs)) this.#probe(connection)
     this.#inFlightCount++
+    this.#holdsUntilMs = start.sentAtMs + maxHoldMs
     try {
       if (acks === 0) connection.send(apis.Produce, request)
       else {
@@ -152,7 +167,7 @@ export class BrokerLink {
       return
     } finally {
       this.#inFlightCount--
-      this.#handlers.onChange()
+      this.#endHold()
     }
     this.#resize(sizeBytes, start, attemptMs)
     if (response === undefined) for (const { queue, batch } of taken) queue.onAcknowledged(batch, -1)

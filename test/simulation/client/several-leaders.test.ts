@@ -61,6 +61,22 @@ describe('a producer', () => {
       expect(busyMs).toBeLessThan(1.1 * aloneMs)
     }))
 
+  test('does not hold a record back while an earlier request waits for a follower that is cut off', () =>
+    onCutStage(async ({ create, client, network, wait, read }) => {
+      await create('news', [1, 2])
+      const kafka = await client()
+      const call = async (caller: number) => {
+        for (let i = 0; i < 60; i++) await wait(caller + 1).then(() => kafka.send('orders', { value: i }))
+      }
+      await Promise.all(numbers(10).map(call))
+      await kafka.send('news', { value: 1 })
+      network.partition(['s1'], ['s3'])
+      const sends = [kafka.send('orders', { value: 0 }), wait(10).then(() => kafka.send('news', { value: 2 }))]
+      await wait(150)
+      expect(await read('news')).toBe('12')
+      await Promise.all(sends)
+    }))
+
   test('forgets an idle topic, and loses no record when it returns to it', () =>
     onCutStage(async ({ tool, create, wait, read }) => {
       await create('news', [2, 3])
