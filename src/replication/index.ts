@@ -58,7 +58,7 @@
 export { leaderServes } from './follower/leader-check.ts'
 export { askPeer } from './follower/leader-connection.ts'
 export { followerSoftwareName } from './follower/leader-link.ts'
-export { FirstBatches, overtakingRefusal } from './leader/first-batches.ts'
+export { FirstBatches } from './leader/first-batches.ts'
 export { FollowerWatch } from './leader/follower-watch.ts'
 export { FullFollowers } from './leader/full-followers.ts'
 export type { IsrAnswer } from './leader/in-sync-replicas.ts'

@@ -561,12 +561,12 @@ export class ReplicaManager implements ReplicaService, LedReplicas {
     const pending = new PendingAppends(request, batchCount, this.#appendTimers, this.#firstBatches)
     let sizeBytes = 0
     for (const { topic, batches } of request.topics) {
-      for (const { index, records, expectedEndOffset = -1, mirrorSource = null } of batches) {
+      for (const { index, records, expectedEndOffset = -1, mirrorSource = null, followsRefused } of batches) {
         sizeBytes += records?.length ?? 0
         const target = { topic, partition: index }
         const found = this.#find(target)
         if (expectedEndOffset === -1 && mirrorSource === null) {
-          pending.add(found, records, request, target)
+          pending.add(found, records, followsRefused ? { ...request, followsRefused } : request, target)
           continue
         }
         pending.add(this.#conditionRefusal(mirrorSource !== null) ?? found, records, {

@@ -90,6 +90,7 @@ export interface TopicBatches {
     /** See `AppendSettings`; -1 is no condition. */
     readonly expectedEndOffset?: Offset
     readonly mirrorSource?: string | null
+    readonly followsRefused?: boolean
   }[]
 }
 
@@ -115,6 +116,8 @@ export interface AppendSettings {
   readonly expectedEndOffset?: Offset | undefined
   /** See `AppendOptions`. */
   readonly mirrorSource?: string | undefined
+  /** An earlier batch of the producer never reached this replica. This one is refused unless the log knows the producer. */
+  readonly followsRefused?: boolean
   readonly client?: AppendOptions['client']
   readonly payer?: AppendOptions['payer']
 }

@@ -7,12 +7,7 @@ import {
   type ProduceRequest,
   type ProduceResponse,
 } from '../../protocol/index.ts'
-import {
-  type AppendOutcome,
-  addingProduceVersion,
-  overtakingRefusal,
-  type TopicBatches,
-} from '../../replication/index.ts'
+import { type AppendOutcome, addingProduceVersion, type TopicBatches } from '../../replication/index.ts'
 import { schedulesPastDeny } from '../access/indirect-writes.ts'
 import { type DataContext, defineApi, type Reply } from '../api.ts'
 import { errorCodeOf, type Refusal } from '../errors.ts'
@@ -75,10 +70,9 @@ function answer(
   const topics = request.topicData.map((topic): TopicBatches | Refused => {
     const name = topicNameOf(topic, context)
     if (name === undefined) return refuseUnknownId(topic, context)
-    if (apiVersion >= 13 && overtakesRefused(topic, context)) return overtakingRefusal
     if (isInternalTopic(name) && clientId !== '__admin_client') return { ok: false, reason: 'internal-topic' }
     if (isForbidden(name, topic, context)) return { ok: false, reason: 'topic-authorization-failed' }
-    return { topic: name, batches: topic.partitionData }
+    return { topic: name, batches: apiVersion >= 13 ? markedBatches(topic, context) : topic.partitionData }
   })
   const appended = services.replicas.appendAll({
     topics: topics.filter((topic) => 'batches' in topic),
@@ -132,20 +126,19 @@ function refuseUnknownId(
   return { ok: false, reason: 'unknown-topic-id' }
 }
 
-/** If one batch of the topic must wait, all are refused. */
-function overtakesRefused(topic: ProduceRequest['topicData'][number], context: DataContext): boolean {
+/** Marks the batches that follow such a refused one. Only the log knows whether another leader has taken that one since. */
+function markedBatches(
+  { topicId, partitionData }: ProduceRequest['topicData'][number],
+  context: DataContext,
+): TopicBatches['batches'] {
   const { batchesOfUnknownIds: refused } = context.services
-  if (refused.isEmpty) return false
+  if (refused.isEmpty) return partitionData
   const client = heapClientOf(context)
-  const batches = topic.partitionData.map(({ index, records }) => ({
-    topic: topic.topicId,
-    partition: index,
-    records,
-    client,
-  }))
-  if (!batches.some((batch) => refused.mustWait(batch))) return false
-  for (const batch of batches) refused.onRefused(batch)
-  return true
+  return partitionData.map((batch) =>
+    refused.mustWait({ topic: topicId, partition: batch.index, records: batch.records, client })
+      ? { ...batch, followsRefused: true }
+      : batch,
+  )
 }
 
 /** Undefined if the request names the topic by an unknown id. */
@@ -194,8 +187,8 @@ function invalidAcks(request: ProduceRequest, context: DataContext): MessageInpu
 
 type Refused = {
   readonly ok: false
-  readonly reason: 'internal-topic' | 'unknown-topic-id' | 'topic-authorization-failed' | 'not-enough-replicas'
-  readonly message?: string
+  readonly reason: 'internal-topic' | 'unknown-topic-id' | 'topic-authorization-failed'
+  readonly message?: undefined
 }
 
 function partitionAnswer(

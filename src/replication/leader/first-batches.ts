@@ -50,11 +50,15 @@ export const overtakingRefusal = {
   message: 'An earlier batch of this producer was refused, and must come first',
 } as const
 
+export function knowsProducer(log: SentBatch['log'], records: Buffer): boolean {
+  return log?.hasProducer(new BatchView(records).producerId as ProducerId) === true
+}
+
 function viewIfUnknown({ topic, records, log }: SentBatch): BatchView | undefined {
   // A client may name any topic, but none of a greater length can come to exist.
   if (records === null || records.length < batchHeaderBytes || topic.length > maxTopicLength) return undefined
   const view = new BatchView(records)
-  return view.producerId < 0 || log?.hasProducer(view.producerId as ProducerId) === true ? undefined : view
+  return view.producerId < 0 || knowsProducer(log, records) ? undefined : view
 }
 
 function keyOf({ topic, partition }: TopicPartition, { producerId }: BatchView): string {

@@ -2,7 +2,7 @@ import type { TopicPartition } from '../../base/index.ts'
 import type { Timer, Timers } from '../../platform/index.ts'
 import { type Found, Partition } from '../partition.ts'
 import type { AppendOutcome, AppendRequest, AppendSettings, ReplicaRefused } from '../service.ts'
-import { type FirstBatches, overtakingRefusal } from './first-batches.ts'
+import { type FirstBatches, knowsProducer, overtakingRefusal } from './first-batches.ts'
 import { appendBatch } from './leader-writes.ts'
 import type { OffsetWaiter, WaitOutcome } from './offset-waiters.ts'
 
@@ -117,15 +117,20 @@ export class PendingAppends implements OffsetWaiter {
       this.#answer(slot, this.#noted(partition, records, target))
       return
     }
-    const outcome = this.#overtakes(partition, records, target)
+    const outcome = this.#overtakes(partition, records, settings, target)
       ? overtakingRefusal
       : appendBatch(partition, records, settings)
     if (outcome instanceof Promise) this.#waitLater(slot, partition, outcome, records, target)
     else this.#wait(slot, partition, this.#noted(outcome, records, target, partition))
   }
 
-  #overtakes(partition: Partition, records: Buffer, target: TopicPartition | undefined): boolean {
-    const { client } = this.#settings
+  #overtakes(
+    partition: Partition,
+    records: Buffer,
+    { client, followsRefused }: AppendSettings,
+    target: TopicPartition | undefined,
+  ): boolean {
+    if (followsRefused === true) return partition.isLeader && !knowsProducer(partition.log, records)
     if (this.#firstBatches?.isEmpty !== false || target === undefined || client === undefined) return false
     return partition.isLeader && this.#firstBatches.mustWait({ ...target, records, client, log: partition.log })
   }

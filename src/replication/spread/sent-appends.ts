@@ -19,15 +19,15 @@ export interface SentOutcomes {
 }
 
 export function addBatch(sent: SentAppends, topic: string, batch: Batch, arena: SharedArrayBuffer): void {
-  const { index, records, expectedEndOffset = -1, mirrorSource = null } = batch
+  const { index, records, expectedEndOffset = -1, mirrorSource = null, followsRefused = false } = batch
   if (sent.topics.at(-1)?.topic !== topic) sent.topics.push({ topic, numbers: [] })
   const { numbers } = sent.topics.at(-1)!
-  if (records?.buffer === arena && expectedEndOffset === -1 && mirrorSource === null) {
+  if (records?.buffer === arena && expectedEndOffset === -1 && mirrorSource === null && !followsRefused) {
     numbers.push(index, records.byteOffset, records.length)
     return
   }
   numbers.push(index, -1, 0)
-  sent.others.push({ index, records: records && cloneable(records), expectedEndOffset, mirrorSource })
+  sent.others.push({ index, records: records && cloneable(records), expectedEndOffset, mirrorSource, followsRefused })
 }
 
 export function receivedAppends({ settings, topics, others }: SentAppends, arena: SharedArrayBuffer): AppendAllRequest {

@@ -22,6 +22,25 @@ test.each([
     }),
 )
 
+test.each([1, 3])('with %i threads, no batch waits for a refused one that another leader has taken', (threadCount) =>
+  onStage({ voterIds: [4], threadCount }, async (s) => {
+    const [at, producer] = [await s.connect(1), await s.newProducer()]
+    s.network.delay('n4', 'n1', 100)
+    // The topics are on different threads.
+    for (const topic of ['t', 'u', 'v']) {
+      await s.create(topic, [1, 2, 3], {}, { at: 2, waitMs: 0 })
+      const second = () => s.produce(topic, 'b', { at, producer, baseSequence: 1, version: 13 })
+      expect(await s.produce(topic, 'a', { at, producer, version: 13 })).toBe('UNKNOWN_TOPIC_ID')
+      await s.wait(500)
+      expect(await second()).toBe('NOT_ENOUGH_REPLICAS')
+      await s.elect(topic, 2)
+      await s.write(topic, 'a', { producer, version: 13 })
+      await s.elect(topic, 1)
+      expect(await second()).toBe('NONE')
+    }
+  }),
+)
+
 test('a producer with old timestamps expires only once it has been idle for the retry window', () =>
   onStage(
     {
