@@ -90,6 +90,8 @@ interface ScheduleRule {
   readonly isPausedByCopy: boolean
   /** For each partition. */
   readonly maxPending: number
+  /** False if the topic has its own `segment.bytes`. */
+  readonly rollsEarly: boolean
 }
 
 export interface MirrorRule {
@@ -289,14 +291,15 @@ export function topicConfigOf(overrides: TopicOverrides, inherited: ReadonlyMap<
     appendRules: appendRulesOf(typed),
     mirror: mirrorRuleOf(typed),
     wasMirrored: typed.mirrorSource !== '',
-    schedule: scheduleRuleOf(typed),
+    schedule: scheduleRuleOf(typed, overrides),
   })
 }
 
-function scheduleRuleOf(values: TopicValues): ScheduleRule | undefined {
+function scheduleRuleOf(values: TopicValues, own: TopicOverrides): ScheduleRule | undefined {
   const { scheduleTarget: target, schedulePaused: isPaused, scheduleMaxPending: maxPending } = values
   const isPausedByCopy = isPaused && values.mirrorPausedSchedule
-  return target === '' ? undefined : Object.freeze({ target, isPaused, isPausedByCopy, maxPending })
+  const rollsEarly = !own.has(topicKeys.segmentBytes.name)
+  return target === '' ? undefined : Object.freeze({ target, isPaused, isPausedByCopy, maxPending, rollsEarly })
 }
 
 function mirrorRuleOf({ mirrorSource: source, mirrorState: state, mirrorCopied }: TopicValues): MirrorRule | undefined {

@@ -30,7 +30,7 @@ export class RollPolicy {
   /** Draws a new jitter, for a new segment or new settings. */
   reset(config: TopicConfig): void {
     const { cleanupPolicy, segmentMs, maxCompactionLagMs, segmentJitterMs } = config
-    if (config.schedule !== undefined) this.#maxBytes = maxScheduleSegmentBytes
+    if (config.schedule?.rollsEarly === true) this.#maxBytes = maxScheduleSegmentBytes
     else this.#maxBytes = this.#isInternal ? maxCoordinatorSegmentBytes : Number.POSITIVE_INFINITY
     // Only closed segments are compacted.
     const ageMs = cleanupPolicy.compact ? Math.min(segmentMs, maxCompactionLagMs) : segmentMs

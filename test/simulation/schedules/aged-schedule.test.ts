@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import type { LocalLog } from '../../../src/log/local-log.ts'
 import { openQueueOn } from '../../../src/queue/queue.ts'
 import { onStage } from '../stale/stage.ts'
 
@@ -16,4 +17,14 @@ test('compaction soon removes delivered jobs, and a restart keeps the pending jo
     await s.start([1])
     await s.wait(120_000)
     expect((await s.stored(1, 'jobs')).split(' ').slice(60)).toEqual(['1'])
+  }))
+
+test('a schedule topic with its own segment.bytes rolls at that size', () =>
+  onStage({ brokerIds: [1], settings: ['log.cleaner.enable=false'] }, async (s) => {
+    await s.create('jobs', [1])
+    await using queue = await openQueueOn(s.platform, { bootstrapServers: 'n1', topic: 'jobs' })
+    await queue.add(1, { delay: '1h' })
+    await s.configure('jobs.scheduled', 'segment.bytes', '3000000')
+    for (let count = 0; count < 40; count++) await queue.add('x'.repeat(100_000), { delay: '1h' })
+    expect((s.log(1, 'jobs.scheduled') as LocalLog).segments.length).toBe(2)
   }))
