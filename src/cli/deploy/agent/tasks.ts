@@ -2,7 +2,7 @@
 import { addressText, partitionName } from '../../../base/index.ts'
 import {
   type Cluster,
-  deleteCredential,
+  deleteUser,
   describeCluster,
   describeConfigs,
   describeTopicSettings,
@@ -29,7 +29,7 @@ export function tasksOf(host: LocalHost, admin: AdminLogin) {
     await: (wait: GoalWait) => awaitNode(host, wait),
     view: (topicKeys: readonly string[]) => admin.use((cluster) => view(cluster, topicKeys, admin.usesFormerPassword)),
     setPassword: (login: Login) => admin.use((cluster) => setPasswords(cluster, login)),
-    deleteUser: (name: string) => admin.use((cluster) => deleteUser(cluster, name)),
+    deleteUser: (name: string) => admin.use((cluster) => deleteUser(cluster, { name, credentials: [] })),
   }
 }
 
@@ -87,9 +87,4 @@ async function setPasswords(cluster: Cluster, { name, password }: Login): Promis
   const [user] = await listUsers(cluster, [name])
   for (const credential of user?.credentials ?? [{ mechanism: 'SCRAM-SHA-512', iterations: 4096 } as const])
     await setPassword(cluster, { name, password, ...credential })
-}
-
-async function deleteUser(cluster: Cluster, name: string): Promise<void> {
-  const [user] = await listUsers(cluster, [name])
-  for (const { mechanism } of user?.credentials ?? []) await deleteCredential(cluster, name, mechanism)
 }
