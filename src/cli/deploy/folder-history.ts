@@ -7,6 +7,7 @@ import { messageOf } from '../../base/index.ts'
 import { operatorFolder } from '../init/cluster-plan.ts'
 import { writePrivateFile } from '../local-files/private-files.ts'
 import { readSettingsFile } from '../local-files/settings-files.ts'
+import { revisionsOf } from './folder-revisions.ts'
 import type { Hosts } from './hosts.ts'
 import type { DeployNote, FolderHistory, HostState, Wanted } from './model.ts'
 
@@ -15,7 +16,7 @@ const header = '# The deploys that this copy of the folder knows. Share this fil
 
 export function readHistory(directory: string): FolderHistory {
   const deployIds = historyText(directory).match(/^[\da-f-]{36}/gm) ?? []
-  return { place: `${hostname()}:${realpathSync(directory)}`, deployIds }
+  return { place: `${hostname()}:${realpathSync(directory)}`, deployIds, revisions: revisionsOf(directory) }
 }
 
 function historyText(directory: string): string {
@@ -32,13 +33,14 @@ export function parseNote(text: string): DeployNote | undefined {
   }
 }
 
-export function hasMissed({ place, deployIds }: FolderHistory, note: DeployNote): boolean {
+export function hasMissed({ place, deployIds, revisions }: FolderHistory, note: DeployNote): boolean {
+  if (note.revision !== undefined && revisions?.includes(note.revision)) return false
   return !deployIds.includes(note.id) && (note.isInFolder || note.place !== place)
 }
 
 interface AcceptedRun {
   readonly directory: string
-  readonly wanted: Pick<Wanted, 'machines' | 'skipped' | 'lacksSharedSettings'>
+  readonly wanted: Pick<Wanted, 'machines' | 'skipped' | 'lacksSharedSettings' | 'history'>
   readonly states: readonly HostState[]
   readonly hasChanges: boolean
 }
@@ -70,7 +72,12 @@ async function noteDeploy(hosts: Hosts, { directory, wanted, states, hasChanges 
   if (!hasChanges) return
   if (fault !== undefined)
     hosts.say(`Warning: ${historyFile} cannot be written, so copies of this folder will count as older: ${fault}`)
-  const note: DeployNote = { ...own, isInFolder: fault === undefined, hasSharedSettings: !wanted.lacksSharedSettings }
+  const note: DeployNote = {
+    ...own,
+    isInFolder: fault === undefined,
+    hasSharedSettings: !wanted.lacksSharedSettings,
+    revision: wanted.history?.revisions?.[0],
+  }
   // A full disk on one host must not hold up a change of another.
   const warn = (error: unknown) => hosts.say(`Warning: this deploy could not be noted on ${messageOf(error)}`)
   await Promise.all(

@@ -34,6 +34,8 @@ export interface FolderHistory {
   readonly place: string
   /** The deploys that this copy of the folder has made or caught up with. */
   readonly deployIds: readonly string[]
+  /** See `revisionsOf`. */
+  readonly revisions?: readonly string[]
 }
 
 /** A host's note of the last deploy that changed the cluster. */
@@ -44,6 +46,8 @@ export interface DeployNote {
   /** False if the folder was read-only, and so lacks the id. */
   readonly isInFolder: boolean
   readonly hasSharedSettings: boolean
+  /** Set if the folder was a clean checkout. */
+  readonly revision?: string | undefined
 }
 
 export interface WantedMachine extends Machine {
