@@ -9,6 +9,8 @@ const passingCodes = ['EIO', 'ESTALE', 'ETIMEDOUT', 'EAGAIN', 'EBUSY', 'EMFILE',
 const pageSize = 1000
 /** A listing that continues another reads all names of a directory again. So it returns up to this many times its limit. */
 const limitFactor = 10
+/** A network file system takes a round trip for each directory. So several are read at once, while their siblings were small. */
+const readAhead = { directories: 8, maxKeys: 10_000 }
 
 /** Objects as files. A crash may leave a `.tmp` file, which no listing shows. Links are never followed in a listing. */
 export class DirectoryStore implements ObjectStore {
@@ -72,7 +74,7 @@ export class DirectoryStore implements ObjectStore {
       const found: StoredObject[] = []
       const take = onPage ?? ((objects: readonly StoredObject[]) => found.push(...objects))
       const keys: string[] = []
-      for await (const key of this.#keysBelow(prefix, after)) {
+      for await (const key of this.#keysBelow(prefix, after, !Number.isFinite(limit))) {
         if (keys.push(key) >= Math.min(pageSize, maxCount)) take(await this.#describe(keys.splice(0)))
         if (found.length >= maxCount) break
       }
@@ -94,22 +96,38 @@ export class DirectoryStore implements ObjectStore {
 
   close(): void {}
 
-  /** The keys after `after`, sorted. It reads one directory at a time, so that only its names are in memory. */
-  async *#keysBelow(prefix: string, after: string): AsyncGenerator<string> {
+  /** The keys after `after`, sorted. Only the names of a few directories are in memory. */
+  async *#keysBelow(prefix: string, after: string, readsAhead: boolean): AsyncGenerator<string> {
     const names = ((await this.#files.list(join(this.url, prefix))) ?? [])
       .filter(({ name, isLink }) => isLink !== true && !name.endsWith('.tmp'))
       .map(({ name, kind }) => (kind === 'directory' ? `${name}/` : name))
-    for (const name of names.sort()) {
-      const [key, isDirectory] = [`${prefix}${name}`, name.endsWith('/')]
-      if (key <= after && !(isDirectory && after.startsWith(key))) continue
-      if (!isDirectory) yield key
       // Keys are made of ids and numbers. Any other directory, such as lost+found or .snapshot, may be unreadable.
-      else if (/^[\w-]+\/$/.test(name)) {
-        try {
-          yield* this.#keysBelow(key, after)
-        } catch (error) {
-          throwUnlessForeign(key.slice(0, -1), error)
+      .filter((name) => !name.endsWith('/') || /^[\w-]+\/$/.test(name))
+      .filter((name) => prefix + name > after || (name.endsWith('/') && after.startsWith(prefix + name)))
+      .sort()
+    const unread = names.filter((name) => name.endsWith('/')).reverse()
+    const begun: { readonly first: Promise<IteratorResult<string>>; readonly rest: AsyncGenerator<string> }[] = []
+    let mostKeys = 0
+    for (const name of names) {
+      if (!name.endsWith('/')) {
+        yield prefix + name
+        continue
+      }
+      const width = readsAhead && mostKeys > 0 && mostKeys <= readAhead.maxKeys ? readAhead.directories : 1
+      while (begun.length < width && unread.length > 0) {
+        const rest = this.#keysBelow(prefix + unread.pop(), after, readsAhead)
+        const first = rest.next()
+        first.catch(() => undefined) // it is thrown in that directory's turn
+        begun.push({ first, rest })
+      }
+      const { first, rest } = begun.shift()!
+      try {
+        for (let [next, count] = [await first, 1]; next.done !== true; next = await rest.next()) {
+          mostKeys = Math.max(mostKeys, count++)
+          yield next.value
         }
+      } catch (error) {
+        throwUnlessForeign(prefix + name.slice(0, -1), error)
       }
     }
   }

@@ -38,3 +38,22 @@ test('files that vanish during a listing do not make it look complete', async ()
   for (let count = 0; count < 30; count++) stat.mockResolvedValueOnce(undefined)
   expect((await store.list('t/', { limit: 1 }))[0]!.key).toBe(keys[30])
 })
+
+test.each([
+  ['several small directories at once', 5, 2],
+  ['large directories one at a time', 10_001, 1],
+])('a listing reads %s', async (_, fileCount, expected) => {
+  let [openCount, mostOpen] = [0, 0]
+  const files = {
+    stat: async () => ({ sizeBytes: 1, modifiedMs: 0 }),
+    async list(path: string) {
+      mostOpen = Math.max(mostOpen, ++openCount)
+      await Promise.resolve()
+      openCount--
+      const [length, kind] = /topic.$/.test(path) ? [3, 'directory'] : [fileCount, 'file']
+      return Array.from({ length }, (_, index) => ({ name: `${index}`, kind }))
+    },
+  }
+  const store = new DirectoryStore(files as never, {} as never, resolve('/store'))
+  expect([(await store.list('topic/')).length, mostOpen]).toEqual([3 * fileCount, expected])
+})
