@@ -64,6 +64,8 @@ export interface TlsIdentity {
   readonly expired: readonly X509Certificate[]
   readonly clientAuth: TlsConfig['clientAuth']
   readonly checksHostNames: boolean
+  /** If set, a listener accepts no client's certificate, and gives this reason. */
+  readonly distrustReason?: string
   /** Replaces the peer's host in SNI, and in the check of its certificate. */
   readonly serverName?: string | undefined
 }

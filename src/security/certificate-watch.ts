@@ -42,7 +42,7 @@ interface Snapshot {
 
 /**
  * Keeps one listener's identity in step with its files, and warns before a certificate expires. Unusable files leave
- * the identity as it is.
+ * the identity as it is, except that a trust store which the settings have replaced admits no more clients.
  *
  * It polls the content. File events and modification times miss swapped links, bind mounts and network file systems.
  */
@@ -50,6 +50,8 @@ export class CertificateWatch {
   readonly #options: CertificateWatchOptions
   #config: TlsConfig
   #identity: TlsIdentity
+  /** Serves in place of `#identity` while settings with another trust store cannot be loaded. */
+  #standIn: TlsIdentity | undefined
   #loaded: Snapshot
   #lastSeen: Snapshot
   #failed: { readonly snapshot: Snapshot; readonly atMs: number; readonly reason: string } | undefined
@@ -76,7 +78,7 @@ export class CertificateWatch {
     this.#watch()
   }
 
-  readonly identity = (): TlsIdentity => this.#identity
+  readonly identity = (): TlsIdentity => this.#standIn ?? this.#identity
 
   /** Throws `ConfigError` if `config` could not be loaded now. Changes nothing. */
   async verify(config: TlsConfig): Promise<void> {
@@ -133,8 +135,10 @@ export class CertificateWatch {
       // A file that is being written may be valid already, and lack the rest of its certificates.
       const isSettled = isDeepStrictEqual(snapshot, this.#lastSeen)
       this.#lastSeen = snapshot
-      if (isDeepStrictEqual(snapshot, this.#loaded)) this.#failed = undefined
-      else if ((isSettled || !isPoll) && !this.#isStopped) await this.#take(snapshot, isPoll)
+      if (isDeepStrictEqual(snapshot, this.#loaded)) {
+        this.#failed = undefined
+        this.#standIn = undefined
+      } else if ((isSettled || !isPoll) && !this.#isStopped) await this.#take(snapshot, isPoll)
     })
     return this.#lastCheck
   }
@@ -149,9 +153,14 @@ export class CertificateWatch {
     } catch (error) {
       this.#failed = { snapshot, atMs: time.clock.monotonic(), reason: messageOf(error) }
       const fields = { listener, reason: messageOf(error) }
-      if (failedAtMs === undefined) logger.warn(fields, 'certificates not reloaded: the previous ones stay in use')
+      this.#standIn = await this.#standInFor(snapshot)
+      if (failedAtMs !== undefined) return
+      if (this.#standIn?.distrustReason !== undefined)
+        logger.error(fields, 'trust store not loaded: client certificates are refused')
+      else logger.warn(fields, 'certificates not reloaded: the previous ones stay in use')
       return
     }
+    this.#standIn = undefined
     this.#loaded = snapshot
     const [own] = this.#identity.chain
     logger.info({ listener, ...(own && factsOf(own)) }, 'certificates reloaded')
@@ -159,6 +168,18 @@ export class CertificateWatch {
     if (names.length > 0) logger.warn({ listener, names }, 'the new certificate lacks names of the previous one')
     this.#warnOfKeyStoreTrust()
     this.#warnOfExpiredEnd()
+  }
+
+  /** A start loads the stores of the settings file first. They may trust a CA that a dynamic setting has removed. */
+  async #standInFor({ config: { trustStore, clientAuth }, contents }: Snapshot): Promise<TlsIdentity | undefined> {
+    const loaded = this.#loaded
+    if (clientAuth === 'none' || pathOf(trustStore) === pathOf(loaded.config.trustStore)) return undefined
+    // The fault may be in the key store alone.
+    const mixed = { config: { ...loaded.config, trustStore }, contents: new Map([...contents, ...loaded.contents]) }
+    return await load(mixed, this.#options).catch(() => ({
+      ...this.#identity,
+      distrustReason: "the listener's trust store cannot be loaded",
+    }))
   }
 
   #warnOfExpiredEnd(): void {
@@ -216,6 +237,10 @@ function load(
   const readFile: Files['readFile'] = async (path, maxBytes) =>
     contents.get(path) ?? (await files.readFile(path, maxBytes))
   return loadTls(config, { files: { readFile }, nowMs: time.clock.now(), listens, connects })
+}
+
+function pathOf(store: TlsConfig['trustStore']): string | undefined {
+  return store?.location && resolve(store.location.text)
 }
 
 function factsOf(certificate: X509Certificate): Record<string, string> {

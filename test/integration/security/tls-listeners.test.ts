@@ -9,6 +9,7 @@ import { createRealPlatform, machineFiles, pause, type TlsIdentity } from '../..
 import { apis, ErrorCode, resourceTypes } from '../../../src/protocol/index.ts'
 import { connect, readPartition } from '../../support/clients/kafka-connection.ts'
 import { produceBatch } from '../../support/clients/producing.ts'
+import { until } from '../../support/condition.ts'
 import { startLoggedBroker } from '../../support/in-process/logged-broker.ts'
 import { describeWithPeer } from '../../support/processes/peers.ts'
 import { type Authority, createAuthority, type Issued, tlsOf } from '../../support/security/certificates.ts'
@@ -39,6 +40,7 @@ describeWithPeer('openssl', 'a listener with TLS', () => {
     return {
       port,
       stop: () => logged[Symbol.asyncDispose](),
+      takeErrors: logged.takeErrors,
       reasons: () => logged.complaints().map(({ fields, message }) => fields.reason ?? message),
       /** Resolves once a request was answered. */
       async open(identity: TlsIdentity | undefined) {
@@ -162,6 +164,40 @@ describeWithPeer('openssl', 'a listener with TLS', () => {
     await expect(after.open(app).then(() => 'served')).rejects.toThrow()
     await after.open(await tlsOf(ca, next.issue('successor')))
   })
+
+  test.for(['truststore', 'keystore'] as const)(
+    'trusts no replaced CA after a restart without its dynamic %s',
+    async (lost) => {
+      const restart = () => start({ 'ssl.client.auth': 'required' }, join(folder.path, `without-${lost}`))
+      const next = createAuthority(folder.path, `next-${lost}`)
+      const successor = await tlsOf(ca, next.issue(`successor-${lost}`))
+      const paths = { truststore: next.file, keystore: `${server.keyStoreFile}.${lost}` }
+      copyFileSync(server.keyStoreFile, paths.keystore)
+      const configs = Object.entries(paths).map(([store, value]) => ({
+        name: `listener.name.ssl.ssl.${store}.location`,
+        value,
+        configOperation: 0,
+      }))
+      const resources = [{ resourceType: resourceTypes.broker, resourceName: '1', configs }]
+      const before = await restart()
+      await (await before.open(app)).request(apis.IncrementalAlterConfigs, 1, { resources, validateOnly: false })
+      await before.stop()
+      renameSync(paths[lost], `${paths[lost]}.away`)
+
+      const after = await restart()
+      const serves = (identity: TlsIdentity) =>
+        after.open(identity).then(
+          () => true,
+          () => false,
+        )
+      expect([await serves(app), await serves(successor)]).toEqual([false, lost === 'keystore'])
+      expect(after.reasons().join()).toContain(paths[lost])
+      expect(after.takeErrors()).toHaveLength(lost === 'truststore' ? 1 : 0)
+      renameSync(`${paths[lost]}.away`, paths[lost])
+      await until(() => serves(successor), 'the listener has loaded the file')
+      expect(await serves(app)).toBe(false)
+    },
+  )
 
   test('changes and reloads its key store by IncrementalAlterConfigs, after checking it', async () => {
     const { open, handshake, reasons } = await start()

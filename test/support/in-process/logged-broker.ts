@@ -16,6 +16,8 @@ export interface LoggedBroker extends AsyncDisposable {
   readonly logLines: readonly LogLine[]
   /** Lines of a level that someone is to look at. */
   complaints(): LogLine[]
+  /** Empties `logLines`, and returns its errors, which then don't fail the test. */
+  takeErrors(): LogLine[]
 }
 
 /** Starts a broker on files in a temporary folder; disposing of it fails the test when the broker logged an error. */
@@ -29,6 +31,7 @@ export async function startLoggedBroker(options: BrokerOptions = {}): Promise<Lo
     bootstrapServers: broker.bootstrapServers,
     logLines,
     complaints,
+    takeErrors: () => logLines.splice(0).filter(({ level }) => level === 'error'),
     [Symbol.asyncDispose]: async () => {
       await broker.stop()
       expect(logLines.filter(({ level }) => level === 'error')).toEqual([])

@@ -37,7 +37,8 @@ interface Acceptance {
  * The server's side. For speed, read nothing from `tcp` before: Node sizes its input buffer by the bytes that were read
  * already, and the connection then needs four times as many system calls.
  */
-export function acceptTls(tcp: Socket, { secureContext, clientAuth }: TlsIdentity, acceptance: Acceptance): void {
+export function acceptTls(tcp: Socket, identity: TlsIdentity, acceptance: Acceptance): void {
+  const { secureContext, clientAuth, distrustReason } = identity
   const socket = new TLSSocket(tcp, {
     ...streamOptions,
     isServer: true,
@@ -76,7 +77,8 @@ export function acceptTls(tcp: Socket, { secureContext, clientAuth }: TlsIdentit
   }
   socket.once('secure', () => {
     isSettled = true
-    const refusal = certificateRefusal(clientAuth, socket.getPeerX509Certificate(), verificationFailure(socket))
+    const failure = distrustReason ?? verificationFailure(socket)
+    const refusal = certificateRefusal(clientAuth, socket.getPeerX509Certificate(), failure)
     markEstablished(socket)
     if (refusal === undefined) acceptance.onSecure(socket)
     else if (acceptance.onRefused) acceptance.onRefused(socket, refusal)
