@@ -163,8 +163,12 @@ export class Mirror {
         const topicsProblem = await problemOf(async () => {
           // A broker that is cut off would bring back old settings, offsets and ACLs.
           const [doubt] = await Promise.all([source.tryConfirmView([]), target.tryConfirmView([])])
-          if (doubt !== undefined) throw doubt
           const layout = await layoutOf(source, target, this.#isSelected)
+          if (doubt !== undefined) {
+            if (layout !== lastLayout) await this.#syncTopics(false, false)
+            ;[lastLayout, describedMs] = [layout, Number.NEGATIVE_INFINITY]
+            throw doubt
+          }
           isDescribed = layout !== lastLayout || clock.monotonic() - describedMs >= settingsIntervalMs(this.#pairs.size)
           if (!isDescribed) return
           await this.#syncTopics(false)
@@ -239,6 +243,9 @@ export class Mirror {
       throw new MirrorError(`Source and target are the same cluster, ${found.sourceClusterId}`)
     }
     const { pairs } = found
+    const sourceIds = new Set(pairs.map(({ sourceId }) => sourceId))
+    // A broker that lacks a known topic may have been cut off before its creation.
+    if (!isConfirmed && this.pairs.some(({ sourceId }) => !sourceIds.has(sourceId))) return
     if (isStart) await this.#checkPermissions(found)
     const blocked = new Map(found.denied)
     const open: TopicPair[] = []

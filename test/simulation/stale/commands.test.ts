@@ -5,6 +5,8 @@ import { abort } from '../../../src/cli/commands/transactions.ts'
 import { add as addUser } from '../../../src/cli/commands/users.ts'
 import { retentionWarnings } from '../../../src/client/admin/retention-warnings.ts'
 import { alterQuotas, Cluster, listQuotas, setPassword } from '../../../src/client/index.ts'
+import { logsAtBrokers, planDiscard } from '../../../src/operations/refill/index.ts'
+import { replaceFile } from '../../../src/platform/index.ts'
 import { onStage, type Stage, transactions } from './stage.ts'
 
 const options = { timeout: 30, json: true, yes: true }
@@ -71,4 +73,31 @@ test('the warning of a shorter retention counts the records that a replaced lead
     expect(await retentionWarnings(await connect(s, 1), [{ kind: 'topic', name: 't' }], [change])).toEqual([
       'retention.ms=1000 would delete up to 2 records of t',
     ])
+  }))
+
+test('strays discard on the last node warns, and chooses only a log whose records that node serves', () =>
+  onStage({}, async (s) => {
+    const { files } = s.cluster.host(1).platform
+    for (const topic of ['gone', 'live']) {
+      await s.create(topic, [1, 2, 3])
+      await s.write(topic, 'a b')
+      const stray = `/data/${topic}-0.${'a'.repeat(32)}-stray`
+      await files.makeDirectory(stray)
+      for (const name of ['partition.metadata', `${'0'.repeat(20)}.log`])
+        await replaceFile(files, stray, name, (await files.readFile(`/data/${topic}-0/${name}`, 2 ** 24))!)
+    }
+    await s.delete('gone')
+    await s.wait(1000)
+    s.cluster.kill([2, 3])
+    await s.wait(20_000)
+    const [target, onWarning] = [await connect(s, 1), vi.fn()]
+    const plan = await planDiscard({
+      ...(await logsAtBrokers(target, [1])),
+      target,
+      topics: [],
+      acceptsLoss: false,
+      onWarning,
+    })
+    expect(plan.map(({ log, isChosen }) => `${log.topic} ${isChosen}`)).toEqual(['gone false', 'live true'])
+    expect(onWarning).toHaveBeenCalledWith(expect.stringContaining('may be cut off'))
   }))

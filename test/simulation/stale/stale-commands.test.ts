@@ -185,6 +185,26 @@ test('a drain believes the only broker that it reaches, unless that broker is cu
     await expect(confirmLayout(await tool('s1'))).rejects.toThrow('may be cut off')
   }))
 
+test('a mirror that reaches only one broker copies a new topic', () =>
+  onCutStage(async (stage) => {
+    stage.network.partition(['mirror'], ['s2', 's3'])
+    await (await mirrorsOf(stage)).run()
+    await stage.create('news', [1])
+    await stage.write('a', 'news')
+    await stage.wait(20_000)
+    expect(await stage.read('news', 't1')).toBe('a')
+  }))
+
+test('a mirror does not take a topic for deleted that a cut-off broker lacks', () =>
+  onCutStage(async (stage) => {
+    await stage.cutOff()
+    await stage.create('news', [2, 3])
+    const mirror = await (await mirrorsOf(stage)).run()
+    stage.network.partition(['mirror'], ['s2', 's3'])
+    await stage.wait(90_000)
+    expect([mirror.pairs.length, mirror.orphans]).toEqual([2, []])
+  }))
+
 test('a mirror leaves a former leader that falls behind', () =>
   onCutStage(async (stage) => {
     const { leaderId } = (await describeQuorum(stage.admin))!
