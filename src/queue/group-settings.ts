@@ -22,6 +22,8 @@ export class GroupSettings {
   #hasOwnIsolation = false
   #refreshAtMs = 0
   #reading: Promise<void> | undefined
+  /** A change waits for the controller, and would hold up the worker's other requests on a shared connection. */
+  #writer: Cluster | undefined
 
   constructor(cluster: Cluster, groupId: string) {
     this.#cluster = cluster
@@ -63,14 +65,18 @@ export class GroupSettings {
     if (this.#values.get(isolationKey) !== 'read_uncommitted') return undefined
     if (!this.#hasOwnIsolation) {
       const change = { operation: 'set', key: isolationKey, value: 'read_committed' } as const
+      const writer = this.#cluster.sibling()
+      this.#writer?.close()
+      this.#writer = writer
       const set = async () => {
-        const refusal = await alterConfigs(this.#cluster, { kind: 'group', name: this.#groupId }, [change], false)
+        const refusal = await alterConfigs(writer, { kind: 'group', name: this.#groupId }, [change], false)
         if (refusal !== undefined) throw refusal
       }
       try {
         // The retries count from the first failure, which may itself take the whole timeout. They go on after this wait.
         const { awake, timeoutMs } = this.#cluster
-        if ((await within(awake.timers, timeoutMs, this.#cluster.retrying(set))) !== 'overdue') return undefined
+        const setting = writer.retrying(set).finally(() => writer.close())
+        if ((await within(awake.timers, timeoutMs, setting)) !== 'overdue') return undefined
         return this.#uncommitted(`and that could not be changed within ${timeoutMs} ms`)
       } catch (error) {
         if (!(error instanceof RookeryError)) throw error
@@ -82,6 +88,10 @@ export class GroupSettings {
     const found = metadata.topics.find(({ errorCode }) => errorCode === ErrorCode.NONE)
     if (found === undefined) return undefined
     return this.#uncommitted(`so a failover can make it run a job of ${found.name} twice, or a cancelled one`)
+  }
+
+  close(): void {
+    this.#writer?.close()
   }
 
   #uncommitted(detail: string): QueueError {

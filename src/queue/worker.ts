@@ -106,7 +106,10 @@ class JobRunner {
     const { group, from, concurrency = 1 } = this.#options
     await this.#consumer.prepare()
     await this.#setUpGroup()
-    await this.#consumer.join()
+    await this.#consumer.join().catch((error: unknown) => {
+      this.#settings.close()
+      throw error
+    })
     const skipsNothing = from === undefined ? this.#settings.startsAtEarliest : from === 'earliest'
     const maySkipUnasked = from === undefined && !skipsNothing
     const findSkipped = maySkipUnasked ? await watchForSkippedJobs(this.#cluster, group, this.#topics) : undefined
@@ -175,6 +178,7 @@ class JobRunner {
       for (const timer of this.#stopTimers) timer.cancel()
       this.#intake.close()
       this.#progress.close()
+      this.#settings.close()
       this.#cluster.close()
     }
   }

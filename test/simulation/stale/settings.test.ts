@@ -163,3 +163,22 @@ test("the first worker of a group with offsets runs no aborted job although the 
     await s.until(() => jobs.includes('real'))
     expect(jobs).toEqual(['real'])
   }))
+
+test('without a controller, a new group works after one timeout, and gets read_committed when the controller returns', () =>
+  onStage({ voterIds: [4] }, async (s) => {
+    await s.create('t', [1, 2, 3])
+    const firstJobOf = async (group: string) => {
+      let hasJob = false
+      await workOn(s.platform, { bootstrapServers: 'n1', topic: 't', group, onError: () => undefined }, () => {
+        hasJob = true
+      })
+      while (!hasJob) await s.write('t', '1').then(() => s.wait(500))
+    }
+    await firstJobOf('earlier')
+    s.cluster.kill([4])
+    const startMs = s.platform.clock.now()
+    await firstJobOf('new')
+    expect(s.platform.clock.now() - startMs).toBeLessThan(35_000)
+    await s.start([4])
+    await s.until(() => s.parts().coordination.image.configs.of('group', 'new').has('share.isolation.level'))
+  }))
