@@ -1,3 +1,4 @@
+import { createHash, type Hash } from 'node:crypto'
 import { partitionName, RookeryError, type Uuid, unlessAborted } from '../base/index.ts'
 import {
   appendIfEndsAt,
@@ -44,6 +45,8 @@ type Decide<T> = (state: SchemaState) => Decision<T> | Promise<Decision<T>>
 interface Copy {
   readonly topicId: Uuid | undefined
   readonly state: SchemaState
+  /** Covers all records that were applied. */
+  readonly hash: Hash
   nextOffset: number
 }
 
@@ -221,9 +224,9 @@ export class SchemaStore {
     // After an unclean election the log may be as long as the copy, with other records. Later metadata shows only its epoch.
     const isUsable =
       this.#copy.topicId === topic.topicId &&
-      this.#leaderEpoch === leaderEpoch &&
       knownEndOffset <= endOffset &&
-      platform.clock.monotonic() - this.#updatedMs < maxCopyAgeMs
+      platform.clock.monotonic() - this.#updatedMs < maxCopyAgeMs &&
+      (this.#leaderEpoch === leaderEpoch || (await matchesLog(client, this.#copy, endOffset)))
     const copy = isUsable ? this.#copy : emptyCopy(topic.topicId)
     // The old copy serves during a reload, if there is room for both.
     if (!isUsable && this.state.sizeBytes > heap.freeBytes) this.#copy = emptyCopy(undefined)
@@ -251,6 +254,7 @@ export class SchemaStore {
       const { offset } = record
       if (offset < copy.nextOffset) continue
       if (!copy.state.apply(record)) this.#host.logger.warn({ topic: schemasTopic, offset }, 'unusable record skipped')
+      addRecord(copy.hash, record)
       copy.nextOffset = offset + 1
       for (const batch of this.#sent) if (isSameRecord(batch.last, record)) batch.onStored()
     }
@@ -337,7 +341,29 @@ function transientReasonOf(error: unknown): string {
 function emptyCopy(topicId: Uuid | undefined): Copy {
   const state = new SchemaState()
   state.indexGuids()
-  return { topicId, state, nextOffset: 0 }
+  return { topicId, state, hash: createHash('sha256'), nextOffset: 0 }
+}
+
+/** True if the log begins with exactly the copy's records. Reading them is faster than a load, and needs no second copy. */
+async function matchesLog(client: Cluster, { hash, nextOffset }: Copy, endOffset: number): Promise<boolean> {
+  if (nextOffset > endOffset) return false
+  const [expected, found] = [hash.copy().digest(), createHash('sha256')]
+  const fetcher: Fetcher = new Fetcher(client, [{ ...place, nextOffset: 0, endOffset: nextOffset }], {
+    onRecords: async (records) => {
+      for (const record of records) addRecord(found, record)
+      return records.length
+    },
+    onOutOfRange: () => fetcher.stop(),
+  })
+  await fetcher.run()
+  return found.digest().equals(expected)
+}
+
+function addRecord(hash: Hash, { offset, key, value }: StoredRecord): void {
+  hash
+    .update(`${offset} ${key?.length} ${value?.length} `)
+    .update(key ?? '')
+    .update(value ?? '')
 }
 
 function isSameRecord(left: StoredRecord, right: StoredRecord): boolean {

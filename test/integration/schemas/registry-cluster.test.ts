@@ -1,6 +1,7 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { electLeaders } from '../../../src/client/index.ts'
 import { type Cluster, startCluster } from '../../../src/index.ts'
+import { SchemaState } from '../../../src/schemas/topic/index.ts'
 import { until } from '../../support/condition.ts'
 import { callConsole } from '../../support/http/console.ts'
 import { scaled } from '../../support/scale.ts'
@@ -144,4 +145,19 @@ test('a broker that missed an unclean election drops the lost schemas, although 
   const found = [await patiently(own, 'GET /subjects'), await patiently(own, `GET /schemas/ids/${id}`)]
   expect(found).toMatchObject([['first', 'new'], avroRecord('c')])
   expect(await shownSubjects()).toEqual(['first', 'new'])
+})
+
+test('a broker does not parse the schemas again after a clean change of leader', async () => {
+  await using cluster = await startCluster({ brokers: 2, controllers: 1, schemaRegistry: true })
+  const registries = registriesOf(cluster)
+  for (const [index, name] of ['a', 'b'].entries())
+    await patiently(registries[index]!, `POST /subjects/${name}/versions`, avroRecord(name))
+  await cluster.waitForInSync(patience)
+  const leader = await cluster.waitForLeader('_schemas', 0, patience)
+  const other = registries[2 - leader.id]!
+  await patiently(other, 'GET /subjects')
+  await leader.stop()
+  using apply = vi.spyOn(SchemaState.prototype, 'apply')
+  expect(await patiently(other, 'GET /subjects')).toEqual(['a', 'b'])
+  expect(apply).not.toHaveBeenCalled()
 })
