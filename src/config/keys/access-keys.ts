@@ -17,7 +17,7 @@ export const accessKeys = {
   }),
   connectionsCloseDeletedUsers: boolean('connections.close.deleted.users', {
     default: false,
-    doc: 'Closes the connections of a SCRAM user when the user is deleted. A new password closes none. Only Rookery has this key',
+    doc: 'Closes the connections of a SCRAM user when the user is deleted. A new password closes none, except on a broker that is so far behind that it loads a metadata snapshot. Only Rookery has this key',
   }),
   mirrorSettingsProtected: boolean('mirror.settings.protected', {
     default: false,
