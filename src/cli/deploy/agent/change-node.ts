@@ -158,7 +158,8 @@ async function tryChange(
   const probes =
     (baseline && (await findLoss(host, change, baseline.probe))) ?? (await compareWithWitness(host, change))
   if (probes !== undefined || baseline === undefined) return { probes }
-  return { miss: await awaitGoal(host, { goal: 'in-sync', address, limitMs: waitMs, before: baseline.report }) }
+  const { report: before, probe } = baseline
+  return { miss: await awaitGoal(host, { goal: 'in-sync', address, limitMs: waitMs, before, probeBefore: probe }) }
 }
 
 /** Undefined once a probe is as good as `before`. */
@@ -198,6 +199,7 @@ export interface GoalWait {
   /** A recovery of logs does not count, and may take any time. */
   readonly limitMs: number
   readonly before?: HealthAnswer
+  readonly probeBefore?: ProbeResult
 }
 
 /** Throws `DeployError`. */
@@ -206,7 +208,7 @@ export async function awaitNode(host: LocalHost, awaited: GoalWait): Promise<voi
   if (miss !== undefined) throw new DeployError(`${miss.text}. Its log:\n${await recentLog(host)}`)
 }
 
-async function awaitGoal(host: LocalHost, { goal, address, limitMs, before }: GoalWait): Promise<Trial['miss']> {
+async function awaitGoal(host: LocalHost, { goal, address, limitMs, ...baseline }: GoalWait): Promise<Trial['miss']> {
   const tell = problemTeller(host)
   let upAtMs: number | undefined
   for (let startMs = host.nowMs(); ; await host.sleep(pollMs)) {
@@ -215,7 +217,7 @@ async function awaitGoal(host: LocalHost, { goal, address, limitMs, before }: Go
     if (report.state === 'recovering') startMs = nowMs
     upAtMs = report.state === 'joining' || report.state === 'running' ? (upAtMs ?? nowMs) : undefined
     const waitedMs = nowMs - startMs
-    if (hasReached(goal, { report, before, waitedMs, limitMs, upMs: nowMs - (upAtMs ?? nowMs) })) return undefined
+    if (hasReached(goal, { report, ...baseline, waitedMs, limitMs, upMs: nowMs - (upAtMs ?? nowMs) })) return undefined
     if (report.state === undefined && (await unitState(host)).hasEnded) return { text: 'The node has ended' }
     if (waitedMs >= limitMs)
       return {

@@ -98,16 +98,21 @@ export interface Progress extends Wait {
   readonly report: HealthAnswer
   /** The time since the node has loaded its logs. */
   readonly upMs: number
+  /** The probe from before the change. */
+  readonly probeBefore?: ProbeResult | undefined
 }
 
 export function hasReached(goal: Goal, progress: Progress): boolean {
-  const { report, upMs, before } = progress
+  const { report, upMs, before, probeBefore } = progress
   if (report.ok) return true
   if (goal !== 'in-sync') return goal === 'started' && upMs >= Math.min(peerWaitMs, progress.limitMs / 2)
   // The change is not to blame for problems that the node had before.
   const excused = [...needs, 'below-min-isr', ...(before && isOutOfPatience(progress) ? codesOf(before) : [])]
   // A fenced broker has left its ISRs, which a node before release 0.11 does not say.
   if (excused.includes('fenced')) excused.push('replicas-behind')
+  // Replication was broken already, so the node may now follow a leader that is the next to be mended.
+  const wasBroken = probeBefore?.failedAt === 'write' || before?.codes?.includes('below-min-isr') === true
+  if (wasBroken && isOutOfPatience(progress)) excused.push('replicas-behind')
   return codesOf(report).every((code) => excused.includes(code))
 }
 

@@ -69,6 +69,18 @@ test('a node is in sync if only others are behind, or if it has been behind sinc
   expect(isInSync(having('voter-unfit'), saying(behind))).toBe(false)
 })
 
+test('a mended node may stay behind a leader that still has the fault', () => {
+  const over = (before: HealthAnswer, failedAt?: ProbeStep) =>
+    [0, 30_000].map((waitedMs) => {
+      const progress = { before, probeBefore: probe(failedAt), waitedMs, limitMs, upMs: waitedMs }
+      return hasReached('in-sync', { ...progress, report: having('replicas-behind') })
+    })
+  expect(over(having('below-min-isr'))).toEqual([false, true])
+  expect(over(saying(partitions), 'write')).toEqual([false, true])
+  expect(over(having(), 'write')).toEqual([false, true])
+  expect(over(having(), 'login')).toEqual([false, false])
+})
+
 describe('judgeChange', () => {
   test.each<[ProbeStep | undefined, ProbeStep | undefined, string]>([
     [undefined, undefined, 'keep'],
