@@ -61,13 +61,15 @@ function judgePartition(appends: readonly Append[], log: FinalLog, violations: V
   for (const effect of inOrder) {
     const { append, baseOffset } = effect
     const before = lastOf.get(append.process)
-    if (before !== undefined && before.append.sequence >= append.sequence) {
+    // A producer without idempotence goes on after a timeout, on a new connection. As in Kafka, nothing orders the two.
+    const mayBeLate = !append.isIdempotent && append.outcome === 'unknown'
+    if (!mayBeLate && before !== undefined && before.append.sequence >= append.sequence) {
       violations.add(
         'reordering',
         `${append.process} sent batch ${append.sequence} before ${before.append.sequence}, and it is after it, at ${baseOffset} of ${place}`,
       )
     }
-    lastOf.set(append.process, effect)
+    if (!mayBeLate) lastOf.set(append.process, effect)
     if (latest !== undefined && append.completedMs < latest.append.invokedMs) {
       violations.add(
         'linearizability',

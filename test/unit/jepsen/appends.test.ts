@@ -69,6 +69,15 @@ describe('the judge of appends', () => {
     expect(broken([first, second], log('y x'))).toEqual(['reordering'])
   })
 
+  test('lets an unanswered batch arrive after a later one only without idempotence', () => {
+    const overtaken = (isIdempotent: boolean) => [
+      append('a', [1], 'x', undefined, { sequence: 0, isIdempotent }),
+      append('a', [5, 6], 'y', 0, { sequence: 1, isIdempotent }),
+    ]
+    expect(broken(overtaken(false), log('y x'))).toEqual([])
+    expect(broken(overtaken(true), log('y x'))).toEqual(['reordering'])
+  })
+
   test('refuses an append before one that was acknowledged before it was sent', () => {
     const appends = [append('a', [1, 2], 'x', 1), append('b', [3, 4], 'y', 0)]
     expect(broken(appends, log('y x'))).toEqual(['linearizability'])
