@@ -1,6 +1,6 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdir } from 'node:fs/promises'
+import { mkdir, rmdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
@@ -53,7 +53,7 @@ export class VolatileDisk implements AsyncDisposable {
     if (format === undefined) throw new Error(`ROOKERY_POWER_FS=${fileSystem}: expected ext4 or xfs`)
     const [program, fuse] = [join(this.#home.path, 'disk'), join(this.#home.path, 'fuse')]
     await run('cc', '-O1', '-o', program, join(import.meta.dirname, 'volatile-disk.c'))
-    await Promise.all([mkdir(fuse), mkdir(this.path)])
+    await mkdir(fuse)
     const server = spawn(program, [fuse, String(mebibytes)], { stdio: ['pipe', 'pipe', 'inherit'] })
     server.stdin.on('error', () => {})
     this.#server = server
@@ -77,11 +77,14 @@ export class VolatileDisk implements AsyncDisposable {
 
   async #mount(): Promise<void> {
     await this.tell('ok')
+    await mkdir(this.path)
     await run('mount', '-t', fileSystem, '-o', 'loop', this.#device, this.path)
   }
 
   async #unmount(): Promise<void> {
     await run('umount', this.path)
+    // Another test's new mount namespace has a copy of the mount, which keeps the device. Removing the directory detaches all copies.
+    await rmdir(this.path)
     await until(async () => (await run('losetup', '-j', this.#device)) === '', 'the loop device is free')
   }
 
